@@ -46,8 +46,7 @@ func (a *Access) byAccessToken(user, text string) (Identity, bool) {
 	return id, err == nil && (user == "" || user == id.User)
 }
 
-// CreateAccessToken creates an access token. until is in Unix seconds; zero selects the
-// default lifetime.
+// CreateAccessToken creates an access token for an active user. until is its expiry in Unix seconds; zero selects the default lifetime.
 func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label string, until int64) (AccessToken, error) {
 	now := a.clock.WallMs()
 	if until == 0 {

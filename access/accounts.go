@@ -14,18 +14,19 @@ import (
 // a different subject for the same person.
 type Account struct{ Issuer, ClientID, Subject string }
 
-// subjectsMember is the member of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. A provider may
+// subjectsMember is the JSON field of a user's document that links it to accounts: {"ISSUER CLIENT": SUBJECT}. A provider may
 // reassign an e-mail address or a name to another person, but never a subject.
 const subjectsMember = "subjects"
 
 func (a Account) key() string { return a.Issuer + " " + a.ClientID }
 
-// member returns the patch for a user's document that links it to the account.
-func (a Account) member() value.Member {
+// linkPatch returns the patch for a user's document that links it to the account.
+func (a Account) linkPatch() value.Member {
 	return field(subjectsMember, value.Object(field(a.key(), value.String(a.Subject))))
 }
 
-// link binds the guest's user to the provider account at the first sign-in. It fails if the user is bound to another account.
+// link binds the user of a Guest (a person whom the provider has authenticated) to the provider account at the first sign-in.
+// It fails if the user is bound to another account.
 func (g *Guest) link(ctx context.Context, a *Access) error {
 	a.naming.Lock()
 	defer a.naming.Unlock()
@@ -36,7 +37,7 @@ func (g *Guest) link(ctx context.Context, a *Access) error {
 	subjects, _ := doc.Get(subjectsMember)
 	linked := false
 	for _, m := range subjects.Members() {
-		// A subject that is used as the user name means another person at another issuer.
+		// Subjects are unique only per issuer. If the subject serves as the user name, a link to another issuer belongs to someone else.
 		foreign := g.bySubject && !strings.HasPrefix(m.Name, g.Account.Issuer+" ")
 		if foreign || m.Name == g.Account.key() && m.Value.Str() != g.Account.Subject {
 			return fmt.Errorf("%w: the user %s belongs to another account; to pass it on, root sends {\"unlink\": true} with PATCH /user/NAME", ErrUnauthorized, g.Name)
@@ -46,7 +47,7 @@ func (g *Guest) link(ctx context.Context, a *Access) error {
 	if linked {
 		return nil
 	}
-	return a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, g.Account.member())
+	return a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, g.Account.linkPatch())
 }
 
 // derivedPrefixBytes is how much of the original text derivedName keeps readable.
@@ -54,7 +55,8 @@ const derivedPrefixBytes = 48
 
 var derivedNameForm = regexp.MustCompile(`^_.*-[0-9a-f]{32}$`)
 
-// derivedName makes a user name from a text that is invalid or taken as one. The hash distinguishes texts with the same readable part.
+// derivedName builds a user name from a text that is not a valid user name, or is already taken. The hash distinguishes texts
+// with the same readable part.
 func derivedName(issuer, text string) string {
 	readable, hash := userNameFromEmail(text), sha256.Sum256([]byte(issuer+" "+text))
 	readable = strings.TrimPrefix(readable[:min(len(readable), derivedPrefixBytes)], "_")

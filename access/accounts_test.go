@@ -19,6 +19,7 @@ func openForGuests(t *testing.T) *Access {
 	return a
 }
 
+// admitGuest signs in a guest, a person whom an external identity provider has authenticated, and creates the user if necessary.
 func admitGuest(t *testing.T, a *Access, g Guest) (user string, err error) {
 	t.Helper()
 	g.Create, g.Roles = true, map[string][]string{"shop": {"read"}}
@@ -40,7 +41,7 @@ func TestEachSubjectGetsItsOwnUser(t *testing.T) {
 		for _, account := range accounts {
 			user, err := admitGuest(t, a, Guest{Name: account.Subject, Email: "shared@example.org", Account: account})
 			if owner, taken := owners[user]; err != nil || taken && owner != account {
-				t.Errorf("%+v is the user %q of %+v, %v", account, user, owner, err)
+				t.Errorf("%+v maps to user %q, which belongs to %+v, %v", account, user, owner, err)
 			}
 			owners[user] = account
 		}
@@ -54,6 +55,7 @@ func TestEachSubjectGetsItsOwnUser(t *testing.T) {
 	}
 }
 
+// Once a user is linked to an OpenID Connect subject, another subject of the same client cannot take it over with the same e-mail address.
 func TestAnAddressDoesNotPassAUserToAnotherSubject(t *testing.T) {
 	t.Parallel()
 	a := openForGuests(t)

@@ -46,21 +46,21 @@ func MapGroups(mapping map[string]map[string][]string, groups []string) map[stri
 	return out
 }
 
-// Admit signs a token for a guest. It refuses the user root, because an external provider
-// must not decide who that is.
+// Admit completes a single sign-on: it finds or creates the guest's user, updates its roles and signs a session token. It
+// refuses the user root, because an external provider must not decide who that is.
 func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	if g.Tenant == "" {
-		g.Tenant = a.planet()
+		g.Tenant = a.planet() // the operator's tenant
 	}
 	for fabric, roles := range g.Roles {
 		for _, name := range roles {
 			if _, err := a.Role(g.Tenant, fabric, name); err != nil {
-				return "", Identity{}, fmt.Errorf("the role %s of the fabric %s, which a group has: %w", name, fabric, err)
+				return "", Identity{}, fmt.Errorf("the role %s of the fabric %s, to which a group is mapped: %w", name, fabric, err)
 			}
 		}
 	}
 	g.byEmail, g.bySubject = g.Name == "", g.Name != "" && g.Name == g.Account.Subject
-	u, err := g.find(a)
+	u, err := g.resolveUser(a)
 	switch {
 	case err != nil:
 		return "", Identity{}, err
@@ -83,8 +83,8 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	return token, id, err
 }
 
-// find returns the guest's user, or nil, and sets g.Name to the name of that user.
-func (g *Guest) find(a *Access) (*user, error) {
+// resolveUser returns the guest's user, or nil, and sets g.Name to the name of that user.
+func (g *Guest) resolveUser(a *Access) (*user, error) {
 	if g.Name != "" {
 		if CheckUser(g.Name) != nil || isDerivedName(g.Name) {
 			g.Name = derivedName(g.Account.Issuer, g.Name)
@@ -148,7 +148,7 @@ func (g *Guest) provision(ctx context.Context, a *Access) error {
 		return g.errNoRole()
 	}
 	u := User{Tenant: g.Tenant, Name: g.Name, Email: g.Email, DisplayName: g.DisplayName, Active: true, Extra: value.Object()}
-	extraMembers := []value.Member{field(rolesMember, rolesValue(g.Roles)), g.Account.member()}
+	extraMembers := []value.Member{field(rolesMember, rolesValue(g.Roles)), g.Account.linkPatch()}
 	err := createUser(ctx, a, u, a.random.text(secretBytes), extraMembers...)
 	if errors.Is(err, ErrEmailExists) && !g.byEmail { // several accounts can share an address, but users cannot
 		u.Email = ""

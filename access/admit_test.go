@@ -20,6 +20,7 @@ func TestMapGroups(t *testing.T) {
 	}
 }
 
+// Admit maps a Guest, a person whom an external identity provider has authenticated, to a user and its roles.
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -27,7 +28,7 @@ func TestAdmit(t *testing.T) {
 	if _, err := a.Bootstrap(ctx, Root{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := TenancyOf(a).Create(ctx, Tenant{Name: "other", Contact: value.Object(), Metadata: value.Object()}, "long enough", nowhere); err != nil {
+	if err := TenancyOf(a).Create(ctx, Tenant{Name: "other", Contact: value.Object(), Metadata: value.Object()}, "long enough", noTenantSetup); err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range []User{{Name: "ben", Email: "Ben@example.org", Active: true}, {Name: "cid", Email: "cid@example.org"}, {Tenant: "other", Name: "dan", Email: "dan@example.org", Active: true}} {
@@ -72,14 +73,14 @@ func TestAdmit(t *testing.T) {
 			continue
 		}
 		if found, err := a.Authenticate(ctx, "bearer "+token, false); err != nil || found.User != tt.user {
-			t.Errorf("%s: the token is of %+v, %v", tt.name, found, err)
+			t.Errorf("%s: the token authenticates as %+v, %v", tt.name, found, err)
 		}
 		if roles, _, err := a.RolesOf(Holder{Tenant: AdminTenant, Name: tt.user}, "shop"); err != nil || !reflect.DeepEqual(roles, tt.roles) {
 			t.Errorf("%s: the roles %q, %v, want %q", tt.name, roles, err, tt.roles)
 		}
 	}
 	if roles, set, err := a.RolesOf(Holder{Tenant: AdminTenant, Name: "ben"}, "shop"); err != nil || !set || len(roles) > 0 {
-		t.Errorf("who left all groups has %q, %v %v", roles, set, err)
+		t.Errorf("a user who left all groups has the roles %q, %v %v", roles, set, err)
 	}
 	if _, err := a.User(AdminTenant, "eve"); !errors.Is(err, ErrUserNotFound) {
 		t.Errorf("a user of another name was made: %v", err)

@@ -7,11 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/access/policy"
 )
 
-// A second Access changes the system fabric behind the cache, as replication does. The goroutine of the first one is stopped, so the
-// cache has to be right without it.
+// A second Access changes the system fabric and bypasses the cache, as replication does. The background goroutine of the first
+// Access is stopped, so the cache must notice the changes without it.
 func TestChangesCountOnceApplied(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
+	a, ctx := openWithUsers(t, "ann"), t.Context()
 	other := open(t, a.system, nil)
 	a.stop()
 	<-a.done
@@ -21,7 +21,7 @@ func TestChangesCountOnceApplied(t *testing.T) {
 		if err = errors.Join(err, other.SetRoles(ctx, Holder{Tenant: "t", Name: "ann"}, "shop", []string{"clerk"})); err != nil {
 			t.Fatal(err)
 		}
-		if got := a.may(t, ann, "shop", "orders"); got != want {
+		if got := a.rightOnCollection(t, ann, "shop", "orders"); got != want {
 			t.Errorf("after the role got %s, ann has the rights %v", rights, got)
 		}
 	}
@@ -32,6 +32,6 @@ func TestChangesCountOnceApplied(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := a.Authenticate(ctx, "apikey t.root.secret", false); !errors.Is(err, ErrUnauthorized) {
-		t.Errorf("a key of the replaced copy: %v", err)
+		t.Errorf("authenticating with a key from before the reset: %v", err)
 	}
 }

@@ -20,7 +20,8 @@ const (
 	certificatePrefix = "certificate/"
 )
 
-// DeviceTicket is a ticket for a fabric that a device has sent as its password. Nothing in it is trustworthy until Identify succeeds.
+// DeviceTicket is a ticket (a short-lived JWT that is limited to one fabric) that a device has sent as its password. Nothing in
+// it is trustworthy until Identify succeeds.
 type DeviceTicket struct {
 	Fabric  string
 	Expires time.Time
@@ -77,7 +78,7 @@ func (t *DeviceTicket) Identify(a *Access) (Identity, error) {
 		return Identity{}, fmt.Errorf("%w: the ticket is not from this planet: %w", ErrUnauthorized, err)
 	}
 	id, err := s.current(&t.claims)
-	id.Home, id.Subject = err == nil && id.Tenant == a.planet(), t.subject
+	id.Home, id.Subject = err == nil && id.Tenant == a.planet(), t.subject // Home: the tenant is the operator's
 	return id, err
 }
 
@@ -88,7 +89,8 @@ type CertificateHolder struct {
 	Subject string
 }
 
-// Identify fails if the tenant does not exist or is suspended.
+// Identify returns the identity of the certificate's owner, marked as having fewer rights than root (Less). It fails if the
+// tenant does not exist or is suspended.
 func (h *CertificateHolder) Identify(a *Access) (Identity, error) {
 	tenant := cmp.Or(h.Tenant, a.planet())
 	if _, err := a.alive(tenant, RootUser); err != nil {

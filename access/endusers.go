@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// EndUser is the Identity.User of tokens from external identity providers, and of the tickets that functions issue. No user can have this name,
-// so such an identity inherits nothing from a user record, and versions without end users refuse it.
+// EndUser is the Identity.User of tokens from external identity providers, and of the tickets (short-lived scoped tokens) that
+// functions issue. No user can have this name, so such an identity inherits nothing from a user record, and versions without
+// end users refuse it.
 const EndUser = "(end user)"
 
 // Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.
@@ -16,7 +17,8 @@ type Visitor struct {
 	Scope  Scope
 }
 
-// Identify returns the identity of the visitor. It fails if the attributes are invalid or the tenant is suspended.
+// Identify returns the identity of the visitor, which is always restricted (Less); Home is set if its tenant is the operator's.
+// It fails if the attributes are invalid or the tenant is suspended.
 func (v Visitor) Identify(a *Access) (Identity, error) {
 	if err := checkAttributes(v.Scope.Attributes); err != nil {
 		return Identity{}, err

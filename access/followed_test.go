@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
+// A follower machine, which has a read-only view of the system fabric, authenticates callers and sees the changes that the owner commits.
 func TestFollowedSystemFabric(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
@@ -49,7 +50,7 @@ func TestFollowedSystemFabric(t *testing.T) {
 	version := PlansOf(follower).Version()
 	check(PlansOf(owner).Set(ctx, Plan{"team", map[string]int64{"streams": 7}}))
 	if PlansOf(follower).Version() == version {
-		t.Error("a new plan is not announced")
+		t.Error("a new plan did not change the version")
 	}
 
 	token, _, err := follower.Login(ctx, AdminTenant, RootUser, "", root.Password, false)
@@ -58,6 +59,6 @@ func TestFollowedSystemFabric(t *testing.T) {
 	check(err)
 	check(followed.Close())
 	if _, err := follower.Authenticate(ctx, "Bearer "+token, false); err == nil {
-		t.Error("cached credentials outlive the following")
+		t.Error("cached credentials are accepted after the followed fabric was closed")
 	}
 }

@@ -42,7 +42,7 @@ const (
 // resource: "" for the fabric itself, otherwise "KIND/NAME".
 type Grants map[string]map[string]Level
 
-// fabricMember is the stored name of the resource "".
+// fabricMember is the JSON field that stores the level of the fabric itself (the resource "").
 const fabricMember = "database"
 
 func (s Subject) resource() string {
@@ -165,16 +165,16 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
-	member, err := b.entitlementsOf(id, s.Fabric)
+	entitled, err := b.entitlementsOf(id, s.Fabric)
 	switch {
 	case err != nil:
 		return "", err
-	case member.unrestricted:
+	case entitled.unrestricted:
 		return ReadWrite, nil
-	case member.levels != nil && len(member.roles) == 0:
-		return levelAt(capLevels(member.levels, member.caps), s), nil
+	case entitled.levels != nil && len(entitled.roles) == 0:
+		return levelAt(capLevels(entitled.levels, entitled.caps), s), nil
 	}
-	r, err := b.buildRights(id.Tenant, s.Fabric, member)
+	r, err := b.buildRights(id.Tenant, s.Fabric, entitled)
 	if err != nil {
 		return "", err
 	}
@@ -192,7 +192,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 		return WriteOnly, nil
 	case right.Has(policy.Write):
 		return ReadWrite, nil
-	case right != 0, s.Kind == "" && len(member.roles) > 0:
+	case right != 0, s.Kind == "" && len(entitled.roles) > 0:
 		return ReadOnly, nil
 	}
 	return NoAccess, nil

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// grant gives the user ann levels that are written as FABRIC[/KIND/NAME]=LEVEL.
+// grant gives the user ann access levels, each written as FABRIC[/KIND/NAME]=LEVEL.
 func grant(t *testing.T, a *Access, levels string) Holder {
 	t.Helper()
 	ann := Holder{Tenant: "t", Name: "ann"}
@@ -21,7 +21,7 @@ func grant(t *testing.T, a *Access, levels string) Holder {
 
 func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 	t.Parallel()
-	for levels, same := range map[string]string{
+	for levels, equivalent := range map[string]string{
 		"*/collection/c=none":                            "shop/collection/c=none",
 		"*/collection/c=ro shop=rw":                      "shop/collection/c=ro",
 		"*/restql/c=none":                                "shop/restql/c=none",
@@ -42,8 +42,8 @@ func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 		"*/stream/*=none */stream/s=rw":                  "shop/stream/s=rw",
 	} {
 		var got [2][5]string
-		for i, text := range []string{levels, same} {
-			a := people(t, "ann")
+		for i, text := range []string{levels, equivalent} {
+			a := openWithUsers(t, "ann")
 			grant(t, a, text)
 			r, err := a.Rights(Identity{Tenant: "t", User: "ann"}, "shop")
 			if err != nil {
@@ -61,7 +61,7 @@ func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 
 func TestWriteOnlyLevelBesideARole(t *testing.T) {
 	t.Parallel()
-	a := people(t, "ann")
+	a := openWithUsers(t, "ann")
 	ann := grant(t, a, "shop/stream/s=wo")
 	if err := a.SetRole(t.Context(), "t", "shop", Role{"clerk", object(t, `{"collections":{"c":["read"]}}`)}); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func (b *rolebook) refuseMonitor(h Holder) error {
 	return err
 }
 
-// TenantRoot returns the identity of the user root of the same tenant.
+// TenantRoot returns the identity of the user root of the same tenant. It preserves Home, which marks the operator's tenant.
 func (i Identity) TenantRoot() Identity {
 	return Identity{Tenant: i.Tenant, User: RootUser, Home: i.Home}
 }

@@ -8,7 +8,7 @@ import (
 
 func TestMonitoringKeyFailsClosedInOlderVersions(t *testing.T) {
 	t.Parallel()
-	ctx, a := t.Context(), people(t)
+	ctx, a := t.Context(), openWithUsers(t)
 	key, err := Assignment{Roles: monitorRoles()}.CreateKey(ctx, a, "t", RootUser, "watch")
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func TestMonitoringKeyFailsClosedInOlderVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	id, err := a.Authenticate(ctx, "apikey "+key, false)
-	if err != nil || !id.Monitor || id.Root() || a.may(t, id, monitorFabric, "orders") != 0 {
+	if err != nil || !id.Monitor || id.Root() || a.rightOnCollection(t, id, monitorFabric, "orders") != 0 {
 		t.Errorf("without its stored roles the key is %+v, %v", id, err)
 	}
 }

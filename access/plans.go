@@ -49,8 +49,7 @@ func builtInPlan(name string) (Plan, bool) {
 	return Plan{}, false
 }
 
-// Plans reads and writes the planet's plans, as applied at this location. They are the
-// documents "plan:NAME" in the collection _config.
+// Plans reads and writes the installation's plans, as replicated to this location. They are the documents "plan:NAME" in the collection _config.
 type Plans struct{ records *records }
 
 // PlansOf returns the plans of an Access.
@@ -58,7 +57,7 @@ func PlansOf(a *Access) Plans { return Plans{&a.records} }
 
 // Version returns a counter that changes whenever a plan, or a tenant's plan, may have changed.
 // It costs one atomic load.
-func (p Plans) Version() uint64 { return p.records.cache.plans.Load() }
+func (p Plans) Version() uint64 { return p.records.cache.plansVersion.Load() }
 
 // Of returns a tenant's plan, or false if it has none. A plan that was dropped counts as PlanFree.
 func (p Plans) Of(tenant string) (Plan, bool, error) {

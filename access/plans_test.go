@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// give sets the plan in the record of a tenant.
-func give(t *testing.T, f *fabric.Fabric, tenant, plan string) {
+// setTenantPlan stores the name of a plan (a named set of limits) in the record of a tenant.
+func setTenantPlan(t *testing.T, f *fabric.Fabric, tenant, plan string) {
 	t.Helper()
 	_, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: tenantsCollection, Type: fabric.DocumentCollection, Model: "DOC", System: true}, nil)
 	if err != nil && fabric.CodeOf(err) != fabric.CollectionExists {
@@ -30,16 +30,16 @@ func TestPlans(t *testing.T) {
 		t.Fatal(err)
 	}
 	plans := PlansOf(a)
-	turn := plans.Version()
+	version := plans.Version()
 	if err := plans.Set(t.Context(), Plan{"team", map[string]int64{"streams": 7}}); err != nil {
 		t.Fatal(err)
 	}
-	if plans.Version() == turn {
-		t.Error("a new plan is not announced")
+	if plans.Version() == version {
+		t.Error("a new plan did not change the version")
 	}
-	give(t, f, "one", "team")
-	give(t, f, "two", "gone")
-	give(t, f, "three", "")
+	setTenantPlan(t, f, "one", "team")
+	setTenantPlan(t, f, "two", "gone")
+	setTenantPlan(t, f, "three", "")
 	free, _ := builtInPlan(PlanFree)
 	for tenant, want := range map[string]string{"one": "team map[streams:7]", "two": fmt.Sprint("free ", free.Limits), "three": "", "four": ""} {
 		got := ""
@@ -52,14 +52,14 @@ func TestPlans(t *testing.T) {
 		}
 	}
 	if err := plans.Drop(t.Context(), "team"); !errors.Is(err, ErrPlanInUse) {
-		t.Errorf("a plan that a tenant has is dropped: %v", err)
+		t.Errorf("dropping a plan in use: %v", err)
 	}
-	give(t, f, "one", PlanFree)
+	setTenantPlan(t, f, "one", PlanFree)
 	if err := errors.Join(plans.Set(t.Context(), Plan{PlanFree, nil}), plans.Drop(t.Context(), "team"), plans.Drop(t.Context(), PlanFree), plans.Drop(t.Context(), PlanFree)); err != nil {
 		t.Error(err)
 	}
 	if err := plans.Drop(t.Context(), "team"); !errors.Is(err, ErrPlanNotFound) {
-		t.Errorf("a plan that there is not is dropped: %v", err)
+		t.Errorf("dropping an unknown plan: %v", err)
 	}
 	for _, name := range []string{PlanUnlimited, "", "a:b"} {
 		if err := plans.Set(t.Context(), Plan{name, nil}); !errors.Is(err, ErrBadArgument) {

@@ -9,9 +9,9 @@ import (
 // see. An unrestricted identity has the role admin.
 func (b *rolebook) Profile(id Identity, fabric string) (roles []string, attributes value.Value, err error) {
 	fabric, _ = region.SplitFabric(fabric) // a region has the roles of its parent fabric
-	member, err := b.entitlementsOf(id, fabric)
-	if member.unrestricted || id.Root() {
-		member.roles = []string{RoleAdmin}
+	entitled, err := b.entitlementsOf(id, fabric)
+	if entitled.unrestricted || id.Root() {
+		entitled.roles = []string{RoleAdmin}
 	}
-	return member.roles, overlay(value.Object(field("user", value.String(id.User))), member.attributes), err
+	return entitled.roles, overlay(value.Object(field("user", value.String(id.User))), entitled.attributes), err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// records reads and caches this package's documents in the system fabric.
+// records reads and caches the documents of users, API keys, roles and tenants. They live in the system fabric, which every location holds.
 type records struct {
 	system *fabric.Fabric
 	cache  cache
@@ -129,15 +129,15 @@ func (r *records) findKey(tenant, id string) (*apiKey, error) {
 
 // cache holds what was read from the system fabric, until it changes.
 type cache struct {
-	mu         sync.RWMutex
-	generation uint64 // counts invalidations, so that a read that raced with one is not cached
-	users      map[string]*user
-	keys       map[string]*apiKey
-	tenants    map[string]*Tenant
-	rights     map[rightsKey]cachedRights
-	emails     map[string]userName // users by emailKey; nil until it is loaded
-	secret     []byte              // signs tokens; nil until it is loaded
-	plans      atomic.Uint64       // counts invalidations that may affect tenants' plans
+	mu           sync.RWMutex
+	generation   uint64 // counts invalidations, so that a read that raced with one is not cached
+	users        map[string]*user
+	keys         map[string]*apiKey
+	tenants      map[string]*Tenant
+	rights       map[rightsKey]cachedRights
+	emails       map[string]userName // users by emailKey; nil until it is loaded
+	secret       []byte              // signs tokens; nil until it is loaded
+	plansVersion atomic.Uint64       // counts invalidations that may affect tenants' plans
 }
 
 // maxCacheEntries bounds the cached users, keys and tenants. The whole cache is reset when one of these maps exceeds it.
@@ -152,7 +152,7 @@ func (c *cache) reset() {
 // drop invalidates the entries that depend on a changed document. An empty key invalidates all entries.
 func (c *cache) drop(collection, key string) {
 	if collection != usersCollection && collection != keysCollection && collection != rolesCollection {
-		defer c.plans.Add(1)
+		defer c.plansVersion.Add(1)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

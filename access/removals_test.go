@@ -19,8 +19,8 @@ func noError(t testing.TB, err error) {
 	}
 }
 
-// cutOffCopy returns a second location with the state of the first. They exchange no writes until heal.
-func cutOffCopy(t *testing.T, a *Access) *Access {
+// partitionedReplica returns a second location with the state of a. The two exchange no writes until heal is called.
+func partitionedReplica(t *testing.T, a *Access) *Access {
 	t.Helper()
 	f, err := fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 	noError(t, err)
@@ -58,7 +58,7 @@ func heal(t *testing.T, a, b *Access) {
 	}
 }
 
-// patchLater changes a holder at b until the change is later than all writes of a.
+// patchLater updates a user or key at b until the update has a later timestamp than all writes of a, according to their version vectors.
 func patchLater(t *testing.T, a, b *Access, h Holder) {
 	t.Helper()
 	for i := int64(0); i == 0 || b.system.Seen().At(2) <= a.system.Seen().At(1); i++ {
@@ -66,14 +66,15 @@ func patchLater(t *testing.T, a, b *Access, h Holder) {
 	}
 }
 
+// A concurrent update at another location can bring back the record of a removed user or key. That record must not authenticate.
 func TestRestoredCredentialsDoNotAuthenticate(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann", "bob", "eve"), t.Context()
+	a, ctx := openWithUsers(t, "ann", "bob", "eve"), t.Context()
 	for _, name := range []string{"ann", "bob"} {
 		_, err := a.CreateKey(ctx, "t", name, name, "secret")
 		noError(t, err)
 	}
-	b := cutOffCopy(t, a)
+	b := partitionedReplica(t, a)
 	noError(t, errors.Join(a.DropUser(ctx, "t", "ann"), a.DropUser(ctx, "t", "eve"), a.DropKey(ctx, "t", "bob"), a.DropKey(ctx, "t", "root")))
 	keys := []string{"ann", "bob", "root"}
 	for _, id := range keys {

@@ -8,9 +8,9 @@ func TestRemovedRootKeyStaysRemoved(t *testing.T) {
 	start := func(key string, valid bool) *Access {
 		t.Helper()
 		a := open(t, f, nil)
-		made, err := a.Bootstrap(ctx, Root{APIKey: key, NoPassword: true})
-		if err != nil || (made.APIKey == key) != valid {
-			t.Fatalf("start with %s: made %q, %v", key, made.APIKey, err)
+		created, err := a.Bootstrap(ctx, Root{APIKey: key, NoPassword: true})
+		if err != nil || (created.APIKey == key) != valid {
+			t.Fatalf("start with %s: made %q, %v", key, created.APIKey, err)
 		}
 		if id, err := a.Authenticate(ctx, "apikey "+key, false); (err == nil) != valid || id.Admin() != valid {
 			t.Fatalf("%s is %+v, %v; want valid: %v", key, id, err, valid)

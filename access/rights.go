@@ -17,7 +17,8 @@ type rolebook struct {
 	Operations policy.Operations // as in Config
 }
 
-// entitlements are the roles, levels and attributes of an identity in a fabric.
+// entitlements are the inputs from which an identity's rights in a fabric are computed: its roles, access levels (rw, ro, ...)
+// and attributes. A ticket, a short-lived token with a Scope, narrows those of its issuer.
 type entitlements struct {
 	unrestricted bool // has all rights in all fabrics of the tenant
 	roles        []string
@@ -55,12 +56,12 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if cached {
 		return r.rights, nil
 	}
-	member, err := b.entitlementsOf(id, fabric)
+	entitled, err := b.entitlementsOf(id, fabric)
 	if err != nil {
 		return nil, err
 	}
-	if !member.unrestricted {
-		if r.rights, err = b.buildRights(id.Tenant, fabric, member); err != nil {
+	if !entitled.unrestricted {
+		if r.rights, err = b.buildRights(id.Tenant, fabric, entitled); err != nil {
 			return nil, err
 		}
 	}
@@ -74,11 +75,11 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 }
 
 // isFabricAdmin reports whether the entitlements include the admin right to the fabric.
-func (b *rolebook) isFabricAdmin(tenant, fabric string, member entitlements) (bool, error) {
-	if member.unrestricted {
+func (b *rolebook) isFabricAdmin(tenant, fabric string, entitled entitlements) (bool, error) {
+	if entitled.unrestricted {
 		return true, nil
 	}
-	r, err := b.buildRights(tenant, fabric, member)
+	r, err := b.buildRights(tenant, fabric, entitled)
 	return err == nil && r.Fabric().Has(policy.Admin), err
 }
 
@@ -91,32 +92,32 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	if err != nil || u == nil {
 		return entitlements{}, err
 	}
-	member := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
+	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
 		if err != nil || k == nil {
 			return entitlements{}, err
 		}
-		member.attributes = overlay(member.attributes, k.held.attributes)
+		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
 		if k.held.limited() {
 			effective = &k.held
 		}
 	}
 	switch {
 	case !effective.limited():
-		member.unrestricted = true
+		entitled.unrestricted = true
 	default:
-		member.roles = effective.roles[fabric]
+		entitled.roles = effective.roles[fabric]
 		if effective.roles == nil || len(effective.grants) > 0 {
-			member.levels = effective.grants.levelsIn(fabric, effective.roles == nil)
-			member.caps = effective.grants.capsIn(fabric)
+			entitled.levels = effective.grants.levelsIn(fabric, effective.roles == nil)
+			entitled.caps = effective.grants.capsIn(fabric)
 		}
 	}
 	if id.Scope != "" {
-		return b.narrowToScope(id, fabric, member)
+		return b.narrowToScope(id, fabric, entitled)
 	}
-	return member, nil
+	return entitled, nil
 }
 
 // narrowToScope narrows the entitlements of a ticket's issuer to the ticket's scope.
@@ -132,18 +133,18 @@ func (b *rolebook) narrowToScope(id Identity, fabric string, issuerRights entitl
 	if !admin && s.Attributes.Len() > 0 { // only administrators set attributes, and the issuer is no longer one
 		return entitlements{}, nil
 	}
-	member := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: issuerRights.roles}
+	narrowed := entitlements{attributes: overlay(issuerRights.attributes, s.Attributes), omittedRoles: issuerRights.roles}
 	switch {
 	case s.Roles == nil && issuerRights.unrestricted:
-		member.roles = []string{RoleAdmin}
+		narrowed.roles = []string{RoleAdmin}
 	case s.Roles == nil:
-		member.roles, member.levels, member.caps = issuerRights.roles, issuerRights.levels, issuerRights.caps
+		narrowed.roles, narrowed.levels, narrowed.caps = issuerRights.roles, issuerRights.levels, issuerRights.caps
 	case admin:
-		member.roles = s.Roles
+		narrowed.roles = s.Roles
 	default: // the ticket loses the roles that its issuer has lost
-		member.roles = slices.DeleteFunc(slices.Clone(s.Roles), func(name string) bool { return !slices.Contains(issuerRights.roles, name) })
+		narrowed.roles = slices.DeleteFunc(slices.Clone(s.Roles), func(name string) bool { return !slices.Contains(issuerRights.roles, name) })
 	}
-	return member, nil
+	return narrowed, nil
 }
 
 // overlay returns object with the members of overrides taking precedence. Either may be null.
@@ -158,23 +159,23 @@ func overlay(object, overrides value.Value) value.Value {
 }
 
 // buildRights computes rights from entitlements. A role that does not exist at this location grants nothing.
-func (b *rolebook) buildRights(tenant, fabric string, member entitlements) (*policy.Rights, error) {
-	roles := make([]policy.Role, 0, len(member.roles)+1)
-	for i, name := range slices.Concat(member.roles, member.omittedRoles) {
+func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*policy.Rights, error) {
+	roles := make([]policy.Role, 0, len(entitled.roles)+1)
+	for i, name := range slices.Concat(entitled.roles, entitled.omittedRoles) {
 		r, found, err := b.loadRole(tenant, fabric, name)
 		if err != nil {
 			return nil, err
 		}
-		if i >= len(member.roles) {
+		if i >= len(entitled.roles) {
 			r, found = r.Denials()
 		}
 		if found {
 			roles = append(roles, r)
 		}
 	}
-	attributes := member.attributes.With("tenant", value.String(tenant))
-	rights, err := rightsWithLevels(roles, capLevels(member.levels, member.caps), attributes)
-	levels := cappedStreamLevels(member.levels, member.caps)
+	attributes := entitled.attributes.With("tenant", value.String(tenant))
+	rights, err := rightsWithLevels(roles, capLevels(entitled.levels, entitled.caps), attributes)
+	levels := cappedStreamLevels(entitled.levels, entitled.caps)
 	if err != nil || levels == nil {
 		return rights, err
 	}

@@ -21,8 +21,8 @@ func object(t testing.TB, text string) value.Value {
 	return v
 }
 
-// people opens access with root and users of the tenant t, whose passwords are "pw".
-func people(t testing.TB, names ...string) *Access {
+// openWithUsers returns an Access whose tenant "t" has root and the named users, all with the password "pw".
+func openWithUsers(t testing.TB, names ...string) *Access {
 	t.Helper()
 	a := open(t, system(t), nil)
 	if _, err := a.Bootstrap(t.Context(), Root{Tenant: "t", Password: "pw", APIKey: "t.root.secret"}); err != nil {
@@ -36,7 +36,7 @@ func people(t testing.TB, names ...string) *Access {
 	return a
 }
 
-func (a *Access) may(t testing.TB, id Identity, fabric, collection string) policy.Right {
+func (a *Access) rightOnCollection(t testing.TB, id Identity, fabric, collection string) policy.Right {
 	t.Helper()
 	r, err := a.Rights(id, fabric)
 	if err != nil {
@@ -47,13 +47,13 @@ func (a *Access) may(t testing.TB, id Identity, fabric, collection string) polic
 
 func TestRolesLimit(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
-	ann, her := Identity{Tenant: "t", User: "ann"}, Holder{Tenant: "t", Name: "ann"}
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	ann, holder := Identity{Tenant: "t", User: "ann"}, Holder{Tenant: "t", Name: "ann"}
 	if r, err := a.Rights(ann, "shop"); err != nil || r != nil {
 		t.Fatalf("before there are roles: %v %v", r, err)
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"clerk"}); !errors.Is(err, ErrRoleNotFound) {
-		t.Errorf("a role that is not there: %v", err)
+	if err := a.SetRoles(ctx, holder, "shop", []string{"clerk"}); !errors.Is(err, ErrRoleNotFound) {
+		t.Errorf("assigning an unknown role: %v", err)
 	}
 	clerk := Role{"clerk", object(t, `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)}
 	if err := a.SetRole(ctx, "t", "shop", clerk); err != nil {
@@ -64,11 +64,11 @@ func TestRolesLimit(t *testing.T) {
 			t.Errorf("%s %s: %v", bad.Name, bad.Rules, err)
 		}
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"clerk", "clerk"}); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", []string{"clerk", "clerk"}); err != nil {
 		t.Fatal(err)
 	}
-	if a.may(t, ann, "shop", "orders") != policy.Read || a.may(t, ann, "shop", "other") != 0 || a.may(t, ann, "elsewhere", "orders") != 0 {
-		t.Error("a role gives other rights than it says")
+	if a.rightOnCollection(t, ann, "shop", "orders") != policy.Read || a.rightOnCollection(t, ann, "shop", "other") != 0 || a.rightOnCollection(t, ann, "elsewhere", "orders") != 0 {
+		t.Error("the rights differ from those that the role declares")
 	}
 	r, err := a.Rights(ann, "shop")
 	if err != nil {
@@ -80,36 +80,37 @@ func TestRolesLimit(t *testing.T) {
 	if err := a.SetRole(ctx, "t", "shop", Role{"clerk", object(t, `{"collections":{"*":["write"]}}`)}); err != nil {
 		t.Fatal(err)
 	}
-	if a.may(t, ann, "shop", "other") != policy.Write {
-		t.Error("a changed role does not count")
+	if a.rightOnCollection(t, ann, "shop", "other") != policy.Write {
+		t.Error("the change of the role has no effect")
 	}
 	if err := a.DropRole(ctx, "t", "shop", "clerk"); !errors.Is(err, ErrRoleInUse) || !strings.Contains(err.Error(), "ann") {
 		t.Errorf("dropping a role in use: %v", err)
 	}
-	if err := a.SetRoles(ctx, her, "shop", nil); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.DropRole(ctx, "t", "shop", "clerk"); err != nil {
 		t.Error(err)
 	}
-	if a.may(t, ann, "shop", "orders") != 0 {
-		t.Error("without roles there are rights")
+	if a.rightOnCollection(t, ann, "shop", "orders") != 0 {
+		t.Error("a user with an empty list of roles has rights")
 	}
-	if err := a.Unrestrict(ctx, her); err != nil {
+	if err := a.Unrestrict(ctx, holder); err != nil {
 		t.Fatal(err)
 	}
 	if r, err := a.Rights(ann, "shop"); err != nil || r != nil {
-		t.Errorf("free again: %v %v", r, err)
+		t.Errorf("after Unrestrict: %v %v", r, err)
 	}
 	if err := a.SetRoles(ctx, Holder{Tenant: "t", Name: RootUser}, "shop", nil); !errors.Is(err, ErrBadArgument) {
 		t.Errorf("roles for root: %v", err)
 	}
 }
 
-// A key with roles of its own has these, and is not root any more; without, it has what its user has.
+// A key with its own roles has exactly those roles and is no longer root; Identity.Less marks such a key. A key without roles
+// has the rights of its user.
 func TestRolesOfKeys(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
+	a, ctx := openWithUsers(t, "ann"), t.Context()
 	header := map[string]string{}
 	for key, user := range map[string]string{"hers": "ann", "roots": RootUser} {
 		whole, err := a.CreateKey(ctx, "t", user, key, "")
@@ -118,7 +119,7 @@ func TestRolesOfKeys(t *testing.T) {
 		}
 		header[key] = "apikey " + whole
 	}
-	who := func(key string) Identity {
+	identityOf := func(key string) Identity {
 		id, err := a.Authenticate(ctx, header[key], false)
 		if err != nil {
 			t.Fatal(err)
@@ -128,24 +129,24 @@ func TestRolesOfKeys(t *testing.T) {
 	if err := a.SetRoles(ctx, Holder{Tenant: "t", Name: "ann"}, "shop", []string{"read"}); err != nil {
 		t.Fatal(err)
 	}
-	if id := who("hers"); id.Less || a.may(t, id, "shop", "c") != policy.Read {
-		t.Errorf("%+v has not the rights of its user", id)
+	if id := identityOf("hers"); id.Less || a.rightOnCollection(t, id, "shop", "c") != policy.Read {
+		t.Errorf("%+v does not have the rights of its user", id)
 	}
-	if id := who("roots"); !id.Root() || a.may(t, id, "shop", "c")&policy.Admin == 0 {
+	if id := identityOf("roots"); !id.Root() || a.rightOnCollection(t, id, "shop", "c")&policy.Admin == 0 {
 		t.Errorf("%+v is not root", id)
 	}
 	for key := range header {
 		if err := a.SetRoles(ctx, Holder{Tenant: "t", Name: key, Key: true}, "shop", []string{"write"}); err != nil {
 			t.Fatal(err)
 		}
-		if id := who(key); id.Root() || !id.Less || a.may(t, id, "shop", "c") != policy.Read|policy.Write || a.may(t, id, "other", "c") != 0 {
-			t.Errorf("%+v has not the rights of the key", id)
+		if id := identityOf(key); id.Root() || !id.Less || a.rightOnCollection(t, id, "shop", "c") != policy.Read|policy.Write || a.rightOnCollection(t, id, "other", "c") != 0 {
+			t.Errorf("%+v does not have the rights of the key", id)
 		}
-		token, err := a.Sign(who(key))
+		token, err := a.Sign(identityOf(key))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if id, err := a.Authenticate(ctx, "bearer "+token, false); err != nil || id != who(key) {
+		if id, err := a.Authenticate(ctx, "bearer "+token, false); err != nil || id != identityOf(key) {
 			t.Errorf("a token of the key is for %+v, %v", id, err)
 		}
 	}
@@ -153,56 +154,56 @@ func TestRolesOfKeys(t *testing.T) {
 
 func TestGrants(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
-	ann, her := Identity{Tenant: "t", User: "ann"}, Holder{Tenant: "t", Name: "ann"}
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	ann, holder := Identity{Tenant: "t", User: "ann"}, Holder{Tenant: "t", Name: "ann"}
 	set := func(s Subject, l Level) {
 		t.Helper()
-		if err := a.SetGrant(ctx, her, s, l); err != nil {
+		if err := a.SetGrant(ctx, holder, s, l); err != nil {
 			t.Fatal(err)
 		}
 	}
 	const reads, writes = policy.Read, policy.Read | policy.Write
 	shop, orders := Subject{Fabric: "shop"}, Subject{"shop", KindCollection, "orders"}
 	set(shop, ReadOnly)
-	if a.may(t, ann, "shop", "c") != reads || a.may(t, ann, "other", "c")&policy.Admin == 0 {
+	if a.rightOnCollection(t, ann, "shop", "c") != reads || a.rightOnCollection(t, ann, "other", "c")&policy.Admin == 0 {
 		t.Error("one grant takes others away")
 	}
 	set(orders, ReadWrite)
-	if a.may(t, ann, "shop", "orders") != writes || a.may(t, ann, "shop", "c") != reads {
-		t.Error("the grant of a collection")
+	if a.rightOnCollection(t, ann, "shop", "orders") != writes || a.rightOnCollection(t, ann, "shop", "c") != reads {
+		t.Error("wrong rights after a grant on one collection")
 	}
 	set(shop, "")
 	set(orders, NoAccess)
-	if a.may(t, ann, "shop", "orders") != 0 || a.may(t, ann, "shop", "c")&policy.Admin == 0 {
-		t.Error("a collection out of reach")
+	if a.rightOnCollection(t, ann, "shop", "orders") != 0 || a.rightOnCollection(t, ann, "shop", "c")&policy.Admin == 0 {
+		t.Error("wrong rights after denying one collection")
 	}
 	set(Subject{"shop", KindCollection, Default}, ReadOnly)
-	if a.may(t, ann, "shop", "c") != reads {
-		t.Error("the default of collections")
+	if a.rightOnCollection(t, ann, "shop", "c") != reads {
+		t.Error("the default grant for collections does not apply")
 	}
 	set(Subject{Fabric: Default}, NoAccess)
-	if a.may(t, ann, "other", "c") != 0 || a.may(t, ann, "shop", "c") != reads {
-		t.Error("the default of fabrics")
+	if a.rightOnCollection(t, ann, "other", "c") != 0 || a.rightOnCollection(t, ann, "shop", "c") != reads {
+		t.Error("wrong rights after a default grant for fabrics")
 	}
 	for s, want := range map[Subject]Level{orders: NoAccess, {"shop", KindCollection, "c"}: ReadOnly, shop: NoAccess, {"shop", KindStream, "s"}: NoAccess} {
-		if l, err := a.Level(her, s); err != nil || l != want {
+		if l, err := a.Level(holder, s); err != nil || l != want {
 			t.Errorf("the level of %+v is %s, want %s: %v", s, l, want, err)
 		}
 	}
-	if err := a.SetGrant(ctx, her, shop, "all"); !errors.Is(err, ErrBadArgument) {
+	if err := a.SetGrant(ctx, holder, shop, "all"); !errors.Is(err, ErrBadArgument) {
 		t.Errorf("an unknown level: %v", err)
 	}
 	if err := a.ForgetFabric(ctx, "t", "shop"); err != nil {
 		t.Fatal(err)
 	}
-	if a.may(t, ann, "shop", "c") != 0 {
-		t.Error("what was granted outlives its fabric")
+	if a.rightOnCollection(t, ann, "shop", "c") != 0 {
+		t.Error("a grant outlives its fabric")
 	}
 }
 
 func TestAttributes(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t), t.Context()
+	a, ctx := openWithUsers(t), t.Context()
 	key := Holder{Tenant: "t", Name: "root", Key: true}
 	for _, step := range []struct{ set, want string }{
 		{`{"a":"1","b":[2],"c":true}`, `{"a":"1","b":[2],"c":true}`}, {`{"a":"2","b":null}`, `{"a":"2","c":true}`}, {`{}`, `{"a":"2","c":true}`},
@@ -226,19 +227,20 @@ func TestAttributes(t *testing.T) {
 		}
 	}
 	if err := a.SetAttributes(ctx, Holder{Tenant: "t", Name: "nobody"}, object(t, `{"a":1}`)); !errors.Is(err, ErrUserNotFound) {
-		t.Errorf("nobody's: %v", err)
+		t.Errorf("attributes of an unknown user: %v", err)
 	}
 }
 
-// The attributes of a ticket are the word of who administers the fabric: they count for as long as its maker does.
+// Only an administrator of the fabric may set the attributes of a ticket (a short-lived scoped token), so they are valid only
+// while its creator remains an administrator.
 func TestTicketsOfFormerAdministrators(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
-	her := Holder{Tenant: "t", Name: "ann"}
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	holder := Holder{Tenant: "t", Name: "ann"}
 	if err := a.SetRole(ctx, "t", "shop", Role{"own", object(t, `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"admin", "own"}); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", []string{"admin", "own"}); err != nil {
 		t.Fatal(err)
 	}
 	token, err := a.Sign(Identity{Tenant: "t", User: "ann"})
@@ -249,7 +251,7 @@ func TestTicketsOfFormerAdministrators(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sees := func(doc string) bool {
+	isVisible := func(doc string) bool {
 		t.Helper()
 		id, err := a.Authenticate(ctx, "bearer "+ticket, false)
 		if err != nil {
@@ -262,14 +264,14 @@ func TestTicketsOfFormerAdministrators(t *testing.T) {
 		_, seen := r.Collection("orders").Show(object(t, doc))
 		return seen
 	}
-	if !sees(`{"owner":"bob"}`) || sees(`{"owner":"ann"}`) {
+	if !isVisible(`{"owner":"bob"}`) || isVisible(`{"owner":"ann"}`) {
 		t.Error("the ticket is not for bob")
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"own"}); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", []string{"own"}); err != nil {
 		t.Fatal(err)
 	}
-	if sees(`{"owner":"bob"}`) || sees(`{"owner":"ann"}`) {
-		t.Error("the ticket shows what its maker may not see any more, or may not give away")
+	if isVisible(`{"owner":"bob"}`) || isVisible(`{"owner":"ann"}`) {
+		t.Error("the ticket shows rows that its creator may no longer read or delegate")
 	}
 }
 
@@ -280,8 +282,8 @@ func TestTicketsForFabrics(t *testing.T) {
 }
 
 func ticketsForFabrics(t *testing.T) {
-	a, ctx := people(t, "ann"), t.Context()
-	her := Holder{Tenant: "t", Name: "ann"}
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	holder := Holder{Tenant: "t", Name: "ann"}
 	own := Role{"own", object(t, `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user && d.shop == @shop"}}`)}
 	if err := a.SetRole(ctx, "t", "shop", own); err != nil {
 		t.Fatal(err)
@@ -297,7 +299,7 @@ func ticketsForFabrics(t *testing.T) {
 	}
 	for _, first := range []Scope{{Fabric: "shop", Roles: []string{"own"}, Attributes: object(t, `{"user":"u1","shop":7}`)}} {
 		for _, header := range []string{ticket(root, first), ticket(ticket(root, first), Scope{Fabric: "shop"})} {
-			id, err := later(t, a, 59_000).Authenticate(ctx, header, false)
+			id, err := withClockAhead(t, a, 59_000).Authenticate(ctx, header, false)
 			if err != nil || id.Root() || id.Admin() {
 				t.Fatalf("%+v %v", id, err)
 			}
@@ -310,15 +312,15 @@ func ticketsForFabrics(t *testing.T) {
 					t.Errorf("%s is seen: %v", doc, seen)
 				}
 			}
-			if a.may(t, id, "shop", "c") != 0 || a.may(t, id, "other", "orders") != 0 {
+			if a.rightOnCollection(t, id, "shop", "c") != 0 || a.rightOnCollection(t, id, "other", "orders") != 0 {
 				t.Error("a ticket reaches further than its scope")
 			}
-			if _, err := later(t, a, 61_000).Authenticate(ctx, header, false); !errors.Is(err, ErrUnauthorized) {
-				t.Errorf("after its end: %v", err)
+			if _, err := withClockAhead(t, a, 61_000).Authenticate(ctx, header, false); !errors.Is(err, ErrUnauthorized) {
+				t.Errorf("after expiry: %v", err)
 			}
 		}
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"own", "read"}); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", []string{"own", "read"}); err != nil {
 		t.Fatal(err)
 	}
 	token, _, err := a.Login(ctx, "t", "ann", "", "pw", false)
@@ -327,18 +329,18 @@ func ticketsForFabrics(t *testing.T) {
 	}
 	for _, bad := range []Scope{{Fabric: "shop", Roles: []string{"admin"}}, {Fabric: "shop", Attributes: object(t, `{"user":"bob"}`)}, {Fabric: "other", Roles: []string{"read"}}} {
 		if _, _, err := a.Delegate(ctx, "bearer "+token, false, bad, time.Minute); !errors.Is(err, ErrForbidden) {
-			t.Errorf("%v from one who has less: %v", bad, err)
+			t.Errorf("%v delegated by a user with fewer rights: %v", bad, err)
 		}
 	}
 	id, err := a.Authenticate(ctx, ticket("bearer "+token, Scope{Fabric: "shop", Roles: []string{"read"}}), false)
-	if err != nil || a.may(t, id, "shop", "c") != policy.Read {
-		t.Fatalf("one of one's own roles: %v", err)
+	if err != nil || a.rightOnCollection(t, id, "shop", "c") != policy.Read {
+		t.Fatalf("delegating one of the user's own roles: %v", err)
 	}
-	if err := a.SetRoles(ctx, her, "shop", []string{"own"}); err != nil {
+	if err := a.SetRoles(ctx, holder, "shop", []string{"own"}); err != nil {
 		t.Fatal(err)
 	}
-	if a.may(t, id, "shop", "c") != 0 {
-		t.Error("a ticket keeps what its maker has lost")
+	if a.rightOnCollection(t, id, "shop", "c") != 0 {
+		t.Error("a ticket keeps a role that its creator has lost")
 	}
 	last := ticket("bearer "+token, Scope{Fabric: "shop"})
 	other := "other"
@@ -346,19 +348,19 @@ func ticketsForFabrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := a.Authenticate(ctx, last, false); !errors.Is(err, ErrUnauthorized) {
-		t.Errorf("after another password: %v", err)
+		t.Errorf("after a password change: %v", err)
 	}
 	for _, life := range []time.Duration{0, -time.Second, 25 * time.Hour} {
 		if _, _, err := a.Delegate(ctx, root, false, Scope{Fabric: "shop"}, life); !errors.Is(err, ErrBadArgument) {
-			t.Errorf("a life of %v: %v", life, err)
+			t.Errorf("a lifetime of %v: %v", life, err)
 		}
 	}
 }
 
-// A feed ticket that is made with a ticket for a fabric is worth no more than that.
+// A feed ticket that is created with a fabric-scoped ticket has no more rights than that ticket.
 func TestFeedTicketsOfTickets(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t), context.Background()
+	a, ctx := openWithUsers(t), context.Background()
 	scoped, _, err := a.Delegate(ctx, "apikey t.root.secret", false, Scope{Fabric: "shop", Roles: []string{"read"}}, time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -367,12 +369,12 @@ func TestFeedTicketsOfTickets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	instead, _, err := a.Redeem(text)
+	redeemedHeader, _, err := a.Redeem(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := a.Authenticate(ctx, instead, false)
-	if err != nil || id.Root() || a.may(t, id, "shop", "c") != policy.Read || a.may(t, id, "other", "c") != 0 {
+	id, err := a.Authenticate(ctx, redeemedHeader, false)
+	if err != nil || id.Root() || a.rightOnCollection(t, id, "shop", "c") != policy.Read || a.rightOnCollection(t, id, "other", "c") != 0 {
 		t.Errorf("redeemed: %+v %v", id, err)
 	}
 	if header, purpose, err := a.Redeem(scoped); err != nil || purpose != AnyPurpose || header != "bearer "+scoped {
@@ -381,7 +383,7 @@ func TestFeedTicketsOfTickets(t *testing.T) {
 }
 
 func BenchmarkRights(b *testing.B) {
-	a := people(b, "ann")
+	a := openWithUsers(b, "ann")
 	if err := a.SetRoles(b.Context(), Holder{Tenant: "t", Name: "ann"}, "shop", []string{"read"}); err != nil {
 		b.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func (c hookedContext) Value(key any) any {
 func TestForgetFabricSkipsRemovedHolders(t *testing.T) {
 	t.Parallel()
 	names := []string{"ann", "bob", "eve"}
-	a, ctx := people(t, names...), t.Context()
+	a, ctx := openWithUsers(t, names...), t.Context()
 	for _, name := range names {
 		noError(t, a.SetRoles(ctx, Holder{Tenant: "t", Name: name}, "shop", []string{RoleRead}))
 	}

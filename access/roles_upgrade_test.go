@@ -2,7 +2,7 @@ package access
 
 import "testing"
 
-// A planet that was founded before there were roles has no collection for them.
+// An installation created by a version without roles has no collection for them.
 func TestFirstRoleCreatesItsCollection(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The default and maximum lifetime of a ticket for a fabric.
+// The default and maximum lifetime of a ticket for a fabric. A ticket is a short-lived signed token, usually for a browser or device.
 const (
 	DefaultScopeLifetime = 15 * time.Minute
 	MaxScopeLifetime     = 24 * time.Hour
@@ -114,11 +114,11 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 			return s, err
 		}
 	}
-	member, err := b.entitlementsOf(id, s.Fabric)
+	entitled, err := b.entitlementsOf(id, s.Fabric)
 	if err != nil {
 		return s, err
 	}
-	admin, err := b.isFabricAdmin(id.Tenant, s.Fabric, member)
+	admin, err := b.isFabricAdmin(id.Tenant, s.Fabric, entitled)
 	if err != nil {
 		return s, err
 	}
@@ -127,7 +127,7 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 			return s, fmt.Errorf("%w: only an administrator of the fabric may set the attributes of a ticket", ErrForbidden)
 		}
 		for _, name := range s.Roles {
-			if !slices.Contains(member.roles, name) {
+			if !slices.Contains(entitled.roles, name) {
 				return s, fmt.Errorf("%w: the role %s", ErrForbidden, name)
 			}
 		}

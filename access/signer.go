@@ -11,7 +11,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// claims is the payload of a token.
+// claims is the JWT payload of a session token or of a ticket (a short-lived token with a limited scope).
 type claims struct {
 	Tenant   string `json:"tenant"`
 	Username string `json:"username"`
@@ -97,7 +97,7 @@ func (s signer) current(c *claims) (Identity, error) {
 		return Identity{}, err
 	}
 	if !hmac.Equal([]byte(c.Epoch), []byte(currentEpoch)) {
-		return Identity{}, fmt.Errorf("%w: the token is from before the user's password or the API key was changed", ErrUnauthorized)
+		return Identity{}, fmt.Errorf("%w: the token was issued before the user's password or the API key was changed", ErrUnauthorized)
 	}
 	if id.KeyID == "" {
 		return id, nil

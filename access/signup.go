@@ -36,7 +36,7 @@ func (y Tenancy) VerifyInvitation(text string) (string, error) {
 	}
 	var i invitation
 	if err := s.parse(text, invitationIssuer, maxClockSkew, &i); err != nil {
-		return "", fmt.Errorf("the link is not valid, or no longer: ask for a new one: %w", err)
+		return "", fmt.Errorf("the link is invalid or has expired: ask for a new one: %w", err)
 	}
 	return i.Email, nil
 }

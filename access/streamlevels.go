@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// streamLevels returns the levels that apply to streams, keyed like those of collections. It
-// returns nil if no level names a stream.
+// streamLevels returns the access levels (rw, ro, ...) that apply to streams, keyed like those of collections. It returns nil
+// if no level names a stream.
 func streamLevels(levels map[string]Level) map[string]Level {
 	var out map[string]Level
 	// Sorted, so that the same level always wins if a stream is named both with and without a prefix.
@@ -27,8 +27,8 @@ func streamLevels(levels map[string]Level) map[string]Level {
 	return out
 }
 
-// cappedStreamLevels is streamLevels with caps. It translates both before it combines
-// them, so that a cap on one kind of resource cannot raise the level of the other.
+// cappedStreamLevels is streamLevels with caps: the upper bounds that grants for all fabrics impose. It translates both before
+// it combines them, so that a cap on one kind of resource cannot raise the level of the other.
 func cappedStreamLevels(levels, caps map[string]Level) map[string]Level {
 	streamCaps := streamLevels(caps)
 	if streamCaps == nil {

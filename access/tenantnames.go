@@ -15,7 +15,7 @@ import (
 func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
 	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for locations whose version is unknown
 	switch {
-	case feature.Lacks(system.FeatureLevel(), feature.Promises):
+	case feature.Lacks(system.FeatureLevel(), feature.Promises): // this feature includes strong documents
 		return nil, nil
 	case fabric.CodeOf(err) == fabric.UpgradeNeeded:
 		return nil, &fabric.Error{Code: fabric.PromisePending, Index: -1,

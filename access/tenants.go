@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Tenant is an account of the planet (the whole installation): users, keys and fabrics that no other tenant sees. The planet's own tenant
-// is that of the operator, and exists from the start.
+// Tenant is an account of the planet (the whole installation): users, keys and fabrics that no other tenant sees. The planet's
+// own tenant, whose name Access.planet returns, is that of the operator and exists from the start.
 type Tenant struct {
 	Name               string
 	Email, DisplayName string
@@ -108,7 +108,7 @@ func (y Tenancy) gone(tenant string) bool {
 	return err == nil && t == nil && tenant != y.access.planet()
 }
 
-// implicit lists the tenants that have users but were never created, that is, the planet's own.
+// implicit lists the tenants that have users but did not go through Create. That is how the operator's tenant is recognised.
 func (y Tenancy) implicit() ([]string, error) {
 	a := y.access
 	var all, out []string
@@ -167,7 +167,7 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 		return err
 	}
 	if t.Name == AdminTenant {
-		return fmt.Errorf("%w: the name %s is that of the planet", ErrTenantExists, t.Name)
+		return fmt.Errorf("%w: the name %s is reserved for the operator's tenant", ErrTenantExists, t.Name)
 	}
 	_, err := y.Get(t.Name)
 	if err == nil {
@@ -176,7 +176,7 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 	if t.Plan, err = PlansOf(a).CanonicalName(t.Plan); err != nil {
 		return err
 	}
-	return a.freeEmail(t.Email, t.Name, RootUser)
+	return a.freeEmail(t.Email, t.Name, RootUser) // fails if another user has the address
 }
 
 // Create creates a tenant and its user root. provision prepares the tenant's
@@ -213,7 +213,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	}
 	root := User{Tenant: t.Name, Name: RootUser, Email: t.Email, DisplayName: t.DisplayName, Active: true, Extra: value.Object()}
 	t.Active, t.CreatedAt = true, a.clock.WallMs()
-	leftovers, err := y.removals(t.Name) // left by an earlier tenant of that name
+	leftovers, err := y.tenantRemovals(t.Name) // left by an earlier tenant of that name
 	if err != nil {
 		return err
 	}
@@ -310,7 +310,7 @@ func (y Tenancy) Drop(ctx context.Context, name string) error {
 	if _, err := y.Get(name); err != nil {
 		return err
 	}
-	writes, err := y.removals(name)
+	writes, err := y.tenantRemovals(name)
 	if err != nil {
 		return err
 	}
@@ -334,8 +334,8 @@ func removal(collection, key string) fabric.Write {
 	return w
 }
 
-// removals returns the writes that remove the users, keys and roles of a tenant.
-func (y Tenancy) removals(tenant string) (out []fabric.Write, err error) {
+// tenantRemovals returns the writes that remove the users, keys and roles of a tenant.
+func (y Tenancy) tenantRemovals(tenant string) (out []fabric.Write, err error) {
 	a := y.access
 	for collection, key := range map[string]func(value.Value) string{
 		usersCollection: func(doc value.Value) string { return tenant + ":" + text(doc, "user") },

@@ -14,12 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func basic(user, password string) string {
+func basicAuthHeader(user, password string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 }
 
-func nowhere() error { return nil }
+func noTenantSetup() error { return nil }
 
+// Tenants can be created, changed, deactivated and dropped. The installation's own tenant (Config.Home) cannot be deactivated or dropped.
 func TestTenantsComeAndGo(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
@@ -28,16 +29,16 @@ func TestTenantsComeAndGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	acme := Tenant{Name: "acme", Email: "kim@acme.example", Plan: "free", Contact: value.Object(), Metadata: value.Object()}
-	if err := tenants.Create(ctx, acme, "hay", nowhere); err != nil {
+	if err := tenants.Create(ctx, acme, "hay", noTenantSetup); err != nil {
 		t.Fatal(err)
 	}
 	for _, again := range []Tenant{{Name: "acme"}, {Name: "demo"}, {Name: AdminTenant}} {
-		if err := tenants.Create(ctx, again, "x", nowhere); !errors.Is(err, ErrTenantExists) {
+		if err := tenants.Create(ctx, again, "x", noTenantSetup); !errors.Is(err, ErrTenantExists) {
 			t.Errorf("%s again: %v", again.Name, err)
 		}
 	}
-	if err := tenants.Create(ctx, Tenant{Name: "other", Email: "KIM@acme.example"}, "x", nowhere); !errors.Is(err, ErrEmailExists) {
-		t.Errorf("the address of another: %v", err)
+	if err := tenants.Create(ctx, Tenant{Name: "other", Email: "KIM@acme.example"}, "x", noTenantSetup); !errors.Is(err, ErrEmailExists) {
+		t.Errorf("reusing another tenant's e-mail address: %v", err)
 	}
 	key, err := a.CreateKey(ctx, "acme", RootUser, "k", "")
 	if err != nil {
@@ -47,11 +48,11 @@ func TestTenantsComeAndGo(t *testing.T) {
 	if err != nil || id.Tenant != "acme" || id.User != RootUser {
 		t.Fatalf("%+v, %v", id, err)
 	}
-	all := []string{"apikey " + key, "bearer " + token, basic("acme/root", "hay")}
-	check := func(what string, good bool) {
+	headers := []string{"apikey " + key, "bearer " + token, basicAuthHeader("acme/root", "hay")}
+	check := func(what string, wantValid bool) {
 		t.Helper()
-		for _, header := range all {
-			if id, err := a.Authenticate(ctx, header, false); (err == nil) != good || id.Admin() {
+		for _, header := range headers {
+			if id, err := a.Authenticate(ctx, header, false); (err == nil) != wantValid || id.Admin() {
 				t.Errorf("%s: %.20s: %+v, %v", what, header, id, err)
 			}
 		}
@@ -72,19 +73,19 @@ func TestTenantsComeAndGo(t *testing.T) {
 	}
 	gold := "gold"
 	if _, err := tenants.Change(ctx, "acme", TenantChange{Plan: &gold}); !errors.Is(err, ErrPlanNotFound) || err.Error() != "plan not found: gold" {
-		t.Errorf("a plan that there is not: %v", err)
+		t.Errorf("an unknown plan: %v", err)
 	}
 	if _, err := tenants.Change(ctx, "demo", TenantChange{Active: &no}); !errors.Is(err, ErrBadArgument) {
-		t.Errorf("the planet's own is switched off: %v", err)
+		t.Errorf("deactivating the installation's own tenant: %v", err)
 	}
 	if got, err := tenants.Change(ctx, "demo", TenantChange{DisplayName: &acme.Email}); err != nil || !got.Active {
-		t.Errorf("the planet's own: %+v, %v", got, err)
+		t.Errorf("changing the installation's own tenant: %+v, %v", got, err)
 	}
 	if list, err := tenants.All(); err != nil || len(list) != 2 || list[0].Name != "demo" || list[1].Name != "acme" {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if err := tenants.Drop(ctx, "demo"); !errors.Is(err, ErrBadArgument) {
-		t.Errorf("the planet's own is removed: %v", err)
+		t.Errorf("dropping the installation's own tenant: %v", err)
 	}
 	if err := tenants.Drop(ctx, "acme"); err != nil {
 		t.Fatal(err)
@@ -95,7 +96,7 @@ func TestTenantsComeAndGo(t *testing.T) {
 	}
 }
 
-// What another location adds to a tenant while it is removed lets nobody in, and is not that of the next one of that name.
+// A user that another location adds during the removal of its tenant cannot sign in, even after a new tenant takes the same name.
 func TestLeftoversOfATenant(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
@@ -106,27 +107,27 @@ func TestLeftoversOfATenant(t *testing.T) {
 	if err := a.CreateUser(ctx, User{Tenant: "acme", Name: "eve", Active: true, Extra: value.Object()}, "old"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Authenticate(ctx, basic("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
+	if _, err := a.Authenticate(ctx, basicAuthHeader("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("without a tenant: %v", err)
 	}
-	if err := tenants.Create(ctx, Tenant{Name: "acme", Contact: value.Object(), Metadata: value.Object()}, "new", nowhere); err != nil {
+	if err := tenants.Create(ctx, Tenant{Name: "acme", Contact: value.Object(), Metadata: value.Object()}, "new", noTenantSetup); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Authenticate(ctx, basic("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
+	if _, err := a.Authenticate(ctx, basicAuthHeader("acme/eve", "old"), false); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("in the next tenant: %v", err)
 	}
 	if err := tenants.commitRemovalBatches(ctx, []fabric.Write{fabric.NewWrite(fabric.Upsert, tenantsCollection, "ghost", value.Object(field("tenant", value.String("ghost"))))}); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := tenants.Change(ctx, "ghost", TenantChange{DisplayName: new(string)}); err != nil || got.Active {
-		t.Errorf("what is left of a record became active: %+v, %v", got, err)
+		t.Errorf("an incomplete tenant record became active: %+v, %v", got, err)
 	}
 	if a.Home() != "demo" {
-		t.Errorf("the planet is that of %s", a.Home())
+		t.Errorf("the installation's own tenant is %s", a.Home())
 	}
 }
 
-// A user that another location made while its tenant was removed takes nobody's e-mail address.
+// A user that another location adds during the removal of its tenant does not reserve its e-mail address.
 func TestLeftoversHaveNoAddress(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
@@ -138,17 +139,17 @@ func TestLeftoversHaveNoAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	if u, err := a.ByEmail("eve@some.example"); !errors.Is(err, ErrUserNotFound) {
-		t.Errorf("the address is that of %+v, %v", u, err)
+		t.Errorf("the address belongs to %+v, %v", u, err)
 	}
-	if err := tenants.Create(ctx, Tenant{Name: "some", Email: "Eve@some.example", Contact: value.Object(), Metadata: value.Object()}, "new", nowhere); err != nil {
+	if err := tenants.Create(ctx, Tenant{Name: "some", Email: "Eve@some.example", Contact: value.Object(), Metadata: value.Object()}, "new", noTenantSetup); err != nil {
 		t.Fatal(err)
 	}
 	if u, err := a.ByEmail("eve@some.example"); err != nil || u.Tenant != "some" {
-		t.Errorf("the address is that of %+v, %v", u, err)
+		t.Errorf("the address belongs to %+v, %v", u, err)
 	}
 }
 
-// Of several who make one tenant at the same time, one does: the others do not touch what it has.
+// Of several concurrent creations of a tenant, exactly one succeeds, and the others leave its data alone.
 func TestTenantIsMadeOnce(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
@@ -156,23 +157,23 @@ func TestTenantIsMadeOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup
-	var made, placed atomic.Int32
+	var creations, setups atomic.Int32
 	for range 4 {
 		all.Go(func() {
-			err := TenancyOf(a).Create(t.Context(), Tenant{Name: "acme", Contact: value.Object(), Metadata: value.Object()}, "new", func() error { placed.Add(1); return nil })
+			err := TenancyOf(a).Create(t.Context(), Tenant{Name: "acme", Contact: value.Object(), Metadata: value.Object()}, "new", func() error { setups.Add(1); return nil })
 			if err == nil {
-				made.Add(1)
+				creations.Add(1)
 			} else if !errors.Is(err, ErrTenantExists) {
 				t.Error(err)
 			}
 		})
 	}
 	all.Wait()
-	if err := TenancyOf(a).RunIfAbsent("acme", func() error { return errors.New("it drops what a tenant has") }); err != nil {
+	if err := TenancyOf(a).RunIfAbsent("acme", func() error { return errors.New("the callback ran although the tenant exists") }); err != nil {
 		t.Error(err)
 	}
-	if made.Load() != 1 || placed.Load() != 1 {
-		t.Errorf("made %d times, and its place %d times", made.Load(), placed.Load())
+	if creations.Load() != 1 || setups.Load() != 1 {
+		t.Errorf("the tenant was created %d times and set up %d times", creations.Load(), setups.Load())
 	}
 }
 
@@ -185,7 +186,8 @@ func TestTenantName(t *testing.T) {
 	}
 }
 
-// The collections of strong documents must not reach a member of version 0.1.0, which has feature level 1.
+// Tenant names are reserved in strong (single-owner) documents. Their collections must not be replicated to a location of
+// version 0.1.0, which has feature level 1.
 func TestTenantNamesNeedUpgradedMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -208,7 +210,7 @@ func TestTenantNamesNeedUpgradedMembers(t *testing.T) {
 			{tenant: "restarted", claimed: true},
 		} {
 			lowest.Store(step.level)
-			err := tenants.Create(t.Context(), Tenant{Name: step.tenant}, "hay", nowhere)
+			err := tenants.Create(t.Context(), Tenant{Name: step.tenant}, "hay", noTenantSetup)
 			if step.refused && fabric.CodeOf(err) != fabric.PromisePending || !step.refused && err != nil {
 				t.Errorf("%s: %v", step.tenant, err)
 			}

@@ -11,7 +11,7 @@ import (
 	providers "github.com/selvedge-db/selvedge/access/issuer"
 )
 
-// TicketLife is how long a ticket may be redeemed.
+// TicketLife is how long a single-purpose ticket, a short-lived credential for use in a URL, may be redeemed.
 const TicketLife = time.Minute
 
 // Single-purpose tickets have their own JWT issuers, so that they are refused as tokens. One that derives from a ticket for a
@@ -91,10 +91,10 @@ func (a *Access) Redeem(text string) (header, purpose string, err error) {
 	var t ticket
 	err = s.parse(text, "", maxClockSkew, &t)
 	if err == nil && t.Issuer != ticketIssuer && (t.Issuer != scopedTicketIssuer || t.Scope == "") {
-		err = fmt.Errorf("%w: it is for something else", ErrUnauthorized)
+		err = fmt.Errorf("%w: it is another kind of token", ErrUnauthorized)
 	}
 	if err != nil {
-		return "", "", fmt.Errorf("the ticket is not valid, or no longer: request a new one: %w", err)
+		return "", "", fmt.Errorf("the ticket is invalid or has expired: request a new one: %w", err)
 	}
 	id, err := s.current(&t.claims)
 	if err != nil {

@@ -9,12 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// later opens access to the same users at a location whose clock is ahead.
-func later(t *testing.T, a *Access, ms int64) *Access {
+// withClockAhead opens an Access on the same system fabric, with a clock that is ms milliseconds ahead.
+func withClockAhead(t *testing.T, a *Access, ms int64) *Access {
 	t.Helper()
 	return open(t, a.system, func(c *Config) { c.Clock = env.Offset(c.Clock, ms) })
 }
 
+// A ticket is a short-lived token for one purpose. It must be redeemed within a minute for an Authorization header, and cannot be used as one.
 func TestTickets(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -35,16 +36,16 @@ func TestTickets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		inTime, late := later(t, a, 50_000), later(t, a, 70_000)
-		instead, purpose, err := inTime.Redeem(ticket)
+		inTime, late := withClockAhead(t, a, 50_000), withClockAhead(t, a, 70_000)
+		redeemedHeader, purpose, err := inTime.Redeem(ticket)
 		if err != nil || purpose != "reading" {
 			t.Fatalf("redeemed for %q, %v", purpose, err)
 		}
-		if got, err := late.Authenticate(ctx, instead, false); err != nil || got != want {
+		if got, err := late.Authenticate(ctx, redeemedHeader, false); err != nil || got != want {
 			t.Errorf("%.8s: the ticket is %+v's, want %+v: %v", header, got, want, err)
 		}
 		if _, _, err := late.Redeem(ticket); !errors.Is(err, ErrUnauthorized) {
-			t.Errorf("a ticket of more than a minute: %v", err)
+			t.Errorf("a ticket older than a minute: %v", err)
 		}
 		for _, scheme := range []string{"bearer ", "apikey ", ""} {
 			if _, err := a.Authenticate(ctx, scheme+ticket, false); !errors.Is(err, ErrUnauthorized) {
@@ -58,11 +59,11 @@ func TestTickets(t *testing.T) {
 		}
 	}
 	if _, err := a.Ticket(ctx, "", false, "reading"); !errors.Is(err, ErrUnauthorized) {
-		t.Errorf("a ticket for a stranger: %v", err)
+		t.Errorf("a ticket without credentials: %v", err)
 	}
 }
 
-// A ticket is worth no more than the credential that it was made with, before and after it is redeemed.
+// A ticket is valid only as long as the credential that created it, both before and after it is redeemed.
 func TestTicketsEndWithTheirCredential(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -81,16 +82,16 @@ func TestTicketsEndWithTheirCredential(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const almost = int64(TokenLife/1e6) - 30_000
-	old, err := later(t, a, almost).Ticket(ctx, "bearer "+token, false, "")
+	const nearExpiryMs = int64(TokenLife/1e6) - 30_000
+	old, err := withClockAhead(t, a, nearExpiryMs).Ticket(ctx, "bearer "+token, false, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	instead, _, err := later(t, a, almost).Redeem(old)
+	redeemedHeader, _, err := withClockAhead(t, a, nearExpiryMs).Redeem(old)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := later(t, a, almost+100_000).Authenticate(ctx, instead, false); !errors.Is(err, ErrUnauthorized) {
+	if _, err := withClockAhead(t, a, nearExpiryMs+100_000).Authenticate(ctx, redeemedHeader, false); !errors.Is(err, ErrUnauthorized) {
 		t.Errorf("a ticket prolongs a token: %v", err)
 	}
 	other, no := "other", false
@@ -119,7 +120,7 @@ func TestTicketsEndWithTheirCredential(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}
-		instead, _, err := a.Redeem(ticket)
+		redeemedHeader, _, err := a.Redeem(ticket)
 		if err != nil {
 			t.Fatalf("%s: %v", test.name, err)
 		}
@@ -129,8 +130,8 @@ func TestTicketsEndWithTheirCredential(t *testing.T) {
 		if _, _, err := a.Redeem(ticket); !errors.Is(err, ErrUnauthorized) {
 			t.Errorf("%s: the ticket is redeemed: %v", test.name, err)
 		}
-		if _, err := a.Authenticate(ctx, instead, false); !errors.Is(err, ErrUnauthorized) {
-			t.Errorf("%s: what was redeemed is good: %v", test.name, err)
+		if _, err := a.Authenticate(ctx, redeemedHeader, false); !errors.Is(err, ErrUnauthorized) {
+			t.Errorf("%s: the redeemed header is still accepted: %v", test.name, err)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 func TestNewUserInheritsNoKeys(t *testing.T) {
 	t.Parallel()
-	a, ctx := people(t, "ann"), t.Context()
-	b := cutOffCopy(t, a)
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	b := partitionedReplica(t, a)
 	noError(t, a.DropUser(ctx, "t", "ann"))
 	key, err := b.CreateKey(ctx, "t", "ann", "left", "")
 	noError(t, err)

@@ -30,7 +30,7 @@ func (s *Service) openAudit(cfg *Config) *audit.Log {
 		}})
 }
 
-// auditFabric finds the fabric that holds a tenant's audit log. For an unknown tenant it is that of the operator's tenant.
+// auditFabric finds the fabric that holds a tenant's audit log: the tenant's system fabric if this location has its data, and otherwise that of the operator's tenant.
 func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 	if tenant != "" {
 		if f, err := s.planet.Fabric(tenant, SystemFabric); err == nil && f.Here() {
@@ -93,7 +93,7 @@ func (r *Request) auditEntry(op *operation.Spec, collection string, status int) 
 		}
 	}
 	if r.Call.Tenant != e.Tenant {
-		e.Of = r.Call.Tenant
+		e.Of = r.Call.Tenant // the caller acted on another tenant
 	}
 	return e
 }

@@ -35,7 +35,7 @@ func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
 	size := min(len(elements), fabric.ChunkItems)
 	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)}
 	for first := 0; first < len(elements); first += size {
-		b.call.work.GiveWay(ctx)
+		b.call.work.GiveWay(ctx) // let other tenants use the core
 		// A commit that ran into the deadline may still use the slices of its chunk.
 		b.pending.Writes, b.pending.Positions = make([]fabric.Write, 0, size), make([]int, 0, size)
 		for i := first; i < min(first+size, len(elements)); i++ {
@@ -59,7 +59,7 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	}
 	w, err := prepare(b.call.Fabric, b.op.fabric(), b.collection, key, element, b.options)
 	if err == nil && w.Key == "" {
-		w.Fresh, err = b.call.Fabric.NewKey(b.collection)
+		w.Fresh, err = b.call.Fabric.NewKey(b.collection) // generated here, so that the keys sort like the items
 	}
 	if err == nil {
 		b.pending.Writes, b.pending.Positions = append(b.pending.Writes, w), append(b.pending.Positions, position)
@@ -112,11 +112,11 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 	}
 	began := c.work.Now()
 	receipt, err := do(ctx, &chunk)
-	c.work.Exclude(c.work.Now() - began - time.Duration(len(chunk.Writes))*writeCPUEstimate)
+	c.work.Exclude(c.work.Now() - began - time.Duration(len(chunk.Writes))*writeCPUEstimate) // do not charge the wait as CPU time
 	if err != nil {
 		return receipt, err
 	}
-	c.saw(receipt.Vector)
+	c.saw(receipt.Vector) // advances the session token
 	b.pending.Writes, b.pending.Positions = chunk.Writes[:0], chunk.Positions[:0]
 	for i := range receipt.Outcomes {
 		if receipt.Outcomes[i].Decided {
@@ -132,7 +132,7 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 func (b *bulkWrite) fillItem(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
 	c, result, err := b.call, &outcome.Result, b.call.RedactError(outcome.Err)
 	if !outcome.Replayed.IsZero() {
-		c.committed(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
+		c.recordCommit(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
 		if c.isRestricted(b.collection) {
 			redactRevisions(ctx, c, b.collection, result)
 		}
@@ -199,7 +199,7 @@ func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 		part := &calls[i]
 		c.saw(part.seen)
 		c.replayed = c.replayed.Max(part.replayed)
-		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable
+		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable // merge the lanes' consistency flags
 	}
 }
 

@@ -29,7 +29,7 @@ func (c *Call) HolderOf(name string, key bool) Holder {
 	return Holder{Tenant: c.Tenant, Name: name, Key: key}
 }
 
-// Owns reports whether a holder is the calling user, one of that user's API keys, or the key of the request.
+// Owns reports whether a holder is the calling user, the key of the request, or another key of that user. A restricted credential (Less) does not own the user's other keys.
 func (s *Service) Owns(c *Call, h Holder) bool {
 	id := &c.Identity
 	switch {

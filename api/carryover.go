@@ -10,9 +10,9 @@ import (
 // be sent as JSON.
 type Carryover struct {
 	Fabric       routing.Fabric
-	Tracking     Tracking
+	Tracking     Tracking // the settings of query tracking
 	Log          trigger.LogState
-	Transactions []endedTransaction // so that a commit can be repeated
+	Transactions []endedTransaction // recent outcomes, so that a client can retry a commit
 }
 
 type endedTransaction struct {
@@ -23,7 +23,7 @@ type endedTransaction struct {
 
 // TakeCarryover collects the state of a departing fabric. Call it after the fabric's requests are drained and its background tasks have stopped.
 func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
-	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area()
+	area := (&Call{Tenant: f.Tenant, FabricName: f.Name}).area() // the fabric's name in the query engine
 	c := &Carryover{Fabric: f, Tracking: s.queries.Tracking(area), Log: s.Compute.Log(f.Tenant, f.Name).State()}
 	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
 	s.finished.mu.Lock()

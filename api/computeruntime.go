@@ -32,7 +32,7 @@ type ComputeRuntime struct {
 	Rand    env.Rand
 	Logger  *slog.Logger
 	Actions action.Registry
-	// Pipelines has the *pipelinerunner.Runner of each *fabric.Fabric while it runs, so that verbs can ask for its status.
+	// Pipelines maps each *fabric.Fabric to its running *pipelinerunner.Runner, so that API methods can query its status.
 	Pipelines sync.Map
 
 	logs  sync.Map // *trigger.Log by "tenant/fabric"
@@ -76,7 +76,7 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 		Runner: s.Compute.Runner, Log: s.Compute.Log(c.Tenant, c.FabricName), Clock: s.clock})
 }
 
-// RunAs gives a call the identity and the rights of a function, until the caller calls restore.
+// RunAs gives a call the identity and the rights of a function, until the caller calls restore. The identity is the user root, restricted (Less) to the function's roles.
 func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
 	if fn.RunAsCaller { // an action (a function that can wait for other services) may get here long after its caller was checked
 		return func() {}, s.CheckRightsUnchanged(c)

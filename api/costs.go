@@ -39,7 +39,7 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 	out := make([]Cost, len(list))
 	for i, source := range list {
 		cost := Cost{Promise: source.Promise, Text: "local", Counter: source.Counter, Down: source.Down, Up: source.Up}
-		if source.At != 0 {
+		if source.At != 0 { // another location must decide the write
 			cost.Location = state.Names[source.At]
 			cost.Milliseconds = roundTripMs(&state, cost.Location)
 			cost.Text = "home " + distanceText(&cost)
@@ -55,7 +55,7 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 		}
 		out[i] = cost
 	}
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return out, nil
 }
 
@@ -63,18 +63,18 @@ func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]C
 func (c *Cost) describeForQuery(collection string, source *fabric.Cost) {
 	c.Collection = collection
 	switch {
-	case source.Each:
+	case source.Each: // each document has its own owning location
 		c.Text = "at the home of each document; of new ones: " + strings.TrimPrefix(c.Text, "home ")
 	case source.Counter:
 		c.Text, c.Down, c.Up = "local while the rights on each document last", value.Null(), value.Null()
 	}
 }
 
-// explainCosts lists what a query's writes cost here, by collection and promise.
+// explainCosts lists the coordination that a query's writes need at this location, by collection and constraint.
 func (s *Service) explainCosts(ctx context.Context, c *Call, written []string) ([]Cost, error) {
 	out := []Cost{}
 	for _, name := range written {
-		if !c.namesFields(name) { // promises reveal the names of fields
+		if !c.seesFieldNames(name) { // constraints reveal the names of fields
 			continue
 		}
 		costs, err := s.Costs(ctx, c, name, "")

@@ -28,8 +28,7 @@ func parseDefaultLevel(text string, strong bool) (string, error) {
 	return text, nil
 }
 
-// defaultLevel returns the level for a read of a collection whose request names none. Single documents of a strong
-// collection are read at the level strong.
+// defaultLevel returns the consistency level for a read whose request names none. single marks a read by key, which is linearizable (level strong) in a strong collection.
 func defaultLevel(coll *fabric.Collection, single bool) level {
 	if text := coll.Extra[extraConsistency]; text != "" {
 		if l, err := parseLevel(text); err == nil { // else a newer version wrote it

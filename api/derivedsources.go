@@ -5,9 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// checkDeadLetterStream refuses to use a stream that already has other messages for dead
-// letters, unless the caller administers it: reading dead letters takes the right
-// to read their source, so the stream's current readers could lose access.
+// checkDeadLetterStream refuses a non-empty ordinary stream as a dead-letter stream, unless the caller administers it. Reading dead letters needs the right to
+// read their source, so the stream's current readers could lose access.
 func checkDeadLetterStream(c *Call, name string) error {
 	if c.Rights.Collection(name).Right().Has(policy.Admin) {
 		return nil

@@ -16,7 +16,7 @@ import (
 // Issuer is an identity provider whose tokens a fabric trusts.
 type Issuer = issuer.Definition
 
-// EndUsers has the verbs of token issuers and revocations. An end user has a ticket or an issuer's token, and no user record.
+// EndUsers manages a fabric's token issuers and revocations. An end user has no user record, only an issuer's token or a ticket (a short-lived scoped token).
 type EndUsers struct {
 	Service *Service
 	Call    *Call
@@ -33,7 +33,7 @@ func (u EndUsers) Issuers() (map[string]Issuer, error) {
 		return nil, err
 	}
 	all, err := enduser.Issuers(u.Call.Fabric)
-	u.Call.saw(u.Call.Fabric.Seen())
+	u.Call.saw(u.Call.Fabric.Seen()) // advances the session token
 	return all, orNil(err)
 }
 
@@ -93,7 +93,7 @@ func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 // enduser.Registry.Authorize for the exception.
 func (u EndUsers) checkRevocation() error {
 	c := u.Call
-	if err := u.Service.endUsers.Check(&c.Identity, parentName(c.FabricName), parentOf(c.Fabric)); !errors.Is(err, enduser.ErrNotHere) {
+	if err := u.Service.endUsers.Check(&c.Identity, parentName(c.FabricName), parentOf(c.Fabric)); !errors.Is(err, enduser.ErrFabricNotLocal) {
 		return err
 	}
 	return nil
@@ -107,11 +107,11 @@ func (e *Envelope) providerToken() string {
 	return enduser.TokenOf(e.Authorization)
 }
 
-// providerCredential adds the fabric to a provider token. The token names no tenant, so the default is the operator's tenant.
+// providerCredential adds the fabric to a provider token. The tenant defaults to the operator's. followed means that this machine has only a read replica of the fabric.
 func (e *Envelope) providerCredential(s *Service, followed bool) enduser.Credential {
 	tenant, name := cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
 	followed = followed || e.Region != "" && !s.Routes.Runs(tenant, name)
-	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, Followed: followed}
+	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, ReadReplica: followed}
 }
 
 // nativeAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with

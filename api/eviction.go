@@ -8,7 +8,7 @@ import (
 // Eviction asks to remove locations from the whole installation (the planet).
 type Eviction struct {
 	Locations []string
-	Replace   bool // move their anchor role (see EvictedFabric.NewAnchor) elsewhere, and keep their fabrics for new locations of the same names
+	Replace   bool // keep their fabrics for new locations of the same names, and move only the coordination of membership elsewhere
 	DryRun    bool // change nothing
 }
 
@@ -25,8 +25,8 @@ func (s *Service) EvictFromPlanet(ctx context.Context, c *Call, e Eviction) ([]E
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return nil, err
 	}
-	if c.Tenant != s.access.Home() {
-		return nil, Fail(Forbidden, "this evicts from the fabrics of all tenants: ask in the planet's own tenant")
+	if c.Tenant != s.access.Home() { // Home is the operator's tenant
+		return nil, Fail(Forbidden, "this evicts from the fabrics of all tenants: send the request to the operator's tenant")
 	}
 	if e.Locations = slices.Compact(slices.Sorted(slices.Values(e.Locations))); len(e.Locations) == 0 {
 		return nil, Fail(BadParameter, "locations is empty: name the locations to evict")

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// cancellingPlanet ends the request while the drop of a fabric commits.
+// cancellingPlanet is a stub of the cluster that cancels the request while the drop of a fabric commits.
 type cancellingPlanet struct {
 	Planet
 	cancel context.CancelFunc

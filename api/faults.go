@@ -15,7 +15,7 @@ type FaultRange = faults.Range
 // RequestDelivery is one attempt to send an outgoing HTTP request of a function or pipeline.
 type RequestDelivery = requests.Delivery
 
-// Worker is one function or pipeline, as one caller sees it. It has the verbs that both kinds share.
+// Worker is one function or pipeline, as one caller sees it. It has the operations that both kinds share.
 type Worker struct {
 	call *Call
 	env  compute.Env
@@ -25,7 +25,7 @@ type Worker struct {
 // FindWorker reads the definition of a function or pipeline.
 type FindWorker func(context.Context) (faults.Owner, []RequestDelivery, error)
 
-// NewWorker returns the verbs for the function or pipeline that find reads.
+// NewWorker returns the Worker for the function or pipeline that find reads.
 func NewWorker(env compute.Env, c *Call, find FindWorker) Worker { return Worker{c, env, find} }
 
 // Deliveries returns the latest attempts of this location to send the worker's requests, the newest first.
@@ -44,7 +44,7 @@ func (w Worker) RetryFaults(ctx context.Context, bounds FaultRange) (faults.Resu
 		return faults.Result{}, err
 	}
 	result, err := faults.Retry(ctx, w.env, owner, bounds)
-	w.call.saw(w.call.Fabric.Seen())
+	w.call.saw(w.call.Fabric.Seen()) // advances the session token
 	return result, err
 }
 

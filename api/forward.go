@@ -32,8 +32,8 @@ type remote struct {
 	affinity  forwarding.Affinity
 }
 
-// route returns nil if a call may use the local copy of its fabric, after waiting until that copy has everything that forwarded calls have returned. Otherwise it
-// fails, and sets c.remote if the call can be forwarded.
+// route returns nil if a call may use the local copy of its fabric, after waiting until that copy is as new as the replies to earlier forwarded calls. Otherwise
+// it fails, and sets c.remote if the call can be forwarded.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded, c.remote = e.Routing.Forwarded, nil
 	if !e.Data || s.forwarders == nil {
@@ -44,7 +44,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 		return nil
 	}
 	if c.Identity.Tenant != "" { // callers of public functions have no rights
-		if err := s.entitle(c); err != nil {
+		if err := s.entitle(c); err != nil { // loads the caller's rights
 			return err
 		}
 	}
@@ -123,8 +123,8 @@ func (r *Request) forwardContext() (context.Context, context.CancelFunc) {
 // Report adds the call's version vector, and the cursor or transaction that it has opened, to the reply to a forwarded request.
 func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen, c.opened }
 
-// effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides this location's local
-// collections and the materialized queries over them, because their documents do not exist where the client asked.
+// effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides unreplicated (local) collections and the
+// materialized queries over them, because their documents do not exist at the location that the client contacted.
 func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 	global := parentOf(c.Fabric)
 	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights))

@@ -12,14 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// PartitionInfo describes a partition of a global subscription, which one location owns at a time.
+// PartitionInfo describes a partition of a global subscription (a consumer group that spans all locations). One location at a time owns each partition.
 type PartitionInfo struct {
 	Name          string
 	Home          string // the location that owns it
 	Backlog       int64  // messages that are not acknowledged, as far as this location knows
 	BlockedReason string // why no location can handle it now; empty if one can
 
-	State pipelinerunner.Status // set by the verbs of pipelines
+	State pipelinerunner.Status // set only for pipelines
 	ID    string                // its stored name; for the partition of one location's messages, Name is that location's name instead
 }
 
@@ -75,11 +75,11 @@ func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 		out.Backlog += backlogs[i]
 		out.Consumers += coordinator.Subscriptions().Consumers(status.Key)
 		if status.Term == "" && backlogs[i] == 0 {
-			continue // no location has needed it yet
+			continue // the partition is empty, and no location has claimed it yet
 		}
 		home, _ := members.ByOrigin(status.Home)
 		info := PartitionInfo{Name: p.Name, ID: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
-		if p.Origin != 0 {
+		if p.Origin != 0 { // the partition holds the messages that one location published
 			info.Name = state.Names[p.Origin]
 		}
 		out.Partitions = append(out.Partitions, info)

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// ScopeGlobal is the SubscriptionSpec.Scope of a subscription that all locations share.
+// ScopeGlobal is the SubscriptionSpec.Scope of a subscription that all locations share, like a consumer group. One location at a time owns each of its partitions.
 const ScopeGlobal = stream.ScopeGlobal
 
 const maxDeclareAttempts = 5
@@ -63,7 +63,7 @@ func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptio
 	if err := s.admitDeadLetters(c, &spec); err != nil {
 		return err
 	}
-	if g.Spec = spec; g.Stored() {
+	if g.Spec = spec; g.IsStored() {
 		return s.storeGlobal(ctx, c, g)
 	}
 	if err := createSubscription(ctx, c, ref, func() error { return s.storeGlobal(ctx, c, g) }); err != nil {
@@ -75,7 +75,7 @@ func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptio
 
 // seekGlobal sets where a global subscription begins, by default FromLatest.
 func (s Streams) seekGlobal(ctx context.Context, c *Call, g *partition.Subscription, from string) error {
-	if err := reserved.Ensure(ctx, c.Fabric, reserved.Slices); err != nil {
+	if err := reserved.Ensure(ctx, c.Fabric, reserved.Slices); err != nil { // the system collection for the state of partitions
 		return err
 	}
 	v, coll, err := g.Log.Open()
@@ -89,13 +89,13 @@ func (s Streams) seekGlobal(ctx context.Context, c *Call, g *partition.Subscript
 	if err := g.Seek(v, coll, cmp.Or(from, FromLatest), s.service.rand); err != nil {
 		return err
 	}
-	return c.settle(ctx, v)
+	return c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // storeGlobal commits a declaration. It fails with WriteConflict if another location has changed it since it was read.
 func (s Streams) storeGlobal(ctx context.Context, c *Call, g *partition.Subscription) error {
 	w, err := g.Write()
-	if err == nil && !g.Stored() {
+	if err == nil && !g.IsStored() {
 		err = s.admitGlobal(c, g.Log)
 	}
 	if err == nil && g.Spec.DeadLetter != "" {
@@ -109,7 +109,7 @@ func (s Streams) storeGlobal(ctx context.Context, c *Call, g *partition.Subscrip
 		return Fail(WriteConflict, "another location has just declared the subscription %s: try again", quote(g.Name))
 	}
 	if err == nil {
-		c.committed(&receipt)
+		c.recordCommit(&receipt)
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (s Streams) RemoveGlobal(ctx context.Context, c *Call, g *partition.Subscri
 	if err != nil {
 		return AsError(stream.Translate(err))
 	}
-	c.committed(&receipt)
+	c.recordCommit(&receipt)
 	return nil
 }
 

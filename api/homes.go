@@ -26,7 +26,7 @@ func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (st
 	if err != nil {
 		return "", err
 	}
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return names(home), nil
 }
 
@@ -38,7 +38,7 @@ func (s *Service) MoveHome(ctx context.Context, c *Call, collection, key, locati
 	return s.after(c, c.Fabric.Promises().MoveHome(ctx, collection, key, location))
 }
 
-// Homes summarises the homes of the documents of a strong collection, that is, one whose documents have homes.
+// Homes summarises which locations own the documents of a strong collection, in which each document has a single writer.
 type Homes struct {
 	Home  string // the declared rule for homes
 	Owner string // the home of all documents that were not moved
@@ -57,7 +57,7 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	if !ok {
 		return out, Fail(CollectionNotFound, "%s", quote(collection))
 	}
-	if coll.DefinitionOnly() {
+	if coll.DefinitionOnly() { // its rows are stored in regions
 		return out, Fail(WrongScope, "each region has its own homes of %s", quote(collection))
 	}
 	names, err := s.locationNames(c)

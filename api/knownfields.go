@@ -16,7 +16,7 @@ const (
 // likely typos. It waits for nothing, and returns nil to a caller who may not know all of them.
 func (r *ImportRequest) KnownFields(c *Call) []string {
 	collection := r.Collection
-	if c.open(collection) != nil || !c.namesFields(collection) {
+	if c.open(collection) != nil || !c.seesFieldNames(collection) { // checks the caller's access
 		return nil
 	}
 	v, rights, err := openView(c.Fabric, c.Rights)

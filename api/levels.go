@@ -82,11 +82,11 @@ func (s *Service) catchUp(ctx context.Context, c *Call, l level) error {
 	if !errors.As(err, &unmet) {
 		return err
 	}
-	known := "is not known"
+	ageText := "is not known"
 	if unmet.AgeMs >= 0 {
-		known = fmt.Sprintf("is %s old", time.Duration(unmet.AgeMs)*time.Millisecond)
+		ageText = fmt.Sprintf("is %s old", time.Duration(unmet.AgeMs)*time.Millisecond)
 	}
-	return replicationTimeout(err, "this location cannot show data that is at most %s old: what it has of %s %s", l.maxAge, locationNames(unmet), known)
+	return replicationTimeout(err, "this location cannot show data that is at most %s old: what it has of %s %s", l.maxAge, locationNames(unmet), ageText)
 }
 
 // awaitLocations waits for other locations. While it waits, the request gives up its share of the processor.
@@ -95,15 +95,15 @@ func awaitLocations(ctx context.Context, s *Service, c *Call, want replication.W
 	return err
 }
 
-// needsOtherLocations reports whether the reply has to wait for other locations.
+// needsOtherLocations reports whether the reply may have to wait for other locations, because of its consistency level, its durability or an open transaction (c.joined).
 func (c *Call) needsOtherLocations() bool {
 	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil
 }
 
-// awaitDurability waits until as many locations as the request asked for have what the reply shows, or what the request wrote.
+// awaitDurability waits until the data that the request read or wrote has reached as many locations as it asked for. c.system tracks a write to the system fabric.
 func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) error {
 	if c.joined != nil {
-		return confirmJoined(ctx, c, wrote)
+		return confirmTransactionReads(ctx, c, wrote)
 	}
 	var err error
 	if c.system != nil {
@@ -114,7 +114,7 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 	}
 	var unmet *replication.Unmet
 	if c.stable {
-		err := awaitLocations(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere})
+		err := awaitLocations(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere}) // c.seen is the version vector of the reply
 		if errors.As(err, &unmet) && wrote {
 			return writeTimeout(c, err, "this is not at every location yet: waited for %s. What the request wrote is committed and not undone", locationNames(unmet))
 		}
@@ -142,7 +142,7 @@ func durabilityVector(c *Call) clock.Vector {
 	if c.copies > 2 {
 		return all.Max(c.replayed)
 	}
-	self := c.self()
+	self := c.localOrigin()
 	return c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: all.At(self)}))
 }
 
@@ -151,7 +151,7 @@ const repeatCommitHelp = "Repeat PUT /transaction/ID: a transaction is committed
 
 // writeTimeout is the timeout error for a write that is committed. It says how to wait longer.
 func writeTimeout(c *Call, cause error, format string, args ...any) error {
-	if c.commits {
+	if c.commits { // the call commits an interactive transaction
 		return AsError(replicationTimeout(cause, format+"; to keep waiting, repeat the commit", args...)).WithHelp(repeatCommitHelp)
 	}
 	return replicationTimeout(cause, format+"; to keep waiting, repeat it with the same Idempotency-Key", args...)
@@ -168,8 +168,8 @@ func locationNames(u *replication.Unmet) string {
 	return strings.Join(u.Locations, ", ")
 }
 
-// committed records a commit for the session token and for awaitDurability.
-func (c *Call) committed(r *fabric.Receipt) {
+// recordCommit records a commit for the session token and for awaitDurability.
+func (c *Call) recordCommit(r *fabric.Receipt) {
 	c.saw(r.Vector)
 	if r.Replayed {
 		c.replayed = c.replayed.Max(clock.VectorOf(clock.Row{Origin: r.Stamp.Origin, Time: r.Stamp.Time}))

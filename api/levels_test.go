@@ -12,8 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestRepeatedItemsCount: a bulk call that is repeated waits until several locations have what was written the first time,
-// as a call with one document does.
+// A bulk call that is retried with the same idempotency key records the version vector of the original writes, as a single write does, so that it can wait until other locations have them.
 func TestRepeatedItemsCount(t *testing.T) {
 	t.Parallel()
 	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
@@ -46,10 +45,10 @@ func TestRepeatedItemsCount(t *testing.T) {
 			return c.replayed
 		}
 		if v := write(); len(v) > 0 {
-			t.Errorf("the first call of %d items repeats %s", n, v)
+			t.Errorf("the first call of %d items replays %s", n, v)
 		}
 		if v := write(); len(v) == 0 {
-			t.Errorf("the second call of %d items repeats nothing", n)
+			t.Errorf("the second call of %d items replays nothing", n)
 		}
 	}
 }

@@ -22,8 +22,8 @@ type (
 	LiveMessage = livequery.Message
 )
 
-// Live opens a query whose result follows the data until ctx ends. Unless every is 0, the query also runs at that
-// interval, because the result of some queries depends on the time.
+// Live opens a live query, which reports each change of its result until ctx ends. Unless every is 0, the query also runs at that interval, because the result of
+// some queries depends on the time.
 func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.Duration) (*LiveQuery, error) {
 	if every != 0 && every < time.Second {
 		return nil, Fail(BadParameter, "every is %s, the minimum is 1s; changes of the data are reported without it", every)
@@ -61,7 +61,7 @@ func (l *liveCaller) Watch(ctx context.Context) (context.Context, context.Cancel
 	return l.rights.Watch(ctx)
 }
 
-func (l *liveCaller) SeesAll(collection string) bool {
+func (l *liveCaller) CanReadAll(collection string) bool {
 	return l.call.Rights == nil || l.call.Rights.Collection(collection).SeesAll()
 }
 
@@ -71,7 +71,7 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 	defer l.call.work.BeginPart(ctx, &call.work)()
 	call.Rights = l.rights.WithSource(nil) // freezes the rights, because clients with the same livequery.Scope share the result
 	request := l.request
-	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error {
+	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error { // the callback authorises each collection
 		if write {
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
@@ -106,12 +106,12 @@ func (l *liveCaller) checkScope(collection string) error {
 	return err
 }
 
-func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
+func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) { // what incremental evaluation needs; false if it cannot be used
 	callerCtx, budget := l.callerCtx, l.call.work.Budget
 	s, rights, tenant := l.service, l.rights, l.call.Tenant
-	return circuitrunner.Env{Engine: s.queries, Area: l.call.area(),
-			Show: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
-			Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
+	return circuitrunner.Env{Engine: s.queries, FabricKey: l.call.area(),
+			FilterDocument: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
+			AcquireCPU: func(ctx context.Context) (rows.Turn, func(time.Duration)) { // waits for a core, and charges the tenant
 				w := &metering.Work{}
 				if s.tenants.BeginBackground(ctx, w, tenant); callerCtx.Err() == nil { // the incremental query may outlive the caller that began it
 					w.Budget = budget

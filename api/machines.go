@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// A location's lead machine is its owner. Each fabric runs on one machine, and the others have a read-only (followed) copy: see package routing.
+// In a location of several machines, the leader is called the owner. Each fabric runs on one machine, and the others have a read replica (a followed copy): see package routing.
 
 // authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour if the request cannot run on this machine now.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
@@ -21,7 +21,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	}
 	needsFabric := e.providerToken() != "" // the keys that verify the token are in the fabric, which may be moving
 	if needsFabric {
-		c.Tenant = cmp.Or(e.Tenant, s.access.Home())
+		c.Tenant = cmp.Or(e.Tenant, s.access.Home()) // the default is the operator's tenant
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
@@ -36,8 +36,8 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	if err := r.enterRoute(need); err != nil {
 		return err
 	}
-	c.followed = need == routing.Contents && r.Visit.Followed
-	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
+	c.followed = need == routing.NeedReadable && r.Visit.Followed
+	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort // try the query on the replica, and forward it if that fails
 	var err error
 	if needsFabric {
 		err = s.Begin(ctx, c, e)
@@ -73,7 +73,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
 		return Fail(ReadOnly, "this machine is still opening fabric %q: repeat the request", c.FabricName)
 	}
-	return cmp.Or(r.enterRoute(routing.Running), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
+	return cmp.Or(r.enterRoute(routing.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
 }
 
 // deferToOwner sends a refused request to the owner machine, which counts the failed logins of the whole location.
@@ -96,7 +96,7 @@ func (r *Request) routingNeed() routing.Need {
 	e := r.Envelope
 	switch r.Operation.Machine {
 	case operation.OnOwner, operation.OnOwnerRecalling:
-		return routing.Settings
+		return routing.NeedOwnerCopy
 	case operation.OnAnyMachineIfShort:
 		if !r.Replayable {
 			break
@@ -104,10 +104,10 @@ func (r *Request) routingNeed() routing.Need {
 		fallthrough
 	case operation.OnAnyMachine:
 		if r.Transaction == "" && r.Placement == nil && e.Durability == "" && !e.Routing.Forwarded && isLocalConsistency(e.Consistency) {
-			return routing.Contents
+			return routing.NeedReadable
 		}
 	}
-	return routing.Running
+	return routing.NeedWritable
 }
 
 // canUseFollowedCopy reports whether a read-only copy can serve the collection or, for a query, graphs and saved queries.

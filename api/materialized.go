@@ -17,7 +17,7 @@ import (
 // The rows of a materialized query (a view, in the names below) are maintained as the documents of a collection. Its definition replicates with the fabric,
 // and each location computes the rows (package matview).
 
-// Upkeep is the state of a materialized query at one location.
+// Upkeep is the maintenance state of a materialized query at one location.
 type Upkeep = matview.State
 
 // maxMaterialized is how many materialized queries a fabric can have.
@@ -26,9 +26,9 @@ const maxMaterialized = 64
 // viewBuildTimeout is how long a request waits for rows to be built or dropped. The work continues after that.
 const viewBuildTimeout = 2 * time.Second
 
-// UpkeepTurn waits until background work may use a processor core. The tenant pays
+// BeginBackgroundWork waits until background work may use a processor core. The tenant pays
 // for it as for a request. The returned function ends the work; its argument is the time that is already charged.
-func UpkeepTurn(ctx context.Context, s *Service, tenant string) (rows.Turn, func(charged time.Duration)) {
+func BeginBackgroundWork(ctx context.Context, s *Service, tenant string) (rows.Turn, func(charged time.Duration)) {
 	w := &metering.Work{}
 	s.tenants.BeginBackground(ctx, w, tenant)
 	return w.Tenant, func(charged time.Duration) {
@@ -127,7 +127,7 @@ func waitBriefly(ctx context.Context, c *Call, wait func(context.Context) error)
 // the rows are visible to every user with a right on the materialized query.
 func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string) error {
 	request := QueryRequest{Text: text}
-	_, err := s.queries.Explain(ctx, s.asked(c, &request, func(collection string, write bool) error {
+	_, err := s.queries.Explain(ctx, s.asked(c, &request, func(collection string, write bool) error { // the callback authorises each collection
 		if write {
 			return Fail(BadParameter, "materialized: the query writes to %s, and a materialized query only reads", quote(collection))
 		}
@@ -154,7 +154,7 @@ func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string)
 
 // checkDynamicReads requires the right to read the whole fabric for a query whose collections are known only at run time.
 func checkDynamicReads(c *Call, plan *materialized.Plan) error {
-	if plan.Everything || plan.Traverses {
+	if plan.ReadsAnyCollection || plan.Traverses {
 		return requireFullFabricRead(c)
 	}
 	return nil
@@ -191,7 +191,7 @@ func viewsNaming(f *fabric.Fabric, collection string) (names []string) {
 func viewsReading(f *fabric.Fabric, collections ...string) (names []string) {
 	listed := func(name string) bool { return slices.Contains(collections, name) }
 	for name, d := range matview.Definitions(f) {
-		if plan, err := materialized.Analyse(d.Query); err != nil || plan.Everything || plan.Traverses || slices.ContainsFunc(plan.Reads, listed) {
+		if plan, err := materialized.Analyse(d.Query); err != nil || plan.ReadsAnyCollection || plan.Traverses || slices.ContainsFunc(plan.Reads, listed) {
 			names = append(names, name)
 		}
 	}
@@ -231,7 +231,7 @@ func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collect
 	return defineView(ctx, s, c, coll.Name, *p.Materialized)
 }
 
-// addViewState fills in the state of a materialized query. It leaves other collections alone.
+// addViewState fills in the maintenance state (info.Upkeep) of a materialized query, and redacts its diagnostics if the caller may not see the query. It ignores other collections.
 func addViewState(s *Service, c *Call, info *CollectionInfo) {
 	if info.Upkeep == nil {
 		return
@@ -254,8 +254,8 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 // viewCatchUpTimeout is how long a read without a session token waits for a materialized query to catch up.
 const viewCatchUpTimeout = time.Second
 
-// awaitViews waits until the named materialized queries include all that this location had at the time of the call. A read without a session token waits at most
-// viewCatchUpTimeout, and then gets stale rows.
+// awaitViews waits until the named materialized queries reflect every write that this location had applied at the time of the call. A read without a session token
+// (c.seen is empty) waits at most viewCatchUpTimeout, and then gets stale rows.
 func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error {
 	views := viewsOf(s, c)
 	if len(names) == 0 || views == nil {
@@ -277,7 +277,7 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error 
 	return orNil(err)
 }
 
-// waitsForViews reports whether the caller waits for materialized queries to catch up.
+// waitsForViews reports whether the caller waits for materialized queries to catch up: it does at the session level or above, outside a transaction.
 func waitsForViews(c *Call) bool { return c.level.session && c.joined == nil }
 
 // staleView returns name in a list if it is a materialized query that the caller has to wait for.

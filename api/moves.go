@@ -42,7 +42,7 @@ func (l *fabricLeases) addPull(f routing.Fabric, messages []stream.LeasedMessage
 	l.pulls[f] = pulls
 }
 
-// Any implements routing.Leases.
+// Any implements routing.Leases. It reports whether a client holds a cursor, a transaction or pulled messages in the fabric.
 func (l *fabricLeases) Any(f routing.Fabric) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +50,7 @@ func (l *fabricLeases) Any(f routing.Fabric) bool {
 		slices.ContainsFunc(l.pulls[f], func(h stream.Holder) bool { return !pullEnded(h) })
 }
 
-// Drop implements routing.Leases.
+// Drop implements routing.Leases. It discards the fabric's leases and its cached query state.
 func (l *fabricLeases) Drop(f routing.Fabric) {
 	l.service.cursors.Evict(leasesIn(f))
 	l.service.transactions.Evict(leasesIn(f))

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// follower is the source of a change feed. It yields changes in the order in which this location applied them or, at the consistency level stable, in the order that all locations share.
+// follower is the source of a change feed. It yields changes in local apply order or, at the consistency level stable, in one global order once all locations have them.
 type follower interface {
 	Next(ctx context.Context) (fabric.Message, error)
 }
@@ -37,7 +37,7 @@ func (f *Feed) Position() string {
 	if f.ordered == nil {
 		return ""
 	}
-	return f.memberships.Mark(f.ordered.Token())
+	return f.memberships.Mark(f.ordered.Token()) // adds a digest of the attributes that the reader's roles look up
 }
 
 // appendOperations appends the operations of a transaction on a document, as JSON.
@@ -52,7 +52,7 @@ func appendOperations(dst []byte, all []fabric.Operation) []byte {
 			path[i] = value.String(name)
 		}
 		members := []value.Member{{Name: "type", Value: value.String(op.Type)}, {Name: "path", Value: value.Array(path...)}}
-		if !op.Bare {
+		if !op.Bare { // a bare operation has no value
 			members = append(members, value.Member{Name: "value", Value: op.Value})
 		}
 		dst = value.AppendJSON(append(dst, separator), value.Object(members...))

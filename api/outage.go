@@ -8,15 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// FailFast marks a request whose caller has set no deadline. It is refused within a second when a location that must decide it is known
-// to be unreachable.
+// FailFast marks a request whose caller has set no deadline. Such a request fails within a second if it needs a location that is known to be unreachable.
 func FailFast(ctx context.Context) context.Context { return fabric.FailFast(ctx) }
 
-// awaitHomes waits until this location has everything that the homes of a
-// strong read have acknowledged. A home is the one location that may write a
-// strong document. awaitHomes also returns nil when a home was evicted and replaced:
-// callers look up the homes again after each wait, and then wait for the
-// successor.
+// awaitHomes implements the barrier of a linearizable (strong) read: it waits until this location has applied every write that the documents' homes have
+// acknowledged. A home is the one location that may write a document. awaitHomes also returns nil when a home was evicted and replaced (ErrInherited): callers
+// look up the homes again after each wait, and then wait for the successor.
 func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) error {
 	waitCtx, stop := c.Fabric.Promises().WithHomesReachable(ctx, d.homes)
 	defer stop()
@@ -38,7 +35,7 @@ func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) er
 		"Selvedge-Consistency: session shows what is here", quote(d.collection), locationNames(unmet))
 }
 
-// Synchronize waits until all locations have this one's writes, and it has theirs. unreachable names those that do not answer.
+// Synchronize waits until this location's writes have replicated to all others, and then until their writes have arrived here. unreachable names the locations that do not answer.
 func (s *Service) Synchronize(ctx context.Context, c *Call) (unreachable string, err error) {
 	ctx, stop := c.Fabric.Promises().WithHomesReachable(FailFast(ctx), nil)
 	defer stop()

@@ -26,7 +26,7 @@ var roleRights = map[operation.Right]policy.Right{operation.Read: policy.Read, o
 func (r *Request) authorize(op *operation.Spec, resource string) error {
 	c := r.Call
 	switch {
-	case op.Scope == operation.OfOwn: // only the verb knows the owner
+	case op.Scope == operation.OfOwn: // only the handler knows who owns the resource
 	case op.Right == operation.Root && !c.Identity.Root():
 		return Fail(Forbidden, "only the user root may do this")
 	case op.Right == operation.Planet && !c.Identity.Admin():
@@ -110,7 +110,7 @@ func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 			info.Promised.States[i].Broken = schema.Violations{}
 		}
 	}
-	if c.namesFields(coll.Name) {
+	if c.seesFieldNames(coll.Name) {
 		return info
 	}
 	info.Schema, info.TimeSeries, info.CRDT, info.Indexes = value.Null(), value.Null(), value.Object(), nil
@@ -118,8 +118,8 @@ func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 	return info
 }
 
-// namesFields reports whether the caller may know the names of all fields of a collection.
-func (c *Call) namesFields(collection string) bool {
+// seesFieldNames reports whether the caller may know the names of all fields of a collection.
+func (c *Call) seesFieldNames(collection string) bool {
 	if c.Rights == nil {
 		return true
 	}
@@ -202,7 +202,7 @@ func (s *Service) countVisible(ctx context.Context, c *Call, name string) (int64
 	}
 	n, err := state.Count(coll)
 	if err == nil {
-		err = state.Settle(ctx)
+		err = state.Settle(ctx) // waits until the snapshot is durable
 	}
 	return n, orNil(err)
 }
@@ -212,7 +212,7 @@ func (c *Call) isRestricted(collection string) bool {
 	return c.Rights != nil && !c.Rights.Collection(collection).Whole()
 }
 
-// requireUnrestricted refuses a caller who is limited to some rows or fields, for verbs that affect a whole collection.
+// requireUnrestricted refuses a caller who is limited to some rows or fields, for operations that affect a whole collection.
 func requireUnrestricted(c *Call, collection string) error {
 	if c.isRestricted(collection) {
 		return Fail(Forbidden, "the right to all rows and fields of %s is missing: a role restricts the caller to some, and this operation needs all", quote(collection))
@@ -220,7 +220,7 @@ func requireUnrestricted(c *Call, collection string) error {
 	return nil
 }
 
-// requireFullRead refuses a caller who cannot read all rows and fields, for verbs that reveal a whole collection.
+// requireFullRead refuses a caller who cannot read all rows and fields, for operations that reveal a whole collection.
 func (c *Call) requireFullRead(collection string) error {
 	if err := c.may(collection, policy.Read); err != nil {
 		return err
@@ -260,7 +260,7 @@ func filterDocument(rights *policy.Rights, doc *Document) bool {
 	return visible
 }
 
-// view returns the transaction, filtered by the caller's rights.
+// view returns the open transaction that the call has joined, filtered by the caller's rights.
 func (j *joined) view() rows.Transaction {
 	if j.limited == nil {
 		if j.limited = j.state; j.rights != nil {
@@ -297,7 +297,7 @@ func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transact
 	return c.commitMetered(ctx, t)
 }
 
-// commitMetered commits without checking rights. While it waits, the caller holds no processor turn and is not charged.
+// commitMetered commits without checking rights. While it waits, the caller gives up its processor core and is not charged.
 func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.Receipt, error) {
 	began := c.work.Now()
 	if c.work.Tenant != nil {
@@ -308,7 +308,7 @@ func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.
 	if err != nil {
 		return receipt, c.RedactError(err)
 	}
-	c.committed(&receipt)
+	c.recordCommit(&receipt)
 	return receipt, nil
 }
 
@@ -385,7 +385,7 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 // transaction, so that package guard checks each write.
 func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Transaction) (fabric.Receipt, error) {
 	if t.Idempotency != "" {
-		receipt, committed, err := c.Fabric.Repeated(t.Idempotency)
+		receipt, committed, err := c.Fabric.Repeated(t.Idempotency) // looks up an earlier commit with this key
 		if err != nil {
 			return receipt, err
 		}
@@ -398,7 +398,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 			return replayReceipt(ctx, c, t.Writes, receipt)
 		}
 	}
-	if t.Repeated {
+	if t.Repeated { // the caller wants only the result of an earlier commit
 		return fabric.Receipt{}, Fail(DocumentNotFound, "the request was not committed before")
 	}
 	var out fabric.Receipt
@@ -427,7 +427,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	out.Stamp = tx.Receipt().Stamp
 	for i := range out.Results {
 		r := &out.Results[i]
-		r.Rev, r.Old, r.New = string(revise([]byte(r.Rev))), revise(r.Old), revise(r.New)
+		r.Rev, r.Old, r.New = string(revise([]byte(r.Rev))), revise(r.Old), revise(r.New) // fills in the revisions that the commit assigned
 	}
 	return out, nil
 }

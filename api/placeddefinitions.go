@@ -19,7 +19,7 @@ func (Declarations) parent(c *Call) placed.Parent {
 	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
 }
 
-// Check refuses new promises that existing documents break, and for a placed collection also new bounded counters on fields that are in use.
+// Check refuses new constraints that existing documents violate. For a placed collection (DefinitionOnly in the parent) it also refuses new bounded counters on fields in use.
 func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		return d.regions.Check(ctx, d.parent(c), coll, change)
@@ -45,7 +45,7 @@ func (d Declarations) awaitIndex(ctx context.Context, c *Call, name string, x *I
 	}
 }
 
-// describe fills in the states that regions report. Without it, a placed collection has pending promises and unfilled indexes.
+// describe fills in the states that regions report. Without it, a placed collection appears to have pending constraints and unbuilt indexes.
 func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, infos []CollectionInfo) {
 	var placedCollections []*fabric.Collection
 	for i := range infos {

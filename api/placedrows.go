@@ -62,7 +62,7 @@ func (p *PlacedRows) Admit(name string) error {
 
 // DelegateWaitsToRegions turns off the parent's consistency and durability waits. Each part of the request waits in its region.
 func (p *PlacedRows) DelegateWaitsToRegions() {
-	p.call.stable, p.call.copies, p.call.newest = false, 0, true
+	p.call.stable, p.call.copies, p.call.newest = false, 0, true // newest: a strong read counts as satisfied
 }
 
 // CheckKeyValues fails unless this is a key-value collection.
@@ -161,7 +161,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 	return strings.Fields(string(reply)), orNil(err)
 }
 
-// servePublish is PlacedRows.Publish at a location of the region. The location that has the connection has checked the caller's rights.
+// servePublish handles PlacedRows.Publish at a location of the region. The location that holds the client's connection has already checked the caller's rights.
 func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
 	info, err := s.Find(c, in.Region)

@@ -30,7 +30,7 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 		return err
 	}
 	regions := Regions{s, c}.List()
-	for _, name := range p.Here {
+	for _, name := range p.Here { // the regions that the placement names
 		if !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
 			return Fail(RegionNotFound, "%s; create it before the collection", quote(name))
 		}

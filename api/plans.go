@@ -15,7 +15,7 @@ import (
 func limitsByPlan(plans access.Plans, tenant string, log *slog.Logger) *TenantLimits {
 	plan, hasPlan, err := plans.Of(tenant)
 	if err != nil && log != nil {
-		log.Warn("the plan of a tenant cannot be read: it has the limits of tenants without one", "tenant", tenant, "error", err)
+		log.Warn("the plan of a tenant cannot be read: using the limits for tenants without a plan", "tenant", tenant, "error", err)
 	}
 	if !hasPlan {
 		return nil
@@ -76,7 +76,7 @@ func collectionsOf(f *fabric.Fabric) (n int64) {
 	return n
 }
 
-// checkCountLimit refuses to create something of which the tenant has reached its limit. The installation's administrator is exempt.
+// checkCountLimit refuses a creation if the tenant has reached the named limit, such as "collections". The installation's administrator is exempt.
 func checkCountLimit(s *Service, c *Call, name string, count func() int64) error {
 	if c.Identity.Admin() {
 		return nil

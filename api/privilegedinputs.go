@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
-// Functions and pipelines can have more rights than a caller. These checks keep a caller from steering them through their streams or saved queries.
+// Functions and pipelines can have more rights than a caller. These checks prevent privilege escalation through their input streams or saved queries.
 
 // mayRequest refuses callers who publish to the stream of outgoing HTTP requests of a function with secrets, unless they administer the fabric: a request can
 // refer to the secrets, and is sent with their values. It also applies the rules for the outboxes of pipelines and the timers of functions.
@@ -120,7 +120,7 @@ func mayEditQuery(c *Call, name string) error {
 	return nil
 }
 
-// SinkQuery finds a saved query for a sink. It refuses one that a caller with limited rights has changed.
+// SinkQuery finds a saved query that is to run as a pipeline's output (sink). It refuses one that a caller with limited rights has changed.
 func (s *Service) SinkQuery(ctx context.Context, c *Call, name string) (QueryWorker, error) {
 	w, err := s.SavedQuery(ctx, c, name)
 	if err == nil && w.Editor != "" {

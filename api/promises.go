@@ -59,7 +59,7 @@ func checkReferenceRights(c *Call, d *fabric.Declaration, collection string) err
 	return nil
 }
 
-// PromisesInfo lists the promises of a collection and their activation states.
+// PromisesInfo lists the constraints of a collection and their activation states.
 type PromisesInfo struct {
 	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool

@@ -47,14 +47,14 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 		(d.maxAge == 0 || other.maxAge > 0 && other.maxAge <= d.maxAge)
 }
 
-// awaitReadable waits until this location can serve documents of a collection at the request's level: those with the given
-// keys, or all if there are none. Every verb that reads documents calls it before it opens a snapshot.
+// awaitReadable waits until this location can serve documents of a collection at the request's consistency level: those with the given keys, or all if there are
+// none. Every operation that reads documents calls it before it opens a snapshot.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
-	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // a transaction checks its own snapshot
+	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // an open transaction (c.joined) checks its own snapshot
 		return err
 	}
 	if c.followed {
-		return nil // the collection needed no wait when the request was routed
+		return nil // a read replica gets only the requests that need no wait
 	}
 	if err := awaitViews(ctx, s, c, staleView(s, c, collection)); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string,
 			return err
 		}
 		if d.coveredBy(&satisfied) { // the home may have moved during the wait
-			c.newest = c.newest || d.strong
+			c.newest = c.newest || d.strong // records that the level strong is satisfied
 			return nil
 		}
 		if err := s.awaitAndRecheckRights(ctx, c, &d); err != nil {
@@ -97,7 +97,7 @@ func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRe
 	switch {
 	case !l.strong:
 	case isLocalOnly(coll):
-		d.strong, d.homes = true, []clock.Origin{c.self()}
+		d.strong, d.homes = true, []clock.Origin{c.localOrigin()}
 	case !coll.Promises.Strong():
 		return d, Fail(BadParameter, `Selvedge-Consistency: strong; the documents of %s have no home that could say which state is the newest: `+
 			`declare the collection "strong", or ask for bounded=500ms or stable`, quote(coll.Name))
@@ -128,8 +128,8 @@ func (c *Call) checkWriteLevel(collection string) error {
 	return nil
 }
 
-// self returns this location's origin, its number in the fabric.
-func (c *Call) self() clock.Origin {
+// localOrigin returns this location's origin, its number in the fabric.
+func (c *Call) localOrigin() clock.Origin {
 	self, _ := c.Fabric.Membership()
 	return self
 }
@@ -146,7 +146,7 @@ func (c *Call) homesOf(coll *fabric.Collection, keys []string) ([]clock.Origin, 
 	var out []clock.Origin
 	for _, key := range keys {
 		home, err := c.Fabric.Promises().Home(coll.Name, key)
-		if err != nil || home == 0 { // the promise was withdrawn
+		if err != nil || home == 0 { // the collection is no longer strong
 			return nil, orNil(err)
 		}
 		if !slices.Contains(out, home) {
@@ -178,7 +178,7 @@ func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirem
 			return AsError(err)
 		}
 	}
-	if !d.strong || len(d.homes) == 1 && d.homes[0] == c.self() {
+	if !d.strong || len(d.homes) == 1 && d.homes[0] == c.localOrigin() {
 		return nil
 	}
 	return awaitHomes(ctx, s, c, d)
@@ -195,7 +195,7 @@ func (c *Call) checkStrongRead() error {
 // checkReadLevel refuses reads at the level strong in a transaction that did not begin at that level.
 func (t *transaction) checkReadLevel(c *Call) error {
 	if c.level.strong && !t.newest {
-		return Fail(BadParameter, "Selvedge-Consistency: strong; a transaction shows the state of its begin: send the header when it begins, with the collections that it reads")
+		return Fail(BadParameter, "Selvedge-Consistency: strong; a transaction reads the snapshot taken when it began: send the header when it begins, with the collections that it reads")
 	}
 	c.newest = true
 	return nil
@@ -252,7 +252,7 @@ type staleSnapshotError struct {
 }
 
 func (e *staleSnapshotError) Error() string {
-	return "the query finds only while it runs that it reads " + e.name + ", which is to be newer than its snapshot: name the collection in a FOR, or do not stream the result"
+	return "the query finds only while it runs that it reads " + e.name + ", for which its snapshot is too old: name the collection in a FOR, or do not stream the result"
 }
 
 // checkReads returns a *staleSnapshotError if the query must wait before it reads these collections.

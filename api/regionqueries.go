@@ -15,13 +15,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionQueries connects package scatter to calls: it starts queries over regions (child fabrics at chosen locations), and answers their regional parts.
+// regionQueries runs scatter-gather queries over regions (child fabrics at chosen locations): it coordinates them through package scatter, and serves each region's subquery.
 type regionQueries struct {
 	service *Service
 	call    *Call
 }
 
-// route returns no route for a query that runs in the call's own fabric or region, as every query of a transaction does.
+// route decides which regions a query must run in. It returns nil for a query that stays in the call's own fabric or region, as every query of a transaction does.
 func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*scatter.Route, error) {
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
 		return nil, nil
@@ -36,10 +36,10 @@ func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
 	return &scatter.Coordinator{
-		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, Only: c.onlyRegion, Clock: s.clock, TTL: ttl,
-		Caller:  func() []byte { return s.Scopes.EncodeCaller(c) },
-		Outside: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
-		Hides:   func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
+		Directory: s.Regions, Tenant: c.Tenant, Fabric: c.FabricName, Regions: regions, SelectedRegion: c.onlyRegion, Clock: s.clock, TTL: ttl,
+		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
+		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
+		IsFieldHidden:      func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
 	}
 }
 
@@ -87,14 +87,14 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 
 // prepare rewrites request as one region's subquery, or as the final stage that merges their rows. Only the latter has a Gather.
 func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*scatter.Gather, error) {
-	if r.member != nil {
+	if r.member != nil { // this is a region's subquery
 		return nil, r.member.Prepare(ctx, request)
 	}
 	route, err := q.route(ctx, *request, r.export)
 	switch {
 	case route == nil:
 		return nil, err
-	case route.Plan == nil:
+	case route.Plan == nil: // the whole query belongs to one region, route.Home
 		e := Fail(WrongScope, "the query belongs to region %s: name it in the header %s", route.Home, region.Header)
 		e.Region = route.Home
 		return nil, e
@@ -162,12 +162,12 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 		page.Cursor = b.ID
 	}
 	if err != nil && m.Worker != "" && !readsWorker(q.call, m.Worker) {
-		err = untoldQuery(m.Worker, AsError(err))
+		err = untoldQuery(m.Worker, AsError(err)) // hides the text of the saved query from a caller who may only run it
 	}
 	return m.Reply(page, err)
 }
 
-// nextPage charges the tenant and the end user for the time. Only the receiving location counts the end user's request.
+// nextPage runs or continues a subquery, and charges the tenant and the end user for the time. Only the location that received the end user's request counts it.
 func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind value.Value) (b Batch, err error) {
 	s, c := q.service, q.call
 	permit, err := s.SubjectLimits.admit(ctx, c, 0)

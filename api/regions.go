@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Regions has the verbs that manage the regions of the call's fabric (database). A region is a child fabric that only its member locations store.
+// Regions manages the regions of the call's fabric. A region is a geo-partition: a child fabric that only its member locations store.
 type Regions struct {
 	Service *Service
 	Call    *Call
@@ -111,7 +111,7 @@ func (r Regions) check(settings regional.Change, added int) (regional.Admin, err
 	return r.admin()
 }
 
-// EnsureShards creates those of n shards that are missing, at the locations of the parent. It can be repeated after a failure.
+// EnsureShards creates any missing shards (regions chosen by hash) of a set of n, at the locations of the parent. It can be repeated after a failure.
 func (r Regions) EnsureShards(ctx context.Context, n int) error {
 	missing := slices.DeleteFunc(shardNames(n), func(name string) bool {
 		_, err := r.Get(name)
@@ -166,7 +166,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 	if _, err := r.Get(name); err != nil {
 		return err
 	}
-	if !force && !r.Call.Fabric.Here() {
+	if !force && !r.Call.Fabric.Here() { // this location has no copy of the fabric yet
 		return errStillCopying(r.Call, "its collections may need the region")
 	}
 	for _, c := range r.Call.Fabric.Schema().All() {
@@ -197,7 +197,7 @@ func (r Regions) forget(fabrics ...string) {
 	s.transactions.Evict(inDropped)
 }
 
-// refuseRegion refuses the name of a region's child fabric, which the verbs that manage fabrics must not touch.
+// refuseRegion refuses the name of a region's child fabric, which the operations that manage fabrics must not touch.
 func refuseRegion(name string) error {
 	if _, regionName := region.SplitFabric(name); regionName != "" {
 		return Fail(FabricNotFound, "%s; to change a region, use `selvedge region`", quote(name))

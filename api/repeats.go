@@ -32,9 +32,9 @@ func replayReceipt(ctx context.Context, c *Call, writes []fabric.Write, stored f
 		stored.Results[i] = r
 	}
 	if len(remaining) > 0 {
-		return fabric.Receipt{}, Fail(IdempotencyReused, "the idempotency key came with another request: take a new key for each request")
+		return fabric.Receipt{}, Fail(IdempotencyReused, "the idempotency key was used for another request: use a new key for each request")
 	}
-	c.committed(&stored)
+	c.recordCommit(&stored)
 	return stored, nil
 }
 

@@ -21,7 +21,7 @@ import (
 type Request struct {
 	Operation *operation.Spec
 	Envelope  *Envelope
-	Call      *Call // empty at first; the request path fills it in for the verb
+	Call      *Call // empty at first; Do fills it in for the handler (see Verb)
 	Codec     Codec // nil if the gateway has decoded the whole request and writes the reply after Do
 
 	Resource    string // the fabric, collection or saved query that the right applies to
@@ -57,7 +57,7 @@ type Request struct {
 	auditedErr    error            // the error of a nested operation whose audit entry covers the whole request
 }
 
-// Verb is the work of a request. It runs once the caller is authorised and admitted.
+// Verb is the handler of a request. It runs once the caller is authorised and admitted.
 type Verb func(ctx context.Context, r *Request) error
 
 // Codec lets Do read a request and write its reply in stages, so that no body is read for a caller who is refused. With a Codec the
@@ -111,7 +111,7 @@ func (r *Request) execute(verb Verb) error {
 
 func (r *Request) runOrForward(verb Verb) error {
 	err := r.run(verb)
-	if err != nil && r.Call.speculative {
+	if err != nil && r.Call.speculative { // a query that was tried on a read replica
 		r.abandonSpeculative()
 	}
 	if r.Detour != nil {
@@ -122,7 +122,7 @@ func (r *Request) runOrForward(verb Verb) error {
 			err = r.run(verb)
 		}
 	}
-	if err != nil && r.router().needsMember(err) {
+	if err != nil && r.router().needsMember(err) { // only another location can serve the request's region
 		return r.router().forward()
 	}
 	return err
@@ -144,7 +144,7 @@ func (r *Request) Close(err error) {
 	r.service.tenants.End(&c.work)
 	r.permit.Release()
 	if c.joined != nil {
-		c.joined.held.Return()
+		c.joined.held.Return() // releases the client's open transaction for its next request
 		c.joined = nil
 	}
 	r.audit(err)
@@ -356,8 +356,7 @@ func (r *Request) admit(ctx context.Context) error {
 	return r.admitTenant(ctx)
 }
 
-// admitTenant counts the request for its tenant and refuses it beyond the tenant's limits. When the processor is busy, it waits for the
-// tenant's turn.
+// admitTenant counts the request for its tenant and refuses it beyond the tenant's limits. When all cores are busy, it waits until the tenant is scheduled.
 func (r *Request) admitTenant(ctx context.Context) error {
 	op, c := r.Operation, r.Call
 	if c.speculative {
@@ -367,14 +366,14 @@ func (r *Request) admitTenant(ctx context.Context) error {
 	if r.permit.Account != nil {
 		c.work.Budget = r.permit.Account
 	}
-	if err == nil && op.Grows() {
+	if err == nil && op.MayGrowStorage() {
 		err = c.work.CheckStorage()
 	}
 	if r.BodyBytes > 0 {
 		c.Received(r.BodyBytes)
 	}
 	if err == nil || op.Class == operation.Calls && c.Identity.Admin() && errors.As(err, new(*metering.LimitError)) {
-		return nil // no limit keeps the planet's administrator from managing it
+		return nil // no limit keeps the operator from managing the installation
 	}
 	return limitError(c, err)
 }

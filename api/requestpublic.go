@@ -19,7 +19,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 	if err := r.router().choosePublic(); err != nil {
 		return fn, err
 	}
-	if err := r.enterRoute(routing.Running); err != nil {
+	if err := r.enterRoute(routing.NeedWritable); err != nil {
 		return fn, err
 	}
 	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil {
@@ -41,13 +41,13 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
 func (s *Service) findPublic(ctx context.Context, c *Call, name string) (function.Function, error) {
-	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights)
+	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights) // anonymous and restricted
 	_, regionName := region.SplitFabric(c.FabricName)
 	target, err := s.Scopes.open(ctx, c, regionName)
 	if err != nil {
 		return function.Function{}, Fail(FunctionNotFound, "there is no public function %s", quote(name))
 	}
-	if !target.Here() {
+	if !target.Here() { // this location has no copy yet
 		return function.Function{}, Fail(ReadOnly, "the fabric is being copied to this location, and cannot be read here yet")
 	}
 	c.Fabric = target

@@ -28,7 +28,7 @@ func (p *Publication) CheckTopic(c *Call) error {
 
 // PublishAll publishes messages to several streams in one transaction, together with writes to the stored state of MQTT sessions (records).
 func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, records ...fabric.RecordWrite) error {
-	if c.joined != nil {
+	if c.joined != nil { // inside an interactive transaction
 		return Fail(TransactionOperation, "messages are published by themselves, or by an atomic batch")
 	}
 	t := fabric.Transaction{Records: records}
@@ -51,7 +51,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil {
 			return err
 		}
-		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key)
+		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key) // the publisher could not see the stream of this topic
 		byStream[p.Stream] = append(byStream[p.Stream], p.StreamMessage)
 		if p.Retain {
 			last[p.Stream+"/"+p.Key] = i

@@ -11,7 +11,7 @@ import (
 
 func TestRetainedPublishIsNotBilledForItsCommit(t *testing.T) {
 	t.Parallel()
-	c := &Call{Fabric: alone(t)}
+	c := &Call{Fabric: openSingleLocation(t)}
 	meter := metering.New(metering.Config{Cores: 1, Now: func() (now time.Duration) { // only storing the message advances this clock
 		v := c.Fabric.View()
 		defer shut(v)

@@ -11,10 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// RunTx runs do in a transaction that the call joins, and whose commit
-// acknowledges messages. It runs do again after a write conflict, and when the
-// sandbox process was lost. revise puts the committed revisions into JSON that
-// contains documents of the transaction.
+// RunTx runs do in a new transaction, which is c.joined meanwhile and whose commit also applies acks. It runs do again after a write conflict, and when the
+// sandbox process was lost. revise puts the committed revisions into JSON that contains documents of the transaction.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
@@ -23,19 +21,19 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		err = do()
 		c.joined = nil
 		s.dropCursors(t)
-		if err == nil && t.doomed != "" {
+		if err == nil && t.doomed != "" { // an earlier failure forbids the commit
 			err = Fail(TransactionAborted, "%s", t.doomed)
 		}
 		if err == nil {
 			err = acks.Commit(ctx, func(positions []fabric.PositionWrite) error { return commitWithPositions(ctx, c, t, positions) })
 		}
 		if err == nil {
-			_ = state.Close() // closing only releases memory
-			c.saw(c.Fabric.Seen())
+			_ = state.Close()      // closing only releases memory
+			c.saw(c.Fabric.Seen()) // advances the session token
 			return state.Revise, nil
 		}
 		if !isRetryable(err) {
-			err = cmp.Or(state.Confirm(ctx, turnOf(c)), err)
+			err = cmp.Or(state.Confirm(ctx, turnOf(c)), err) // an error caused by stale reads becomes a conflict
 		}
 		ended := state
 		if errors.Is(err, sandbox.ErrLost) {

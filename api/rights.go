@@ -8,16 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FieldRights holds the escrow ("rights", unrelated to permissions) of one bounded counter: by how much each
-// location may change it without asking the others.
-type FieldRights struct {
+// CounterEscrow holds the escrow of one bounded counter: by how much each location may change it without asking the others. Package fabric calls this "rights",
+// which is unrelated to permissions.
+type CounterEscrow struct {
 	Field string
 	fabric.CounterRights
 }
 
-// Rights returns, for each bounded counter of a document, the escrow of every location as known here. The document need not
+// Escrow returns, for each bounded counter of a document, the escrow of every location as known here. The document need not
 // exist.
-func (s *Service) Rights(c *Call, collection, key string) ([]FieldRights, error) {
+func (s *Service) Escrow(c *Call, collection, key string) ([]CounterEscrow, error) {
 	if err := c.open(collection); err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func (s *Service) Rights(c *Call, collection, key string) ([]FieldRights, error)
 	if err != nil {
 		return nil, err
 	}
-	var out []FieldRights
+	var out []CounterEscrow
 	for _, field := range slices.Sorted(maps.Keys(declared)) {
 		path, err := value.ParsePath(field)
 		if err != nil {
@@ -42,9 +42,9 @@ func (s *Service) Rights(c *Call, collection, key string) ([]FieldRights, error)
 			return nil, AsError(err)
 		}
 		if bounded {
-			out = append(out, FieldRights{Field: field, CounterRights: rights})
+			out = append(out, CounterEscrow{Field: field, CounterRights: rights})
 		}
 	}
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return out, nil
 }

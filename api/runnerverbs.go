@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RunnerVerbs is the part of compute.Database that runs no user code. It uses the verbs of clients, so that runners meet the same checks and limits.
+// RunnerVerbs is the part of compute.Database that runs no user code. It calls the same API methods (verbs) as clients do, so the same checks and limits apply.
 type RunnerVerbs struct {
 	service      *Service
 	tenant, name string
@@ -32,7 +32,7 @@ func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs
 // runnerTxTimeout limits a transaction of a runner. A batch of messages that exceeds it is split.
 const runnerTxTimeout = 100 * time.Second
 
-// Call returns a call of the location itself, which has all rights in the fabric and owns the subscription, if one is named.
+// Call returns an internal call with all rights in the fabric. The call owns the subscription, if one is named.
 func (r *RunnerVerbs) Call(subscription string) *Call {
 	return &Call{Identity: access.Identity{Tenant: r.tenant, User: access.RootUser}, Tenant: r.tenant, FabricName: r.name, Fabric: r.fabric,
 		OwnSubscription: subscription}
@@ -104,7 +104,7 @@ func (r *RunnerVerbs) Backlog(ctx context.Context, stream, subscription string) 
 	return info.Backlog, err
 }
 
-// AwaitSecondCopy implements compute.Database.
+// AwaitSecondCopy implements compute.Database. It waits until a second location, if there is one, has the commits.
 func (r *RunnerVerbs) AwaitSecondCopy(ctx context.Context, commits clock.Vector) error {
 	return r.service.awaitSecondCopy(ctx, r.tenant, r.name, r.fabric, commits)
 }
@@ -122,9 +122,9 @@ func (r *RunnerVerbs) CheckStorage(ctx context.Context) error {
 	return c.CheckStorage()
 }
 
-// Turn implements compute.Database.
-func (r *RunnerVerbs) Turn(ctx context.Context) (rows.Turn, func(time.Duration)) {
-	return UpkeepTurn(ctx, r.service, r.tenant)
+// AcquireCPU implements compute.Database. It waits for a processor core, and charges the time to the tenant.
+func (r *RunnerVerbs) AcquireCPU(ctx context.Context) (rows.Turn, func(time.Duration)) {
+	return BeginBackgroundWork(ctx, r.service, r.tenant)
 }
 
 // RunnerMessages converts the messages of a runner for Streams.Publish.

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Scopes moves calls between a parent fabric and its regions (see package regional); each is a scope. The parent's rights and limits apply in all.
+// Scopes moves calls between a parent fabric and its regions (child fabrics that only some locations store); each is a scope. The parent's rights and limits apply in all.
 type Scopes struct {
 	service  *Service
 	location string
@@ -75,7 +75,7 @@ func (s *Scopes) OutsideError(c *Call, info regional.Info) error {
 	return e
 }
 
-// leavesRegion reports whether the reply to a call passes through a location outside a region.
+// leavesRegion reports whether the reply to a call passes through a location outside a region: this one, or the one that forwarded the call (c.via).
 func (s *Scopes) leavesRegion(c *Call, info regional.Info) bool {
 	return !info.Member || c.via != "" && !slices.Contains(info.Locations, c.via)
 }
@@ -165,7 +165,7 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 		c.Rights = effectiveRights(c, nil)
 		return c, nil
 	}
-	return c, s.service.entitle(c)
+	return c, s.service.entitle(c) // loads the caller's rights
 }
 
 // bindParent records the copy of the parent from which a regional call takes revocations, memberships and limits.
@@ -173,13 +173,13 @@ func (s *Scopes) bindParent(c *Call) error {
 	if c.Fabric == nil || c.Fabric.Scope.Region == "" {
 		return nil
 	}
-	if c.parent = parentOf(c.Fabric); !c.parent.Here() {
+	if c.parent = parentOf(c.Fabric); !c.parent.Here() { // this location has no copy yet
 		return Fail(ReadOnly, "fabric %q is being copied to this location: repeat the request", parentName(c.FabricName))
 	}
 	return nil
 }
 
-// awaitParent waits until the parent has what the session has seen of it. Other consistency levels apply only to the scope that answers.
+// awaitParent waits until the local parent has applied every write that the session has observed in it. Other consistency levels apply only to the scope that answers.
 func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) error {
 	l, err := parseLevel(e.Consistency)
 	if err != nil || !l.session || e.Session == "" {
@@ -189,7 +189,7 @@ func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) err
 	if err != nil {
 		return err
 	}
-	if others.Floor() > parent.Fabric.Watermark() {
+	if others.Floor() > parent.Fabric.Watermark() { // the floor is a time that stands in for the fabrics that did not fit into the token
 		if err := s.awaitParentFloor(ctx, parent, others); err != nil {
 			return err
 		}
@@ -202,7 +202,7 @@ func (s *Scopes) awaitParentFloor(ctx context.Context, parent *Call, others sess
 		return awaitFloor(ctx, s.service, &Call{Tenant: parent.Tenant, FabricName: parent.FabricName, Fabric: parent.Fabric, others: others})
 	}
 	for others.Floor() > parent.Fabric.Watermark() { // a read replica cannot ask other locations
-		if !s.pause(ctx) {
+		if !s.sleepBeforeRetry(ctx) {
 			return Fail(DeadlineExceeded, "the session has used too many fabrics and regions to say what it has seen of this one; use Selvedge-Consistency: eventual")
 		}
 	}
@@ -250,7 +250,7 @@ func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwar
 	return reply, orNil(err)
 }
 
-// MergeSession adds the session token in a reply from Send to the call's session. For lost, see Call.lost.
+// MergeSession adds the session token in a reply from Send to the call's session. lost names locations whose last writes the session saw but no replica has any more.
 func (s *Scopes) MergeSession(c *Call, token, lost string) {
 	c.others = c.others.With(token, c.Tenant, c.FabricName)
 	if lost != "" && !slices.Contains(c.lost, lost) {

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file is the part of the request path that chooses the scope: the parent fabric or one of its regions. It runs before the choice of a machine.
+// This file routes a request to its scope: the parent fabric or one of its regions (child fabrics that only some locations store). That precedes the choice of a machine.
 
 // Target describes the rows that a request addresses in its URL. Empty fields are unspecified.
 type Target struct {
@@ -110,7 +110,7 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 		return none, err
 	}
 	if r.Envelope.Session != "" { // the wait may have brought new rights
-		if err := s.service.entitle(c); err != nil {
+		if err := s.service.entitle(c); err != nil { // reloads them
 			return none, err
 		}
 	}
@@ -129,7 +129,7 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 	if r.Target.Lease == "" {
 		return s.resolveRows(resolver)
 	}
-	leased, location := lease.Place(r.Target.Lease)
+	leased, location := lease.Place(r.Target.Lease) // the id encodes the region and the location
 	if leased == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined {
 		return "", nil // a cursor over the aggregates of a region is in the parent
 	}
@@ -229,7 +229,7 @@ func (s scopeRouter) applyPolicy() error {
 		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
 			return s.OutsideError(c, info)
 		}
-		c.onlyRegion, e.Region = info.Name, ""
+		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region
 		return nil
 	}
 	c.outsider = leaves
@@ -242,7 +242,7 @@ func (s scopeRouter) applyPolicy() error {
 	case !e.Routing.Portable || e.Routing.Regional:
 		return s.OutsideError(c, info)
 	}
-	return cmp.Or(r.enterRoute(routing.Running), errForwardToMember) // the parent's machine remembers the idempotency keys
+	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // the parent's machine remembers the idempotency keys
 }
 
 // choosePublic is choose for the caller of a public function.
@@ -273,7 +273,7 @@ func (s scopeRouter) checkCollection() error {
 	}
 	coll, ok := c.parent.Collection(name)
 	switch {
-	case !ok || c.open(name) != nil: // a verb must not create it in the region
+	case !ok || c.open(name) != nil: // the handler must not create it in the region
 		return Fail(CollectionNotFound, "%s", quote(name))
 	case coll.Placement == nil && r.Target.Lease != "" && r.Operation.ReadOnly():
 		return nil
@@ -311,8 +311,8 @@ func (s scopeRouter) needsMember(err error) bool {
 	return errors.Is(err, errForwardToMember) || AsError(err).Code == RegionUnreachable
 }
 
-// mayRelay reports whether a location that still copies a fabric may pass the request on. It knows no placements yet, and the
-// location that it chooses may be outside the region of the rows.
+// mayRelay reports whether this location may forward the request while it is still copying the fabric. It cannot tell yet which region the rows belong to, so the
+// receiver could be outside that region.
 func (s scopeRouter) mayRelay() bool {
 	c := s.request.Call
 	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName ||

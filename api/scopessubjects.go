@@ -20,15 +20,15 @@ const (
 	scopeRetryInterval = 50 * time.Millisecond
 )
 
-// pause waits briefly. It returns false if too little time is left for another attempt.
-func (s *Scopes) pause(ctx context.Context) bool {
+// sleepBeforeRetry waits briefly. It returns false if too little time is left for another attempt.
+func (s *Scopes) sleepBeforeRetry(ctx context.Context) bool {
 	if end, ok := ctx.Deadline(); ok && end.Sub(time.UnixMilli(env.RealClock().WallMs())) < 3*scopeRetryInterval {
 		return false
 	}
 	return env.Sleep(ctx, s.service.clock, scopeRetryInterval) == nil
 }
 
-// runVerb runs the verb, and retries it while it fails because a data subject is moving.
+// runVerb runs the request's handler, and retries it while it fails because a data subject is moving.
 func (s scopeRouter) runVerb(verb Verb) error {
 	r := s.request
 	if r.Call.parent == nil {
@@ -38,7 +38,7 @@ func (s scopeRouter) runVerb(verb Verb) error {
 		err := s.runWithSubjectCheck(verb)
 		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end
 		if again {
-			r.Call.work.Wait(r.context(), func() { again = s.pause(r.context()) })
+			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) })
 		}
 		if !again {
 			return err
@@ -49,7 +49,7 @@ func (s scopeRouter) runVerb(verb Verb) error {
 	}
 }
 
-// canRetry reports whether the verb fails as a whole, and would see a later state if it ran again.
+// canRetry reports whether the handler fails atomically, and would see a later state if it ran again. In an open transaction (Call.joined) it would not.
 func (s scopeRouter) canRetry() bool {
 	r := s.request
 	switch r.Operation.Regional {
@@ -91,7 +91,7 @@ func (s scopeRouter) checkSubject() error {
 	return checkReadKey(c.Fabric.Scope, v, t.Collection, key)
 }
 
-// checkReadKey refuses to read a key of a placed collection outside its region, or while its subject is moving, moved or erased.
+// checkReadKey refuses to read a key of a placed (geo-partitioned) collection outside its region, or while its subject is moving, moved or erased.
 func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) error {
 	coll, ok := v.Collection(collection)
 	if !ok || coll.Placement == nil {

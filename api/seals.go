@@ -28,7 +28,7 @@ func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field stri
 		e.Index = -1 // the error is not about an item of a bulk request
 		return IncreasingField{}, e
 	}
-	c.committed(&receipt)
+	c.recordCommit(&receipt)
 	return s.SealStatus(ctx, c, collection, key, field, final)
 }
 
@@ -44,6 +44,6 @@ func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, fiel
 	if err != nil {
 		return IncreasingField{}, AsError(err)
 	}
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return IncreasingField{Field: state.Field, Sealed: state.Sealed.Millis(), Final: state.Final, Value: state.Value}, nil
 }

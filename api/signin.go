@@ -19,7 +19,7 @@ type Accounts struct {
 	Create   bool                           // sign-in creates an unknown user who has a role
 }
 
-// SignInAttempt is what a browser keeps while the user is at the provider. SignInAnswer is what the provider sends back.
+// SignInAttempt is the state that a browser keeps during sign-in at the provider. SignInAnswer holds the parameters of the provider's callback.
 type (
 	SignInAttempt = provider.Attempt
 	SignInAnswer  = provider.Callback

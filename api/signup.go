@@ -7,10 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/signup"
 )
 
-// SignUp lets people make tenants of their own.
+// SignUp configures self-service sign-up, in which people create their own tenants through an e-mailed link.
 type SignUp struct {
 	Mail signup.Config // the service sets Link
-	Page string        // the URL of the console's page for links; the token is appended
+	Page string        // the console URL that the e-mailed link opens; the token is appended
 	Plan string        // the plan of new tenants
 }
 
@@ -23,7 +23,7 @@ func openSignUp(s *Service, offer *SignUp) *signup.Mailer {
 	cfg.Link = func(email string) (string, error) {
 		_, err := s.access.ByEmail(email)
 		if err == nil {
-			return "", nil
+			return "", nil // the address is taken, so there is no link
 		}
 		if !errors.Is(err, access.ErrUserNotFound) {
 			return "", err

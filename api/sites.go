@@ -16,7 +16,7 @@ func (s *Sites) current(ctx context.Context, c *Call) (*site.Site, error) {
 		return nil, err
 	}
 	current, err := s.store.Current(ctx, c.Fabric)
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return current, orNil(err)
 }
 
@@ -56,8 +56,8 @@ func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error
 // missing or has none; visitors cannot tell these apart, or use up the allowance of a tenant that has published nothing.
 func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Site, error) {
 	service, c := r.service, r.Call
-	c.Tenant, c.FabricName = cmp.Or(a.Tenant, service.access.Home()), a.Fabric
-	if err := r.enterRoute(routing.Settings); err != nil {
+	c.Tenant, c.FabricName = cmp.Or(a.Tenant, service.access.Home()), a.Fabric // the default is the operator's tenant
+	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {
 		return nil, err
 	}
 	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil {
@@ -79,7 +79,7 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 	if err != nil || len(current.Files) == 0 {
 		return nil, orNil(err)
 	}
-	if err := r.checkReserve(); err != nil {
+	if err := r.checkReserve(); err != nil { // visitors may not use the last quarter of the tenant's limits
 		return nil, err
 	}
 	return current, r.admitTenant(ctx)

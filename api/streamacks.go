@@ -21,14 +21,14 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 	if len(list) > s.service.limits.Streams.Messages {
 		return Fail(BadParameter, "%d acknowledgements: at most %d", len(list), s.service.limits.Streams.Messages)
 	}
-	if c.joined != nil {
+	if c.joined != nil { // inside an interactive transaction
 		return s.acknowledgeOnCommit(c, &PulledAcks{Stream: streamName, Subscription: name, Lease: lease}, list)
 	}
 	ref, err := StreamsOf(s.service).resolve(c, streamName, name, authorizeConsume)
 	switch {
 	case err != nil:
 		return err
-	case ref.global != nil:
+	case ref.global != nil: // a subscription that all locations share
 		return ref.coordinator.AcknowledgeLease(ctx, ref.global, lease, list)
 	}
 	return ref.AcknowledgeLease(ctx, ref.coordinator.Subscriptions(), lease, list)
@@ -38,7 +38,7 @@ func (s Consumers) Acknowledge(ctx context.Context, c *Call, streamName, name, l
 func (s Consumers) acknowledgeOnCommit(c *Call, pulled *PulledAcks, list []Acknowledgement) error {
 	for i := range list {
 		if list[i].Failed || list[i].Released {
-			return atIndex(i, Fail(TransactionOperation, "failed and released messages are named outside of the transaction"))
+			return atIndex(i, Fail(TransactionOperation, "failed and released messages must be reported outside the transaction"))
 		}
 		pulled.IDs = append(pulled.IDs, list[i].ID)
 	}
@@ -86,7 +86,7 @@ func (ref *subscriptionRef) receipt(lease, messageID string) (stream.Receipt, er
 
 // publish adds messages to the transaction.
 func (j *joined) publish(streamName string, batch []byte) error {
-	if j.doomed != "" {
+	if j.doomed != "" { // an earlier failure forbids the commit
 		return Fail(TransactionAborted, "%s", j.doomed)
 	}
 	if err := j.allows(streamName, true); err != nil {

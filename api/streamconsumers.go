@@ -8,10 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// Consumers has the verbs that receive and acknowledge the messages of subscriptions.
+// Consumers has the operations that receive and acknowledge the messages of subscriptions.
 type Consumers struct{ service *Service }
 
-// ConsumersOf returns the verbs of consumers of a location.
+// ConsumersOf returns the consumer operations of a service.
 func ConsumersOf(s *Service) Consumers { return Consumers{s} }
 
 // StreamConsumer receives messages of a local subscription (one that other locations do not share). Only one goroutine
@@ -89,7 +89,7 @@ func consumerSpec(c *Call, r *ConsumerRequest, cursor *stream.Cursor) (Subscript
 	return applySpecChange(c, cursor, stored, r.Change)
 }
 
-// loadToConsume loads the subscription for its first consumer, and declares what the consumer asks for.
+// loadToConsume loads the subscription for its first consumer, and creates or updates it as the request specifies.
 func (s Consumers) loadToConsume(ctx context.Context, c *Call, r *ConsumerRequest, ref *subscriptionRef) error {
 	if !r.CreateIfMissing { // it may have been removed since consumerSpec
 		if err := ref.LoadExisting(); err != nil {

@@ -10,7 +10,7 @@ import (
 
 const maxLeaseDuration = 12 * time.Hour
 
-// PullRequest asks for messages without a lasting connection.
+// PullRequest asks for messages without a persistent connection. They are leased to the caller, as with a visibility timeout.
 type PullRequest struct {
 	Stream, Subscription string
 	Max                  int

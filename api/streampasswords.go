@@ -10,8 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 )
 
-// passwords remembers the one-time passwords for streams that were used, until
-// they expire.
+// passwords is the replay cache of one-time passwords for streams: it remembers the used ones until they expire.
 type passwords struct {
 	mu   sync.Mutex
 	used map[string]time.Duration // monotonic time of use, by the password's purpose, which is unique

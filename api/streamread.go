@@ -27,7 +27,7 @@ func (s Streams) MayRead(c *Call, name string) error {
 	v, _, err := openStream(c, name, policy.Read)
 	if err == nil {
 		shut(v)
-		err = refusePlaced(c.Fabric, name)
+		err = refusePlaced(c.Fabric, name) // a geo-partitioned stream is read in one of its regions
 	}
 	return err
 }
@@ -46,7 +46,7 @@ func (s Streams) Read(ctx context.Context, c *Call, name, from string) (*StreamR
 	if err != nil {
 		return nil, err
 	}
-	return &StreamReader{reader, start}, c.settle(ctx, v)
+	return &StreamReader{reader, start}, c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // Position returns the position from which another reader can continue.

@@ -23,10 +23,10 @@ import (
 // A stream is a collection that holds messages. Streams and other collections
 // share one namespace, the same rights, and the tenant's limit on collections.
 
-// Streams has the verbs of streams.
+// Streams has the operations on streams.
 type Streams struct{ service *Service }
 
-// StreamsOf returns the verbs of streams of a location.
+// StreamsOf returns the stream operations of a service.
 func StreamsOf(s *Service) Streams { return Streams{s} }
 
 // TopicsStream holds the MQTT topics that have no stream of their own.
@@ -181,7 +181,7 @@ func (s Streams) Get(ctx context.Context, c *Call, name string) (StreamInfo, err
 		return StreamInfo{}, err
 	}
 	defer shut(v)
-	return streamInfo(coll), c.settle(ctx, v)
+	return streamInfo(coll), c.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // List lists the streams by name.
@@ -215,7 +215,7 @@ func (s Streams) Change(ctx context.Context, c *Call, name string, change Stream
 	return s.Get(ctx, c, name)
 }
 
-// Drop removes a stream with its messages and subscriptions. Consumers end.
+// Drop removes a stream with its messages and subscriptions, and disconnects its consumers.
 func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
 	v, _, err := openStream(c, name, policy.Admin)
 	if err != nil {

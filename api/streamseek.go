@@ -43,7 +43,7 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 	})
 	switch {
 	case isSession || err != nil:
-	case ref.global != nil:
+	case ref.global != nil: // a subscription that all locations share
 		err = s.moveGlobal(ctx, c, ref, r.After)
 	default:
 		err = ref.coordinator.Subscriptions().Replace(ctx, ref.Key(), func() error {

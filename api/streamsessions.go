@@ -23,7 +23,7 @@ type SessionDirectory struct {
 	listed  int // the maximum number of sessions in a listing
 }
 
-// listedSessions returns the cap on listed sessions: the subscription limit plus the reserves of admitSubscription.
+// listedSessions returns the cap on listed sessions: the subscription limit plus the two extra tenths that admitSubscription allows.
 func listedSessions(subscriptions int) int { return subscriptions + 2*((subscriptions+9)/10) }
 
 // Register adds the sessions of the gateway.

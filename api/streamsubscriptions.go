@@ -125,7 +125,7 @@ func (s Streams) storeLocal(ctx context.Context, c *Call, cursor *stream.Cursor,
 			return err
 		}
 		defer shut(v)
-		if err := c.settle(ctx, v); err != nil {
+		if err := c.settle(ctx, v); err != nil { // waits until the snapshot is durable
 			return err
 		}
 		if err := cursor.Seek(v, coll, from); err != nil {
@@ -254,8 +254,8 @@ func (s Streams) SkipBacklog(ctx context.Context, c *Call, streamName, name, to 
 	})
 }
 
-// ForEachSubscription runs Unsubscribe or another verb for the subscription called name in every stream. An empty name selects all subscriptions
-// except those of functions and pipelines. It continues after an error, and returns the first.
+// ForEachSubscription runs Unsubscribe or another operation for the subscription called name in every stream. An empty name selects all subscriptions except those
+// of functions and pipelines. It continues after an error, and returns the first.
 func (s Streams) ForEachSubscription(ctx context.Context, c *Call, name string, verb func(streamName, name string) error) error {
 	streams, err := s.List(ctx, c)
 	for i := range streams {

@@ -82,7 +82,7 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 		if ctx.Err() != nil || !AsError(err).Undecided() {
 			return nil, err
 		}
-		t.lagging = true
+		t.lagging = true // the snapshot may be stale
 	}
 	views := slices.DeleteFunc(staleViews(s, c), func(name string) bool { return !slices.Contains(names, name) })
 	if err := awaitViews(ctx, s, c, views); err != nil {
@@ -92,8 +92,7 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 	return state, orNil(err)
 }
 
-// checkKeyedRead is checkReadLevel for a read of one collection. At the level strong
-// it also refuses a scan that the commit could not confirm.
+// checkKeyedRead is checkReadLevel for a read of one collection. In a transaction at the level strong (t.newest) it also refuses a scan that the commit could not validate.
 func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) error {
 	scans := t.newest && len(keys) == 0 && (t.reads == nil || t.reads[collection]) // an undeclared collection has its own error
 	if coll, ok := c.Fabric.Collection(collection); ok && scans && coll.Promises.Strong() && coll.Promises.Home != schema.HomeCollection {
@@ -103,9 +102,9 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 	return t.checkReadLevel(c)
 }
 
-// confirmJoined runs before the reply to a request in an interactive transaction. It keeps a stale local copy from causing
+// confirmTransactionReads runs before the reply to a request in an interactive transaction. It keeps a stale local copy from causing
 // the refusal of a write or, at the level strong, a stale read.
-func confirmJoined(ctx context.Context, c *Call, wrote bool) error {
+func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
 	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging)
 	if err == nil {
 		return nil

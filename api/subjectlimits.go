@@ -25,7 +25,7 @@ func (l SubjectLimits) Get(ctx context.Context, c *Call) (ratelimit.Limits, erro
 		return ratelimit.Limits{}, err
 	}
 	limits, err := ratelimit.Read(ctx, c.Fabric)
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return limits, orNil(err)
 }
 
@@ -39,8 +39,8 @@ func (l SubjectLimits) Put(ctx context.Context, c *Call, limits ratelimit.Limits
 	return orNil(err)
 }
 
-// find returns the limits of the caller, which are zero unless it is an end user. They are those of the ticket's fabric whichever
-// fabric the request names, because every request counts for the tenant.
+// find returns the caller's limits, which are zero unless it is an end user. They always come from the ticket's fabric, even if the request names another one,
+// because every request counts for the tenant.
 func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, limits ratelimit.Limits, err error) {
 	if c.Identity.Scope == "" {
 		return key, limits, nil
@@ -49,7 +49,7 @@ func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, li
 	if f == nil {
 		return key, limits, nil
 	}
-	if limits, err = l.limiter.Cached(ctx, f); limits != (ratelimit.Limits{}) {
+	if limits, err = l.limiter.ReadCached(ctx, f); limits != (ratelimit.Limits{}) {
 		key = ratelimit.Key{Tenant: c.Tenant, Fabric: name, Name: c.Identity.Name()}
 		if key.Name == c.Identity.User { // a device may be named by other attributes
 			key.Name = cmp.Or(c.Identity.Subject, key.Name)
@@ -133,7 +133,7 @@ func (r *Request) checkReserve() error {
 	return nil
 }
 
-// CheckQueryTime fails if the end user of a long-lived request is far beyond its query time.
+// CheckQueryTime fails if the end user of a long-lived request has far exceeded its budget of query time.
 func (r *Request) CheckQueryTime() error {
 	if r.permit.Account == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subjects has the verbs that move and erase the data subjects of a region: persons, each with all their rows. Package cluster/subject does the work.
+// Subjects moves and erases the data subjects of a region (a geo-partition of a fabric). A data subject is a person with all their rows. Package cluster/subject does the work.
 type Subjects struct {
 	Regions Regions
 	Region  string
@@ -59,7 +59,7 @@ func (s Subjects) Erasures(ctx context.Context) (list []value.Value, err error) 
 	}
 }
 
-// check refuses an invalid subject name, and a caller who may not write all placed collections and streams.
+// check refuses an invalid subject name, and a caller who may not write all collections and streams that are stored in regions.
 func (s Subjects) check(name string) error {
 	c := s.Regions.Call
 	for _, coll := range parentOf(c.Fabric).Schema().All() {

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// SubscriptionChange sets fields of a declaration. It gets the stored declaration, or an empty one for a new subscription, and may run more than once.
+// SubscriptionChange edits a subscription's settings (its declaration). It gets the stored ones, or empty ones for a new subscription, and may run more than once.
 type SubscriptionChange func(*SubscriptionSpec)
 
 const deadLetterSuffix = "-DLQ"

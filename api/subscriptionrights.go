@@ -46,12 +46,12 @@ func administersStream(c *Call, stream string) bool {
 	return c.Rights.Collection(stream).Right().Has(policy.Admin)
 }
 
-// refuseWorkerSubscription refuses the subscription of a function or pipeline, even to administrators: a message that they moved or took would be
-// handled twice or never. stored is nil for a subscription that does not exist.
+// refuseWorkerSubscription refuses access to the subscription of a function or pipeline, even to administrators: seeking or consuming it would cause messages to
+// be handled twice or never. stored is nil for a subscription that does not exist.
 func refuseWorkerSubscription(stream, name string, stored *SubscriptionSpec) error {
 	switch {
 	case stored != nil && stored.Pipeline != "":
-		return Fail(SubscriptionInUse, "it is that of the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(stored.Pipeline)).
+		return Fail(SubscriptionInUse, "it belongs to the pipeline %s: drop the pipeline to remove it, or make a subscription of your own", quote(stored.Pipeline)).
 			WithHelp("Only the pipeline uses this subscription. DELETE /pipelines/NAME removes both.")
 	case strings.HasPrefix(name, trigger.SubscriptionPrefix), strings.HasPrefix(name, pipelinerunner.SubscriptionPrefix) && strings.HasSuffix(stream, pipelinerunner.OutboxSuffix):
 		return Fail(Forbidden, "the subscription %s is reserved for a function or pipeline: use another name", quote(name))
@@ -119,7 +119,7 @@ func admitSubscription(c *Call, stream string, total, limit int, countOwn func(c
 	return Fail(TooManyOpen, "the stream %s has %d subscriptions, and the caller cannot add one: remove those that nobody uses", quote(stream), total)
 }
 
-// admitDeadLetters refuses a declaration whose dead-letter stream would be one collection more than the plan of the tenant allows.
+// admitDeadLetters refuses a subscription whose new dead-letter stream would exceed the tenant's limit on collections.
 func (s Streams) admitDeadLetters(c *Call, spec *SubscriptionSpec) error {
 	if _, exists := c.Fabric.Collection(spec.DeadLetter); exists || spec.DeadLetter == "" {
 		return nil

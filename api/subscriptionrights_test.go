@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Earlier versions stored no creator. The right to write manages such a subscription, and that of an MQTT session stays with its client.
+// Earlier versions stored no creator. Any writer may manage such a subscription, but that of an MQTT session only its client or an admin.
 func TestSubscriptionsWithoutCreator(t *testing.T) {
 	t.Parallel()
-	f, machine := alone(t), env.Real()
+	f, machine := openSingleLocation(t), env.Real()
 	coordinator := partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
 	defer coordinator.Stop()
 	s := &Service{clock: machine.Clock, limits: Limits{}.orDefaults(), delivery: func(string, string) (*partition.Coordinator, error) { return coordinator, nil }}
@@ -61,8 +61,8 @@ func TestSubscriptionsWithoutCreator(t *testing.T) {
 	}
 }
 
-// alone opens a fabric of one location with a stream s.
-func alone(t *testing.T) *fabric.Fabric {
+// openSingleLocation opens a fabric that has one location and the stream s.
+func openSingleLocation(t *testing.T) *fabric.Fabric {
 	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*
 			return nil, err
 		}
 		f, err := s.planet.Fabric(tenant, SystemFabric)
-		if err == nil && f.Here() {
+		if err == nil && f.Here() { // the local copy has arrived
 			return f, nil
 		}
 		if _, tenantErr := s.tenancy().Get(tenant); tenantErr != nil {

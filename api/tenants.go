@@ -78,7 +78,7 @@ func RateLimitDelay(err error) time.Duration {
 // MeasureTenants updates the stored bytes of tenants that wrote, and forgets tenants that have been idle for a day.
 func (s *Service) MeasureTenants() {
 	s.tenants.Measure(func(tenant string) int64 { return estimateStoredBytes(s.planet, tenant) })
-	s.tenants.Forget(24 * time.Hour)
+	s.tenants.EvictIdle(24 * time.Hour)
 }
 
 // estimateStoredBytes estimates the size of a tenant's documents at this location, as JSON, and adds that of its static files and state tables.
@@ -136,27 +136,27 @@ func queryGrows(text string) bool {
 // Received counts bytes of the request's body.
 func (c *Call) Received(bytes int) {
 	if c.work.Tenant != nil && !c.speculative {
-		c.work.Tenant.Received(bytes)
+		c.work.Tenant.AddBytesIn(bytes)
 	}
 }
 
 // socketBufferBytes is the size of a write that socket buffers take without waiting for the client.
 const socketBufferBytes = 4 << 10
 
-// Sending is called before a part of the reply is written. It stops the meter, because waiting for a slow client is not work.
-func (c *Call) Sending(bytes int) time.Duration {
+// BeginSend is called before a part of the reply is written. It stops the meter, because waiting for a slow client is not work.
+func (c *Call) BeginSend(bytes int) time.Duration {
 	if bytes <= socketBufferBytes {
 		return 0
 	}
 	return c.work.Pause()
 }
 
-// Sent counts the bytes of that write and restarts the meter. began is the result of Sending.
-func (c *Call) Sent(ctx context.Context, bytes int, began time.Duration) {
+// EndSend counts the bytes of a written part of the reply, and restarts the meter. began is the result of BeginSend.
+func (c *Call) EndSend(ctx context.Context, bytes int, began time.Duration) {
 	if c.work.Tenant == nil {
 		return
 	}
-	c.work.Tenant.Sent(bytes)
+	c.work.Tenant.AddBytesOut(bytes)
 	if began != 0 {
 		c.work.Resume(ctx, began, 0)
 	}
@@ -194,7 +194,7 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 		tenant = c.Tenant
 	}
 	if tenant != c.Tenant && !c.Identity.Admin() {
-		return u, Fail(Forbidden, "the credential is of another tenant than %s", quote(tenant))
+		return u, Fail(Forbidden, "the credential does not belong to the tenant %s", quote(tenant))
 	}
 	if len(s.planet.ListFabrics(tenant)) == 0 {
 		return u, Fail(BadParameter, "tenant=%s: it has no fabric at this location", quote(tenant))

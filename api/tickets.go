@@ -35,7 +35,7 @@ func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, request Tick
 	if err != nil {
 		return Ticket{}, err
 	}
-	if scope.Origin, err = s.endUsers.OriginOf(c.Fabric, &c.Identity, scope); err != nil {
+	if scope.Origin, err = s.endUsers.OriginOf(c.Fabric, &c.Identity, scope); err != nil { // lets the ticket be revoked
 		return Ticket{}, AsError(err)
 	}
 	text, expires, err := s.access.Delegate(ctx, authorization, e.Local, scope, life)

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Tree is the planned route of one location's writes to the other members of a fabric (the locations that hold it).
+// Tree is the replication tree of one location: the planned route of its writes to the other members of a fabric (the locations that hold it).
 type Tree struct {
 	Origin string     // the writing location
 	Direct bool       // the fabric is a full mesh: the writing location sends to every member itself
@@ -25,8 +25,8 @@ type TreeNode struct {
 	Delay  time.Duration // one way over these links, estimated from distances
 }
 
-// TreeOf computes how the writes of a member reach the others, from the members that this location knows. An empty name
-// means this location. The tree ignores failed links and locations, as the plan of replication does.
+// TreeOf computes the replication tree of a location from the locally known membership. An empty name means this location. Like the replication plan, the tree
+// ignores failed links and locations.
 func TreeOf(s *Service, c *Call, location string) (Tree, error) {
 	f, err := s.planet.Fabric(c.Tenant, c.FabricName)
 	if err != nil {

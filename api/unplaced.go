@@ -10,8 +10,8 @@ import (
 // maxUnplacedBytes is the size at which a page of unplaced rows is full.
 const maxUnplacedBytes = 16 << 20
 
-// UnplacedRows are rows that belong in regions but are stored in the parent fabric, because another location concurrently created
-// their collection without a placement. No other verb reads them.
+// UnplacedRows are rows that belong in regions (geo-partitions) but are stored in the parent fabric, because another location concurrently created their
+// collection without a placement rule. No other operation reads them.
 type UnplacedRows struct {
 	Service    *Service
 	Call       *Call
@@ -26,7 +26,7 @@ func (u UnplacedRows) canExist() (bool, error) {
 	if !ok {
 		return false, Fail(CollectionNotFound, "%s", quote(u.Collection))
 	}
-	return coll.DefinitionOnly(), u.Call.requireFullRead(u.Collection)
+	return coll.DefinitionOnly(), u.Call.requireFullRead(u.Collection) // only a collection whose rows belong in regions can have them
 }
 
 // List returns a page of rows, after skipping offset rows. The last page is empty.
@@ -51,7 +51,7 @@ func (u UnplacedRows) List(ctx context.Context, offset int) (page []value.Value,
 	if err != nil {
 		return nil, AsError(err)
 	}
-	return page, u.Call.settle(ctx, v)
+	return page, u.Call.settle(ctx, v) // waits until the snapshot is durable
 }
 
 // Remove removes the rows. Those in regions stay.

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// The verbs in the packages above this one, such as api/functions and api/roles, are built from these parts.
+// This file exports the helpers from which higher packages, such as api/functions and api/roles, build their request handlers.
 // A gateway must not use those that bypass the caller's rights; internal/lint lists them.
 
 // Access returns the users, keys and roles of all tenants.

@@ -18,8 +18,8 @@ type Why struct {
 
 // SourceWrite is a write that current fields come from.
 type SourceWrite struct {
-	Stamped
-	Paths [][]string
+	Stamped // the write's timestamp and location
+	Paths   [][]string
 }
 
 // LostWrite is a write that lost to a concurrent one. Its field Restore is the id to pass to Service.Restore.
@@ -62,7 +62,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 	if notFoundErr != nil && len(out.Lost) == 0 {
 		return out, notFoundErr
 	}
-	c.saw(c.Fabric.Seen())
+	c.saw(c.Fabric.Seen()) // advances the session token
 	return out, nil
 }
 
@@ -85,7 +85,7 @@ func (w *Why) addSource(source Stamped, path []string) {
 }
 
 func (s *Service) lostWrites(ctx context.Context, c *Call, collection, key string) ([]fabric.LostWrite, error) {
-	if err := c.known(collection); err != nil {
+	if err := c.known(collection); err != nil { // it must exist and be visible
 		return nil, err
 	}
 	list, err := c.Fabric.LostWrites(ctx, collection, key)

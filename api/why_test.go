@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPutPart writes what a lost write had into a document and leaves the rest of it.
+// restoreAt puts the value of a write that lost a conflict back into a document, and keeps the other fields.
 func TestPutPart(t *testing.T) {
 	t.Parallel()
 	parse := func(text string) value.Value {

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestEventsAtTwoLocations has each change published once, whichever location makes it, and delivered once by a subscription that both share.
+// TestEventsAtTwoLocations checks that each change publishes one event, whichever location makes it, and that a global
+// subscription delivers each event once.
 func TestEventsAtTwoLocations(t *testing.T) {
 	t.Parallel()
 	m := twoLocations(t)
@@ -31,7 +32,7 @@ func TestEventsAtTwoLocations(t *testing.T) {
 	m.converge("orders", 40)
 	for i := range m.names {
 		seen := map[string]int{}
-		for _, message := range everything(t, at(t, m.port+i).EventsOf("orders")) {
+		for _, message := range readAllMessages(t, at(t, m.port+i).EventsOf("orders")) {
 			var e client.ChangeEvent
 			must(t, json.Unmarshal(message.Value, &e))
 			seen[e.Type+" "+e.Key]++
@@ -63,6 +64,6 @@ func TestEventsAtTwoLocations(t *testing.T) {
 		must(t, reader.Acknowledge(t.Context(), "mail", pulled.Lease, ids, nil))
 	}
 	if _, err := reader.PublishValue(t.Context(), "mine"); err == nil {
-		t.Error("anybody can publish events")
+		t.Error("a client could publish to the event stream of a collection")
 	}
 }

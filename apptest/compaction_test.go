@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// twoLocations starts the first two locations of the documented planet.
+// twoLocations starts the first two locations of the cluster that the documentation configures.
 func twoLocations(t *testing.T) *planetOfProcesses {
 	t.Helper()
 	m := newMesh(t, nil)
@@ -24,22 +24,22 @@ func twoLocations(t *testing.T) *planetOfProcesses {
 	return m
 }
 
-// everything reads a stream from the beginning.
-func everything(t *testing.T, s client.Stream) (out []client.StreamMessage) {
+// readAllMessages reads a stream from the beginning.
+func readAllMessages(t *testing.T, s client.Stream) (out []client.StreamMessage) {
 	t.Helper()
-	for place := client.FromEarliest; ; {
-		list, next, err := s.Read(t.Context(), place, 1000, 0)
+	for position := client.FromEarliest; ; {
+		list, next, err := s.Read(t.Context(), position, 1000, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(list) == 0 {
 			return out
 		}
-		out, place = append(out, list...), next
+		out, position = append(out, list...), next
 	}
 }
 
-// TestCompactionAtTwoLocations has two locations publish to the same keys, and waits until both have one message for each.
+// TestCompactionAtTwoLocations publishes to the same keys at two locations, and waits until both retain only the last message of each key.
 func TestCompactionAtTwoLocations(t *testing.T) {
 	t.Parallel()
 	m := twoLocations(t)
@@ -63,7 +63,7 @@ func TestCompactionAtTwoLocations(t *testing.T) {
 	until(t, "only the last message of each key is left", func() string {
 		for i := range left {
 			left[i] = nil
-			for _, message := range everything(t, at(t, m.port+i).Stream("prices")) {
+			for _, message := range readAllMessages(t, at(t, m.port+i).Stream("prices")) {
 				left[i] = append(left[i], message.ID+" "+message.Key+" "+string(message.Value))
 			}
 			slices.Sort(left[i])

@@ -45,13 +45,13 @@ func TestPackagedConfigurations(t *testing.T) {
 	text, err := os.ReadFile("../packaging/kubernetes.yaml")
 	must(t, err)
 	config := ""
-	var unchanged []string
+	var placeholderSecrets []string
 	for part := range strings.SplitSeq(string(text), "\n---\n") {
 		object, err := yaml.Parser().Unmarshal([]byte(part))
 		must(t, err)
 		if object["kind"] == "Secret" {
 			for name, value := range object["stringData"].(map[string]any) {
-				unchanged = append(unchanged, name+"="+value.(string))
+				placeholderSecrets = append(placeholderSecrets, name+"="+value.(string))
 			}
 		}
 		if object["kind"] == "ConfigMap" {
@@ -61,7 +61,7 @@ func TestPackagedConfigurations(t *testing.T) {
 	if c, err := node.LoadConfig([]byte(config), secrets); err != nil || c.HTTP.FallbackURL == "" || c.HTTP.URL != "" {
 		t.Errorf("the manifest for Kubernetes has %+v: %v", c.HTTP, err)
 	}
-	if _, err := node.LoadConfig([]byte(config), unchanged); err == nil || len(unchanged) != 2 {
-		t.Errorf("the manifest starts a location with secrets that everybody can read in it: %q", unchanged)
+	if _, err := node.LoadConfig([]byte(config), placeholderSecrets); err == nil || len(placeholderSecrets) != 2 {
+		t.Errorf("the manifest starts a location with secrets that everybody can read in it: %q", placeholderSecrets)
 	}
 }

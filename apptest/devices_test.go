@@ -18,8 +18,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// Each device sends a reading in the second minute of an hour, another in the seventh, and a receipt in the fourteenth. So it has totals in three
-// hopping windows, and its receipt joins the second reading only. Messages of negative devices only move the clocks.
+// Each device sends a reading in the second minute of an hour, another in the seventh, and a receipt in the fourteenth. So it
+// has totals in three hopping windows, and its receipt joins the second reading only. Messages with negative device numbers
+// only advance event time.
 const devicesProgram = `@App:language('2') @App:placement('key') @App:lateness('2 hours')
 CREATE STREAM readings (device LONG, v LONG); CREATE STREAM receipts (device LONG, v LONG);
 INSERT INTO totals SELECT device, windowStart() AS since, count() AS n, sum(v) AS v FROM readings[device >= 0] WINDOW HOPPING_TIME(10 min, 5 min) GROUP BY device;
@@ -30,7 +31,7 @@ const (
 	devicesHour  = 1_600_002_000_000 // Unix milliseconds
 	minuteMs     = 60_000
 	deviceBatch  = 1000
-	clockDevices = 300 // enough keys to reach every slice
+	clockDevices = 300 // enough keys to reach every partition
 	maxResident  = 1 << 30
 )
 
@@ -44,14 +45,15 @@ func (r deviceRound) value(device int64) int64 { return device%1009*r.minute + r
 
 type deviceRow struct{ Device, Since, N, V int64 }
 
-// devicePlanet is three processes to which devices publish.
+// devicePlanet is a cluster of three server processes to which devices publish.
 type devicePlanet struct {
 	*planetOfProcesses
-	devices  int64
-	patience time.Duration
+	devices int64
+	timeout time.Duration
 }
 
-// TestManyDevices keeps totals and a join for each device through a cut, a kill and an eviction. SELVEDGE_TEST_DEVICES sets their number.
+// TestManyDevices checks a pipeline's totals and join for each device across a network partition, a crash and an eviction.
+// SELVEDGE_TEST_DEVICES sets the number of devices.
 func TestManyDevices(t *testing.T) {
 	t.Parallel()
 	m, links := newDistantMesh(t, []string{"GOGC=", "GOMEMLIMIT="}) // memory is measured with the defaults of a server
@@ -64,17 +66,17 @@ func TestManyDevices(t *testing.T) {
 		p.devices, err = strconv.ParseInt(text, 10, 64)
 		must(t, err)
 	}
-	p.patience = patience * time.Duration(1+max(1, p.devices/100_000))
+	p.timeout = patience * time.Duration(1+max(1, p.devices/100_000))
 	p.deploy()
 	const fra, syd, tok = 0, 1, 2
 	first, second, receipt := deviceRound{"readings", 1}, deviceRound{"readings", 6}, deviceRound{"receipts", 13}
 	half := p.devices / 2
 
 	p.publish(first, 0, half, fra, syd, tok)()
-	links.cut(true)
+	links.setCut(true)
 	published := p.publish(first, half, p.devices, fra, syd, tok)
 	wait(time.Second)
-	links.cut(false)
+	links.setCut(false)
 	published()
 
 	p.publish(second, 0, half, fra, syd, tok)()
@@ -101,7 +103,7 @@ func TestManyDevices(t *testing.T) {
 	})
 	p.checkRows(syd, "pairs", func(d int64) []deviceRow { return []deviceRow{{Device: d, V: second.value(d) + receipt.value(d)}} })
 	p.names = p.names[:tok]
-	untilWithin(t, p.patience, "equal digests", p.digestsDiffer)
+	untilWithin(t, p.timeout, "equal digests", p.digestsDiffer)
 	p.kill(fra)
 	p.kill(syd)
 }
@@ -113,7 +115,7 @@ func errorText(err error) string {
 	return ""
 }
 
-// deploy starts the locations, and waits until each has some slices of the pipeline.
+// deploy starts the locations, deploys the pipeline, and waits until each location owns some of its partitions (slices).
 func (p *devicePlanet) deploy() {
 	for i := range p.names {
 		p.launch(i)
@@ -126,12 +128,12 @@ func (p *devicePlanet) deploy() {
 	must(p.t, err)
 	until(p.t, "the slices spread", func() string {
 		info, err := c.Pipeline(p.t.Context(), "devices")
-		homes := map[string]bool{}
+		owners := map[string]bool{}
 		for _, s := range info.Slices {
-			homes[s.Home] = true
+			owners[s.Home] = true
 		}
-		if len(homes) < len(p.names) {
-			return fmt.Sprint(homes, err)
+		if len(owners) < len(p.names) {
+			return fmt.Sprint(owners, err)
 		}
 		return ""
 	})
@@ -181,13 +183,13 @@ func (p *devicePlanet) send(location int, stream, key string, body []byte) {
 		return nil
 	}
 	for began, err := time.Now(), attempt(); err != nil && !p.t.Failed(); err = attempt() {
-		if pauseAfter(began); time.Since(began) > p.patience {
+		if pauseAfter(began); time.Since(began) > p.timeout {
 			p.t.Errorf("publishing %s: %v", key, err)
 		}
 	}
 }
 
-// kill ends a location with SIGKILL, and checks the most memory that it has had.
+// kill ends a location with SIGKILL, and checks its peak resident memory.
 func (p *devicePlanet) kill(location int) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.processes[location].cmd.Process.Pid))
 	p.processes[location].kill()
@@ -206,7 +208,7 @@ func (p *devicePlanet) kill(location int) {
 
 func (p *devicePlanet) awaitCounts(events, rows int64) {
 	c := at(p.t, p.port)
-	untilWithin(p.t, p.patience, "the pipeline ends", func() string {
+	untilWithin(p.t, p.timeout, "the pipeline ends", func() string {
 		info, err := c.Pipeline(p.t.Context(), "devices")
 		if info.Text = ""; info.Late+info.Faults > 0 || info.Events > events || info.Rows > rows {
 			p.t.Fatalf("want %d events and %d rows: %+v", events, rows, info)

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// put writes a document, once.
-func put(t *testing.T, port int, key string) error {
+// insertOnce inserts a document without retries.
+func insertOnce(t *testing.T, port int, key string) error {
 	c, err := client.New(client.Config{URL: url(port), APIKey: apiKey, Retries: -1})
 	must(t, err)
 	t.Cleanup(c.CloseIdle)
@@ -23,8 +23,8 @@ func put(t *testing.T, port int, key string) error {
 	return err
 }
 
-// untilThere waits for a document.
-func untilThere(t *testing.T, port int, key string) {
+// awaitDocument waits until a location has a document.
+func awaitDocument(t *testing.T, port int, key string) {
 	t.Helper()
 	until(t, key+" at "+url(port), func() string {
 		if _, found, err := at(t, port).Exists(t.Context(), "c", key); !found || err != nil {
@@ -34,12 +34,12 @@ func untilThere(t *testing.T, port int, key string) {
 	})
 }
 
-// TestFullDisk starts one of three locations on a full disk. It serves reads, gives the others what only it has, and
-// takes writes and what it missed when there is room, in the same process.
+// TestFullDisk starts one of three locations on a full disk. It must serve reads and replicate its earlier writes. Once space
+// is free, it must accept writes and catch up without a restart.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	sign := filepath.Join(t.TempDir(), "full")
-	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=full=" + sign})
+	fullMarker := filepath.Join(t.TempDir(), "full") // the disk reports that it is full while this file exists
+	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=full=" + fullMarker})
 	for i := range 3 {
 		m.launch(i)
 	}
@@ -50,10 +50,10 @@ func TestFullDisk(t *testing.T) {
 	m.processes[0].stop()
 	m.processes[2].stop()
 	const full = 1
-	must(t, put(t, m.port+full, "own"))
+	must(t, insertOnce(t, m.port+full, "own"))
 	m.processes[full].stop()
 
-	must(t, os.WriteFile(sign, nil, 0o600))
+	must(t, os.WriteFile(fullMarker, nil, 0o600))
 	m.launch(full)
 	m.env = nil // the others have disks of their own
 	m.launch(0)
@@ -61,10 +61,10 @@ func TestFullDisk(t *testing.T) {
 	for _, p := range m.processes {
 		p.waitReady()
 	}
-	untilThere(t, m.port, "own")
-	untilThere(t, m.port+full, "own")
-	must(t, put(t, m.port, "missed"))
-	err := put(t, m.port+full, "refused")
+	awaitDocument(t, m.port, "own")
+	awaitDocument(t, m.port+full, "own")
+	must(t, insertOnce(t, m.port, "missed"))
+	err := insertOnce(t, m.port+full, "refused")
 	if err == nil || !strings.Contains(err.Error(), "the disk is full: free room") {
 		t.Errorf("a write where the disk is full: %v", err)
 	}
@@ -78,9 +78,9 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("the log:\n%s", text)
 	}
 
-	must(t, os.Remove(sign))
+	must(t, os.Remove(fullMarker))
 	until(t, "a write where there is room again", func() string {
-		if err := put(t, m.port+full, "again"); err != nil {
+		if err := insertOnce(t, m.port+full, "again"); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -91,8 +91,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// alone writes the configuration of a location on its own.
-func alone(t *testing.T, data string) (folder string, port int) {
+// writeStandaloneConfig writes the configuration of a single location.
+func writeStandaloneConfig(t *testing.T, data string) (folder string, port int) {
 	t.Helper()
 	folder, port = t.TempDir(), testport.Take(t, 2)
 	text := fmt.Sprintf("location: {name: fra}\ndata: %s\nroot-key: %s\nhttp: {listen: \"127.0.0.1:%d\"}\n"+
@@ -101,16 +101,16 @@ func alone(t *testing.T, data string) (folder string, port int) {
 	return folder, port
 }
 
-// TestNoDataFolder starts where no data folder can be made: the process ends with one error.
+// TestNoDataFolder checks that the process exits with one error line if it cannot create its data folder.
 func TestNoDataFolder(t *testing.T) {
 	t.Parallel()
-	sign := filepath.Join(t.TempDir(), "full")
-	must(t, os.WriteFile(sign, nil, 0o600))
+	fullMarker := filepath.Join(t.TempDir(), "full")
+	must(t, os.WriteFile(fullMarker, nil, 0o600))
 	for _, c := range []struct{ data, disk, says string }{
-		{"new", "full=" + sign, "disk is full"},
+		{"new", "full=" + fullMarker, "disk is full"},
 		{"fra.yaml", "", "a part of the path is a file; name a folder"},
 	} {
-		folder, _ := alone(t, c.data)
+		folder, _ := writeStandaloneConfig(t, c.data)
 		code, text := command(t, folder, []string{"SELVEDGE_TEST_DISK=" + c.disk}, "serve", "--config", "fra.yaml")
 		if code != 1 || strings.Count(text, "\n") != 1 || !strings.Contains(text, c.says) {
 			t.Errorf("data %s: the process ended with %d:\n%s", c.data, code, text)
@@ -118,14 +118,14 @@ func TestNoDataFolder(t *testing.T) {
 	}
 }
 
-// TestSignalWhileTheDiskHangs ends a process that waits for its disk: for a file that is a pipe without a writer.
+// TestSignalWhileTheDiskHangs checks that SIGTERM stops a process that is blocked on its disk. A named pipe without a writer simulates the hang.
 func TestSignalWhileTheDiskHangs(t *testing.T) {
 	t.Parallel()
-	folder, port := alone(t, "fra")
+	folder, port := writeStandaloneConfig(t, "fra")
 	must(t, os.Mkdir(filepath.Join(folder, "fra"), 0o700))
 	must(t, syscall.Mkfifo(filepath.Join(folder, "fra", "SELVEDGE-FORMAT"), 0o600))
 	p := start(t, folder, nil, "serve", "--config", "fra.yaml")
-	until(t, "the page that says that the process is alive", func() string {
+	until(t, "the liveness endpoint", func() string {
 		answer, err := http.Get(url(port) + "/health/live")
 		if err != nil {
 			return err.Error()
@@ -140,7 +140,7 @@ func TestSignalWhileTheDiskHangs(t *testing.T) {
 	select {
 	case <-p.exited:
 	case <-time.After(patience):
-		t.Fatal("the process is still there")
+		t.Fatal("the process has not exited")
 	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(p.text(), "the disk does not answer") {
 		t.Errorf("the process ended with %d", code)

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// farAway makes an address at which a port is reached with a delay, each way.
-func farAway(t *testing.T, port int, delay time.Duration) string {
+// startDelayProxy starts a TCP proxy to a local port that adds a delay in each direction, and returns its address.
+func startDelayProxy(t *testing.T, port int, delay time.Duration) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -32,32 +32,32 @@ func farAway(t *testing.T, port int, delay time.Duration) string {
 				_ = near.Close()
 				continue
 			}
-			go carry(far, near, delay)
-			go carry(near, far, delay)
+			go relayWithDelay(far, near, delay)
+			go relayWithDelay(near, far, delay)
 		}
 	}()
 	return l.Addr().String()
 }
 
-// carry copies what one connection says to another, later.
-func carry(to, from net.Conn, delay time.Duration) {
+// relayWithDelay copies data from one connection to another with a delay.
+func relayWithDelay(to, from net.Conn, delay time.Duration) {
 	type part struct {
 		text []byte
 		at   time.Time
 	}
-	under := make(chan part, 1024)
+	inFlight := make(chan part, 1024)
 	go func() {
-		defer close(under)
+		defer close(inFlight)
 		for {
 			text := make([]byte, 64<<10)
 			n, err := from.Read(text)
 			if err != nil {
 				return
 			}
-			under <- part{text[:n], time.Now().Add(delay)}
+			inFlight <- part{text[:n], time.Now().Add(delay)}
 		}
 	}()
-	for p := range under {
+	for p := range inFlight {
 		wait(time.Until(p.at))
 		if _, err := to.Write(p.text); err != nil {
 			_ = from.Close()
@@ -66,18 +66,18 @@ func carry(to, from net.Conn, delay time.Duration) {
 	_ = to.Close()
 }
 
-// shop is the planet of the guide about events, and its program.
+// shop is the cluster and the example program of docs/guides/events.md.
 type shop struct {
 	*planetOfProcesses
 	program string
-	wan     []string // the addresses of the locations for each other
+	wan     []string // addresses of the delay proxies through which the locations reach each other
 }
 
 func newShop(t *testing.T) *shop {
 	t.Helper()
 	s := &shop{planetOfProcesses: newMesh(t, nil)}
 	for i, delay := range []time.Duration{40, 125, 110} {
-		s.wan = append(s.wan, farAway(t, s.port+3+i, delay*time.Millisecond))
+		s.wan = append(s.wan, startDelayProxy(t, s.port+3+i, delay*time.Millisecond))
 	}
 	for _, file := range s.files {
 		text, err := os.ReadFile(filepath.Join(s.folder, file))
@@ -99,7 +99,7 @@ func newShop(t *testing.T) *shop {
 	return s
 }
 
-// open starts a location, also one that was killed. Its disk then loses what was not synced.
+// open starts or restarts a location, on a test disk that loses unsynced writes when the process is killed.
 func (s *shop) open(i int) {
 	s.processes[i] = start(s.t, s.folder, []string{"SELVEDGE_MESH_ADVERTISE=" + s.wan[i], "SELVEDGE_TEST_DISK=strict"}, "serve", "--config", s.files[i])
 }
@@ -112,7 +112,7 @@ func (s *shop) build(text string) {
 	}))
 }
 
-// buildProgram compiles the program of a guide, and gives its file.
+// buildProgram compiles the program of a guide, and returns the path of the binary.
 func buildProgram(t *testing.T, folder, name, text string) string {
 	t.Helper()
 	program := filepath.Join(folder, name)
@@ -131,8 +131,8 @@ func (s *shop) run(what, city string) *process {
 	return startCommand(s.t, c)
 }
 
-// TestEvents runs the guide about events: three cities sell, and each packs its orders exactly once, while one of them is killed and comes
-// back. At another location no message is seen before its order.
+// TestEvents runs the guide about events: three cities sell, and each packs its orders exactly once, while one location is
+// killed and restarted. A reader at another location must never see a message before the order that it refers to.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
@@ -165,7 +165,7 @@ func TestEvents(t *testing.T) {
 		sellers = append(sellers, s.run("sell", city))
 	}
 	fra := at(t, s.port)
-	counted := func(collection string, least int64) func() string {
+	hasAtLeast := func(collection string, least int64) func() string {
 		return func() string {
 			n, err := fra.Count(t.Context(), collection)
 			if err != nil || n < least {
@@ -174,9 +174,9 @@ func TestEvents(t *testing.T) {
 			return ""
 		}
 	}
-	until(t, "some parcels", counted("parcels", 60))
+	until(t, "some parcels", hasAtLeast("parcels", 60))
 	s.processes[2].kill()
-	until(t, "the others go on", counted("parcels", 120))
+	until(t, "the others go on", hasAtLeast("parcels", 120))
 	s.open(2)
 	s.processes[2].waitReady()
 	for i, p := range sellers {
@@ -192,7 +192,7 @@ func TestEvents(t *testing.T) {
 	var wrong []json.RawMessage
 	must(t, fra.QueryAll(t.Context(), client.Query{Text: check}, &wrong))
 	if len(wrong) > 0 {
-		t.Errorf("orders that have not one parcel: %s", wrong)
+		t.Errorf("orders without exactly one parcel: %s", wrong)
 	}
 	var minutes []json.RawMessage
 	must(t, at(t, s.port+1).QueryAll(t.Context(), client.Query{Text: `FOR o IN orders COLLECT minute = DATE_FORMAT(o.at, "%hh:%ii") WITH COUNT INTO orders RETURN {minute, orders}`}, &minutes))
@@ -207,7 +207,7 @@ func TestEvents(t *testing.T) {
 	})
 }
 
-// ordersBeforeMessages reads so many messages at a location, and for each the order that it is about.
+// ordersBeforeMessages reads the given number of messages at a location, and checks that the order of each already exists there.
 func ordersBeforeMessages(t *testing.T, port, messages int) error {
 	c, err := client.New(client.Config{URL: url(port), APIKey: apiKey, Sessionless: true}) // a session would wait for the order
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// TestCopyOfWhatHasExpired merges an older patch into a document whose expiry has been told.
+// TestCopyOfWhatHasExpired merges an older patch into a document whose expiry the change feed has already reported. A copy
+// built from the feed must not regain the document.
 func TestCopyOfWhatHasExpired(t *testing.T) {
 	t.Parallel()
 	port, ctx := testport.Take(t, 2), t.Context()
@@ -16,14 +17,14 @@ func TestCopyOfWhatHasExpired(t *testing.T) {
 	must(t, fra.CreateKV(ctx, "c", true))
 	feed := fra.Changes(client.FeedConfig{Collection: "c", Since: client.FromStart})
 	t.Cleanup(func() { _ = feed.Close() })
-	held := map[string]bool{}
+	inCopy := map[string]bool{}
 	read := func(until func(m client.Message) bool) {
 		t.Helper()
 		for {
 			m, err := feed.Next(ctx)
 			must(t, err)
 			for _, ch := range m.Changes {
-				held[ch.Key] = ch.Type == "write"
+				inCopy[ch.Key] = ch.Type == "write"
 			}
 			if until(m) {
 				return
@@ -51,12 +52,12 @@ func TestCopyOfWhatHasExpired(t *testing.T) {
 	must(t, fra.CutLink(ctx, "tok", "fra"))
 	update(tok, map[string]int{"value": 1})
 	update(fra, map[string]int{"expireAt": 1_700_000_000})
-	read(func(m client.Message) bool { return m.Transaction == "" }) // the report of what has expired
+	read(func(m client.Message) bool { return m.Transaction == "" }) // the expiry notice, which belongs to no transaction
 	must(t, fra.HealLink(ctx, "fra", "tok"))
 	must(t, fra.HealLink(ctx, "tok", "fra"))
 	insert(tok, "last")
-	read(func(client.Message) bool { return held["last"] })
-	if held["k"] {
+	read(func(client.Message) bool { return inCopy["last"] })
+	if inCopy["k"] {
 		t.Error("the copy keeps a document that has expired")
 	}
 }

@@ -18,16 +18,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// TestFleet runs the guide about a fleet: vehicles publish to ten locations while a link is cut and the planet is killed. Afterwards every
-// location has the alerts that the vehicles have counted, and a live query has where they are. SELVEDGE_FLEET has the arguments of the
-// program: 40 vehicles with 25 positions each unless set; the guide has 1000 and 120.
+// TestFleet runs the guide about a fleet: vehicles publish to ten locations while a link is cut and the cluster is killed.
+// Afterwards every location must have the alerts that the vehicles counted, and a live query must show their positions.
+// SELVEDGE_FLEET sets the arguments of the program. The default is 40 vehicles with 25 positions each; the guide uses 1000 and
+// 120.
 func TestFleet(t *testing.T) {
 	t.Parallel()
 	s := &story{t: t, folder: t.TempDir(), port: testport.Take(t, 10)}
 	s.env = []string{"PATH=" + filepath.Dir(built) + ":" + os.Getenv("PATH"), "SELVEDGE_URL=" + url(s.port), "SELVEDGE_API_KEY=" + apiKey}
-	arguments, most := os.Getenv("SELVEDGE_FLEET"), 10*time.Minute
+	arguments, timeout := os.Getenv("SELVEDGE_FLEET"), 10*time.Minute
 	if arguments == "" {
-		arguments, most = "40 25 200ms", patience
+		arguments, timeout = "40 25 200ms", patience
 	}
 	var vehicles *process
 	var view *fleetMap
@@ -46,22 +47,22 @@ func TestFleet(t *testing.T) {
 			vehicles = startCommand(t, c)
 		case "c8ql":
 			if view == nil {
-				view = follow(t, s.port+1, b.text)
-				untilWithin(t, most, "the vehicles are on the map", func() string { return view.lacks(strings.Fields(arguments)[0]) })
+				view = followFleetMap(t, s.port+1, b.text)
+				untilWithin(t, timeout, "the vehicles are on the map", func() string { return view.countMismatch(strings.Fields(arguments)[0]) })
 			}
 			totals = b.text
 		}
 	}
 	select {
 	case <-vehicles.exited:
-	case <-time.After(most):
+	case <-time.After(timeout):
 		t.Fatal("the vehicles do not arrive")
 	}
 	lines := strings.Split(strings.TrimSpace(vehicles.text()), "\n")
 	var want map[string]int
 	must(t, json.Unmarshal([]byte(lines[len(lines)-1]), &want))
 	for i := range 10 {
-		untilWithin(t, most, fmt.Sprint("the totals at location ", i), func() string {
+		untilWithin(t, timeout, fmt.Sprint("the totals at location ", i), func() string {
 			var got []map[string]int
 			err := at(t, s.port+i).QueryAll(t.Context(), client.Query{Text: totals}, &got)
 			if err != nil || len(got) != 1 || len(want) < 3 || !maps.Equal(got[0], want) {
@@ -71,25 +72,25 @@ func TestFleet(t *testing.T) {
 			return ""
 		})
 	}
-	until(t, "the map is that of the documents", func() string {
+	until(t, "the map matches the documents", func() string {
 		var now []json.RawMessage
 		must(t, at(t, s.port).QueryAll(t.Context(), client.Query{Text: view.query}, &now))
-		if text := sorted(now); text != view.shown() {
-			return fmt.Sprintf("%s, want %s", view.shown(), text)
+		if text := joinSorted(now); text != view.currentRows() {
+			return fmt.Sprintf("%s, want %s", view.currentRows(), text)
 		}
 		return ""
 	})
 }
 
-// fleetMap is what a live query of the guide shows.
+// fleetMap holds the latest result of the guide's live query.
 type fleetMap struct {
 	query string
 	mu    sync.Mutex
 	rows  []json.RawMessage // guarded by mu
 }
 
-// follow runs a live query until the test ends.
-func follow(t *testing.T, port int, query string) *fleetMap {
+// followFleetMap runs a live query until the test ends.
+func followFleetMap(t *testing.T, port int, query string) *fleetMap {
 	m := &fleetMap{query: query}
 	live := at(t, port).Live(client.Query{Text: query}, 0)
 	ctx, stop := context.WithCancel(t.Context())
@@ -115,13 +116,13 @@ func follow(t *testing.T, port int, query string) *fleetMap {
 	return m
 }
 
-func (m *fleetMap) shown() string {
+func (m *fleetMap) currentRows() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return sorted(m.rows)
+	return joinSorted(m.rows)
 }
 
-func (m *fleetMap) lacks(vehicles string) string {
+func (m *fleetMap) countMismatch(vehicles string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := len(m.rows); fmt.Sprint(n) != vehicles {
@@ -130,7 +131,7 @@ func (m *fleetMap) lacks(vehicles string) string {
 	return ""
 }
 
-func sorted(rows []json.RawMessage) string {
+func joinSorted(rows []json.RawMessage) string {
 	var list []string
 	for _, r := range rows {
 		list = append(list, string(r))

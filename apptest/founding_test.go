@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// shops is a planet of three locations that may each have the fabric shop.
-type shops struct {
+// shopCluster is three locations, each of which can create the fabric "shop". The tests check that concurrent creations merge.
+type shopCluster struct {
 	t       *testing.T
 	folder  string
 	port    int
@@ -24,27 +24,27 @@ type shops struct {
 	process *process
 }
 
-func newShops(t *testing.T, wan string) *shops {
+func newShopCluster(t *testing.T, wan string) *shopCluster {
 	t.Helper()
-	f := &shops{t: t, wan: wan, folder: t.TempDir(), names: []string{"fra", "syd", "tok"}}
+	f := &shopCluster{t: t, wan: wan, folder: t.TempDir(), names: []string{"fra", "syd", "tok"}}
 	f.port = testport.Take(t, len(f.names))
 	f.start()
 	return f
 }
 
-func (f *shops) start() {
+func (f *shopCluster) start() {
 	f.process = dev(f.t, f.folder, f.port, "--locations", strings.Join(f.names, ","), "--api-key", apiKey, "--data", "planet", "--wan", f.wan)
 }
 
-// root asks a location about the planet, shop about the fabric.
-func (f *shops) root(name string) *client.Client {
+// root returns a client of a location's system fabric, and shop a client of its fabric "shop".
+func (f *shopCluster) root(name string) *client.Client {
 	return at(f.t, f.port+slices.Index(f.names, name))
 }
 
-func (f *shops) shop(name string) *client.Client { return f.root(name).InFabric("shop") }
+func (f *shopCluster) shop(name string) *client.Client { return f.root(name).InFabric("shop") }
 
-// part cuts all links, or gives them back.
-func (f *shops) part(cut bool) {
+// setPartitioned cuts or restores all network links.
+func (f *shopCluster) setPartitioned(cut bool) {
 	f.t.Helper()
 	if !cut {
 		must(f.t, f.root("fra").HealAll(f.t.Context()))
@@ -60,7 +60,7 @@ func (f *shops) part(cut bool) {
 }
 
 // cutOff cuts the links of one location.
-func (f *shops) cutOff(name string) {
+func (f *shopCluster) cutOff(name string) {
 	f.t.Helper()
 	for _, other := range f.names {
 		if other != name {
@@ -77,8 +77,8 @@ type order struct {
 	Syd int    `json:"syd,omitempty"`
 }
 
-// write makes the collection where that has not happened and inserts some documents.
-func (f *shops) write(name, prefix string, n int) {
+// write creates the collection "orders" if necessary, and inserts n documents at the named location.
+func (f *shopCluster) write(name, prefix string, n int) {
 	f.t.Helper()
 	c := f.shop(name)
 	if _, err := c.CreateCollection(f.t.Context(), client.CollectionSpec{Name: "orders"}); err != nil && client.StatusOf(err) != http.StatusConflict {
@@ -90,13 +90,13 @@ func (f *shops) write(name, prefix string, n int) {
 	}
 }
 
-// agree waits until all locations have these orders and no others, and the same digest.
-func (f *shops) agree(want ...string) {
+// awaitOrders waits until all locations have these orders and no others, and the same digest.
+func (f *shopCluster) awaitOrders(want ...string) {
 	f.t.Helper()
-	f.agreeAt(f.names, want...)
+	f.awaitOrdersAt(f.names, want...)
 }
 
-func (f *shops) agreeAt(names []string, want ...string) {
+func (f *shopCluster) awaitOrdersAt(names []string, want ...string) {
 	f.t.Helper()
 	slices.Sort(want)
 	until(f.t, "one shop everywhere", func() string {
@@ -129,33 +129,33 @@ func keys(prefix string, n int) []string {
 	return out
 }
 
-// salvaged counts the files of entries that others may not have.
-func (f *shops) salvaged() int {
+// countSalvageFiles counts the files in which locations have saved log entries that may not have been replicated.
+func (f *shopCluster) countSalvageFiles() int {
 	f.t.Helper()
 	files, err := filepath.Glob(filepath.Join(f.folder, "planet", "*", "salvage-*"))
 	must(f.t, err)
 	return len(files)
 }
 
-func (f *shops) noSalvage() {
+func (f *shopCluster) wantNoSalvageFiles() {
 	f.t.Helper()
-	if n := f.salvaged(); n > 0 {
+	if n := f.countSalvageFiles(); n > 0 {
 		f.t.Errorf("%d files were salvaged", n)
 	}
 }
 
-// TestOneNameCreatedEverywhereAtOnce lets all locations create a fabric in the same moment. Each that is told that it
-// did takes writes, and what it answered is everywhere in the end.
+// TestOneNameCreatedEverywhereAtOnce creates the same fabric at all locations concurrently. Each location whose creation
+// succeeds accepts writes, and all acknowledged writes eventually reach every location.
 func TestOneNameCreatedEverywhereAtOnce(t *testing.T) {
 	t.Parallel()
-	f := newShops(t, "300")
+	f := newShopCluster(t, "300")
 	var all sync.WaitGroup
-	made := make([]bool, len(f.names))
+	created := make([]bool, len(f.names))
 	for i, name := range f.names {
 		c := f.root(name)
 		all.Go(func() {
 			err := c.CreateFabric(context.Background(), "shop")
-			made[i] = err == nil
+			created[i] = err == nil
 			if err != nil && client.StatusOf(err) != http.StatusConflict {
 				t.Errorf("%s: %v", name, err)
 			}
@@ -164,7 +164,7 @@ func TestOneNameCreatedEverywhereAtOnce(t *testing.T) {
 	all.Wait()
 	var want []string
 	for i, name := range f.names {
-		if made[i] {
+		if created[i] {
 			f.write(name, name, 20)
 			want = append(want, keys(name, 20)...)
 		}
@@ -172,19 +172,19 @@ func TestOneNameCreatedEverywhereAtOnce(t *testing.T) {
 	if len(want) == 0 {
 		t.Fatal("nobody made the fabric")
 	}
-	f.agree(want...)
-	f.noSalvage()
+	f.awaitOrders(want...)
+	f.wantNoSalvageFiles()
 }
 
-// TestOneNameCreatedOnAllSidesOfACut parts three locations, lets each create the fabric, with lists of its own, and
-// write, and joins them again; once after all were killed.
+// TestOneNameCreatedOnAllSidesOfACut isolates three locations. Each creates the fabric with a different list of locations and
+// writes to it, and then the network heals. One variant first kills and restarts all of them.
 func TestOneNameCreatedOnAllSidesOfACut(t *testing.T) {
 	t.Parallel()
 	for name, killed := range map[string]bool{"healed": false, "killed and healed": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newShops(t, "none")
-			f.part(true)
+			f := newShopCluster(t, "none")
+			f.setPartitioned(true)
 			must(t, f.root("fra").CreateFabric(t.Context(), "shop", "fra", "tok"))
 			must(t, f.root("syd").CreateFabric(t.Context(), "shop"))
 			must(t, f.root("tok").CreateFabric(t.Context(), "shop", "tok"))
@@ -202,18 +202,18 @@ func TestOneNameCreatedOnAllSidesOfACut(t *testing.T) {
 			if killed {
 				f.process.kill()
 				f.start()
-				f.part(true)
+				f.setPartitioned(true)
 				f.write("tok", "later", 1)
 			}
-			f.part(false)
+			f.setPartitioned(false)
 			want := slices.Concat(keys("fra", 5), keys("syd", 5), keys("tok", 5), []string{"both"})
 			if killed {
 				want = append(want, "later-0")
 			}
-			f.agree(want...)
+			f.awaitOrders(want...)
 			var both order
 			fra := f.shop("fra")
-			fra.SetSession(session) // of the side of syd, and good here
+			fra.SetSession(session) // a session token that syd issued during the partition is valid at fra
 			_, err = fra.Get(t.Context(), "orders", "both", &both)
 			must(t, err)
 			if both.Fra != 1 || both.Syd != 2 || both.At != "syd" {
@@ -224,20 +224,21 @@ func TestOneNameCreatedOnAllSidesOfACut(t *testing.T) {
 				t.Errorf("conflicts: %+v %v", conflicts, err)
 			}
 			f.write("fra", "after", 1)
-			f.agree(append(want, "after-0")...)
-			f.noSalvage()
+			f.awaitOrders(append(want, "after-0")...)
+			f.wantNoSalvageFiles()
 		})
 	}
 }
 
-// TestCreationSurvivesADropThatHasNotSeenIt lets one side drop, and perhaps make again, what the other side creates.
+// TestCreationSurvivesADropThatHasNotSeenIt drops, and optionally recreates, a fabric on one side of a network partition. The
+// fabric of that name on the other side must survive.
 func TestCreationSurvivesADropThatHasNotSeenIt(t *testing.T) {
 	t.Parallel()
 	for name, again := range map[string]bool{"dropped": false, "dropped and created again": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newShops(t, "none")
-			f.part(true)
+			f := newShopCluster(t, "none")
+			f.setPartitioned(true)
 			for _, at := range []string{"fra", "syd"} {
 				must(t, f.root(at).CreateFabric(t.Context(), "shop"))
 				f.write(at, at, 5)
@@ -249,10 +250,10 @@ func TestCreationSurvivesADropThatHasNotSeenIt(t *testing.T) {
 				f.write("syd", "new", 3)
 				want = append(want, keys("new", 3)...)
 			}
-			f.part(false)
-			f.agree(want...)
+			f.setPartitioned(false)
+			f.awaitOrders(want...)
 			f.write("syd", "after", 1)
-			f.agree(append(want, "after-0")...)
+			f.awaitOrders(append(want, "after-0")...)
 		})
 	}
 }

@@ -26,7 +26,7 @@ func TestFunctionCommands(t *testing.T) {
 	folder, port := t.TempDir(), testport.Take(t, 1)
 	dev(t, folder, port, "--locations", "fra", "--api-key", apiKey, "--data", "planet")
 	environment := []string{"SELVEDGE_URL=" + url(port), "SELVEDGE_API_KEY=" + apiKey}
-	t.Run("webhook", func(t *testing.T) { callsWebhooks(t, folder, environment) })
+	t.Run("webhook", func(t *testing.T) { testWebhooks(t, folder, environment) })
 	t.Run("dev", func(t *testing.T) {
 		c, file := at(t, port), filepath.Join(folder, "version.js")
 		for version := 1; version <= 2; version++ {
@@ -45,7 +45,7 @@ func TestFunctionCommands(t *testing.T) {
 	})
 }
 
-func callsWebhooks(t *testing.T, folder string, environment []string) {
+func testWebhooks(t *testing.T, folder string, environment []string) {
 	const secret = "hunter2hunter2"
 	got := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -62,8 +62,8 @@ func callsWebhooks(t *testing.T, folder string, environment []string) {
 	defer server.Close()
 	run := func(want int, line string) {
 		t.Helper()
-		if code, said := command(t, folder, environment, strings.Fields(line)...); code != want {
-			t.Fatalf("%s ends with %d: %s", line, code, said)
+		if code, output := command(t, folder, environment, strings.Fields(line)...); code != want {
+			t.Fatalf("%s ends with %d: %s", line, code, output)
 		}
 	}
 	run(0, "collection create orders")
@@ -107,8 +107,8 @@ func TestWebhookWaitsForAllLocations(t *testing.T) {
 	defer server.Close()
 	run := func(line, want string) {
 		t.Helper()
-		if code, said := command(t, folder, environment, strings.Fields(line)...); code != 0 || !strings.Contains(said, want) {
-			t.Fatalf("%s ends with %d: %s; want %q", line, code, said, want)
+		if code, output := command(t, folder, environment, strings.Fields(line)...); code != 0 || !strings.Contains(output, want) {
+			t.Fatalf("%s ends with %d: %s; want %q", line, code, output, want)
 		}
 	}
 	run("collection create orders", "")

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestFunctionsOnPlanet has functions handle the messages of a stream, a schedule and timers at three locations, one of which is killed. Each message,
-// time and timer has its effect once.
+// TestFunctionsOnPlanet triggers functions by a stream, a schedule and timers at three locations, one of which is killed. Each
+// message, scheduled run and timer must take effect exactly once.
 func TestFunctionsOnPlanet(t *testing.T) {
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})}
@@ -42,12 +42,12 @@ func TestFunctionsOnPlanet(t *testing.T) {
 	for i := range g.files {
 		must(t, at(t, g.port+i).CallFunction(t.Context(), "remind", map[string]int{"from": 10 * i}, nil))
 	}
-	g.processes[0].kill() // the home of the schedule and the timers
+	g.processes[0].kill() // this location owns the schedule and the timers
 	g.publish(1, 2)
 	g.launch(0)
 	g.processes[0].waitReady()
 	g.publish(0)
-	g.handled(1, g.published)
+	g.awaitHandled(1, g.published)
 	until(t, "each timer fires once", func() string {
 		var rows []int
 		if err := at(t, g.port+2).QueryAll(t.Context(), client.Query{Text: "FOR d IN reminded COLLECT n = d.n WITH COUNT INTO times RETURN times"}, &rows); err != nil {

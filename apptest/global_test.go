@@ -12,9 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-const globalTasks = 60 // that each location publishes in each step
+const globalTasks = 60 // messages that each location publishes in each step
 
-// globalPlanet is three locations with a subscription that they share. What comes of each message is a document.
+// globalPlanet is three locations that share a global subscription (a consumer group). Handling a message inserts one document into "done".
 type globalPlanet struct {
 	*planetOfProcesses
 	published int
@@ -36,7 +36,7 @@ func (g *globalPlanet) publish(locations ...int) {
 	}
 }
 
-// consume runs consumers at some locations until the result is called.
+// consume runs consumers at the given locations until stop is called.
 func (g *globalPlanet) consume(locations ...int) (stop func()) {
 	ctx, cancel := context.WithCancel(g.t.Context())
 	var work sync.WaitGroup
@@ -55,8 +55,8 @@ func (g *globalPlanet) consume(locations ...int) (stop func()) {
 	return func() { cancel(); work.Wait() }
 }
 
-// handled waits until a location shows an effect of so many messages, and wants one of each.
-func (g *globalPlanet) handled(i, messages int) {
+// awaitHandled waits until location i has the documents of the given number of messages. It fails if a message was handled twice.
+func (g *globalPlanet) awaitHandled(i, messages int) {
 	g.t.Helper()
 	until(g.t, fmt.Sprintf("%d messages are handled", messages), func() string {
 		var rows []int
@@ -70,13 +70,13 @@ func (g *globalPlanet) handled(i, messages int) {
 			}
 		}
 		if len(rows) < messages {
-			return fmt.Sprintf("%d are", len(rows))
+			return fmt.Sprintf("%d are handled", len(rows))
 		}
 		return ""
 	})
 }
 
-// TestGlobalSubscription has consumers move between three locations, one of which is killed. Each message has its effect once.
+// TestGlobalSubscription moves consumers between three locations, one of which is killed. Each message must take effect exactly once.
 func TestGlobalSubscription(t *testing.T) {
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})}
@@ -88,7 +88,7 @@ func TestGlobalSubscription(t *testing.T) {
 	s := at(t, g.port).Stream("tasks")
 	must(t, s.Create(t.Context(), client.StreamInfo{}))
 	var declared sync.WaitGroup
-	for i := range g.files { // as workers do that start everywhere at once
+	for i := range g.files { // like workers that start at all locations at once
 		until(t, "the stream is everywhere", func() string {
 			if _, err := at(t, g.port+i).Stream("tasks").Subscriptions(t.Context()); err != nil {
 				return err.Error()
@@ -115,7 +115,7 @@ func TestGlobalSubscription(t *testing.T) {
 
 	stop := g.consume(0) // one location handles what was published everywhere
 	g.publish(0, 1, 2)
-	g.handled(0, g.published)
+	g.awaitHandled(0, g.published)
 	stop()
 
 	stop = g.consume(1, 2) // the consumers have moved, and the location that they left dies
@@ -124,13 +124,13 @@ func TestGlobalSubscription(t *testing.T) {
 	g.sameDigests()
 	g.processes[0].kill()
 	g.publish(1, 2)
-	until(t, "the slice of the location that is down waits visibly", func() string {
+	until(t, "the partition of the dead location is reported as blocked", func() string {
 		list, err := at(t, g.port+1).Stream("tasks").Subscriptions(t.Context())
 		if err != nil {
 			return err.Error()
 		}
 		if list[0].Backlog == 0 {
-			return "" // all of it was taken over in time
+			return "" // the other locations took over its partitions before it died
 		}
 		for _, one := range list[0].Slices {
 			if one.Waits != "" && one.Backlog == list[0].Backlog {
@@ -141,16 +141,16 @@ func TestGlobalSubscription(t *testing.T) {
 	})
 	g.launch(0)
 	g.processes[0].waitReady()
-	g.handled(1, g.published)
+	g.awaitHandled(1, g.published)
 	stop()
 	if before == g.published {
 		t.Fatal("nothing was published while the location was down")
 	}
 	g.sameDigests()
-	g.handled(0, g.published)
+	g.awaitHandled(0, g.published)
 }
 
-// TestGlobalSubscriptionWaits has the only consumer move to another location, and back.
+// TestGlobalSubscriptionWaits moves the only consumer from location to location, and checks that the messages follow it.
 func TestGlobalSubscriptionWaits(t *testing.T) {
 	t.Parallel()
 	g := &globalPlanet{planetOfProcesses: newMesh(t, nil)}
@@ -168,7 +168,7 @@ func TestGlobalSubscriptionWaits(t *testing.T) {
 		until(t, "the message comes to "+g.names[i], func() string {
 			got, err := there.Pull(t.Context(), "work", 10, time.Minute, 10*time.Second)
 			if err != nil {
-				return err.Error() // the subscription is on its way
+				return err.Error() // the subscription has not been replicated yet
 			}
 			if len(got.Messages) == 0 {
 				return "none yet"

@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// importRows is more than one request holds. As text they are longer than what a reader takes at once.
+// importRows is large enough to need several requests, and several reads of the input.
 const importRows = 3_000
 
 // rowsFile writes rows with or without keys of their own.
@@ -49,7 +49,7 @@ func wantRows(t *testing.T, port int, collection string) {
 	}
 }
 
-// An input that can be read only once arrives whole.
+// Input from a pipe, which can be read only once, is imported completely.
 func TestImportFromPipes(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 1)
@@ -68,7 +68,7 @@ func TestImportFromPipes(t *testing.T) {
 	wantRows(t, port, "piped")
 }
 
-// Where the database alone gives keys, an import leaves them to it.
+// An import generates no keys for a collection that forbids user keys.
 func TestImportWithoutKeys(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 1)
@@ -82,7 +82,7 @@ func TestImportWithoutKeys(t *testing.T) {
 	wantRows(t, port, "given")
 }
 
-// Bodies may begin with a byte order mark, and a call that wrote nothing does not answer as one that did.
+// Bodies may begin with a byte order mark, and a bulk write in which every item fails returns an error status.
 func TestBulkRequests(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 1)
@@ -90,7 +90,7 @@ func TestBulkRequests(t *testing.T) {
 	for _, test := range []struct {
 		method, path, body string
 		status             int
-		says               string
+		wantText           string
 	}{
 		{"POST", "collection", "\ufeff{\"name\":\"c\"}", 200, `"name":"c"`},
 		{"POST", "import?collection=c", "\ufeff{\"n\":1}\n{\"n\":2}\n", 201, `"created":2`},
@@ -107,21 +107,21 @@ func TestBulkRequests(t *testing.T) {
 		text, err := io.ReadAll(response.Body)
 		must(t, err)
 		_ = response.Body.Close()
-		if response.StatusCode != test.status || !strings.Contains(string(text), test.says) {
-			t.Errorf("%s %s: %d %s, want %d with %s", test.method, test.path, response.StatusCode, text, test.status, test.says)
+		if response.StatusCode != test.status || !strings.Contains(string(text), test.wantText) {
+			t.Errorf("%s %s: %d %s, want %d with %s", test.method, test.path, response.StatusCode, text, test.status, test.wantText)
 		}
 	}
 }
 
-// faults stands between the command line and a location. Each fault strikes once.
-type faults struct {
-	late   atomic.Bool // a request with rows gets no time
-	lose   atomic.Bool // a request with rows is done, and its answer lost
-	forget atomic.Bool // as long as it is set, the location knows no request again
-	struck atomic.Int32
+// faultProxy injects faults between the command line and a location.
+type faultProxy struct {
+	shortenDeadline    atomic.Bool // the next insert request gets a deadline of 10 ms
+	loseReply          atomic.Bool // the next insert request runs, but an error replaces its reply
+	dropIdempotencyKey atomic.Bool // while set, the location cannot recognize retries
+	injected           atomic.Int32
 }
 
-func (f *faults) serve(t *testing.T, port int) string {
+func (f *faultProxy) serve(t *testing.T, port int) string {
 	t.Helper()
 	location, err := neturl.Parse(url(port))
 	must(t, err)
@@ -135,15 +135,15 @@ func (f *faults) serve(t *testing.T, port int) string {
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost && strings.Contains(r.URL.Path, "/document/") {
-			if f.forget.Load() {
+			if f.dropIdempotencyKey.Load() {
 				r.Header.Del("Idempotency-Key")
 			}
-			if f.late.CompareAndSwap(true, false) {
-				f.struck.Add(1)
+			if f.shortenDeadline.CompareAndSwap(true, false) {
+				f.injected.Add(1)
 				r.Header.Set("Selvedge-Deadline", "10ms")
 			}
-			if f.lose.CompareAndSwap(true, false) {
-				f.struck.Add(1)
+			if f.loseReply.CompareAndSwap(true, false) {
+				f.injected.Add(1)
 				r.Header.Set("Lose", "1")
 			}
 		}
@@ -153,13 +153,13 @@ func (f *faults) serve(t *testing.T, port int) string {
 	return server.URL
 }
 
-// Rows of which the location did not say that they are in, or not, are neither lost nor doubled.
+// Rows of a request with an unknown outcome are neither lost nor duplicated.
 func TestImportOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 1)
 	dev(t, t.TempDir(), port, "--locations", "1", "--api-key", apiKey, "--wan", "none")
 	for _, keys := range []bool{false, true} {
-		var f faults
+		var f faultProxy
 		environment := []string{"SELVEDGE_URL=" + f.serve(t, port), "SELVEDGE_API_KEY=" + apiKey}
 		file := rowsFile(t, "rows.jsonl", keys)
 		run := func(want int, collection string, flags ...string) {
@@ -169,19 +169,19 @@ func TestImportOfUnknownOutcome(t *testing.T) {
 				t.Errorf("%v: exit %d, want %d: %.1000s", args, code, want, output)
 			}
 		}
-		f.late.Store(true)
+		f.shortenDeadline.Store(true)
 		run(0, fmt.Sprintf("late_%t", keys))
 		wantRows(t, port, fmt.Sprintf("late_%t", keys))
 		for _, forgotten := range []bool{false, true} {
 			collection := fmt.Sprintf("lost_%t_%t", keys, forgotten)
-			f.lose.Store(true)
+			f.loseReply.Store(true)
 			run(1, collection)
-			f.forget.Store(forgotten)
+			f.dropIdempotencyKey.Store(forgotten)
 			run(0, collection, "--resume")
-			f.forget.Store(false)
+			f.dropIdempotencyKey.Store(false)
 			wantRows(t, port, collection)
 		}
-		if n := f.struck.Load(); n != 3 {
+		if n := f.injected.Load(); n != 3 {
 			t.Errorf("%d faults, want 3", n)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestKafkaAcrossLocations numbers the records of one topic into another through a crash, a move and an eviction.
+// TestKafkaAcrossLocations runs a pipeline that writes a running count and sum of one Kafka topic to another. Each record must
+// count exactly once across a crash, a move of the pipeline and an eviction.
 func TestKafkaAcrossLocations(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "in"), kfake.SeedTopics(1, "out"))
@@ -89,7 +90,7 @@ func awaitPipelineStatus(t *testing.T, c *client.Client, want string) {
 	})
 }
 
-// numberedTopics writes the numbers from 1 to the topic in, and reads their running count and sum from out.
+// numberedTopics writes 1, 2, 3 and so on to the topic "in", and reads their running count and sum from the topic "out".
 type numberedTopics struct {
 	t              *testing.T
 	broker         *kgo.Client

@@ -12,14 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestFabricLosesALocationAndNoWrite takes a location off a fabric's list while it is written at, with links so slow that
-// the others lack its last writes. Each that was acknowledged is with them, before and after it is on the list again.
+// TestFabricLosesALocationAndNoWrite removes a location from a fabric while it accepts writes, over links so slow that the
+// others lag behind. Every acknowledged write must reach them, and must remain after the location is added again.
 func TestFabricLosesALocationAndNoWrite(t *testing.T) {
 	t.Parallel()
-	p := newShops(t, "300")
+	p := newShopCluster(t, "300")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))
 	p.write("fra", "fra", 1)
-	p.agree("fra-0")
+	p.awaitOrders("fra-0")
 	want := []string{"fra-0"}
 	for round := range 2 {
 		begun, written := make(chan struct{}), make(chan []string)
@@ -39,57 +39,57 @@ func TestFabricLosesALocationAndNoWrite(t *testing.T) {
 		<-begun
 		must(t, p.root("fra").SetFabricLocations(t.Context(), "shop", []string{"fra", "syd"}))
 		want = append(want, <-written...)
-		p.agreeAt([]string{"fra", "syd"}, want...)
-		p.noSalvage()
+		p.awaitOrdersAt([]string{"fra", "syd"}, want...)
+		p.wantNoSalvageFiles()
 		must(t, p.root("syd").SetFabricLocations(t.Context(), "shop", p.names))
-		p.agree(want...)
+		p.awaitOrders(want...)
 	}
 }
 
-// TestFabricKeepsALocationThatCannotHandOver wants to be told what would be lost, and to be told to insist.
+// TestFabricKeepsALocationThatCannotHandOver checks that removing an unreachable location fails with an error that explains the
+// possible loss and suggests force. With force, the location saves its unreplicated writes in a salvage file.
 func TestFabricKeepsALocationThatCannotHandOver(t *testing.T) {
 	t.Parallel()
-	p := newShops(t, "none")
+	p := newShopCluster(t, "none")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))
 	p.write("fra", "fra", 1)
-	p.agree("fra-0")
+	p.awaitOrders("fra-0")
 	p.cutOff("tok")
 	p.write("tok", "tok", 3)
-	off := []string{"fra", "syd"}
-	err := p.root("fra").SetFabricLocations(t.Context(), "shop", off)
+	remaining := []string{"fra", "syd"}
+	err := p.root("fra").SetFabricLocations(t.Context(), "shop", remaining)
 	if client.StatusOf(err) != http.StatusForbidden || !strings.Contains(err.Error(), "since it was last heard") || !strings.Contains(err.Error(), "force") {
-		t.Fatalf("taking a location off that is cut off: %v", err)
+		t.Fatalf("removing an unreachable location: %v", err)
 	}
 	p.write("tok", "more", 2)
-	p.part(false)
+	p.setPartitioned(false)
 	want := slices.Concat([]string{"fra-0"}, keys("tok", 3), keys("more", 2))
-	p.agree(want...)
+	p.awaitOrders(want...)
 
 	p.cutOff("tok")
 	p.write("tok", "lost", 3)
-	must(t, p.root("fra").ForceFabricLocations(t.Context(), "shop", off))
+	must(t, p.root("fra").ForceFabricLocations(t.Context(), "shop", remaining))
 	until(t, "syd without tok", func() string {
 		list, err := p.root("syd").DescribeFabrics(t.Context())
-		if i := slices.IndexFunc(list, func(f client.FabricInfo) bool { return f.Name == "shop" }); err != nil || i < 0 || !slices.Equal(list[i].Locations, off) {
+		if i := slices.IndexFunc(list, func(f client.FabricInfo) bool { return f.Name == "shop" }); err != nil || i < 0 || !slices.Equal(list[i].Locations, remaining) {
 			return fmt.Sprint(list, err)
 		}
 		return ""
 	})
-	p.part(false)
-	p.agreeAt(off, want...)
+	p.setPartitioned(false)
+	p.awaitOrdersAt(remaining, want...)
 	until(t, "shop gone from tok", func() string {
 		if _, err := p.shop("tok").Count(t.Context(), "orders"); client.StatusOf(err) != http.StatusNotFound {
 			return fmt.Sprint(err)
 		}
 		return ""
 	})
-	if p.salvaged() == 0 {
-		t.Error("what tok could not hand over was not salvaged")
+	if p.countSalvageFiles() == 0 {
+		t.Error("the unreplicated writes of tok were not salvaged")
 	}
 }
 
-// TestFabricOfAnEarlierVersionLosesALocation takes a location off the list of a fabric that a released version made, and
-// puts it on again.
+// TestFabricOfAnEarlierVersionLosesALocation removes a location from a fabric that a released version created, and adds it again.
 func TestFabricOfAnEarlierVersionLosesALocation(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
@@ -109,15 +109,16 @@ func TestFabricOfAnEarlierVersionLosesALocation(t *testing.T) {
 	})
 }
 
-// TestLocalCollectionsAreNotDeletedUnasked takes a location off a fabric's list, and lets it leave, that has a local
-// collection: it stays and says what would be lost. With force the collection is in a file there.
+// TestLocalCollectionsAreNotDeletedUnasked checks that a location with data in a local (unreplicated) collection can neither be
+// removed from the fabric nor leave it, and that the error names the collection. With force, the location saves the documents
+// in a salvage file.
 func TestLocalCollectionsAreNotDeletedUnasked(t *testing.T) {
 	t.Parallel()
-	p := newShops(t, "none")
+	p := newShopCluster(t, "none")
 	must(t, p.root("fra").CreateFabric(t.Context(), "shop"))
 	p.write("fra", "fra", 1)
-	p.agree("fra-0")
-	tok, off := p.shop("tok"), []string{"fra", "syd"}
+	p.awaitOrders("fra-0")
+	tok, remaining := p.shop("tok"), []string{"fra", "syd"}
 	for _, name := range []string{"receipts", "empty"} {
 		_, err := tok.CreateCollection(t.Context(), client.CollectionSpec{Name: name, Local: true})
 		must(t, err)
@@ -128,8 +129,8 @@ func TestLocalCollectionsAreNotDeletedUnasked(t *testing.T) {
 	}
 	const want = `tok has 1 local collection of fabric "shop" (receipts, 3 documents) that no other location has`
 	for what, err := range map[string]error{
-		"off the list at fra": p.root("fra").SetFabricLocations(t.Context(), "shop", off),
-		"off the list at tok": p.root("tok").SetFabricLocations(t.Context(), "shop", off),
+		"off the list at fra": p.root("fra").SetFabricLocations(t.Context(), "shop", remaining),
+		"off the list at tok": p.root("tok").SetFabricLocations(t.Context(), "shop", remaining),
 		"leaving the fabric":  tok.Leave(t.Context()),
 		"leaving the planet":  p.root("tok").InFabric(client.SystemFabric).Leave(t.Context()),
 	} {
@@ -138,8 +139,8 @@ func TestLocalCollectionsAreNotDeletedUnasked(t *testing.T) {
 		}
 	}
 	p.write("tok", "tok", 1)
-	must(t, p.root("fra").ForceFabricLocations(t.Context(), "shop", off))
-	p.agreeAt(off, "fra-0", "tok-0")
+	must(t, p.root("fra").ForceFabricLocations(t.Context(), "shop", remaining))
+	p.awaitOrdersAt(remaining, "fra-0", "tok-0")
 	until(t, "the receipts in a file", func() string {
 		files, err := filepath.Glob(filepath.Join(p.folder, "planet", "tok", "salvage-*.jsonl"))
 		if err != nil || len(files) != 1 {

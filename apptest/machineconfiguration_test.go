@@ -33,7 +33,7 @@ func podMachines(t *testing.T, manifest string) (machines []node.MachineConfig) 
 	environment := exampleSecrets()
 	for name, setting := range objects["ConfigMap selvedge"]["data"].(map[string]any) {
 		if !slices.ContainsFunc(node.ConfigKeys(), func(k node.ConfigKey) bool { return k.Environment() == name }) {
-			t.Errorf("%s is no setting", name)
+			t.Errorf("%s is not a known setting", name)
 		}
 		environment = append(environment, name+"="+setting.(string))
 	}

@@ -16,26 +16,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// crashable gives machines a disk that loses what was not synced, and enough patience for a busy test machine.
-var crashable = []string{"SELVEDGE_TEST_DISK=strict", "SELVEDGE_MACHINE_TIMEOUT=1s"}
+// crashTestEnv gives machines a disk that loses unsynced writes, and a failure timeout that is long enough for a busy test host.
+var crashTestEnv = []string{"SELVEDGE_TEST_DISK=strict", "SELVEDGE_MACHINE_TIMEOUT=1s"}
 
-// machinePlanet has locations of three machines, each a process. Machine i belongs to location i/3.
+// machinePlanet is a cluster whose locations have three machines each, one process per machine. Machine i belongs to location i/3.
 type machinePlanet struct {
-	t           testing.TB
-	folder      string
-	port        int // the first one for clients
-	inner       int // the first one for locations and machines
-	locations   []string
-	sections    []string // of the manual: for a, b and c, and for a once the group exists
-	environment []string
-	processes   []*process
-	fabric      string // of the clients
+	t            testing.TB
+	folder       string
+	port         int // first port for clients
+	internalPort int // first port for traffic between locations and between machines
+	locations    []string
+	sections     []string // the manual's "machine:" settings: for machines a, b and c, and for a after the first start
+	environment  []string
+	processes    []*process
+	fabric       string // the fabric that new clients use
 }
 
 func newMachinePlanet(t testing.TB, environment []string, locations ...string) *machinePlanet {
 	page, err := os.ReadFile("../docs/operate/machines.md")
 	must(t, err)
-	p := &machinePlanet{t: t, folder: t.TempDir(), port: testport.Take(t, 3*len(locations)), inner: testport.Take(t, 6*len(locations)), locations: locations, environment: environment,
+	p := &machinePlanet{t: t, folder: t.TempDir(), port: testport.Take(t, 3*len(locations)), internalPort: testport.Take(t, 6*len(locations)), locations: locations, environment: environment,
 		sections: regexp.MustCompile(`(?m)^machine: .*`).FindAllString(string(page), -1), processes: make([]*process, 3*len(locations))}
 	if len(p.sections) != 4 {
 		t.Fatalf("the manual has the sections %q", p.sections)
@@ -52,9 +52,9 @@ func (p *machinePlanet) all() (machines []int) {
 	return machines
 }
 
-// address is that of a machine for clients (0), locations (1) or machines (2).
+// address returns where machine i listens. The kind selects the listener for clients (0), other locations (1) or other machines (2).
 func (p *machinePlanet) address(i, kind int) string {
-	return fmt.Sprintf("127.0.0.1:%d", []int{p.port, p.inner, p.inner + len(p.processes)}[kind]+i)
+	return fmt.Sprintf("127.0.0.1:%d", []int{p.port, p.internalPort, p.internalPort + len(p.processes)}[kind]+i)
 }
 
 func (p *machinePlanet) launch(machines ...int) {
@@ -82,7 +82,7 @@ func (p *machinePlanet) kill(machines ...int) {
 	}
 }
 
-// client reaches a location as through a name that resolves to all its machines, machine i first.
+// client returns a client that tries machine i first and then the other machines of its location, as with a DNS name for all of them.
 func (p *machinePlanet) client(i int) *client.Client {
 	dial := func(context.Context, string, string) (conn net.Conn, err error) {
 		for next := 0; conn == nil && next < 3; next++ {
@@ -105,7 +105,7 @@ func (p *machinePlanet) useFabric(name string) {
 		c := p.client(3 * location)
 		until(p.t, "all locations have joined the fabric", func() string {
 			m, err := c.Mesh(p.t.Context())
-			return differs([]int{len(m.Locations), len(m.Joining)}, []int{len(p.locations), 0}, err)
+			return describeMismatch([]int{len(m.Locations), len(m.Joining)}, []int{len(p.locations), 0}, err)
 		})
 	}
 }
@@ -113,17 +113,17 @@ func (p *machinePlanet) useFabric(name string) {
 func (p *machinePlanet) moveFabric(i int) {
 	machines := client.Machines{Client: p.client(i)}
 	until(p.t, fmt.Sprint("the fabric moves to machine ", i), func() string {
-		return differs(nil, nil, machines.Move(p.t.Context(), client.FabricMove{Fabric: p.fabric}, string(rune('a'+i%3))))
+		return describeMismatch(nil, nil, machines.Move(p.t.Context(), client.FabricMove{Fabric: p.fabric}, string(rune('a'+i%3))))
 	})
 }
 
-var tookOver = regexp.MustCompile(`time=(\S+) level=INFO msg="this machine owns the location"`)
+var takeoverLogLine = regexp.MustCompile(`time=(\S+) level=INFO msg="this machine owns the location"`)
 
-// owner is the machine of a location that took it over last.
+// owner returns the leader of a location: the machine that most recently logged a takeover.
 func (p *machinePlanet) owner(location int) (owner int) {
 	latest := ""
 	for i := 3 * location; i < 3*location+3; i++ {
-		for _, line := range tookOver.FindAllStringSubmatch(p.processes[i].text(), -1) {
+		for _, line := range takeoverLogLine.FindAllStringSubmatch(p.processes[i].text(), -1) {
 			if line[1] > latest {
 				owner, latest = i, line[1]
 			}

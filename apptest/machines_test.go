@@ -18,12 +18,12 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestEveryMachineIsKilled sells at three locations of three machines. A function and a pipeline count the sales. The
-// first round kills all three owners at once, so the locations must find each other at other addresses. In the other
-// rounds the victims run the fabric.
+// TestEveryMachineIsKilled records sales at three locations of three machines each. A function and a pipeline count the sales.
+// The first round kills the owners (leaders) of all three locations at once, so the locations must find each other at new
+// addresses. Later rounds move the fabric to a machine before killing it.
 func TestEveryMachineIsKilled(t *testing.T) {
 	t.Parallel()
-	p := newMachinePlanet(t, crashable, "fra", "syd", "tok")
+	p := newMachinePlanet(t, crashTestEnv, "fra", "syd", "tok")
 	p.useFabric("shop")
 	openShop(t, p)
 	feed := p.client(1).Changes(client.FeedConfig{Collection: "orders"})
@@ -53,7 +53,7 @@ func TestEveryMachineIsKilled(t *testing.T) {
 	sellMore := func() {
 		for location := range sales {
 			before := sales[location].Load()
-			until(t, "sales at "+p.locations[location], func() string { return differs(sales[location].Load() > before+2 || t.Failed(), true, nil) })
+			until(t, "sales at "+p.locations[location], func() string { return describeMismatch(sales[location].Load() > before+2 || t.Failed(), true, nil) })
 		}
 	}
 	spared := p.all()
@@ -84,7 +84,7 @@ func TestEveryMachineIsKilled(t *testing.T) {
 		until(t, fmt.Sprintf("orders, receipts and totals through machine %d", i), func() string {
 			var counts []int
 			err := c.QueryAll(t.Context(), client.Query{Text: "FOR n IN [LENGTH(orders), LENGTH(receipts), SUM(FOR w IN totals RETURN w.n)] RETURN n"}, &counts)
-			return differs(counts, []int{want, want, want}, err)
+			return describeMismatch(counts, []int{want, want, want}, err)
 		})
 	}
 	reading, cancel := context.WithTimeout(t.Context(), patience)
@@ -104,7 +104,8 @@ func TestEveryMachineIsKilled(t *testing.T) {
 	}
 }
 
-func differs(got, want any, err error) string {
+// describeMismatch returns "" if err is nil and got prints like want, and otherwise a message for until.
+func describeMismatch(got, want any, err error) string {
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
 		return fmt.Sprintf("%v, want %v (%v)", got, want, err)
 	}
@@ -126,12 +127,12 @@ INSERT INTO totals SELECT shop, sum(pieces) AS n FROM sales WINDOW TUMBLING_TIME
 		there := p.client(3 * location)
 		until(t, "the function is at "+name, func() string {
 			d, err := there.Deployment(t.Context(), "receipt")
-			return differs(d.Stream, "sales", err)
+			return describeMismatch(d.Stream, "sales", err)
 		})
 	}
 }
 
-// registerModel is one strong document. An operation with an input writes that number, and one without reads.
+// registerModel models one linearizable (strong) document. An operation with an input writes that number, and one without reads.
 var registerModel = porcupine.Model{
 	Init: func() any { return 0 },
 	Step: func(state, input, output any) (bool, any) {
@@ -146,7 +147,7 @@ var registerModel = porcupine.Model{
 // paused, killed, and killed with all others. MQTT clients use followers first.
 func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 	t.Parallel()
-	p := newMachinePlanet(t, crashable, "fra")
+	p := newMachinePlanet(t, crashTestEnv, "fra")
 	p.useFabric("shop")
 	delegate := (p.owner(0) + 1) % 3
 	p.moveFabric(delegate)
@@ -189,29 +190,29 @@ func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 			}
 		})
 	}
-	answeredExcept := func(machine int) {
+	awaitProgressExcept := func(machine int) {
 		for i := range answers {
 			before := answers[i].Load()
-			until(t, fmt.Sprint("answers for user ", i), func() string { return differs(i%3 == machine || answers[i].Load() > before+1, true, nil) })
+			until(t, fmt.Sprint("answers for user ", i), func() string { return describeMismatch(i%3 == machine || answers[i].Load() > before+1, true, nil) })
 		}
 	}
 	pause := func(machine int) {
-		answeredExcept(-1)
+		awaitProgressExcept(-1)
 		must(t, p.processes[machine].cmd.Process.Signal(syscall.SIGSTOP))
-		answeredExcept(machine)
+		awaitProgressExcept(machine)
 		must(t, p.processes[machine].cmd.Process.Signal(syscall.SIGCONT))
-		answeredExcept(-1)
+		awaitProgressExcept(-1)
 	}
 	pause(delegate)
 	pause(p.owner(0))
 	owner := p.owner(0)
 	p.moveFabric((owner + 1) % 3)
-	answeredExcept(-1)
+	awaitProgressExcept(-1)
 	p.kill(owner)
-	answeredExcept(owner)
+	awaitProgressExcept(owner)
 	p.kill(p.all()...)
 	p.launch(p.all()...)
-	answeredExcept(-1)
+	awaitProgressExcept(-1)
 	stop()
 	users.Wait()
 	if history := slices.Concat(histories[:]...); !porcupine.CheckOperations(registerModel, history) {

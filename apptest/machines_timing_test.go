@@ -23,7 +23,7 @@ import (
 
 var machinesRound = flag.Duration("machines.round", 30*time.Second, "how long each round of BenchmarkMachines inserts")
 
-// BenchmarkMachines compares a location of three machines with one of a single machine, and times changes of the owner.
+// BenchmarkMachines compares a location of three machines with one of a single machine, and times failovers of the owner (the leading machine).
 func BenchmarkMachines(b *testing.B) {
 	p, port, folder := newMachinePlanet(b, nil, "fra"), testport.Take(b, 2), b.TempDir()
 	config := fmt.Sprintf("location: {name: syd}\ndata: data\nroot-key: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-one-alone, create: true}", apiKey, port, port+1)
@@ -41,21 +41,21 @@ func BenchmarkMachines(b *testing.B) {
 	}
 	path, head := " /_fabric/shop/_api/document/c", " HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey "+apiKey+"\r\n"
 	insert, read := "POST"+path+head+"Content-Length: 600\r\n\r\n"+`{"text":"`+strings.Repeat("x", 589)+`"}`, "GET"+path+"/k"+head+"\r\n"
-	figures, acknowledged := map[string][]float64{}, int64(1)
-	note := func(unit string, figure float64) { figures[unit] = append(figures[unit], figure) }
-	used := func(i int) float64 {
+	samples, acknowledged := map[string][]float64{}, int64(1)
+	record := func(unit string, sample float64) { samples[unit] = append(samples[unit], sample) }
+	cpuMicros := func(i int) float64 {
 		spent, _ := env.ProcessorTimeOf(p.processes[i].cmd.Process.Pid)
 		return float64(spent.Microseconds())
 	}
-	// measure notes the rate of a request at a machine, and what one costs that machine and the owner.
+	// measure records the throughput of a request at machine i, and the processor time per request on that machine and on the owner.
 	measure := func(name string, i int, request string, duration time.Duration) int64 {
 		warmUp, owner := flood(b, p.port+i, request, duration/6), p.owner(0)
-		before, ownerBefore := used(i), used(owner)
+		before, ownerBefore := cpuMicros(i), cpuMicros(owner)
 		replies := flood(b, p.port+i, request, duration)
-		note(name+"/s", float64(replies)/duration.Seconds())
-		note(name+"-µs", (used(i)-before)/float64(replies))
+		record(name+"/s", float64(replies)/duration.Seconds())
+		record(name+"-µs", (cpuMicros(i)-before)/float64(replies))
 		if i != owner {
-			note(name+"-owner-µs", (used(owner)-ownerBefore)/float64(replies))
+			record(name+"-owner-µs", (cpuMicros(owner)-ownerBefore)/float64(replies))
 		}
 		return warmUp + replies
 	}
@@ -65,10 +65,10 @@ func BenchmarkMachines(b *testing.B) {
 	}
 	for range 3 {
 		flood(b, port, insert, *machinesRound/6)
-		note("alone-inserts/s", float64(flood(b, port, insert, *machinesRound))/machinesRound.Seconds())
+		record("alone-inserts/s", float64(flood(b, port, insert, *machinesRound))/machinesRound.Seconds())
 		owner, follower := p.owner(0), (p.owner(0)+1)%3
 		move := func(to int) {
-			note("move-ms", float64(slowestWrite(b, p.client(owner), func() { p.moveFabric(to) }).Milliseconds()))
+			record("move-ms", float64(slowestWrite(b, p.client(owner), func() { p.moveFabric(to) }).Milliseconds()))
 		}
 		acknowledged += measure("owner-inserts", owner, insert, *machinesRound) + measure("follower-inserts", follower, insert, *machinesRound)
 		move(follower)
@@ -78,14 +78,14 @@ func BenchmarkMachines(b *testing.B) {
 	for range 5 {
 		for unit, end := range map[string]func(*process){"takeover-ms": (*process).kill, "handover-ms": (*process).stop} {
 			owner := p.owner(0)
-			note(unit, float64(slowestWrite(b, p.client((owner+1)%3), func() { end(p.processes[owner]) }).Milliseconds()))
+			record(unit, float64(slowestWrite(b, p.client((owner+1)%3), func() { end(p.processes[owner]) }).Milliseconds()))
 			p.launch(owner)
 		}
 	}
 	if stored, err := p.client(0).Count(b.Context(), "c"); stored != acknowledged {
 		b.Fatalf("%d documents, but %d were acknowledged: %v", stored, acknowledged, err)
 	}
-	for unit, values := range figures {
+	for unit, values := range samples {
 		slices.Sort(values)
 		b.ReportMetric(values[len(values)/2], unit)
 		b.Logf("%s: %.1f", unit, values)
@@ -116,12 +116,12 @@ func flood(b *testing.B, port int, request string, duration time.Duration) int64
 	return replies.Load()
 }
 
-// slowestWrite writes without a pause around an event. A write includes the client's repetitions.
+// slowestWrite writes continuously before, during and after an event, and returns the highest latency, including the client's retries.
 func slowestWrite(b *testing.B, c *client.Client, event func()) (slowest time.Duration) {
-	var over atomic.Bool
+	var stopped atomic.Bool
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for n := 0; !over.Load(); n++ {
+		for n := 0; !stopped.Load(); n++ {
 			began := time.Now()
 			if _, err := c.Update(b.Context(), "c", "k", object{"n": n}, client.WriteOptions{}); err != nil {
 				b.Error(err)
@@ -132,7 +132,7 @@ func slowestWrite(b *testing.B, c *client.Client, event func()) (slowest time.Du
 	wait(500 * time.Millisecond)
 	event()
 	wait(100 * time.Millisecond)
-	over.Store(true)
+	stopped.Store(true)
 	writer.Wait()
 	return slowest
 }

@@ -19,8 +19,8 @@ type writerRow struct {
 const perWriter = `FOR d IN c LET parts = SPLIT(d.id, "-") COLLECT writer = CONCAT(parts[1], "-", parts[2]) ` +
 	`AGGREGATE written = COUNT(), highest = MAX(TO_NUMBER(parts[3])) RETURN {writer, written, highest}`
 
-// TestMaterializedQueriesSurviveKills writes at two locations, kills them in turn, and compares the rows with the query: nothing is lost and
-// nothing counted twice. Then each write is in the rows that its client reads next.
+// TestMaterializedQueriesSurviveKills writes at two locations, kills them in turn, and compares the materialized rows with the
+// query's result: no write is lost or counted twice. It then checks that clients read their own writes in those rows.
 func TestMaterializedQueriesSurviveKills(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
@@ -30,10 +30,10 @@ func TestMaterializedQueriesSurviveKills(t *testing.T) {
 		m.processes[i].waitReady()
 	}
 	m.createCollection("c")
-	made, err := at(t, m.port).CreateCollection(t.Context(), client.CollectionSpec{Name: "per_writer", Materialized: perWriter})
+	created, err := at(t, m.port).CreateCollection(t.Context(), client.CollectionSpec{Name: "per_writer", Materialized: perWriter})
 	must(t, err)
-	if made.Upkeep == nil || !made.Upkeep.Incremental {
-		t.Fatalf("the materialized query is %+v", made)
+	if created.Upkeep == nil || !created.Upkeep.Incremental {
+		t.Fatalf("the materialized query is %+v", created)
 	}
 	r := &recorder{acknowledged: map[string]bool{}, attempted: map[string]bool{}}
 	for round := range 4 {
@@ -43,7 +43,7 @@ func TestMaterializedQueriesSurviveKills(t *testing.T) {
 		if wrong := m.checkContent(r); wrong != "" {
 			t.Fatalf("round %d: %s", round, wrong)
 		}
-		m.sameRows(round)
+		m.awaitMaterializedRows(round)
 	}
 	for i := range m.names {
 		c := at(t, m.port+i)
@@ -58,8 +58,8 @@ func TestMaterializedQueriesSurviveKills(t *testing.T) {
 	}
 }
 
-// sameRows waits until the rows of both locations are the result of the query.
-func (m *planetOfProcesses) sameRows(round int) {
+// awaitMaterializedRows waits until the rows of both locations are the result of the query.
+func (m *planetOfProcesses) awaitMaterializedRows(round int) {
 	m.t.Helper()
 	for i, name := range m.names {
 		until(m.t, fmt.Sprintf("round %d, the rows at %s", round, name), func() string {

@@ -92,8 +92,8 @@ func (tap *meshTap) relay(caller *tls.Conn, to string, port int) {
 		return
 	}
 	from := caller.ConnectionState().PeerCertificates[0].Subject.CommonName
-	ends := []string{from, to}
-	if !tap.admit(caller.NetConn(), ends) {
+	endpoints := []string{from, to}
+	if !tap.admit(caller.NetConn(), endpoints) {
 		return
 	}
 	server, err := tls.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port), tap.tlsConfig(from, to))
@@ -102,20 +102,20 @@ func (tap *meshTap) relay(caller *tls.Conn, to string, port int) {
 	}
 	defer func() { _ = server.Close() }()
 	tap.relays.Go(func() {
-		tap.copyFrames(caller, server, ends)
+		tap.copyFrames(caller, server, endpoints)
 		_ = caller.Close()
 	})
 	const prefaceBytes = 24
 	if _, err := io.CopyN(server, caller, prefaceBytes); err == nil {
-		tap.copyFrames(server, caller, ends)
+		tap.copyFrames(server, caller, endpoints)
 	}
 }
 
-func (tap *meshTap) admit(conn net.Conn, ends []string) bool {
+func (tap *meshTap) admit(conn net.Conn, endpoints []string) bool {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
-	tap.connections[conn] = ends
-	return !slices.Contains(ends, tap.isolated)
+	tap.connections[conn] = endpoints
+	return !slices.Contains(endpoints, tap.isolated)
 }
 
 // isolate cuts all links of a location until heal is called.
@@ -123,8 +123,8 @@ func (tap *meshTap) isolate(location string) {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
 	tap.isolated = location
-	for conn, ends := range tap.connections {
-		if slices.Contains(ends, location) {
+	for conn, endpoints := range tap.connections {
+		if slices.Contains(endpoints, location) {
 			_ = conn.Close()
 			delete(tap.connections, conn)
 		}
@@ -141,7 +141,7 @@ type tappedStream struct {
 }
 
 // copyFrames copies HTTP/2 frames until a connection fails. It records each gRPC message before the receiver has it.
-func (tap *meshTap) copyFrames(to io.Writer, from io.Reader, ends []string) {
+func (tap *meshTap) copyFrames(to io.Writer, from io.Reader, endpoints []string) {
 	const headerBytes, dataFrame, prefixBytes = 9, 0, 5
 	streams := map[uint32]tappedStream{}
 	for {
@@ -161,7 +161,7 @@ func (tap *meshTap) copyFrames(to io.Writer, from io.Reader, ends []string) {
 				if end > len(s.pending) {
 					break
 				}
-				tap.decode(&s, s.pending[prefixBytes:end], ends)
+				tap.decode(&s, s.pending[prefixBytes:end], endpoints)
 				s.pending = s.pending[end:]
 			}
 			streams[id] = s
@@ -173,11 +173,11 @@ func (tap *meshTap) copyFrames(to io.Writer, from io.Reader, ends []string) {
 }
 
 // decode records a message in the format of mesh/frame.go.
-func (tap *meshTap) decode(s *tappedStream, message []byte, ends []string) {
+func (tap *meshTap) decode(s *tappedStream, message []byte, endpoints []string) {
 	const kindData, flagClass, flagCompressed, flagFirst, flagLast = 4, 1, 2, 4, 8
 	if !s.greeted || message[0] != kindData {
 		s.greeted = true
-		tap.record(message, false, ends)
+		tap.record(message, false, endpoints)
 		return
 	}
 	flags, part := message[1], message[2:]
@@ -189,21 +189,21 @@ func (tap *meshTap) decode(s *tappedStream, message []byte, ends []string) {
 	}
 	*body = append(*body, part...)
 	if flags&flagLast != 0 {
-		tap.record(*body, flags&flagCompressed != 0, ends)
+		tap.record(*body, flags&flagCompressed != 0, endpoints)
 	}
 }
 
-func (tap *meshTap) record(body []byte, compressed bool, ends []string) {
+func (tap *meshTap) record(body []byte, compressed bool, endpoints []string) {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
 	if compressed {
 		var err error
 		if body, err = s2.Decode(nil, body); err != nil {
-			tap.t.Errorf("decompress a frame between %v: %v", ends, err)
+			tap.t.Errorf("decompress a frame between %v: %v", endpoints, err)
 		}
 		tap.decompressed = append(tap.decompressed, body...)
 	}
-	for _, location := range ends {
+	for _, location := range endpoints {
 		tap.traffic[location] = append(tap.traffic[location], body...)
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// hasMosquitto tells whether the clients of Mosquitto are there, which .ci/run installs.
+// hasMosquitto reports whether the Mosquitto clients are installed. In CI, where .ci/run installs them, their absence fails the test.
 func hasMosquitto(t *testing.T) bool {
 	t.Helper()
 	_, err := exec.LookPath("mosquitto_pub")
@@ -33,7 +33,7 @@ func hasMosquitto(t *testing.T) bool {
 	return err == nil
 }
 
-// mosquitto runs one of them to its end. Arguments with the user come last, so that a test can give others.
+// mosquitto runs a Mosquitto client to completion. It signs in with the test's API key unless args contain -u.
 func mosquitto(t *testing.T, port int, name, input string, args ...string) (code int, output string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -56,7 +56,7 @@ func mosquittoCommand(ctx context.Context, port int, name string, args ...string
 	return exec.CommandContext(ctx, name, append(all, args...)...)
 }
 
-// TestMQTTGuide runs that guide.
+// TestMQTTGuide runs the commands of the MQTT guide.
 func TestMQTTGuide(t *testing.T) {
 	t.Parallel()
 	if !hasMosquitto(t) {
@@ -145,7 +145,7 @@ func publishUntilKill(t *testing.T, m *planetOfProcesses) (acknowledged map[stri
 	return acknowledged
 }
 
-// TestMQTTRefuses gives devices a reason for what they may not do, or cannot.
+// TestMQTTRefuses checks the reasons that clients get for forbidden or invalid requests.
 func TestMQTTRefuses(t *testing.T) {
 	t.Parallel()
 	if !hasMosquitto(t) {
@@ -168,13 +168,13 @@ func TestMQTTRefuses(t *testing.T) {
 			t.Fatalf("%s: %s", line, out)
 		}
 		if line == "key create device" {
-			key = regexp.MustCompile(`(?m)^demo\.device\.\S+`).FindString(out) // a note on its rights comes with it
+			key = regexp.MustCompile(`(?m)^demo\.device\.\S+`).FindString(out) // the output also has a note on the key's rights
 		}
 	}
 	device := []string{"-u", "apikey", "-P", key}
 	for _, c := range []struct {
-		name, program, says string
-		args                []string
+		name, program, wantOutput string
+		args                      []string
 	}{
 		{"a message", "mosquitto_pub", "", []string{"-q", "1", "-t", "open/a", "-m", "x"}},
 		{"a wrong password", "mosquitto_pub", "Bad User Name or Password", []string{"-u", "root", "-P", "wrong", "-t", "open/a", "-m", "x"}},
@@ -190,8 +190,8 @@ func TestMQTTRefuses(t *testing.T) {
 		{"a right to read", "mosquitto_sub", "", append(device, "-t", "closed/#", "-E")},
 	} {
 		code, out := mosquitto(t, m.port, c.program, "", append([]string{"-V", "5"}, c.args...)...)
-		if c.says == "" && (code != 0 || out != "") || !strings.Contains(out, c.says) {
-			t.Errorf("%s: ends with %d and says %q, want %q", c.name, code, out, c.says)
+		if c.wantOutput == "" && (code != 0 || out != "") || !strings.Contains(out, c.wantOutput) {
+			t.Errorf("%s: ends with %d and says %q, want %q", c.name, code, out, c.wantOutput)
 		}
 	}
 	// A connection ends when its key is removed.
@@ -208,7 +208,7 @@ func TestMQTTRefuses(t *testing.T) {
 	select {
 	case <-subscriber.exited: // it has connected again, and was refused
 	case <-time.After(patience):
-		t.Error("the connection goes on")
+		t.Error("the connection is still open after its key was removed")
 	}
 }
 

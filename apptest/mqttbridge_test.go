@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// siteConfig is the configuration of Mosquitto at a site, with the port, the user and the folder left open.
+// siteConfig is the configuration of a Mosquitto broker at a customer's site, with placeholders for the port, the user and the folder.
 const siteConfig = `listener %d 127.0.0.1
 allow_anonymous true
 user %s
@@ -36,7 +36,7 @@ topic %[1]s/down in 2
 topic %[1]s/both/# both 1
 `
 
-// siteBridge is one bridge, with a client at each of its ends that subscribes to the topics of its exchanges.
+// siteBridge is one bridge between Mosquitto (the site) and a location (the hub), with a subscribed client at each end.
 type siteBridge struct {
 	name      string
 	site, hub *pahoClient
@@ -51,7 +51,7 @@ func TestMQTTBridge(t *testing.T) {
 	if !ok {
 		return
 	}
-	m, port, folder := lone(t), testport.Take(t, 1), t.TempDir()
+	m, port, folder := startOneLocation(t), testport.Take(t, 1), t.TempDir()
 	me, err := user.Current()
 	must(t, err)
 	file := filepath.Join(folder, "mosquitto.conf")
@@ -74,7 +74,7 @@ func TestMQTTBridge(t *testing.T) {
 		b.expectRetained(t, port, "live", "from the hub")
 	}
 
-	// Mosquitto's bridge of MQTT 5 asks for no session expiry, so nothing waits for it during a restart.
+	// Mosquitto's MQTT 5 bridge sets no session expiry, so no messages are queued for it during a restart.
 	b := bridges[0]
 	m.processes[0].kill()
 	b.phase = "2"
@@ -133,7 +133,7 @@ func (b *siteBridge) exchange() {
 	}
 }
 
-// expectAfterRestart wants the message that waited for the restarted end, and then a bridge that works as before.
+// expectAfterRestart expects the message that was queued for the restarted end, and then checks that the bridge works as before.
 func (b *siteBridge) expectAfterRestart(c *pahoClient, text string) {
 	c.t.Helper()
 	b.expect(c, text)
@@ -146,7 +146,7 @@ func (b *siteBridge) publish(c *pahoClient, topic, text string, qos byte) {
 	c.publish(b.name+"/"+topic, b.phase+": "+text, qos)
 }
 
-// expect wants the next message of the current phase.
+// expect checks the next message of the current phase, and skips those of other phases.
 func (b *siteBridge) expect(c *pahoClient, text string) {
 	c.t.Helper()
 	for {
@@ -160,7 +160,7 @@ func (b *siteBridge) expect(c *pahoClient, text string) {
 	}
 }
 
-// expectRetained waits until a message has reached an end, and wants a later subscription to get it as a retained message.
+// expectRetained waits until a message has reached an end, and checks that a later subscription gets it as a retained message.
 func (b *siteBridge) expectRetained(t *testing.T, port int, key, payload string) {
 	t.Helper()
 	topic := b.name + "/both/state/" + key

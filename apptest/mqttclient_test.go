@@ -23,7 +23,7 @@ import (
 type sessionClient struct {
 	id             string
 	version        byte   // 4 for MQTT 3.1.1, or 5
-	publishes      bool   // it publishes as many messages as run is told
+	publishes      bool   // the client publishes the number of messages that is passed to run
 	source         string // the id of the publisher to whose topics it subscribes; empty for none
 	receiveMaximum uint16 // 0 for the default
 	deliversLate   bool   // it passes a QoS 2 message on at PUBREL, not at PUBLISH; MQTT 3.1.1 allows both
@@ -49,7 +49,7 @@ type outgoingMessage struct {
 func (m outgoingMessage) qos() byte { return byte(1 + m.number%2) }
 
 const (
-	publishWindow = 3   // below the messages of a round, so that packet ids are reused at once
+	publishWindow = 3   // less than the messages of a round, so that packet ids are soon reused
 	subscribeID   = 100 // the packet id of SUBSCRIBE, which no message has
 )
 
@@ -102,7 +102,7 @@ func (c *sessionClient) serve(ctx context.Context, conn net.Conn, count int) err
 		}
 		if len(c.unconfirmed)+len(c.unreleased) == 0 && (c.source == "" || c.subscribed && c.delivered[0]+c.delivered[1] >= count) {
 			c.send(&packets.Packet{FixedHeader: packets.FixedHeader{Type: packets.Disconnect}})
-			_, _ = io.Copy(io.Discard, in) // the location sends again what this drops
+			_, _ = io.Copy(io.Discard, in) // the location will resend what is discarded here
 			return nil
 		}
 		p, _, err := readMQTT(in, c.version)
@@ -135,7 +135,7 @@ func (c *sessionClient) connect(in *bufio.Reader) error {
 	c.established = true
 	for _, m := range c.unconfirmed {
 		if m.released {
-			c.answer(packets.Pubrel, m.id)
+			c.sendAck(packets.Pubrel, m.id)
 		} else {
 			c.publish(m, true)
 		}
@@ -168,7 +168,7 @@ func (c *sessionClient) handle(p *packets.Packet) error {
 				return err
 			}
 		}
-		c.answer(packets.Pubcomp, p.PacketID)
+		c.sendAck(packets.Pubcomp, p.PacketID)
 		return nil
 	case packets.Puback, packets.Pubrec, packets.Pubcomp:
 		return c.handleAcknowledgement(p)
@@ -192,18 +192,18 @@ func (c *sessionClient) handlePublish(p *packets.Packet) error {
 		}
 	}
 	if p.FixedHeader.Qos < 2 {
-		c.answer(packets.Puback, p.PacketID)
+		c.sendAck(packets.Puback, p.PacketID)
 		return nil
 	}
 	if c.unreleased == nil {
 		c.unreleased = map[uint16]*packets.Packet{}
 	}
 	c.unreleased[p.PacketID] = p
-	c.answer(packets.Pubrec, p.PacketID)
+	c.sendAck(packets.Pubrec, p.PacketID)
 	return nil
 }
 
-// deliver is the application. It wants the next message of a topic, and tolerates an earlier one only with QoS 1.
+// deliver acts as the application. It expects the next message of a topic, and tolerates a duplicate only with QoS 1.
 func (c *sessionClient) deliver(p *packets.Packet) error {
 	number, err := strconv.Atoi(string(p.Payload))
 	qos := 1 + number%2
@@ -242,7 +242,7 @@ func (c *sessionClient) handleAcknowledgement(p *packets.Packet) error {
 	}
 	if kind == packets.Pubrec {
 		c.unconfirmed[i].released = true
-		c.answer(packets.Pubrel, p.PacketID)
+		c.sendAck(packets.Pubrel, p.PacketID)
 	} else {
 		c.unconfirmed = slices.Delete(c.unconfirmed, i, i+1)
 	}
@@ -258,8 +258,8 @@ func (c *sessionClient) publish(m outgoingMessage, again bool) {
 		TopicName: fmt.Sprint(c.id, "/", m.qos()), Payload: []byte(strconv.Itoa(m.number))})
 }
 
-// answer sends PUBACK, PUBREC, PUBREL or PUBCOMP in the short form that both versions share.
-func (c *sessionClient) answer(kind byte, id uint16) {
+// sendAck sends PUBACK, PUBREC, PUBREL or PUBCOMP in the short form that both versions share.
+func (c *sessionClient) sendAck(kind byte, id uint16) {
 	header := kind << 4
 	if kind == packets.Pubrel {
 		header |= 2

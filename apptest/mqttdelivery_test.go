@@ -45,7 +45,7 @@ func exchangeMessages(ctx context.Context, all []*sessionClient, port, count int
 // every topic stays in order.
 func TestMQTTThroughBrokenConnections(t *testing.T) {
 	t.Parallel()
-	m := lone(t)
+	m := startOneLocation(t)
 	relay := startBreakingRelay(t, m.port)
 	all, _ := sessionChains()
 	must(t, exchangeMessages(t.Context(), all, relay.port, 0))
@@ -54,7 +54,7 @@ func TestMQTTThroughBrokenConnections(t *testing.T) {
 		count += 4
 		must(t, exchangeMessages(t.Context(), all, relay.port, count))
 	}
-	// A late repetition would arrive before one more message of its topic.
+	// Send one more message per topic: a late duplicate would arrive before it.
 	must(t, exchangeMessages(t.Context(), all, m.port, count+2))
 	relay.checkCoverage(t)
 }
@@ -63,7 +63,7 @@ func TestMQTTThroughBrokenConnections(t *testing.T) {
 // repeats nothing, and every topic stays in order.
 func TestMQTTThroughKills(t *testing.T) {
 	t.Parallel()
-	m := lone(t, "SELVEDGE_TEST_DISK=strict")
+	m := startOneLocation(t, "SELVEDGE_TEST_DISK=strict")
 	all, subscribers := sessionChains()
 	must(t, exchangeMessages(t.Context(), all, m.port, 0))
 	const perRound = 12
@@ -96,14 +96,14 @@ func TestMQTTThroughKills(t *testing.T) {
 			t.Fatalf("round %d: %v", round, err)
 		}
 	}
-	// A late repetition would arrive before one more message of its topic.
+	// Send one more message per topic: a late duplicate would arrive before it.
 	must(t, exchangeMessages(t.Context(), all, m.port, rounds*perRound+2))
 }
 
 // TestMQTTManyPersistentSessions stores the sessions of a fleet in one stream. After a kill, a sample of them gets what was published in its absence.
 func TestMQTTManyPersistentSessions(t *testing.T) {
 	t.Parallel()
-	m := lone(t)
+	m := startOneLocation(t)
 	const atOnce = 100
 	var sample, publishers []*sessionClient
 	for batch := range testsize.Of(1100, 100_000) / atOnce {

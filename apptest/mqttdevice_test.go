@@ -15,15 +15,15 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// device is a client of MQTT 5 that a test moves packet by packet.
+// device is an MQTT 5 client that a test drives packet by packet.
 type device struct {
-	t    *testing.T
-	conn net.Conn
-	in   *bufio.Reader
-	old  bool // the location has a session of it
+	t              *testing.T
+	conn           net.Conn
+	in             *bufio.Reader
+	sessionPresent bool // from CONNACK
 }
 
-func newDevice(t *testing.T, port int, id string, more ...func(*packets.Packet)) *device {
+func newDevice(t *testing.T, port int, id string, options ...func(*packets.Packet)) *device {
 	t.Helper()
 	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	must(t, err)
@@ -32,7 +32,7 @@ func newDevice(t *testing.T, port int, id string, more ...func(*packets.Packet))
 	d := &device{t: t, conn: conn, in: bufio.NewReader(conn)}
 	hello := &packets.Packet{Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), ClientIdentifier: id, Clean: true, UsernameFlag: true, Username: []byte("apikey"),
 		PasswordFlag: true, Password: []byte(apiKey)}}
-	for _, add := range more {
+	for _, add := range options {
 		add(hello)
 	}
 	d.send(packets.Connect, hello, hello.ConnectEncode)
@@ -40,7 +40,7 @@ func newDevice(t *testing.T, port int, id string, more ...func(*packets.Packet))
 	if got.FixedHeader.Type != packets.Connack || got.ReasonCode != 0 {
 		t.Fatalf("CONNECT is answered with %+v", got)
 	}
-	d.old = got.SessionPresent
+	d.sessionPresent = got.SessionPresent
 	return d
 }
 
@@ -89,9 +89,9 @@ func (d *device) next() *packets.Packet {
 	return p
 }
 
-func (d *device) subscribe(filter string) { d.t.Helper(); d.subscribeAt(filter, 1) }
+func (d *device) subscribe(filter string) { d.t.Helper(); d.subscribeWithQoS(filter, 1) }
 
-func (d *device) subscribeAt(filter string, qos byte) {
+func (d *device) subscribeWithQoS(filter string, qos byte) {
 	d.t.Helper()
 	p := &packets.Packet{PacketID: 1, Filters: packets.Subscriptions{{Filter: filter, Qos: qos}}}
 	p.FixedHeader.Qos = 1
@@ -145,16 +145,16 @@ func TestMQTTSubscribers(t *testing.T) {
 	must(t, err)
 	for i, d := range devices {
 		last := map[string]int{"all/a": -3, "all/b": -2}
-		ends := 2 // topics of the filter
+		openTopics := 2 // topics of the filter whose last message has not arrived
 		if _, one := last[filters[i]]; one {
-			ends = 1
+			openTopics = 1
 		}
-		for ends > 0 {
+		for openTopics > 0 {
 			got := d.next()
 			answer := &packets.Packet{PacketID: got.PacketID}
 			d.send(packets.Puback, answer, answer.PubackEncode)
 			if string(got.Payload) == `"last"` {
-				ends--
+				openTopics--
 				continue
 			}
 			if !strings.Contains("all/# all/+ "+got.TopicName, filters[i]) || string(got.Payload) != fmt.Sprint(last[got.TopicName]+3) {
@@ -170,7 +170,7 @@ func TestMQTTSubscribers(t *testing.T) {
 	}
 }
 
-// TestMQTTWill: the will of a device is published when it vanishes or another one takes its id, and not when it takes its leave.
+// TestMQTTWill checks that a will is published when the connection drops or another client takes over its id, but not after a normal DISCONNECT.
 func TestMQTTWill(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)
@@ -179,7 +179,7 @@ func TestMQTTWill(t *testing.T) {
 	m.processes[0].waitReady()
 	watcher := newDevice(t, m.port, "watcher")
 	watcher.subscribe("state/#")
-	willing := func(id, will string) *device {
+	connectWithWill := func(id, will string) *device {
 		return newDevice(t, m.port, id, func(p *packets.Packet) {
 			c := &p.Connect
 			c.WillFlag, c.WillTopic, c.WillPayload = true, "state/"+id, []byte(will)
@@ -191,14 +191,14 @@ func TestMQTTWill(t *testing.T) {
 			t.Errorf("the watcher gets %s of %s, want %s", got.Payload, got.TopicName, want)
 		}
 	}
-	polite := willing("polite", "must not be seen")
+	polite := connectWithWill("polite", "must not be seen")
 	bye := &packets.Packet{}
 	polite.send(packets.Disconnect, bye, bye.DisconnectEncode)
 	if _, err := polite.in.ReadByte(); err == nil {
 		t.Error("DISCONNECT is answered")
 	}
-	first := willing("lamp", "first")
-	second := willing("lamp", "second")
+	first := connectWithWill("lamp", "first")
+	second := connectWithWill("lamp", "second")
 	expect("state/lamp first")
 	if got := first.next(); got.FixedHeader.Type != packets.Disconnect || got.ReasonCode != packets.ErrSessionTakenOver.Code {
 		t.Errorf("the first lamp gets %+v", got)
@@ -207,8 +207,8 @@ func TestMQTTWill(t *testing.T) {
 	expect("state/lamp second")
 }
 
-// TestMQTTExactlyOnce: a message of QoS 2 that a device sends again before it has released it is published once. What is no packet ends the
-// connection, with a reason.
+// TestMQTTExactlyOnce checks that a QoS 2 message that is resent before PUBREL is published once, and that an invalid packet
+// ends the connection with a reason code.
 func TestMQTTExactlyOnce(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)
@@ -230,7 +230,7 @@ func TestMQTTExactlyOnce(t *testing.T) {
 		"\x82\x06\x00\x01\x00\x00\x01a",      // SUBSCRIBE without options
 		"\x10\x00",                           // a second CONNECT
 		"\x30\xff\xff\xff\x7f",               // a PUBLISH of 256 MiB
-		"\xf0\x00",                           // AUTH, which nobody asked for
+		"\xf0\x00",                           // an unsolicited AUTH
 		"\x36\x04\x00\x01a\x00",              // QoS 3
 		"\x30\x05\x00\x01+\x00x",             // a topic with a wildcard
 		"\x82\x08\x00\x00\x00\x00\x02a/\x00", // no packet id

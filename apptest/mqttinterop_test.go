@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestMQTTWithPaho has Eclipse Paho use two locations. The cases share them, and have topics and client ids of their own.
+// TestMQTTWithPaho runs the Eclipse Paho client against two locations. The subtests share the locations, and use distinct topics and client ids.
 func TestMQTTWithPaho(t *testing.T) {
 	t.Parallel()
 	m := twoLocations(t)
@@ -115,7 +115,7 @@ func pahoRedelivery(t *testing.T, fra, _ int) {
 			t.Errorf("the first delivery of message %d has DUP", i)
 		}
 	}
-	c.vanish()
+	c.dropConnection()
 	c = connectPaho(t, fra, "forgetful", withSession)
 	for i, before := range first {
 		if got := c.expect("again/a", fmt.Sprint(i)); got.PacketID != before.PacketID || !got.Duplicate() {
@@ -142,7 +142,7 @@ func pahoGlobalGroup(t *testing.T, fra, syd int) {
 		t.Helper()
 		for _, s := range streams {
 			until(t, "the group has no backlog", func() string {
-				stored := len(everything(t, s))
+				stored := len(readAllMessages(t, s))
 				list, err := s.Subscriptions(t.Context())
 				if err != nil || stored != messages || len(list) != 1 || list[0].Backlog != 0 {
 					return fmt.Sprintf("%d messages and %+v, %v", stored, list, err)
@@ -221,7 +221,7 @@ func pahoWillExpiry(t *testing.T, fra, _ int) {
 		c := &p.Connect
 		c.WillFlag, c.WillTopic, c.WillPayload, c.WillProperties.MessageExpiryInterval = true, "wills/expiry", []byte("off"), expiry
 	})
-	wait(3 * time.Second) // the age of the connection, which the will must not lose
+	wait(3 * time.Second) // the age of the connection must not be subtracted from the will's expiry
 	ended := time.Now()
 	_, err := c.conn.Write(disconnectWithWill())
 	must(t, err)
@@ -240,13 +240,14 @@ func pahoWillDelay(t *testing.T, fra, _ int) {
 		payload string
 		delay   uint32
 	}{{"cancelled by the next connection", 3600}, {"off", 1}} {
-		connectPaho(t, fra, "delay", withSession, withWill("wills/delay", will.payload, paho.WillProperties{WillDelayInterval: &will.delay})).vanish()
+		connectPaho(t, fra, "delay", withSession, withWill("wills/delay", will.payload, paho.WillProperties{WillDelayInterval: &will.delay})).dropConnection()
 	}
 	watcher.expect("wills/delay", "off")
 }
 
-// pahoWillAfterMove has a device connect to another location while its old connection is still open. The record of the new connection travels
-// in the background, and no reply says when it has arrived. If the old connection ended too early, the next device waits for more round trips.
+// pahoWillAfterMove connects a device to another location while its old connection is still open; the old will must not be
+// published. The record of the new connection replicates in the background, and the test cannot observe its arrival. If the old
+// connection ended too early, the test tries again with a new device and more round trips.
 func pahoWillAfterMove(t *testing.T, fra, syd int) {
 	for roundTrips := 1; roundTrips <= 256; roundTrips *= 4 {
 		id := fmt.Sprint("van", roundTrips)
@@ -264,7 +265,7 @@ func pahoWillAfterMove(t *testing.T, fra, syd int) {
 		must(t, err)
 		<-old.Done()
 		moved.publish(topic, "still on at syd", 1)
-		moved.vanish()
+		moved.dropConnection()
 		if string(watcher.next().Payload) == "still on at syd" && string(watcher.next().Payload) == "off at syd" {
 			return
 		}
@@ -275,7 +276,7 @@ func pahoWillAfterMove(t *testing.T, fra, syd int) {
 // disconnectWithWill returns DISCONNECT with the reason 0x04 in its short form, which Paho does not send.
 func disconnectWithWill() []byte { return []byte{0xe0, 1, 0x04} }
 
-// pahoTickets has two devices sign in with tickets of one role, and with the same client id.
+// pahoTickets signs in two devices with the same client id and with tickets (scoped tokens) for the same role. Each may use only its own topics.
 func pahoTickets(t *testing.T, fra, _ int) {
 	server := at(t, fra)
 	_, err := server.SetRole(t.Context(), client.Role{Name: "vehicle", Topics: map[string][]string{"vehicles/@device/#": {"publish", "subscribe"}}})

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestMQTTMovesBetweenLocations: a device that has connected to another location gets no will from its old connection, and its messages keep their
-// properties on the way back.
+// TestMQTTMovesBetweenLocations checks that once a device has connected to another location, the will of its old connection is
+// not published, and that its messages reach the first location with their properties.
 func TestMQTTMovesBetweenLocations(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)
@@ -42,7 +42,7 @@ func TestMQTTMovesBetweenLocations(t *testing.T) {
 			}
 		}
 		watcher := newDevice(t, m.port, "watcher")
-		watcher.subscribeAt(id, 0)
+		watcher.subscribeWithQoS(id, 0)
 		old, moved := newDevice(t, m.port, id, will("old")), newDevice(t, m.port+1, id, will("moved"))
 		on := &packets.Packet{TopicName: id, Payload: []byte("on"), Properties: properties, Mods: packets.Mods{AllowResponseInfo: true}}
 		moved.send(packets.Publish, on, on.PublishEncode)

@@ -12,8 +12,8 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// breakingRelay stands between MQTT clients and a location. It breaks a connection at the first appearance of each packet of the session, in
-// either direction, and lets the packet pass when it comes again. The ways of breaking take turns.
+// breakingRelay is a proxy between MQTT clients and a location. It breaks the connection the first time it sees each packet of
+// a session, in either direction, and forwards the packet when it is resent. It rotates through the kinds of breakage.
 type breakingRelay struct {
 	port     int
 	location string
@@ -23,7 +23,7 @@ type breakingRelay struct {
 	breaks   map[packetKind]int
 }
 
-// packetKind is what the coverage of the relay is counted by.
+// packetKind is the key under which the relay counts breaks for its coverage check.
 type packetKind struct {
 	version    byte
 	fromClient bool
@@ -163,7 +163,7 @@ func (r *breakingRelay) decide(hello, p *packets.Packet, fromClient bool) breaka
 	return dropPacket + breakage(r.breaks[kind]%3)
 }
 
-// checkCoverage wants each kind of packet broken in each of the three ways, with both versions.
+// checkCoverage checks that each kind of packet was broken in each of the three ways, with both protocol versions.
 func (r *breakingRelay) checkCoverage(t *testing.T) {
 	t.Helper()
 	r.mu.Lock()

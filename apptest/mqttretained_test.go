@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// retain publishes the last message of a topic, and gives the code of the answer.
+// retain publishes a retained message, and returns the reason code of the acknowledgement.
 func (d *device) retain(topic, payload string, id uint16) byte {
 	d.t.Helper()
 	p := &packets.Packet{TopicName: topic, Payload: []byte(payload), PacketID: id}
@@ -18,10 +18,11 @@ func (d *device) retain(topic, payload string, id uint16) byte {
 	return d.next().ReasonCode
 }
 
-// TestMQTTRetained: retained texts can be queried, and a collection that was made for something else is left alone.
+// TestMQTTRetained checks that retained messages can be queried, and that they are never written to a user's collection that
+// happens to be named STREAM-retained.
 func TestMQTTRetained(t *testing.T) {
 	t.Parallel()
-	m := lone(t)
+	m := startOneLocation(t)
 	c := at(t, m.port)
 	for _, s := range []string{"doors", "mine"} {
 		must(t, c.Stream(s).Create(t.Context(), client.StreamInfo{}))

@@ -7,8 +7,8 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// lone starts one location.
-func lone(t *testing.T, env ...string) *planetOfProcesses {
+// startOneLocation starts a cluster of one location, with extra environment variables.
+func startOneLocation(t *testing.T, env ...string) *planetOfProcesses {
 	t.Helper()
 	m := newMesh(t, env)
 	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
@@ -17,8 +17,8 @@ func lone(t *testing.T, env ...string) *planetOfProcesses {
 	return m
 }
 
-// lasting makes a session that outlives its connection for so many seconds.
-func lasting(seconds uint32) func(*packets.Packet) {
+// withSessionExpiry is a CONNECT option for a session that outlives its connection by the given seconds.
+func withSessionExpiry(seconds uint32) func(*packets.Packet) {
 	return func(p *packets.Packet) {
 		p.Connect.Clean = false
 		p.Properties.SessionExpiryInterval, p.Properties.SessionExpiryIntervalFlag = seconds, true
@@ -35,8 +35,8 @@ func (d *device) unsubscribe(filter string) {
 	}
 }
 
-// part ends the connection, after the location has taken all that was sent.
-func (d *device) part() {
+// disconnect sends DISCONNECT and waits until the location, having processed all earlier packets, closes the connection.
+func (d *device) disconnect() {
 	d.t.Helper()
 	bye := &packets.Packet{}
 	d.send(packets.Disconnect, bye, bye.DisconnectEncode)
@@ -45,8 +45,8 @@ func (d *device) part() {
 	}
 }
 
-// get expects a message, and gives its packet id.
-func (d *device) get(topic, payload string) uint16 {
+// expectPublish reads the next packet, checks its topic and payload, and returns its packet id.
+func (d *device) expectPublish(topic, payload string) uint16 {
 	d.t.Helper()
 	got := d.next()
 	if got.FixedHeader.Type != packets.Publish || got.TopicName != topic || string(got.Payload) != payload {
@@ -68,7 +68,7 @@ func (d *device) acknowledge(kind byte, id uint16) {
 	}
 }
 
-// expect reads the answer to a message that was published, or another packet without a body.
+// expect reads the next packet, and checks that it is a successful acknowledgement of the given kind and packet id.
 func (d *device) expect(kind byte, id uint16) {
 	d.t.Helper()
 	if got := d.next(); got.FixedHeader.Type != kind || got.PacketID != id || got.ReasonCode != 0 {
@@ -80,64 +80,64 @@ func (d *device) expect(kind byte, id uint16) {
 // unsubscribed.
 func TestMQTTSessionFilters(t *testing.T) {
 	t.Parallel()
-	m := lone(t)
+	m := startOneLocation(t)
 	writer := newDevice(t, m.port, "writer")
 	publish := func(topic, payload string) {
 		t.Helper()
 		writer.publish(topic, payload, 1, 1)
 		writer.expect(packets.Puback, 1)
 	}
-	d := newDevice(t, m.port, "reader", lasting(3600))
+	d := newDevice(t, m.port, "reader", withSessionExpiry(3600))
 	d.subscribe("a/#")
 	publish("a/1", "first")
-	first := d.get("a/1", "first")
+	first := d.expectPublish("a/1", "first")
 	d.subscribe("b/#")
 	d.subscribe("c/#")
 	publish("b/1", "second")
-	second := d.get("b/1", "second") // and not the first again
+	second := d.expectPublish("b/1", "second") // and not the first again
 	d.unsubscribe("a/#")
 	d.acknowledge(packets.Puback, first)
 	publish("a/1", "unseen")
 	publish("c/1", "third")
-	d.acknowledge(packets.Puback, d.get("c/1", "third"))
+	d.acknowledge(packets.Puback, d.expectPublish("c/1", "third"))
 	d.acknowledge(packets.Puback, second)
-	d.part()
+	d.disconnect()
 
-	d = newDevice(t, m.port, "reader", lasting(3600))
-	if !d.old {
-		t.Error("the session is not there")
+	d = newDevice(t, m.port, "reader", withSessionExpiry(3600))
+	if !d.sessionPresent {
+		t.Error("the session was not resumed")
 	}
 	for _, topic := range []string{"a/2", "b/2", "c/2"} {
 		publish(topic, "later")
 	}
-	d.acknowledge(packets.Puback, d.get("b/2", "later"))
-	last := d.get("c/2", "later")
+	d.acknowledge(packets.Puback, d.expectPublish("b/2", "later"))
+	last := d.expectPublish("c/2", "later")
 	d.unsubscribe("b/#")
 	d.unsubscribe("c/#")
 	d.acknowledge(packets.Puback, last)
-	d.part()
-	d = newDevice(t, m.port, "reader", lasting(3600))
+	d.disconnect()
+	d = newDevice(t, m.port, "reader", withSessionExpiry(3600))
 	d.subscribe("d")
 	publish("d", "end")
-	d.get("d", "end")
+	d.expectPublish("d", "end")
 }
 
-// TestMQTTMaximumPacketSize: a message that is longer than what a device takes is passed over, as if it had been received.
+// TestMQTTMaximumPacketSize checks that a message above a client's maximum packet size is skipped and counts as delivered.
 func TestMQTTMaximumPacketSize(t *testing.T) {
 	t.Parallel()
-	m := lone(t)
+	m := startOneLocation(t)
 	small := func(p *packets.Packet) { p.Properties.MaximumPacketSize = 100 }
-	d := newDevice(t, m.port, "small", lasting(3600), small)
+	d := newDevice(t, m.port, "small", withSessionExpiry(3600), small)
 	d.subscribe("a")
 	writer := newDevice(t, m.port, "writer")
 	for i, payload := range []string{strings.Repeat("long", 30), "short"} {
 		writer.publish("a", payload, 1, uint16(i+1))
 		writer.expect(packets.Puback, uint16(i+1))
 	}
-	d.acknowledge(packets.Puback, d.get("a", "short"))
-	d.part()
-	d = newDevice(t, m.port, "small", lasting(3600))
+	d.acknowledge(packets.Puback, d.expectPublish("a", "short"))
+	d.disconnect()
+	d = newDevice(t, m.port, "small", withSessionExpiry(3600))
 	writer.publish("a", "end", 1, 3)
 	writer.expect(packets.Puback, 3)
-	d.get("a", "end")
+	d.expectPublish("a", "end")
 }

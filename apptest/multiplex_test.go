@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
-// TestMultiplexingAtEveryMachine sends parts to the owner, a delegate and a follower, and revokes their key while the connections are open.
+// TestMultiplexingAtEveryMachine sends multiplexed requests (parts) to the three machines of a location: its leader, the
+// machine that runs the fabric, and a follower. It revokes their API key while the connections are open.
 func TestMultiplexingAtEveryMachine(t *testing.T) {
 	t.Parallel()
 	p := newMachinePlanet(t, nil, "fra")
@@ -23,7 +24,7 @@ func TestMultiplexingAtEveryMachine(t *testing.T) {
 	must(t, err)
 	pool := multiplex.NewPool(&http.Transport{}, http.Header{"Authorization": {"apikey " + key.Key}}, env.RealClock())
 	defer pool.CloseIdle()
-	everywhere := func(status int, method, target, body string) {
+	wantStatusEverywhere := func(status int, method, target, body string) {
 		t.Helper()
 		part := multiplex.Request{Fields: multiplex.Fields{multiplex.Method: method, multiplex.Target: target}, Body: []byte(body)}
 		if target == "/document/c" {
@@ -33,19 +34,19 @@ func TestMultiplexingAtEveryMachine(t *testing.T) {
 			until(t, fmt.Sprint("machine ", i, " answers ", target), func() string {
 				var reply multiplex.Reply
 				err := pool.Enter(url(p.port+i), "shop").Do(t.Context(), &part, &reply) // without Leave the calls overlap
-				return differs(reply.Status, status, err)
+				return describeMismatch(reply.Status, status, err)
 			})
 		}
 	}
-	everywhere(202, "POST", "/document/c", `{"_key":"a:b"}`)
-	everywhere(200, "GET", "/document/c/a%3Ab", "")
-	everywhere(404, "HEAD", "/document/c/none", "")
-	everywhere(201, "POST", "/cursor", `{"query":"FOR d IN c RETURN d"}`)
-	everywhere(201, "POST", "/cursor", `{"query":"INSERT {} INTO c RETURN 1..10000"}`)
+	wantStatusEverywhere(202, "POST", "/document/c", `{"_key":"a:b"}`)
+	wantStatusEverywhere(200, "GET", "/document/c/a%3Ab", "")
+	wantStatusEverywhere(404, "HEAD", "/document/c/none", "")
+	wantStatusEverywhere(201, "POST", "/cursor", `{"query":"FOR d IN c RETURN d"}`)
+	wantStatusEverywhere(201, "POST", "/cursor", `{"query":"INSERT {} INTO c RETURN 1..10000"}`)
 	must(t, admin.RemoveKey(t.Context(), "parts"))
-	everywhere(401, "DELETE", "/document/c/a%3Ab", "")
+	wantStatusEverywhere(401, "DELETE", "/document/c/a%3Ab", "")
 	until(t, "the refusal is in the audit log", func() string {
 		entries, err := admin.Audit(t.Context(), client.AuditQuery{Operation: "removeDocument"})
-		return differs(len(entries) > 0 && entries[0].Address == "127.0.0.1", true, err)
+		return describeMismatch(len(entries) > 0 && entries[0].Address == "127.0.0.1", true, err)
 	})
 }

@@ -24,18 +24,20 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// packaged is the folder in which check.sh has the packages of a version, old or new.
-func packaged(version string) string { return filepath.Join(os.Getenv("SELVEDGE_PACKAGES"), version) }
+// packageFolder returns the folder in which check.sh has put the packages of a version, "old" or "new".
+func packageFolder(version string) string {
+	return filepath.Join(os.Getenv("SELVEDGE_PACKAGES"), version)
+}
 
-// newInstallStory is a folder with the files of a version, in which the commands of the page run.
+// newInstallStory returns a story, which runs commands from the documentation and checks their output, in a folder with the packages of a version.
 func newInstallStory(t *testing.T, version string) *story {
 	t.Helper()
 	// A package manager that is killed leaves a database that has to be repaired.
 	s := &story{t: t, folder: t.TempDir(), port: testport.Take(t, 10), most: 8 * time.Minute}
-	s.receive(version)
+	s.linkPackages(version)
 	bin := filepath.Join(s.folder, "bin")
 	must(t, os.Mkdir(bin, 0o755))
-	if _, err := exec.LookPath("sudo"); err != nil { // root runs this, and may have none
+	if _, err := exec.LookPath("sudo"); err != nil { // the test runs as root, where sudo may be missing
 		must(t, os.WriteFile(filepath.Join(bin, "sudo"), []byte("#!/bin/sh\nexec \"$@\"\n"), 0o755))
 	}
 	s.env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "HOME=" + s.folder, "SELVEDGE_URL=" + url(s.port), "DEBIAN_FRONTEND=noninteractive"}
@@ -53,26 +55,26 @@ DPkg::Options:: "--path-exclude=/usr/share/man/man1/selvedge-*"; DPkg::Options::
 	s.env = append(s.env, "APT_CONFIG="+config)
 }
 
-// receive replaces the files in the folder by those of a version.
-func (s *story) receive(version string) {
+// linkPackages replaces the packages in the story's folder with links to those of a version.
+func (s *story) linkPackages(version string) {
 	s.t.Helper()
 	before, err := filepath.Glob(filepath.Join(s.folder, "selvedge?[0-9]*"))
 	must(s.t, err)
 	for _, f := range before {
 		must(s.t, os.Remove(f))
 	}
-	files, err := filepath.Glob(filepath.Join(packaged(version), "selvedge?[0-9]*"))
+	files, err := filepath.Glob(filepath.Join(packageFolder(version), "selvedge?[0-9]*"))
 	must(s.t, err)
 	if len(files) == 0 || version == "new" && len(files) < 4 { // the upgrade needs only the old Debian package
-		s.t.Fatalf("%s has only %v: packaging/check.sh builds the packages", packaged(version), files)
+		s.t.Fatalf("%s has only %v: packaging/check.sh builds the packages", packageFolder(version), files)
 	}
 	for _, f := range files {
 		must(s.t, os.Symlink(f, filepath.Join(s.folder, filepath.Base(f))))
 	}
 }
 
-// page runs the blocks of a kind of the page about installing.
-func (s *story) page(kind string) {
+// runInstallBlocks runs the code blocks of the installation page that are tagged "sh KIND".
+func (s *story) runInstallBlocks(kind string) {
 	s.t.Helper()
 	found := false
 	for _, b := range blocks(s.t, installPage, "") {
@@ -86,7 +88,7 @@ func (s *story) page(kind string) {
 	}
 }
 
-// architecture is that of this machine's packages.
+// architecture returns the Debian architecture of this machine.
 func architecture(t *testing.T) string {
 	t.Helper()
 	out, err := exec.Command("dpkg", "--print-architecture").Output()
@@ -94,8 +96,8 @@ func architecture(t *testing.T) string {
 	return strings.TrimSpace(string(out))
 }
 
-// readme runs the story of the README with an installed program.
-func (s *story) readme(program string) {
+// runReadme runs the commands of the README with an installed program.
+func (s *story) runReadme(program string) {
 	s.t.Helper()
 	must(s.t, os.Symlink(program, filepath.Join(s.folder, "bin", "selvedge")))
 	for _, b := range blocks(s.t, "../README.md", "") {
@@ -118,8 +120,8 @@ func (s *story) readme(program string) {
 func TestPackageArchive(t *testing.T) {
 	t.Parallel()
 	s := newInstallStory(t, "new")
-	s.page("archive")
-	s.readme(filepath.Join(s.folder, ".local", "bin", "selvedge"))
+	s.runInstallBlocks("archive")
+	s.runReadme(filepath.Join(s.folder, ".local", "bin", "selvedge"))
 }
 
 // TestPackageSource installs what make has built, from the folder of the repository.
@@ -130,19 +132,19 @@ func TestPackageSource(t *testing.T) {
 	var err error
 	s.folder, err = filepath.Abs("..")
 	must(t, err)
-	s.page("source")
+	s.runInstallBlocks("source")
 	for _, file := range []string{"bin/selvedge", "share/man/man1/selvedge.1", "share/bash-completion/completions/selvedge"} {
 		_, err := os.Stat(filepath.Join(home, ".local", file))
 		must(t, err)
 	}
 }
 
-// unit is what the systemd unit of the package says.
+// unit holds the settings of the package's systemd unit.
 type unit struct {
-	t           *testing.T
-	user        *user.User
-	start       []string
-	environment string // file
+	t               *testing.T
+	user            *user.User
+	start           []string
+	environmentFile string
 }
 
 func readUnit(t *testing.T) unit {
@@ -155,19 +157,19 @@ func readUnit(t *testing.T) unit {
 	}
 	text, err := os.ReadFile(file)
 	must(t, err)
-	says := map[string]string{}
+	settings := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^(\w+)=-?(.*)$`).FindAllStringSubmatch(string(text), -1) {
-		says[m[1]] = m[2]
+		settings[m[1]] = m[2]
 	}
-	account, err := user.Lookup(says["User"])
+	account, err := user.Lookup(settings["User"])
 	must(t, err)
-	return unit{t: t, user: account, start: strings.Fields(says["ExecStart"]), environment: says["EnvironmentFile"]}
+	return unit{t: t, user: account, start: strings.Fields(settings["ExecStart"]), environmentFile: settings["EnvironmentFile"]}
 }
 
-// run starts what the unit starts, as its user and with its environment alone.
+// run starts the unit's command as the unit's user, with only the variables of its environment file.
 func (u unit) run() *process {
 	u.t.Helper()
-	text, err := os.ReadFile(u.environment)
+	text, err := os.ReadFile(u.environmentFile)
 	must(u.t, err)
 	c := exec.Command(u.start[0], u.start[1:]...)
 	c.Dir, c.Env = "/", regexp.MustCompile(`(?m)^\w+=.*$`).FindAllString(string(text), -1)
@@ -186,8 +188,8 @@ func credential(t *testing.T, uid, gid string) *syscall.Credential {
 	return &syscall.Credential{Uid: uint32(u), Gid: uint32(g)}
 }
 
-// traces are what an installation leaves on a machine.
-func traces() (found []string) {
+// installedTraces lists the files and the user account of an installation on this machine.
+func installedTraces() (found []string) {
 	for _, path := range []string{"/usr/bin/selvedge", "/etc/selvedge", "/var/lib/selvedge"} {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			found = append(found, path)
@@ -201,8 +203,8 @@ func traces() (found []string) {
 
 const (
 	secretsFile = "/etc/selvedge/selvedge.env"
-	// mark begins that file where this test has written it. Another installation is never removed.
-	mark = "# Written by the test of the packages.\n"
+	// testMarker is the first line of secretsFile if this test wrote it. The test never removes an installation without it.
+	testMarker = "# Written by the test of the packages.\n"
 )
 
 // purge removes what this test has installed.
@@ -220,28 +222,28 @@ func purge(t *testing.T) {
 // place, runs the README's story, and removes it.
 func TestPackageDebian(t *testing.T) {
 	t.Parallel()
-	if text, err := os.ReadFile(secretsFile); err == nil && strings.HasPrefix(string(text), mark) {
+	if text, err := os.ReadFile(secretsFile); err == nil && strings.HasPrefix(string(text), testMarker) {
 		purge(t) // an earlier run of this test was killed
 	}
-	if found := traces(); len(found) > 0 {
+	if found := installedTraces(); len(found) > 0 {
 		t.Fatalf("Selvedge is installed on this machine (%s), and this test would replace and remove it: use another machine, "+
 			"or remove it and its data with `apt purge selvedge`", strings.Join(found, ", "))
 	}
 	s := newInstallStory(t, "old")
 	s.configureApt()
 	t.Cleanup(func() {
-		if len(traces()) > 0 {
+		if len(installedTraces()) > 0 {
 			purge(t)
 		}
 	})
 	must(t, os.Mkdir("/etc/selvedge", 0o755))
-	must(t, os.WriteFile(secretsFile, fmt.Appendf(nil, mark+"SELVEDGE_HTTP_LISTEN=127.0.0.1:%d\nSELVEDGE_MESH_LISTEN=127.0.0.1:%d\n", s.port, s.port+1), 0o600))
+	must(t, os.WriteFile(secretsFile, fmt.Appendf(nil, testMarker+"SELVEDGE_HTTP_LISTEN=127.0.0.1:%d\nSELVEDGE_MESH_LISTEN=127.0.0.1:%d\n", s.port, s.port+1), 0o600))
 
-	s.page("deb")
+	s.runInstallBlocks("deb")
 	service := readUnit(t)
 	s.stopUnit()
 	running := service.run()
-	s.page("service")
+	s.runInstallBlocks("service")
 	running.stop()
 	info, err := os.Stat("/var/lib/selvedge/data")
 	must(t, err)
@@ -257,8 +259,8 @@ func TestPackageDebian(t *testing.T) {
 	secrets, err := os.ReadFile(secretsFile)
 	must(t, err)
 	before := s.version()
-	s.receive("new")
-	s.page("deb")
+	s.linkPackages("new")
+	s.runInstallBlocks("deb")
 	if after := s.version(); after == before {
 		t.Errorf("the version is %s after the upgrade, too", after)
 	}
@@ -266,29 +268,29 @@ func TestPackageDebian(t *testing.T) {
 	running = service.run()
 	s.script("selvedge get articles/lamp\n#> \"price\": 49\nselvedge put articles/lamp '{\"price\": 44}' --merge\n")
 	running.stop()
-	s.same(config, changed)
-	s.same(secretsFile, string(secrets))
+	s.wantFileContent(config, changed)
+	s.wantFileContent(secretsFile, string(secrets))
 
 	other := newInstallStory(t, "new")
-	other.readme("/usr/bin/selvedge")
+	other.runReadme("/usr/bin/selvedge")
 
 	s.script("sudo apt remove -y selvedge")
-	s.same(config, changed)
+	s.wantFileContent(config, changed)
 	if _, err := os.Stat("/var/lib/selvedge/data"); err != nil {
-		t.Errorf("removing the package took the data: %v", err)
+		t.Errorf("removing the package deleted the data: %v", err)
 	}
-	s.page("deb") // and back
+	s.runInstallBlocks("deb") // reinstall
 	s.stopUnit()
 	running = service.run()
 	s.script("selvedge get articles/lamp\n#> \"price\": 44")
 	running.stop()
 	s.script("sudo apt purge -y selvedge")
-	if found := traces(); len(found) > 0 {
+	if found := installedTraces(); len(found) > 0 {
 		t.Errorf("after the purge there is still %v", found)
 	}
 }
 
-// stopUnit ends the service where systemd runs and has started it: the test runs the unit's command itself everywhere.
+// stopUnit stops the service if systemd is running, because the test always runs the unit's command itself.
 func (s *story) stopUnit() {
 	s.t.Helper()
 	if _, err := os.Stat("/run/systemd/system"); err == nil {
@@ -303,8 +305,8 @@ func (s *story) version() string {
 	return string(out)
 }
 
-// same compares a file with what it was.
-func (s *story) same(file, want string) {
+// wantFileContent checks that a file has exactly the given text.
+func (s *story) wantFileContent(file, want string) {
 	s.t.Helper()
 	if text, err := os.ReadFile(file); err != nil || string(text) != want {
 		s.t.Errorf("%s is now %q, %v; want %q", file, text, err, want)

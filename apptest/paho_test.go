@@ -99,7 +99,7 @@ func (c *pahoClient) next() *paho.Publish {
 	return nil
 }
 
-// expect wants the next message to be this one.
+// expect checks the topic and payload of the next message.
 func (c *pahoClient) expect(topic, payload string) *paho.Publish {
 	c.t.Helper()
 	p := c.next()
@@ -109,8 +109,8 @@ func (c *pahoClient) expect(topic, payload string) *paho.Publish {
 	return p
 }
 
-// vanish ends the connection without DISCONNECT.
-func (c *pahoClient) vanish() {
+// dropConnection ends the connection without DISCONNECT.
+func (c *pahoClient) dropConnection() {
 	_ = c.conn.Close()
 	<-c.Done()
 }

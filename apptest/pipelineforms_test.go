@@ -12,16 +12,16 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestPipelinesAndWhatTheyReach deploys programs at one of two locations: one that joins streams, one that works everywhere, one that changes
-// documents by a trigger, and one with all kinds of sinks.
+// TestPipelinesAndWhatTheyReach deploys four pipelines at one of two locations: one joins streams, one runs at every location,
+// one updates documents on a timer, and one writes to HTTP, MQTT and log sinks.
 func TestPipelinesAndWhatTheyReach(t *testing.T) {
 	t.Parallel()
 	got, tried := make(chan string, 100), make(chan string, 100)
-	var open atomic.Bool
+	var accepting atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.URL.Path == "/former" {
-			if tried <- string(body); !open.Load() {
+			if tried <- string(body); !accepting.Load() {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 			return
@@ -36,8 +36,8 @@ func TestPipelinesAndWhatTheyReach(t *testing.T) {
 		m.processes[i].waitReady()
 	}
 	here, there := at(t, m.port), at(t, m.port+1)
-	defer formerSink(t, here, server.URL, &open, tried)()
-	deployForms(t, here, strings.Replace(server.URL, "127.0.0.1", "LocalHost", 1))
+	defer removeSinkWithPendingRequest(t, here, server.URL, &accepting, tried)()
+	deployPipelineKinds(t, here, strings.Replace(server.URL, "127.0.0.1", "LocalHost", 1))
 	until(t, "the streams are at both locations", func() string {
 		if _, err := there.Stream("payments").PublishValue(t.Context(), map[string]any{"id": "nobody's"}); err != nil {
 			return err.Error()
@@ -87,8 +87,9 @@ func TestPipelinesAndWhatTheyReach(t *testing.T) {
 	})
 }
 
-// formerSink takes a sink from a pipeline whose request the server does not take yet. What it gives waits until that is sent all the same.
-func formerSink(t *testing.T, c *client.Client, server string, open *atomic.Bool, tried <-chan string) func() {
+// removeSinkWithPendingRequest removes an HTTP sink from a pipeline while the server still rejects the sink's request. The
+// returned function waits until the request is retried nevertheless.
+func removeSinkWithPendingRequest(t *testing.T, c *client.Client, server string, accepting *atomic.Bool, tried <-chan string) func() {
 	t.Helper()
 	const reads = "CREATE STREAM held (id STRING); "
 	_, err := c.DeployPipeline(t.Context(), "former", reads+"CREATE SINK web WITH (type = 'http', publisher.url = '"+server+"/former') (id STRING); INSERT INTO web SELECT id FROM held;")
@@ -98,7 +99,7 @@ func formerSink(t *testing.T, c *client.Client, server string, open *atomic.Bool
 	<-tried
 	_, err = c.DeployPipeline(t.Context(), "former", reads+"INSERT INTO kept SELECT id FROM held;")
 	must(t, err)
-	open.Store(true)
+	accepting.Store(true)
 	return func() {
 		if body := <-tried; body != `{"id":"x"}` {
 			t.Errorf("the server got %s", body)
@@ -106,8 +107,8 @@ func formerSink(t *testing.T, c *client.Client, server string, open *atomic.Bool
 	}
 }
 
-// deployForms deploys a program of each kind.
-func deployForms(t *testing.T, here *client.Client, server string) {
+// deployPipelineKinds deploys a program of each kind.
+func deployPipelineKinds(t *testing.T, here *client.Client, server string) {
 	t.Helper()
 	for name, text := range map[string]string{
 		"joined": `CREATE STREAM orders (id STRING, sum DOUBLE); CREATE STREAM payments (id STRING);

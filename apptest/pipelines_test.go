@@ -16,10 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestPipelinesCountOnceThroughKills sells at three locations and kills them in turn, on the disk that loses what was not synced. Afterwards the
-// windows of pipelines, which join each sale with the document of its price, add up to the sales that the stream has: none is lost, and none
-// counted twice. The subscription of the last one is that of another stream, which it reads as well. Just before each kill the pipelines are moved away
-// from the location that is killed. SELVEDGE_PIPELINE_KILLS says how often a location is killed.
+// TestPipelinesCountOnceThroughKills publishes sales at three locations and kills them in turn, on a disk that loses unsynced
+// writes. Afterwards the window totals of each pipeline must equal the sales in the stream: none is lost or counted twice. Two
+// pipelines join each sale with its price document. The third also reads another stream, on which it has its subscription. Just
+// before each kill, the pipelines are moved away from the victim. SELVEDGE_PIPELINE_KILLS sets the number of kills.
 func TestPipelinesCountOnceThroughKills(t *testing.T) {
 	t.Parallel()
 	rounds := 3
@@ -60,14 +60,14 @@ INSERT INTO beside SELECT shop, count() AS n, sum(sum) AS sum FROM both WINDOW T
 	}
 	for i, name := range []string{"totals", "together", "beside"} {
 		until(t, name+" at "+m.names[i], func() string {
-			want, all := m.soldAt(2-i, "sales")
-			got, _ := m.soldAt(i, name)
+			want, all := m.salesTotalsAt(2-i, "sales")
+			got, _ := m.salesTotalsAt(i, name)
 			p, err := at(t, m.port+i).Pipeline(t.Context(), name)
 			must(t, err)
 			if len(want) != 2 || !maps.Equal(got, want) || p.Events != int64(all) || p.Late+p.Faults+p.Backlog != 0 {
 				return fmt.Sprintf("%v, want %v: %+v", got, want, p)
 			}
-			for _, slice := range p.Slices {
+			for _, slice := range p.Slices { // each partition must be owned by one of the pipeline's locations
 				if !slices.Contains(p.Locations, slice.Home) {
 					return fmt.Sprintf("%s is at %s, want one of %v", slice.Name, slice.Home, p.Locations)
 				}
@@ -77,16 +77,16 @@ INSERT INTO beside SELECT shop, count() AS n, sum(sum) AS sum FROM both WINDOW T
 	}
 }
 
-type sold struct{ N, Sum int }
+type salesTotal struct{ N, Sum int }
 
-// soldAt adds up the messages of a stream for each shop, sales or totals of them, as a location has them.
-func (m *planetOfProcesses) soldAt(i int, stream string) (of map[string]sold, messages int) {
-	of = map[string]sold{}
+// salesTotalsAt reads a stream of sales or of window totals at location i, and sums it by shop.
+func (m *planetOfProcesses) salesTotalsAt(i int, stream string) (byShop map[string]salesTotal, messages int) {
+	byShop = map[string]salesTotal{}
 	for after := client.FromEarliest; ; {
 		list, next, err := at(m.t, m.port+i).Stream(stream).Read(m.t.Context(), after, 1000, 0)
 		must(m.t, err)
 		if len(list) == 0 {
-			return of, messages
+			return byShop, messages
 		}
 		for _, message := range list {
 			var row struct {
@@ -97,7 +97,7 @@ func (m *planetOfProcesses) soldAt(i int, stream string) (of map[string]sold, me
 			if row.Pieces > 0 {
 				row.N, row.Sum = 1, row.Pieces*row.Price
 			}
-			of[row.Shop] = sold{of[row.Shop].N + row.N, of[row.Shop].Sum + row.Sum}
+			byShop[row.Shop] = salesTotal{byShop[row.Shop].N + row.N, byShop[row.Shop].Sum + row.Sum}
 		}
 		after, messages = next, messages+len(list)
 	}
@@ -113,7 +113,7 @@ func (m *planetOfProcesses) sellAndKill(round int) {
 			c := at(m.t, m.port+i)
 			for n := 1; ctx.Err() == nil; n++ {
 				item, price := fmt.Sprint(name, "-", round, "-", n), n%7
-				_, _ = c.Atomic(ctx, []client.Operation{ // the stream tells which arrived
+				_, _ = c.Atomic(ctx, []client.Operation{ // errors are ignored: the stream shows which sales were committed
 					{Op: "insert", Collection: "prices", Key: item, Document: map[string]any{"price": price}},
 					{Op: "publish", Stream: "sales", Value: map[string]any{"shop": string(rune('a' + n%2)), "item": item, "pieces": 1 + n%3, "price": price}},
 				}, client.WriteOptions{})
@@ -133,7 +133,8 @@ func (m *planetOfProcesses) sellAndKill(round int) {
 	m.processes[victim].waitReady()
 }
 
-// TestPipelinesAndTheirCollection has rows that a collection refuses, and a collection that is away for a while: nothing is lost.
+// TestPipelinesAndTheirCollection checks that rows which the output collection rejects become faults (dead letters), and that a
+// pipeline waits without losing rows while its collection is missing.
 func TestPipelinesAndTheirCollection(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)
@@ -153,58 +154,59 @@ func TestPipelinesAndTheirCollection(t *testing.T) {
 		_, err := c.Stream("s").Publish(t.Context(), list...)
 		must(t, err)
 	}
-	wants := func(documents, faults int64, waits bool) {
+	awaitState := func(documents, faults int64, blocked bool) {
 		t.Helper()
 		until(t, fmt.Sprint(documents, " documents"), func() string {
-			n, _ := c.Count(t.Context(), "small") // 0 while it is away
+			n, _ := c.Count(t.Context(), "small") // 0 while the collection is missing
 			p, err := c.Pipeline(t.Context(), "small")
 			must(t, err)
-			if n != documents || p.Faults != faults || (p.Waits != "") != waits {
+			if n != documents || p.Faults != faults || (p.Waits != "") != blocked {
 				return fmt.Sprintf("%d documents, %+v", n, p)
 			}
 			return ""
 		})
 	}
 	publish("a", "no key/", "b", "nor this one/")
-	wants(2, 2, false)
+	awaitState(2, 2, false)
 	must(t, c.DropCollection(t.Context(), "small"))
 	publish("c")
-	wants(0, 2, true)
+	awaitState(0, 2, true)
 	_, err = c.CreateCollection(t.Context(), client.CollectionSpec{Name: "small"})
 	must(t, err)
-	wants(1, 2, false)
-	changesProgram(t, c, publish)
-	endsCircles(t, c)
+	awaitState(1, 2, false)
+	checkRedeploys(t, c, publish)
+	checkFaultCycleEnds(t, c)
 }
 
-// endsCircles has two pipelines that each fail with what the other one could not handle.
-func endsCircles(t *testing.T, c *client.Client) {
+// checkFaultCycleEnds deploys two pipelines that read each other's faults and fail on them. The cycle must stop.
+func checkFaultCycleEnds(t *testing.T, c *client.Client) {
 	for name, other := range map[string]string{"ping": "pong", "pong": "ping"} {
 		_, err := c.DeployPipeline(t.Context(), name, "CREATE SOURCE faults WITH (stream = '"+other+"-faults') (error LONG); INSERT INTO never SELECT error FROM faults;")
 		must(t, err)
 	}
 	_, err := c.Stream("ping-faults").Publish(t.Context(), client.StreamMessage{Value: []byte(`{"error": "a text"}`)})
 	must(t, err)
-	until(t, "the circle has ended", func() string {
+	until(t, "the cycle has ended", func() string {
 		ping, err := c.Pipeline(t.Context(), "ping")
 		must(t, err)
 		pong, err := c.Pipeline(t.Context(), "pong")
 		must(t, err)
-		if faults := ping.Faults + pong.Faults; faults != 18 || ping.Backlog+pong.Backlog != 0 { // 16 that came from others, the first one, and the one that ends it
+		if faults := ping.Faults + pong.Faults; faults != 18 || ping.Backlog+pong.Backlog != 0 { // the first fault, 16 caused by other faults, and the one that ends the cycle
 			return fmt.Sprint(faults, " faults")
 		}
 		return ""
 	})
 }
 
-// changesProgram gives a pipeline other programs. Totals go on where the query is the same, and otherwise only who agrees loses them.
-func changesProgram(t *testing.T, c *client.Client, publish func(keys ...string)) {
+// checkRedeploys redeploys a pipeline with changed programs. Totals continue if their query is unchanged. Otherwise they start
+// again, or the deployment is refused if Restart is false.
+func checkRedeploys(t *testing.T, c *client.Client, publish func(keys ...string)) {
 	const streams, totals = "CREATE STREAM s (k STRING, v LONG); ", "INSERT INTO totals SELECT k, count() AS n FROM s GROUP BY k; "
 	deploy := func(text string, restart *bool) (client.Pipeline, error) {
 		return c.DeployPipelineWith(t.Context(), "totals", text, client.PipelineOptions{Restart: restart})
 	}
 	after := client.FromEarliest
-	counts := func(want int) {
+	publishAndWantCount := func(want int) {
 		t.Helper()
 		publish("x")
 		list, next, err := c.Stream("totals").Read(t.Context(), after, 1, 20*time.Second)
@@ -217,20 +219,20 @@ func changesProgram(t *testing.T, c *client.Client, publish func(keys ...string)
 	if must(t, err); !slices.Equal(p.Created, []string{"totals"}) || len(p.Warnings) != 0 {
 		t.Errorf("%+v", p)
 	}
-	counts(1)
-	counts(2)
+	publishAndWantCount(1)
+	publishAndWantCount(2)
 	p, err = deploy("CREATE STREAM smal (v LONG); INSERT INTO copies SELECT v FROM smal; "+streams+totals, new(bool))
 	if must(t, err); !slices.Equal(p.Created, []string{"smal", "copies"}) || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "did you mean small?") {
 		t.Errorf("%+v", p)
 	}
-	counts(3)
+	publishAndWantCount(3)
 	other := streams + strings.Replace(totals, "count()", "count(v)", 1)
 	if _, err = deploy(other, new(bool)); err == nil || !strings.Contains(err.Error(), "totals of totals begin again") {
 		t.Error(err)
 	}
-	counts(4)
+	publishAndWantCount(4)
 	if p, err = deploy(other, nil); err != nil || len(p.Warnings) != 1 {
 		t.Errorf("%+v %v", p, err)
 	}
-	counts(1)
+	publishAndWantCount(1)
 }

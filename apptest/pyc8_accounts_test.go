@@ -1,6 +1,6 @@
 package apptest
 
-// pyAccounts are pyC8's calls about users and API keys, and what they may do.
+// pyAccounts are the requests with which pyC8, the Python client of the compatible API, manages users, API keys and their permissions.
 var pyAccounts = []pyCall{
 	{method: "POST", path: "//_api/user", body: `{"email":"ann@example.org","passwd":"long enough","active":true,"displayName":"ann","extra":{"foo":"bar"}}`, status: 201, want: `{"email":"ann@example.org","extra":{"foo":"bar"}}`, keep: "ann=user"},
 	{method: "GET", path: "//_api/user/{ann}/database?full=False", status: 200, want: `{"result":{"_system":"rw"}}`},

@@ -30,10 +30,10 @@ func TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder(t *testing.T) {
 	}
 	for _, name := range []string{"customers", "guests"} {
 		must(t, insert(fra, name, `{"_key":"1","name":"x"}`))
-		present(t, port+1, "_system", name)
-		until(t, name+"/1 at syd", func() string { return notShown(t, syd, name+"/1") })
+		awaitCollection(t, port+1, "_system", name)
+		until(t, name+"/1 at syd", func() string { return firstMissing(t, syd, name+"/1") })
 	}
-	present(t, port+1, "_system", "visits")
+	awaitCollection(t, port+1, "_system", "visits")
 	for _, link := range [][2]string{{"fra", "syd"}, {"syd", "fra"}} {
 		must(t, fra.CutLink(ctx, link[0], link[1]))
 	}
@@ -43,15 +43,15 @@ func TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder(t *testing.T) {
 	}
 	must(t, insert(syd, "orders", `{"_key":"o","customer":"1"}`))
 	must(t, insert(syd, "visits", `{"_key":"v","guest":"guests/1"}`))
-	refused(t, client.NumStillReferenced, func() error { _, err := syd.Remove(ctx, "customers", "1", writeOptions()); return err })
-	refused(t, client.NumReferenceMissing, func() error { return insert(fra, "orders", `{"customer":"1"}`) })
+	wantConflict(t, client.NumStillReferenced, func() error { _, err := syd.Remove(ctx, "customers", "1", writeOptions()); return err })
+	wantConflict(t, client.NumReferenceMissing, func() error { return insert(fra, "orders", `{"customer":"1"}`) })
 	for _, link := range [][2]string{{"fra", "syd"}, {"syd", "fra"}} {
 		must(t, fra.HealLink(ctx, link[0], link[1]))
 	}
 	for name, c := range map[string]*client.Client{"fra": fra, "syd": syd} {
-		until(t, "the order and its customer at "+name, func() string { return notShown(t, c, "orders/o", "customers/1") })
+		until(t, "the order and its customer at "+name, func() string { return firstMissing(t, c, "orders/o", "customers/1") })
 		until(t, "neither the guest nor the visit at "+name, func() string {
-			if notShown(t, c, "visits/v") == "" || notShown(t, c, "guests/1") == "" {
+			if firstMissing(t, c, "visits/v") == "" || firstMissing(t, c, "guests/1") == "" {
 				return "one of them is there"
 			}
 			return ""
@@ -59,16 +59,16 @@ func TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder(t *testing.T) {
 	}
 	_, err := syd.Remove(ctx, "orders", "o", writeOptions())
 	must(t, err)
-	until(t, "the customer goes with its last order", func() string {
-		if notShown(t, fra, "customers/1") == "" {
+	until(t, "the customer is removed with its last order", func() string {
+		if firstMissing(t, fra, "customers/1") == "" {
 			return "it is there"
 		}
 		return ""
 	})
 }
 
-// notShown says which documents are missing, nothing when all are there.
-func notShown(t *testing.T, c *client.Client, ids ...string) string {
+// firstMissing describes the first of the documents that cannot be read, or returns "" if all exist.
+func firstMissing(t *testing.T, c *client.Client, ids ...string) string {
 	t.Helper()
 	for _, id := range ids {
 		collection, key, _ := strings.Cut(id, "/")
@@ -80,7 +80,7 @@ func notShown(t *testing.T, c *client.Client, ids ...string) string {
 	return ""
 }
 
-func refused(t *testing.T, number int, do func() error) {
+func wantConflict(t *testing.T, number int, do func() error) {
 	t.Helper()
 	var refusal *client.Error
 	if err := do(); !errors.As(err, &refusal) || refusal.ErrorNum != number || refusal.Status != 409 {

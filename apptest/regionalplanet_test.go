@@ -14,13 +14,13 @@ import (
 
 var tappedLocations = []string{"fra", "lon", "nyc"}
 
-// tappedPlanet has a process for each location, and can search all that they store, log and send to each other.
+// tappedPlanet is a cluster with one process per location. Tests can search everything that the locations store, log and send to each other.
 type tappedPlanet struct {
 	t      *testing.T
 	folder string // has LOCATION/data, LOCATION/log and LOCATION/backup
-	port   int    // of the first location for clients
+	port   int    // client port of the first location
 	tap    *meshTap
-	runs   map[string][]*process // of each location; the last is the current one
+	runs   map[string][]*process // the processes of each location; the last is the current one
 }
 
 const tappedConfig = `location: {name: %[1]s, latitude: 50, longitude: %[2]d}
@@ -53,7 +53,7 @@ func startTappedPlanet(t *testing.T) *tappedPlanet {
 	return p
 }
 
-// launch starts a location. Its temporary files lie where search looks.
+// launch starts a location, with its temporary files in the folder that search covers.
 func (p *tappedPlanet) launch(location string) {
 	run := start(p.t, p.folder, []string{"TMPDIR=" + filepath.Join(p.folder, location)}, "serve", "--config", location+".yaml")
 	p.runs[location] = append(p.runs[location], run)

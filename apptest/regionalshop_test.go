@@ -16,8 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// TestRegionalShop runs that guide with a process for each location. It then writes canaries, and looks for them at outsiders,
-// and at members after an erasure. SELVEDGE_REGION_FAULTS is a number of further moves and erasures under random kills and cuts.
+// TestRegionalShop runs the guide of that name with one process per location. A region is a geo-partition: its members store
+// its rows, and the other locations are outsiders. The test writes canaries (marker strings), and checks that outsiders never
+// store them and that members no longer do after an erasure. SELVEDGE_REGION_FAULTS sets a number of further moves and erasures
+// under random kills and network partitions.
 func TestRegionalShop(t *testing.T) {
 	t.Parallel()
 	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("SELVEDGE_REGION_FAULTS"), "0"))
@@ -72,7 +74,8 @@ const (
 
 var shopMembers = map[string][]string{"eu": {"fra", "lon"}, "us": {"nyc"}, forwardRegion: {"nyc"}}
 
-// canaryCustomer is a data subject whose texts all begin with a marker. Markers are lower-case words, which a full-text index keeps.
+// canaryCustomer is a data subject (a person and all their rows) whose texts all begin with a marker. Markers are lower-case
+// words, so a full-text index stores them unchanged.
 type canaryCustomer struct{ region, marker string }
 
 func (c canaryCustomer) key() string { return c.region + ":" + c.marker + "name" }
@@ -83,16 +86,16 @@ func (c canaryCustomer) outsiders() []string {
 	return slices.DeleteFunc(slices.Clone(tappedLocations), func(l string) bool { return slices.Contains(c.members(), l) })
 }
 
-// entry is the location that gets the customer's requests: an outsider, if the policy allows it.
-func (c canaryCustomer) entry() string {
+// entryLocation is the location that gets the customer's requests: an outsider, if the policy allows it.
+func (c canaryCustomer) entryLocation() string {
 	if c.region == forwardRegion {
 		return c.outsiders()[0]
 	}
 	return c.members()[0]
 }
 
-// fill replaces $KEY, $REGION, and ~ for the marker. $PADDING makes a frame large enough to be compressed.
-func (c canaryCustomer) fill(text string) string {
+// expand substitutes $KEY and $REGION, and replaces ~ with the marker. $PADDING makes a frame large enough to be compressed.
+func (c canaryCustomer) expand(text string) string {
 	return strings.NewReplacer("$KEY", c.key(), "$REGION", c.region, "~", c.marker, "$PADDING", strings.Repeat("padding ", 1000)).Replace(text)
 }
 
@@ -169,13 +172,13 @@ func (s *regionalShop) writeDocuments(c canaryCustomer) { s.write(c, documentWri
 
 func (s *regionalShop) writeActivity(c canaryCustomer) { s.write(c, activityWrites) }
 
-// write sends each request to the customer's entry, and to an outsider that must refuse it.
+// write sends each request to the customer's entry location and, unless the region forwards requests, to an outsider that must refuse it.
 func (s *regionalShop) write(c canaryCustomer, requests []string) {
 	for _, request := range requests {
 		s.writes++
-		s.expect(202, c.entry(), c.fill(request), "Idempotency-Key", fmt.Sprint(c.marker, s.writes))
+		s.expect(202, c.entryLocation(), c.expand(request), "Idempotency-Key", fmt.Sprint(c.marker, s.writes))
 		if c.region != forwardRegion {
-			s.expect(421, c.outsiders()[0], c.fill(request))
+			s.expect(421, c.outsiders()[0], c.expand(request))
 		}
 	}
 }
@@ -187,17 +190,17 @@ func (s *regionalShop) sendQueries(c canaryCustomer) {
 		`POST /cursor {"query":"FOR c IN customers FILTER c._key == @k AND c.email != @e RETURN c","bindVars":{"k":"$KEY","e":"~parameter"}}`,
 		`POST /cursor {"query":"UPDATE '$KEY:~order' WITH {gift: '~update'} IN orders RETURN NEW"}`,
 	} {
-		if reply := s.expect(201, c.entry(), c.fill(request)); !strings.Contains(reply.body, c.key()) {
-			s.t.Errorf("%s returns %v", c.fill(request), reply)
+		if reply := s.expect(201, c.entryLocation(), c.expand(request)); !strings.Contains(reply.body, c.key()) {
+			s.t.Errorf("%s returns %v", c.expand(request), reply)
 		}
 		if c.region != forwardRegion {
-			s.expect(421, c.outsiders()[0], c.fill(request))
+			s.expect(421, c.outsiders()[0], c.expand(request))
 		}
 	}
 	s.expect(201, "fra", `POST /cursor {"query":"FOR o IN orders COLLECT p = o.product AGGREGATE n = SUM(o.total) RETURN n"}`)
 }
 
-// sendRefused also sends to members, because their audit entries replicate to outsiders.
+// sendRefused sends invalid and unauthorized requests with canaries. It also sends them to a member, whose audit entries replicate to outsiders.
 func (s *regionalShop) sendRefused(c canaryCustomer) {
 	const update = `PATCH /document/customers/$KEY {"email":"~refused"}`
 	root := "apikey " + apiKey
@@ -220,7 +223,7 @@ func (s *regionalShop) sendRefused(c canaryCustomer) {
 		{404, root, `GET /misspelt/customers/$KEY`},
 		{409, root, `POST /document/customers {"_key":"~twin","region":"$REGION","email":"~unique"}`},
 	} {
-		request := c.fill(r.request)
+		request := c.expand(r.request)
 		s.expect(r.status, c.members()[0], request, "Authorization", r.credential)
 		if reply := s.send(c.outsiders()[0], request, "Authorization", r.credential); reply.status != r.status && reply.status != 421 {
 			s.t.Errorf("%s at an outsider: %v, want %d or 421", request, reply, r.status)
@@ -228,16 +231,16 @@ func (s *regionalShop) sendRefused(c canaryCustomer) {
 	}
 }
 
-// writeConflict leaves a canary in the list of values that lost.
+// writeConflict makes concurrent writes, so that the conflicts feed stores a canary as the losing value.
 func (s *regionalShop) writeConflict(c canaryCustomer) {
-	s.await(c.fill("~update"), "lon", c.fill("GET /document/orders/$KEY:~order"))
+	s.await(c.expand("~update"), "lon", c.expand("GET /document/orders/$KEY:~order"))
 	s.tap.isolate("lon")
 	for _, location := range c.members() {
-		s.expect(202, location, c.fill(`PATCH /document/orders/$KEY:~order {"gift":"~conflict`+location+`"}`))
+		s.expect(202, location, c.expand(`PATCH /document/orders/$KEY:~order {"gift":"~conflict`+location+`"}`))
 	}
 	s.tap.heal()
 	for _, location := range c.members() {
-		s.await(c.fill("~conflict"), location, "GET /conflicts?collection=orders", region.Header, c.region)
+		s.await(c.expand("~conflict"), location, "GET /conflicts?collection=orders", region.Header, c.region)
 	}
 }
 
@@ -248,7 +251,7 @@ func (s *regionalShop) checkStored(customers []canaryCustomer) {
 		texts := []string{globalControl}
 		for _, c := range customers {
 			if slices.Contains(c.members(), location) {
-				texts = append(texts, strings.Fields(c.fill(storedCanaries))...)
+				texts = append(texts, strings.Fields(c.expand(storedCanaries))...)
 			}
 		}
 		s.wantPresent(location, "data", texts...)
@@ -260,9 +263,9 @@ func (s *regionalShop) checkStored(customers []canaryCustomer) {
 	for _, c := range customers {
 		switch c.region {
 		case forwardRegion:
-			s.wantInTraffic(c.entry(), strings.Fields(c.fill(storedCanaries+" ~query ~parameter ~twin"))...)
+			s.wantInTraffic(c.entryLocation(), strings.Fields(c.expand(storedCanaries+" ~query ~parameter ~twin"))...)
 		case "eu":
-			s.wantInTraffic("lon", strings.Fields(c.fill(storedCanaries))...)
+			s.wantInTraffic("lon", strings.Fields(c.expand(storedCanaries))...)
 			if !s.tap.sawCompressed(c.marker) {
 				s.t.Error("no compressed frame had a canary")
 			}
@@ -270,12 +273,13 @@ func (s *regionalShop) checkStored(customers []canaryCustomer) {
 	}
 }
 
-// checkOutsiders exempts only the traffic of the location that forwarded the customer's requests.
+// checkOutsiders checks that no outsider has a customer's marker in its files or traffic. Only the traffic of the location that
+// forwarded the customer's requests is exempt.
 func (s *regionalShop) checkOutsiders(customers []canaryCustomer) {
 	for _, c := range customers {
 		for _, location := range c.outsiders() {
 			s.wantAbsent(location, "", c.marker)
-			if location != c.entry() {
+			if location != c.entryLocation() {
 				s.wantNotInTraffic(location, c.marker)
 			}
 		}
@@ -283,7 +287,7 @@ func (s *regionalShop) checkOutsiders(customers []canaryCustomer) {
 }
 
 func moveRequest(c canaryCustomer, to string) string {
-	return c.fill(`POST /regions/$REGION/moves {"subject":"$KEY","to":"` + to + `"}`)
+	return c.expand(`POST /regions/$REGION/moves {"subject":"$KEY","to":"` + to + `"}`)
 }
 
 func erasureRequest(subject string) string {
@@ -291,7 +295,8 @@ func erasureRequest(subject string) string {
 	return fmt.Sprintf(`POST /regions/%s/erasures {"subject":%q,"now":true}`, name, subject)
 }
 
-// moveThroughCrash kills the source during a move, which cannot finish while the target is cut off. It returns the new name.
+// moveThroughCrash moves a customer to another region and kills the source during the move, which cannot finish while the
+// target is cut off. It returns the customer's new key.
 func (s *regionalShop) moveThroughCrash(c canaryCustomer) string {
 	s.tap.isolate("nyc")
 	s.expect(202, "fra", moveRequest(c, "us"))
@@ -303,13 +308,13 @@ func (s *regionalShop) moveThroughCrash(c canaryCustomer) string {
 // awaitMove checks that the customer's documents exist once, in the target, and returns the new name.
 func (s *regionalShop) awaitMove(c canaryCustomer, to string) string {
 	var reply struct{ Result client.MoveProgress }
-	s.await(`"complete":true`, c.entry(), moveRequest(c, to)).decode(&reply)
+	s.await(`"complete":true`, c.entryLocation(), moveRequest(c, to)).decode(&reply)
 	moved := reply.Result.MovedTo
-	owners := c.fill(`POST /cursor {"query":"FOR o IN orders FILTER o.street == '~indexed' RETURN o.customer"}`)
+	owners := c.expand(`POST /cursor {"query":"FOR o IN orders FILTER o.street == '~indexed' RETURN o.customer"}`)
 	for _, location := range shopMembers[to] {
 		s.await(`"result":["`+moved+`"]`, location, owners, region.Header, to)
-		s.await(c.fill("~value"), location, "GET /document/customers/"+moved)
-		s.await(c.fill("~cart"), location, "GET /kv/carts/value/"+moved)
+		s.await(c.expand("~value"), location, "GET /document/customers/"+moved)
+		s.await(c.expand("~cart"), location, "GET /kv/carts/value/"+moved)
 		s.wantPresent(location, "data", c.marker, moved)
 	}
 	for _, location := range c.members() {
@@ -329,7 +334,7 @@ func (s *regionalShop) eraseThroughCrash(moved string, c canaryCustomer) {
 	s.awaitErasure(moved, c.marker, tappedLocations)
 }
 
-// awaitErasure searches the locations that had a subject as soon as its receipt is complete.
+// awaitErasure waits until the receipt of an erasure is complete, and then checks at once that the former holders have no trace of the subject.
 func (s *regionalShop) awaitErasure(subject, marker string, holders []string) {
 	name, _ := region.OfKey(subject)
 	receipt := s.await(`"complete":true`, shopMembers[name][0], erasureRequest(subject))
@@ -350,7 +355,7 @@ func (s *regionalShop) faultRound(round int) {
 	c, to := canaryCustomer{regions[round%2], fmt.Sprintf("canary%dx", round)}, regions[1-round%2]
 	s.writeDocuments(c)
 	s.checkOutsiders([]canaryCustomer{c})
-	s.disturb(c.entry(), moveRequest(c, to))
+	s.disturb(c.entryLocation(), moveRequest(c, to))
 	moved := s.awaitMove(c, to)
 	s.disturb(shopMembers[to][0], erasureRequest(moved))
 	s.awaitErasure(moved, c.marker, tappedLocations)

@@ -22,7 +22,8 @@ var (
 
 const recordings = "testdata/released"
 
-// checkReleases compares one surface of this tree with its recording of each release, or records it.
+// checkReleases checks that one public interface of this source tree is compatible with its recording from each release. With
+// -record it writes the recording instead.
 func checkReleases(t *testing.T, file string, observe func(release string) (released.Facts, error)) {
 	t.Helper()
 	if *recordRelease != "" {
@@ -38,7 +39,7 @@ func checkReleases(t *testing.T, file string, observe func(release string) (rele
 	}
 }
 
-// releasedLocation starts a planet of one location, and returns the function that sends it a request as root.
+// releasedLocation starts a single location, and returns a function that sends it a request as root.
 func releasedLocation(t *testing.T) func(released.Request) released.Reply {
 	t.Helper()
 	port := testport.Take(t, 1)

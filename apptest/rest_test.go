@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// restClient sends plain HTTP requests to one location. Unlike the Go client it keeps no session and repeats nothing,
-// so a test sees each answer of the server.
+// restClient sends plain HTTP requests to one location. Unlike the Go client it keeps no session and never retries, so a test
+// sees each reply of the server.
 type restClient struct {
 	port    int
-	prefix  string   // of each path, to name a fabric other than _system
-	headers []string // names and values in turn
+	prefix  string   // path prefix that selects a fabric other than _system
+	headers []string // alternating names and values
 }
 
 // restTransport keeps enough idle connections for tests that send hundreds of requests at once.
@@ -85,7 +85,7 @@ func jsonText(v any) string {
 	return string(text)
 }
 
-// eventually is until for goroutines other than that of the test, which must not end it.
+// eventually polls a condition and reports whether it held before the timeout. Unlike until it does not fail the test, so any goroutine may call it.
 func eventually(holds func() bool) bool {
 	for began := time.Now(); !holds(); pauseAfter(began) {
 		if time.Since(began) > patience {

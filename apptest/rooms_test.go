@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// TestRoomOfTwoLocations: guests at two locations see and hear each other, are gone for each other while the link is cut, and meet
-// again afterwards.
+// TestRoomOfTwoLocations checks that the guests of a room (a presence channel) at two locations see each other's presence and
+// messages. They leave for each other while the link is cut, and join again when it heals.
 func TestRoomOfTwoLocations(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 2)
@@ -34,15 +34,15 @@ func TestRoomOfTwoLocations(t *testing.T) {
 		t.Cleanup(func() { _ = s.CloseNow() })
 		return s
 	}
-	told := func(s *websocket.Conn, want string) {
+	expectFrame := func(s *websocket.Conn, want string) {
 		t.Helper()
 		_, text, err := s.Read(t.Context())
 		if err != nil || !strings.Contains(string(text), want) {
-			t.Fatalf("told %s, %v; want %s", text, err, want)
+			t.Fatalf("received %s, %v; want %s", text, err, want)
 		}
 	}
 	kim := enter(0, "boards", "kim")
-	told(kim, `"guests":[{"id":"fra-`)
+	expectFrame(kim, `"guests":[{"id":"fra-`)
 	until(t, "Kim is known in Sydney", func() string {
 		guests, err := at(t, port+1).Stream("boards").Guests(t.Context(), "a")
 		if err != nil || len(guests) == 0 {
@@ -51,26 +51,26 @@ func TestRoomOfTwoLocations(t *testing.T) {
 		return ""
 	})
 	lee := enter(1, "boards", "lee")
-	told(lee, `"guests":[{"id":`)
-	told(kim, `{"joined":{"id":"syd-`)
+	expectFrame(lee, `"guests":[{"id":`)
+	expectFrame(kim, `{"joined":{"id":"syd-`)
 	must(t, kim.Write(t.Context(), websocket.MessageText, []byte(`{"message":"hello"}`)))
-	told(lee, `"message":"hello"}`)
+	expectFrame(lee, `"message":"hello"}`)
 	guests, err := fra.Stream("boards").Guests(t.Context(), "a")
 	if err != nil || len(guests) != 2 || string(guests[1].Data) != `"lee"` {
 		t.Errorf("guests: %s, %v", guests, err)
 	}
 	must(t, at(t, port+1).Stream("boards").Say(t.Context(), "a", "from a server"))
-	told(kim, `{"message":"from a server"}`)
-	told(lee, `{"message":"from a server"}`)
+	expectFrame(kim, `{"message":"from a server"}`)
+	expectFrame(lee, `{"message":"from a server"}`)
 	must(t, fra.CutLink(t.Context(), "fra", "syd"))
-	told(kim, `{"left":{"id":"syd-`)
-	told(lee, `{"left":{"id":"fra-`)
+	expectFrame(kim, `{"left":{"id":"syd-`)
+	expectFrame(lee, `{"left":{"id":"fra-`)
 	must(t, fra.HealAll(t.Context()))
-	told(kim, `{"joined":{"id":"syd-`)
-	told(lee, `{"joined":{"id":"fra-`)
+	expectFrame(kim, `{"joined":{"id":"syd-`)
+	expectFrame(lee, `{"joined":{"id":"fra-`)
 
 	here := enter(0, "local", "kim")
-	told(here, `"guests":[{"id":"fra-`)
+	expectFrame(here, `"guests":[{"id":"fra-`)
 	must(t, lee.Write(t.Context(), websocket.MessageText, []byte(`{"message":"last"}`)))
-	told(kim, `"message":"last"}`)
+	expectFrame(kim, `"message":"last"}`)
 }

@@ -11,33 +11,33 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// traveller is a client with a session, and what it was told of lost writes.
-type traveller struct {
+// roamingClient is a client with a session token. It records its SessionLost callbacks, which name the locations whose writes were lost.
+type roamingClient struct {
 	*client.Client
-	told [][]string
+	lostReports [][]string
 }
 
-func newTraveller(t *testing.T, port int) *traveller {
+func newRoamingClient(t *testing.T, port int) *roamingClient {
 	t.Helper()
-	w := &traveller{}
+	w := &roamingClient{}
 	c, err := client.New(client.Config{URL: url(port), APIKey: apiKey, Fabric: "shop", Deadline: 20 * time.Second,
-		SessionLost: func(locations []string) { w.told = append(w.told, locations) }})
+		SessionLost: func(locations []string) { w.lostReports = append(w.lostReports, locations) }})
 	must(t, err)
 	t.Cleanup(c.CloseIdle)
 	w.Client = c
 	return w
 }
 
-// moved is the same user at another location.
-func (w *traveller) moved(t *testing.T, port int) *client.Client {
+// atPort returns a client with the same session at another location.
+func (w *roamingClient) atPort(t *testing.T, port int) *client.Client {
 	t.Helper()
 	c, err := w.At(url(port))
 	must(t, err)
 	return c
 }
 
-// present waits until a fabric is at a location, with a collection.
-func present(t *testing.T, port int, fabric, collection string) {
+// awaitCollection waits until a location has a fabric and one of its collections.
+func awaitCollection(t *testing.T, port int, fabric, collection string) {
 	t.Helper()
 	until(t, fabric+" at "+url(port), func() string {
 		if _, err := at(t, port).InFabric(fabric).Collection(t.Context(), collection); err != nil {
@@ -47,7 +47,8 @@ func present(t *testing.T, port int, fabric, collection string) {
 	})
 }
 
-// TestSessionOutlivesItsLocation has a client see a write that is lost with its location, and a fabric that is created again.
+// TestSessionOutlivesItsLocation checks that a session keeps working after a write that it has seen is lost in an eviction, and
+// after its fabric is dropped and created again.
 func TestSessionOutlivesItsLocation(t *testing.T) {
 	t.Parallel()
 	port, ctx := testport.Take(t, 3), t.Context()
@@ -57,9 +58,9 @@ func TestSessionOutlivesItsLocation(t *testing.T) {
 	_, err := fra.InFabric("shop").CreateCollection(ctx, client.CollectionSpec{Name: "c"})
 	must(t, err)
 	for i := range 3 {
-		present(t, port+i, "shop", "c")
+		awaitCollection(t, port+i, "shop", "c")
 	}
-	user := newTraveller(t, port+1)
+	user := newRoamingClient(t, port+1)
 	write := func(key string) {
 		t.Helper()
 		_, err := user.Insert(ctx, "c", map[string]string{"_key": key}, client.WriteOptions{})
@@ -71,18 +72,18 @@ func TestSessionOutlivesItsLocation(t *testing.T) {
 	write("lost")
 	must(t, fra.InFabric("shop").Evict(ctx, "syd"))
 	for i, want := range [][][]string{{{"syd"}}, {{"syd"}}} {
-		here, before := user.moved(t, port+2*i), len(user.told)
+		here, before := user.atPort(t, port+2*i), len(user.lostReports)
 		for range 3 {
 			if _, err := here.Get(ctx, "c", "lost", nil); client.StatusOf(err) != http.StatusNotFound {
 				t.Errorf("location %d answers %v to a session that has seen a write that is lost", i, err)
 			}
 		}
-		if told := user.told[before:]; !slices.EqualFunc(told, want, slices.Equal) {
-			t.Errorf("location %d tells %v in three answers, want %v", i, told, want)
+		if reported := user.lostReports[before:]; !slices.EqualFunc(reported, want, slices.Equal) {
+			t.Errorf("location %d reported the losses %v in three replies, want %v", i, reported, want)
 		}
 	}
 
-	user = newTraveller(t, port+2)
+	user = newRoamingClient(t, port+2)
 	for i := range 3 {
 		write(fmt.Sprint("old", i))
 	}
@@ -93,13 +94,13 @@ func TestSessionOutlivesItsLocation(t *testing.T) {
 		}
 		return ""
 	})
-	if _, err := user.moved(t, port).Collections(ctx, false); err != nil || len(user.told) > 0 {
-		t.Errorf("a session of the fabric before: told %v, %v", user.told, err)
+	if _, err := user.atPort(t, port).Collections(ctx, false); err != nil || len(user.lostReports) > 0 {
+		t.Errorf("a session of the dropped fabric: reported losses %v, %v", user.lostReports, err)
 	}
 }
 
-// TestRepeatAtBothSidesOfACut sends one request to two locations that are cut off from each other: after the cut all
-// locations have both writes, and one answer for the next repeat.
+// TestRepeatAtBothSidesOfACut sends a request with one idempotency key to both sides of a network partition. After it heals,
+// all locations have both writes, and answer a further retry with the result of the later one.
 func TestRepeatAtBothSidesOfACut(t *testing.T) {
 	t.Parallel()
 	port, ctx := testport.Take(t, 3), t.Context()
@@ -108,9 +109,9 @@ func TestRepeatAtBothSidesOfACut(t *testing.T) {
 	_, err := fra.CreateCollection(ctx, client.CollectionSpec{Name: "c"})
 	must(t, err)
 	for i := range 3 {
-		present(t, port+i, "_system", "c")
+		awaitCollection(t, port+i, "_system", "c")
 	}
-	ask := func(i int) client.Meta {
+	insertAt := func(i int) client.Meta {
 		t.Helper()
 		c, err := client.New(client.Config{URL: url(port + i), APIKey: apiKey, Sessionless: true})
 		must(t, err)
@@ -122,7 +123,7 @@ func TestRepeatAtBothSidesOfACut(t *testing.T) {
 	for _, link := range [][2]string{{"syd", "fra"}, {"syd", "tok"}, {"fra", "syd"}, {"tok", "syd"}} {
 		must(t, fra.CutLink(ctx, link[0], link[1]))
 	}
-	first, second := ask(0), ask(1)
+	first, second := insertAt(0), insertAt(1)
 	if first.Key == second.Key {
 		t.Fatalf("syd has heard of the write at fra: %+v", first)
 	}
@@ -134,7 +135,7 @@ func TestRepeatAtBothSidesOfACut(t *testing.T) {
 			}
 			return ""
 		})
-		if got := ask(i); got.Key != second.Key || got.Rev != second.Rev {
+		if got := insertAt(i); got.Key != second.Key || got.Rev != second.Rev {
 			t.Errorf("location %d answers %+v, the later of the two was %+v", i, got, second)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestKillKeepsMessages kills a location while clients publish, on the disk that loses what was not synced. Its subscription delivers
-// every acknowledged message afterwards, and none that was acknowledged as done.
+// TestKillKeepsMessages kills a location while clients publish, on a disk that loses unsynced writes. After the restart, the
+// subscription delivers every message whose publish succeeded, and none that a consumer had acknowledged.
 func TestKillKeepsMessages(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
@@ -61,8 +61,9 @@ func TestKillKeepsMessages(t *testing.T) {
 	}
 }
 
-// TestExpiredMessagesLeaveTheLog stops a location for longer than messages are kept. What waits for it becomes small, and it gets the
-// documents that came with the messages; its subscription says how many messages it has missed.
+// TestExpiredMessagesLeaveTheLog stops a location for longer than a stream's retention. The expired messages leave its
+// replication backlog. After the restart it still gets the documents, and its subscription reports how many messages it
+// skipped.
 func TestExpiredMessagesLeaveTheLog(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)
@@ -88,7 +89,7 @@ func TestExpiredMessagesLeaveTheLog(t *testing.T) {
 		_, err = here.Stream("events").Publish(t.Context(), client.StreamMessage{Payload: make([]byte, size)})
 		must(t, err)
 	}
-	waiting := func() int64 {
+	lagBytes := func() int64 {
 		mesh, err := here.Mesh(t.Context())
 		must(t, err)
 		for _, link := range mesh.Links {
@@ -99,12 +100,12 @@ func TestExpiredMessagesLeaveTheLog(t *testing.T) {
 		t.Fatalf("no link to %s in %+v", m.names[1], mesh.Links)
 		return 0
 	}
-	if n := waiting(); n < messages*size {
+	if n := lagBytes(); n < messages*size {
 		t.Errorf("%d bytes wait for the location that is away, want %d and more", n, messages*size)
 	}
-	must(t, here.Stream("events").Keep(t.Context(), "1s")) // only now, so that none expires before it is counted
+	must(t, here.Stream("events").Keep(t.Context(), "1s")) // shorten the retention only now, so that no message expires before it is counted
 	until(t, "the messages leave the log", func() string {
-		if n := waiting(); n > messages*size/100 {
+		if n := lagBytes(); n > messages*size/100 {
 			return fmt.Sprint(n, " bytes still wait")
 		}
 		return ""

@@ -35,20 +35,21 @@ INSERT INTO totals SELECT flight AS _key, count() AS booked FROM bookings GROUP 
 )
 
 // TestTicketShop sells the seats of flights from Frankfurt at three distant processes. Browsers book through a function, and a
-// pipeline totals the bookings. After a cut, a kill, and the restore of the whole planet from one backup, every count is exact.
+// pipeline totals the bookings. Every count must be exact after a network partition, a kill, and a restore of the whole cluster
+// from one backup.
 func TestTicketShop(t *testing.T) {
 	t.Parallel()
 	s := openTicketShop(t)
 	s.sell(5, false)
 	s.checkCounts("with all locations up")
 
-	s.wan.cut(true)
+	s.wan.setCut(true)
 	before := len(s.bookings)
 	s.sell(3, true)
 	if len(s.bookings) == before {
 		t.Error("no location sold a seat during the cut")
 	}
-	s.wan.cut(false)
+	s.wan.setCut(false)
 	s.checkCounts("after the cut")
 
 	// The passengers of the killed location repeat their requests until it is back.
@@ -74,12 +75,12 @@ func TestTicketShop(t *testing.T) {
 type ticketShop struct {
 	*planetOfProcesses
 	wan        *wan
-	world      *world
+	world      *world // the imported airports and routes
 	flights    []string
 	passengers []*passenger
 
 	mu       sync.Mutex
-	bookings map[string]booking // that were acknowledged, by id
+	bookings map[string]booking // acknowledged bookings, by id
 	soldOut  int
 	signals  map[int]chan struct{} // by location, closed at its next booking
 }
@@ -98,14 +99,14 @@ func openTicketShop(t *testing.T) *ticketShop {
 	s.planetOfProcesses, s.wan = newDistantMesh(t, []string{"SELVEDGE_TEST_DISK=strict"})
 	s.launchAll()
 	s.world = importFlights(t, s.folder, s.port, ",FRA,")
-	s.root(0, "POST", "/collection", object{"name": "flights", "crdt": object{"seats": object{"type": "counter", "min": 0}}})
-	s.root(0, "POST", "/collection", object{"name": "bookings", "events": true, "invariants": object{"reference": object{"flight": "flights"}}})
-	s.root(0, "PUT", "/pipelines/totals", object{"text": totalsPipeline})
-	s.root(0, "PUT", "/functions/book", object{"code": bookingFunction})
-	s.root(0, "PUT", "/role/passenger", object{"workers": object{"book": []string{"run"}}, "collections": object{"bookings": []string{"read"}},
+	s.mustSendAsRoot(0, "POST", "/collection", object{"name": "flights", "crdt": object{"seats": object{"type": "counter", "min": 0}}})
+	s.mustSendAsRoot(0, "POST", "/collection", object{"name": "bookings", "events": true, "invariants": object{"reference": object{"flight": "flights"}}})
+	s.mustSendAsRoot(0, "PUT", "/pipelines/totals", object{"text": totalsPipeline})
+	s.mustSendAsRoot(0, "PUT", "/functions/book", object{"code": bookingFunction})
+	s.mustSendAsRoot(0, "PUT", "/role/passenger", object{"workers": object{"book": []string{"run"}}, "collections": object{"bookings": []string{"read"}},
 		"rows": object{"bookings": "d.passenger == @passenger"}})
 	var cursor struct{ Result []string }
-	s.root(0, "POST", "/cursor", object{"bindVars": object{"flights": flightsOnSale, "seats": seatsPerFlight}, "query": `
+	s.mustSendAsRoot(0, "POST", "/cursor", object{"bindVars": object{"flights": flightsOnSale, "seats": seatsPerFlight}, "query": `
 		FOR a IN airports FILTER a.iata == 'FRA'
 		FOR b IN OUTBOUND a routes COLLECT code = b.iata WITH COUNT INTO airlines
 		SORT airlines DESC, code LIMIT @flights
@@ -116,7 +117,7 @@ func openTicketShop(t *testing.T) *ticketShop {
 	for i := range len(s.names) * passengersEach {
 		p := &passenger{name: fmt.Sprint("passenger", i), location: i % len(s.names)}
 		var ticket struct{ Ticket string }
-		s.root(0, "POST", "/ticket", object{"roles": []string{"passenger"}, "attributes": object{"passenger": p.name}}).decode(&ticket)
+		s.mustSendAsRoot(0, "POST", "/ticket", object{"roles": []string{"passenger"}, "attributes": object{"passenger": p.name}}).decode(&ticket)
 		p.browser = restClient{port: s.port + p.location}.with("Authorization", "bearer "+ticket.Ticket)
 		s.passengers = append(s.passengers, p)
 	}
@@ -133,7 +134,7 @@ func (s *ticketShop) launchAll() {
 	}
 }
 
-func (s *ticketShop) root(location int, method, path string, body any) restReply {
+func (s *ticketShop) mustSendAsRoot(location int, method, path string, body any) restReply {
 	s.t.Helper()
 	r := restClient{port: s.port + location}.with("Selvedge-Deadline", "1m").send(method, path, body)
 	if !r.ok() {
@@ -142,7 +143,7 @@ func (s *ticketShop) root(location int, method, path string, body any) restReply
 	return r
 }
 
-// sell lets all passengers send so many requests, for the flights in turn.
+// sell makes every passenger send the given number of booking requests, rotating through the flights.
 func (s *ticketShop) sell(requests int, duringCut bool) {
 	var all sync.WaitGroup
 	for _, p := range s.passengers {
@@ -155,7 +156,8 @@ func (s *ticketShop) sell(requests int, duringCut bool) {
 	all.Wait()
 }
 
-// book repeats one request until it has an answer. During a cut, the refusal that the seats are elsewhere is one.
+// book retries one request until it has a final answer. During a network partition, a refusal because the remaining seats are
+// held in escrow by an unreachable location is also final.
 func (s *ticketShop) book(p *passenger, duringCut bool) {
 	p.requests++
 	id, flight := fmt.Sprint(p.name, "-", p.requests), s.flights[p.requests%len(s.flights)]
@@ -194,7 +196,7 @@ func (s *ticketShop) nextBookingAt(location int) <-chan struct{} {
 	return s.signals[location]
 }
 
-// restoreFromBackup loses all three disks, and brings the planet back from a backup of fra.
+// restoreFromBackup deletes the data of all three locations, and restores the cluster from a backup of fra.
 func (s *ticketShop) restoreFromBackup() {
 	run := func(args ...string) {
 		if code, out := command(s.t, s.folder, []string{"SELVEDGE_URL=" + url(s.port), "SELVEDGE_API_KEY=" + apiKey}, args...); code != 0 {
@@ -218,7 +220,7 @@ type shopCounts struct {
 	Seats, Totals    map[string]int
 }
 
-// checkCounts waits until every location shows exactly what the files hold and what the passengers were told.
+// checkCounts waits until every location shows exactly the imported data and the acknowledged bookings.
 func (s *ticketShop) checkCounts(when string) {
 	s.t.Helper()
 	want := shopCounts{len(s.world.airports), s.world.routes, s.bookings, map[string]int{}, map[string]int{}}

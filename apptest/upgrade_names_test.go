@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// takenNames could be created by users of the previous release, and belong to the system in later ones.
+// takenNames are collection names that users of the previous release could create, and that later releases reserve for the system.
 var takenNames = strings.Fields(`_audit _functioncode _functionreplies _functions _materialized _materialized_x _owners _pipelines
 	_pipelinestates _queryfunctions _roles _schedules _slices _tenants _timers`)
 
@@ -36,8 +36,8 @@ func awaitAnswer(t *testing.T, port int, path, want string) {
 	})
 }
 
-// upgrade replaces the program of a location. The store is opened once in between, which leaves it as a crash does that comes right
-// after its format was raised.
+// upgrade restarts a location with the current binary. It opens and closes the store in between, which simulates a crash right
+// after the store's format version was raised.
 func (m *planetOfProcesses) upgrade(i int) {
 	m.t.Helper()
 	m.processes[i].stop()
@@ -73,7 +73,7 @@ func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 	mustAnswer(t, tok, "GET", "/_fabric/shop/_api/document/_moved_roles/local", "")
 	mustAnswer(t, tok, "GET", "/_api/index/_moved_timers2/by_n", "")
 
-	// The system takes some names in both fabrics, and sends these collections to stores that still have format 1.
+	// Deploying a function creates system collections with such names in both fabrics, and replicates them to stores that still have format 1.
 	const echo = `{"code":"export default function (event) { return event }"}`
 	mustAnswer(t, tok, "PUT", "/_api/functions/echo", echo)
 	mustAnswer(t, tok, "PUT", "/_fabric/shop/_api/functions/echo", echo)
@@ -112,7 +112,7 @@ func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 	m.converge("_moved_timers2", 0)
 }
 
-// The house rule for system names relies on this: no route makes a collection whose name has a dot.
+// No route lets a user create a collection with a dot in its name. The naming rule for system collections relies on this.
 func TestUsersCannotCreateNamesWithADot(t *testing.T) {
 	t.Parallel()
 	send := releasedLocation(t)

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// Words are found however they are written, in a store of a released version too, also while its
-// indexes are rebuilt.
+// Full-text search handles punctuation, case and non-Latin scripts in the store of a released version, both during and after
+// the rebuild of its indexes.
 func TestUpgradeFindsWords(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
@@ -39,7 +39,7 @@ func TestUpgradeFindsWords(t *testing.T) {
 	})
 }
 
-// Areas have their corners and may go around the globe, before their indexes are rebuilt and after it.
+// Polygons contain their corners and may span the globe, both before and after the geo indexes of a released version are rebuilt.
 func TestUpgradeFindsPlaces(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {

@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// previousRelease is the commit that planets are upgraded from. packaging/check.sh names it too.
+// previousRelease is the commit from which the tests upgrade. packaging/check.sh names it too.
 const previousRelease = "601b33a"
 
 // buildRelease builds a release from the repository's history. It uses the same flags as
@@ -50,7 +50,7 @@ func buildRelease(commit string) (binary string, err error) {
 	return binary, nil
 }
 
-// rollingWriter commits at one location, again and again, a new document together with an increment of a counter that all locations share.
+// rollingWriter writes continuously at one location. Each transaction inserts a document and increments a counter that all locations share.
 type rollingWriter struct {
 	name         string
 	client       *client.Client
@@ -60,7 +60,7 @@ type rollingWriter struct {
 const rollingWrite = `INSERT {_key: @key} INTO documents
 FOR c IN counters UPDATE c WITH {n: c.n + 1} IN counters`
 
-// run repeats a write whose answer was lost until the key says that it is committed, so that the counter equals the number of documents.
+// run writes until ctx ends. It retries a failed write until its document exists, so that the counter equals the number of documents.
 func (w *rollingWriter) run(ctx context.Context) {
 	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
@@ -84,7 +84,7 @@ func (w *rollingWriter) run(ctx context.Context) {
 
 func (w *rollingWriter) key(n int64) string { return fmt.Sprintf("%s-%d", w.name, n) }
 
-// awaitReplicated waits until each writer has committed some more, and every location has that.
+// awaitReplicated waits until each writer has made further commits, and the locations of all writers have them.
 func awaitReplicated(t *testing.T, writers []*rollingWriter, when string) {
 	t.Helper()
 	const more = 20
@@ -104,7 +104,7 @@ func awaitReplicated(t *testing.T, writers []*rollingWriter, when string) {
 	})
 }
 
-// lostWrites says what a location lacks or has twice, or nothing.
+// lostWrites describes a write that a location lacks or has applied twice, or returns "".
 func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) string {
 	t.Helper()
 	keys := map[string]bool{}
@@ -134,7 +134,7 @@ func lostWrites(t *testing.T, reader *rollingWriter, writers []*rollingWriter) s
 // releaseBuilds holds a function for each commit that builds it once, since parallel tests share its folder.
 var releaseBuilds sync.Map
 
-// startRelease starts the documented planet with an earlier release.
+// startRelease starts the cluster of the documentation with the binary of an earlier release.
 func startRelease(t *testing.T, commit string) *planetOfProcesses {
 	t.Helper()
 	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
@@ -157,7 +157,7 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	must(t, at(t, m.port).CreateFabric(t.Context(), "shop", m.names...))
 	var writers []*rollingWriter
 	for i, name := range m.names {
-		// The writer repeats by itself: the client would pause for the 5 s that a starting location asks for.
+		// The writer does its own retries, because the client would pause for the 5 s that a starting location asks for.
 		c, err := client.New(client.Config{URL: url(m.port + i), APIKey: apiKey, Fabric: "shop", Retries: -1})
 		must(t, err)
 		t.Cleanup(c.CloseIdle)
@@ -176,7 +176,7 @@ func startPrevious(t *testing.T) (*planetOfProcesses, []*rollingWriter) {
 	return m, writers
 }
 
-// longToken is a session token of version 1 that names 60 locations of a fabric which no request is about.
+// longToken returns a session token of version 1 with 60 locations of a fabric that no request uses.
 func longToken() string {
 	const rows, someTime = 60, 1_780_000_000_000 << 16
 	raw := append(binary.BigEndian.AppendUint64([]byte{1, 1}, 7), rows)
@@ -186,7 +186,7 @@ func longToken() string {
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-// nextToken makes a request with a session token, and gives that of the answer.
+// nextToken makes a request with a session token, and returns the token of the reply.
 func nextToken(t *testing.T, port int, token string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url(port)+"/_api/collection", nil)
@@ -203,7 +203,7 @@ func nextToken(t *testing.T, port int, token string) string {
 	return next
 }
 
-// TestRollingUpgrade follows docs/operate/upgrade.md on a planet of the previous release that is written to at every location.
+// TestRollingUpgrade follows docs/operate/upgrade.md on a cluster of the previous release, with continuous writes at every location.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	m, writers := startPrevious(t)
@@ -219,14 +219,14 @@ func TestRollingUpgrade(t *testing.T) {
 	if wrong != "" {
 		t.Fatal(wrong)
 	}
-	for i := len(m.names) - 1; i >= 0; i-- { // the anchor last
+	for i := len(m.names) - 1; i >= 0; i-- { // upgrade the anchor (the membership coordinator) last
 		m.processes[i].stop()
 		others := append(append([]*rollingWriter{}, writers[:i]...), writers[i+1:]...)
 		awaitReplicated(t, others, "without "+m.names[i])
 		m.launch(i)
 		m.processes[i].waitReady()
 		awaitReplicated(t, writers, "after the upgrade of "+m.names[i])
-		nextToken(t, m.port, nextToken(t, m.port+i, longToken())) // the anchor reads what the upgraded location gives out
+		nextToken(t, m.port, nextToken(t, m.port+i, longToken())) // the anchor must accept the tokens of the upgraded location
 	}
 	until(t, "packed tokens", func() string {
 		if token := nextToken(t, m.port, longToken()); len(token) > len(longToken())/2 {
@@ -252,7 +252,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		return ""
 	})
-	m.sameDigests() // of _system
+	m.sameDigests() // compares the system fabric
 	if after, wrong := m.incarnations(); after != before {
 		t.Errorf("incarnations were %s and are %s: a location had to join again %s", before, after, wrong)
 	}

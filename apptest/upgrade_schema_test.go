@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// refusal is the number of an error, 0 for none.
-func refusal(t *testing.T, err error) int {
+// errorNumOf returns the number of a server error, or 0 for nil.
+func errorNumOf(t *testing.T, err error) int {
 	t.Helper()
 	var e *client.Error
 	if err != nil && !errors.As(err, &e) {
@@ -21,21 +21,21 @@ func refusal(t *testing.T, err error) int {
 	return e.ErrorNum
 }
 
-// Collections that a version without schemas made have none: their documents are there regardless of their form, and go on
-// being written. A schema that is given now holds.
+// Collections created by a version without schema validation have no schema after the upgrade: they keep their documents and
+// accept any new ones. A schema that is set afterwards is enforced.
 func TestUpgradeOfSchemas(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
-		today := rowsOf(t, fra, `RETURN SCHEMA_GET(orders) != null`) == `[true]`
+		hasSchema := rowsOf(t, fra, `RETURN SCHEMA_GET(orders) != null`) == `[true]`
 		want := 0
-		if today {
+		if hasSchema {
 			want = 1620
 		}
 		_, err := fra.Insert(t.Context(), "orders", json.RawMessage(`{"_key":"fresh","total":"little"}`), client.WriteOptions{})
-		if got := refusal(t, err); got != want {
-			t.Errorf("an order without a total as number: %v, want %d", err, want)
+		if got := errorNumOf(t, err); got != want {
+			t.Errorf("an order whose total is not a number: %v, want %d", err, want)
 		}
-		if !today {
+		if !hasSchema {
 			if got := rowsOf(t, fra, `FOR o IN orders SORT o._key RETURN o.total`); got != `["much","little",12.5]` {
 				t.Errorf("the orders have %s", got)
 			}
@@ -46,14 +46,14 @@ func TestUpgradeOfSchemas(t *testing.T) {
 			must(t, err)
 			_, err = fra.SetProperties(t.Context(), "orders", map[string]any{"schema": json.RawMessage(`{"rule":{"properties":{"total":{"type":"number"}}}}`)})
 			must(t, err)
-			if _, err := fra.Insert(t.Context(), "orders", json.RawMessage(`{"total":"none"}`), client.WriteOptions{}); refusal(t, err) != 1620 {
-				t.Errorf("an order against the schema that was given now: %v", err)
+			if _, err := fra.Insert(t.Context(), "orders", json.RawMessage(`{"total":"none"}`), client.WriteOptions{}); errorNumOf(t, err) != 1620 {
+				t.Errorf("an order that violates the new schema: %v", err)
 			}
 		}
 	})
 }
 
-// Declarations with wildcards of a version that took them stand and concern nothing; those beside them hold.
+// CRDT declarations with wildcards, which an earlier version accepted, are kept but match no field. The other declarations still apply.
 func TestUpgradeOfWildcards(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
@@ -68,7 +68,7 @@ func TestUpgradeOfWildcards(t *testing.T) {
 		c, err := fra.Collection(t.Context(), "baskets")
 		must(t, err)
 		if len(c.CRDT) != 3 {
-			t.Errorf("declared is %v", c.CRDT)
+			t.Errorf("the CRDT declarations are %v", c.CRDT)
 		}
 	})
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// recordsRelease stores the whole state of a pipeline's slice as one record.
+// recordsRelease is a release that stores the whole state of a pipeline's partition as one record.
 const recordsRelease = "08d337b9"
 
-// upgradeQueries has every operator of that release. Each is the number that a query selects, and the rest of the query.
+// upgradeQueries covers every operator of that release. Each entry has the selected expression and the text after FROM.
 var upgradeQueries = [][2]string{
 	{"sum(x)", "a GROUP BY k"},
 	{"sum(x) + 100 * count() + 1000 * distinctCount(x % 3)", "a WINDOW TUMBLING_TIME(1 day) GROUP BY k"},
@@ -173,7 +173,7 @@ func (u streamingUpgrade) checkPipelines() {
 	}
 }
 
-// checkSubscriptions wants the messages that are due and not acknowledged, and the distant one as backlog.
+// checkSubscriptions checks that the due, unacknowledged messages are delivered, and that the one due years later remains as backlog.
 func (u streamingUpgrade) checkSubscriptions() {
 	ctx, reminders := u.t.Context(), u.c.Stream("reminders")
 	for _, name := range []string{"local", client.ScopeGlobal} {
@@ -230,21 +230,22 @@ func writeStreamingSample(t *testing.T) {
 	planet.stop()
 }
 
-// upgradeStreamingInTurn upgrades one location in each stage. The slices move to the new version, back to the old one, and to the new one again.
+// upgradeStreamingInTurn upgrades one location in each stage. The pipelines' partitions move to the new version, back to the
+// old one, and to the new one again.
 func upgradeStreamingInTurn(t *testing.T) {
 	m := startRelease(t, recordsRelease)
 	u := streamingUpgrade{t, at(t, m.port)}
 	u.begin()
-	for i, home := range []string{"tok", "fra", "syd"} {
-		upgraded := len(m.names) - 1 - i // the anchor last
+	for i, owner := range []string{"tok", "fra", "syd"} {
+		upgraded := len(m.names) - 1 - i // upgrade the anchor (the membership coordinator) last
 		m.processes[upgraded].stop()
 		m.launch(upgraded)
 		m.processes[upgraded].waitReady()
 		for _, name := range []string{"origin", "key", "one"} {
-			_, err := u.c.MovePipeline(t.Context(), name, home)
+			_, err := u.c.MovePipeline(t.Context(), name, owner)
 			must(t, err)
 			until(t, "the move of "+name, func() string {
-				if p, err := u.c.Pipeline(t.Context(), name); err != nil || slices.ContainsFunc(p.Slices, func(s client.SubscriptionSlice) bool { return s.Home != home }) {
+				if p, err := u.c.Pipeline(t.Context(), name); err != nil || slices.ContainsFunc(p.Slices, func(s client.SubscriptionSlice) bool { return s.Home != owner }) {
 					return fmt.Sprint(p.Slices, err)
 				}
 				return ""

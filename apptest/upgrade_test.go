@@ -20,15 +20,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// sampleFolder is for the release of a version with a new format: its store
-// goes into the samples.
+// sampleFolder is used to record a sample store when a version with a new format is released:
 //
 //	SELVEDGE_BINARY=BINARY go test ./apptest -run TestSampleStops -sample "$PWD/new"
 //	tar -C new --exclude "dev-ca*" -czf apptest/testdata/sample/COMMIT.tar.gz data
 var sampleFolder = flag.String("sample", "", "folder where TestSampleStops leaves its store")
 
-// samples are stores that released versions wrote, under the commit of each.
-// Every one holds what testdata/sample/requests.jsonl writes.
+// samples names the stores that released versions wrote, by commit. Each holds the data that testdata/sample/requests.jsonl writes.
 var samples = []string{"601b33a", "7cbb6a5"}
 
 // eachSample runs a check on the store of every released version, and on one
@@ -53,7 +51,7 @@ func eachSample(t *testing.T, check func(t *testing.T, fra *client.Client)) {
 	})
 }
 
-// openSample starts a planet on a folder with the locations fra and syd.
+// openSample starts the locations fra and syd on a data folder.
 func openSample(t *testing.T, folder string, port int) (*process, *client.Client) {
 	t.Helper()
 	p := dev(t, folder, port, "--locations", "fra,syd", "--api-key", apiKey, "--root-password", "sample", "--wan", "none", "--data", "data")
@@ -71,7 +69,7 @@ func fillSample(t *testing.T, port int) {
 		var r struct {
 			Method, Path, Key string
 			Body              json.RawMessage
-			MayFail           bool // what a later version may refuse
+			MayFail           bool // a later version may refuse this request
 		}
 		must(t, json.Unmarshal(lines.Bytes(), &r))
 		request, err := http.NewRequestWithContext(t.Context(), r.Method, url(port)+r.Path, bytes.NewReader(r.Body))
@@ -132,18 +130,18 @@ func checkCounts(t *testing.T, c *client.Client) {
 	}
 }
 
-// What a released version stored is there, whole, and can be written to.
+// All data that a released version stored is present after the upgrade, and can be written to.
 func TestUpgradeKeepsAll(t *testing.T) {
 	t.Parallel()
 	eachSample(t, func(t *testing.T, fra *client.Client) {
 		checkCounts(t, fra)
 		again, err := fra.Insert(t.Context(), "small", json.RawMessage(`{"_key":"once","n":100}`), client.WriteOptions{IdempotencyKey: "sample-once"})
 		var kept json.RawMessage
-		is, failed := fra.Get(t.Context(), "small", "once", &kept)
-		must(t, failed)
-		// The key of the sample is forgotten after ten minutes; then the insert is judged again.
-		if forgotten := client.StatusOf(err) == http.StatusConflict; !forgotten && (err != nil || is.Rev != again.Rev) {
-			t.Errorf("the revision is %s, a repeated insert answers %s, %v", is.Rev, again.Rev, err)
+		stored, getErr := fra.Get(t.Context(), "small", "once", &kept)
+		must(t, getErr)
+		// The sample's idempotency key expires after ten minutes. The insert then runs again and conflicts.
+		if forgotten := client.StatusOf(err) == http.StatusConflict; !forgotten && (err != nil || stored.Rev != again.Rev) {
+			t.Errorf("the revision is %s, a repeated insert answers %s, %v", stored.Rev, again.Rev, err)
 		}
 		_, err = fra.Insert(t.Context(), "small", json.RawMessage(`{"_key":"k07","n":7}`), client.WriteOptions{})
 		must(t, err)
@@ -189,7 +187,7 @@ func rowsOf(t *testing.T, c *client.Client, text string) string {
 	return string(joined)
 }
 
-// A store that is filled and stopped goes on where it was.
+// A store keeps the sample data across a clean stop. With -sample, the test leaves the store behind as a new sample.
 func TestSampleStops(t *testing.T) {
 	t.Parallel()
 	folder, port := t.TempDir(), testport.Take(t, 2)

@@ -25,7 +25,7 @@ func newDistantMesh(t *testing.T, env []string) (*planetOfProcesses, *wan) {
 	t.Helper()
 	m := &planetOfProcesses{t: t, folder: t.TempDir(), port: testport.Take(t, 9), env: env, names: []string{"fra", "syd", "tok"}, processes: make([]*process, 3)}
 	w := &wan{}
-	t.Cleanup(func() { w.cut(true) })
+	t.Cleanup(func() { w.setCut(true) })
 	address := func(offset int) string { return fmt.Sprint("127.0.0.1:", m.port+offset) }
 	for i, oneWay := range []time.Duration{110 * time.Millisecond, 125 * time.Millisecond, 60 * time.Millisecond} {
 		listener, err := net.Listen("tcp", address(6+i))
@@ -45,8 +45,8 @@ func newDistantMesh(t *testing.T, env []string) (*planetOfProcesses, *wan) {
 	return m, w
 }
 
-// cut ends all connections and refuses new ones, or allows them again.
-func (w *wan) cut(isCut bool) {
+// setCut closes all connections and refuses new ones, or allows connections again.
+func (w *wan) setCut(isCut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.isCut = isCut; isCut {

@@ -19,7 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestWriteMatrixIsComplete fails when the server has an operation that can write, or a kind of promise, that the write matrix lacks.
+// TestWriteMatrixIsComplete fails if the write matrix lacks an operation that can write, or a kind of promise (a constraint
+// that a collection declares).
 func TestWriteMatrixIsComplete(t *testing.T) {
 	t.Parallel()
 	listed := maps.Clone(notDocumentWrites)
@@ -47,9 +48,10 @@ func TestWriteMatrixIsComplete(t *testing.T) {
 	}
 }
 
-// TestWriteMatrix sends every scenario of every promise through every write path, with each durability level: at the deciding
-// location, at one whose copy is stale, and at both during a cut. It repeats each write, and compares the answers and the
-// converged documents with the scenario. With TEST_SIZE=short, except in CI, each cell runs in only two of the eight rounds.
+// TestWriteMatrix sends every scenario of every constraint through every write API, with each durability level: at the location
+// that enforces the constraint, at one whose copy is stale, and at both during a network partition. It repeats each write, and
+// compares the replies and the converged documents with the scenario. With TEST_SIZE=short, except in CI, each cell of the
+// matrix runs in only two of the eight rounds.
 func TestWriteMatrix(t *testing.T) {
 	t.Parallel()
 	m := newWriteMatrix(t, matrixCells(t), "")
@@ -65,17 +67,17 @@ func TestWriteMatrix(t *testing.T) {
 // situation is where and how all cells of one round write.
 type situation struct {
 	name       string
-	remote     bool // the write goes to syd; fra has declared the promises, and takes seeds and rivals
-	cut        bool
+	remote     bool // the write goes to syd; fra declares the constraints, and gets the initial and competing writes
+	cut        bool // the two locations cannot reach each other
 	durability string
 }
 
 type writeMatrix struct {
 	fra, syd restClient
 	all      []*matrixCell
-	cells    []*matrixCell // of the current round
+	cells    []*matrixCell // the cells of the current round
 	round    int
-	region   string // of all collections and streams, or ""
+	region   string // the region that stores all collections and streams, or ""
 }
 
 // matrixCell is one scenario on one path. The fields from write on are those of the current round.
@@ -86,7 +88,7 @@ type matrixCell struct {
 	promise    *matrixPromise
 	scenario   *writeScenario
 	collection string
-	prefix     string // of keys
+	keyPrefix  string
 
 	write         matrixWrite
 	round         int
@@ -97,8 +99,8 @@ func (c *matrixCell) String() string {
 	return fmt.Sprintf("%s %s, %s: %s", c.path.name, c.verb, c.promise.name, c.scenario.name)
 }
 
-// expresses says whether a verb of a path can carry the write of a scenario.
-func expresses(p *writePath, verb writeVerb, promise *matrixPromise, s *writeScenario) bool {
+// canExpress reports whether a verb of a path can make the write of a scenario.
+func canExpress(p *writePath, verb writeVerb, promise *matrixPromise, s *writeScenario) bool {
 	if p.conditional && (promise.declares != "Home" || s.rival.value == nil) {
 		return false // Preconditions hold for all locations in strong collections only.
 	}
@@ -119,7 +121,7 @@ func matrixCells(t *testing.T) (cells []*matrixCell) {
 			path, promise, before := &writePaths[i], &matrixPromises[j], len(cells)
 			for _, verb := range slices.Sorted(maps.Keys(path.verbs)) {
 				for k := range promise.scenarios {
-					if !expresses(path, verb, promise, &promise.scenarios[k]) {
+					if !canExpress(path, verb, promise, &promise.scenarios[k]) {
 						continue
 					}
 					c := &matrixCell{number: len(cells), path: path, verb: verb, promise: promise, scenario: &promise.scenarios[k], collection: promise.name + path.model}
@@ -172,13 +174,13 @@ func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatr
 	if m.cells = m.all; region != "" {
 		m.createRegion(t)
 	}
-	m.admin(t, "POST", "/collection", m.placed(object{"name": "results"}))
-	m.admin(t, "POST", "/collection", m.placed(object{"name": "vertices"}))
+	m.admin(t, "POST", "/collection", m.withPlacement(object{"name": "results"}))
+	m.admin(t, "POST", "/collection", m.withPlacement(object{"name": "vertices"}))
 	m.admin(t, "POST", "/document/vertices", object{"_key": "a"})
 	var created sync.Map
 	var definitions []object
 	var orphans []string
-	m.each(func(c *matrixCell) {
+	m.forEachCell(func(c *matrixCell) {
 		if _, exists := created.LoadOrStore(c.collection, true); !exists {
 			m.createCollection(t, c)
 		}
@@ -194,13 +196,13 @@ func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatr
 	for verb, text := range writeQueries {
 		m.admin(t, "POST", "/restql", object{"query": object{"name": verb, "value": text}})
 	}
-	m.admin(t, "POST", "/streams/writes", m.placed(object{}))
+	m.admin(t, "POST", "/streams/writes", m.withPlacement(object{}))
 	m.admin(t, "PUT", "/functions/writer", object{"code": writerFunction, "stream": "writes"})
 	m.admin(t, "PUT", "/functions/action", object{"code": writerFunction, "action": true})
 	for _, c := range m.cells {
 		if c.path.worker == "pipeline" {
 			if region != "" {
-				m.admin(t, "POST", "/streams/"+c.stream(), m.placed(object{}))
+				m.admin(t, "POST", "/streams/"+c.stream(), m.withPlacement(object{}))
 			}
 			valueType := map[bool]string{false: "LONG", true: "STRING"}[c.promise.name == "child"]
 			m.admin(t, "PUT", "/pipelines/"+c.stream(), object{"text": pipelineText(&matrixWrite{verb: c.verb, collection: c.collection, stream: c.stream()}, valueType)})
@@ -208,7 +210,7 @@ func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatr
 	}
 	if region != "" {
 		m.admin(t, "POST", "/collection", object{"name": "global"})
-		m.awaitStable(t, "global") // the workers reach syd through the parent
+		m.awaitStable(t, "global") // the function and pipeline definitions replicate in the parent fabric, not in the region
 	}
 	until(t, "active promises", func() string {
 		for _, location := range []restClient{m.fra, m.syd} {
@@ -237,15 +239,15 @@ func (c *matrixCell) stream() string {
 func (m *writeMatrix) createCollection(t *testing.T, c *matrixCell) {
 	switch c.path.model {
 	case "kv":
-		m.admin(t, "POST", "/kv/"+c.collection, m.placed(object{}))
+		m.admin(t, "POST", "/kv/"+c.collection, m.withPlacement(object{}))
 		m.admin(t, "PUT", "/collection/"+c.collection+"/properties", c.promise.properties)
 	default:
 		spec := object{"name": c.collection, "type": map[string]int{"": 2, "edge": 3}[c.path.model]}
 		maps.Copy(spec, c.promise.properties)
-		m.admin(t, "POST", "/collection", m.placed(spec))
+		m.admin(t, "POST", "/collection", m.withPlacement(spec))
 	}
 	if c.promise.referenced {
-		m.admin(t, "POST", "/collection", m.placed(object{"name": c.collection + "children", "invariants": object{"reference": object{"value": c.collection}}}))
+		m.admin(t, "POST", "/collection", m.withPlacement(object{"name": c.collection + "children", "invariants": object{"reference": object{"value": c.collection}}}))
 	}
 }
 
@@ -259,12 +261,12 @@ func (m *writeMatrix) admin(t *testing.T, method, path string, body any) restRep
 	return r
 }
 
-// each runs a step of all cells. Most of them wait for the other location, so many run at once.
-func (m *writeMatrix) each(step func(*matrixCell)) { m.eachLimited(matrixWorkers, step) }
+// forEachCell runs step for all cells of the round, many at once, because most of them wait for the other location.
+func (m *writeMatrix) forEachCell(step func(*matrixCell)) { m.forEachCellLimited(matrixWorkers, step) }
 
 const matrixWorkers = 96
 
-func (m *writeMatrix) eachLimited(atOnce int, step func(*matrixCell)) {
+func (m *writeMatrix) forEachCellLimited(atOnce int, step func(*matrixCell)) {
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	for range atOnce {
@@ -296,7 +298,8 @@ func (m *writeMatrix) setLinks(t *testing.T, settings object) {
 	m.admin(t, "PUT", "/mesh/links/syd/fra", settings)
 }
 
-// nextRound chooses the cells of the next round. A quarter of them is chosen so that each cell meets both durability levels, in different situations.
+// nextRound chooses the cells of the next round. A short run takes a quarter of them, such that each cell gets both durability
+// levels, in different situations.
 func (m *writeMatrix) nextRound() {
 	if m.region == "" && testsize.Short() && os.Getenv("CI") != "true" {
 		m.cells = slices.DeleteFunc(slices.Clone(m.all), func(c *matrixCell) bool { return (c.number+m.round+m.round/4)%4 != 0 })
@@ -306,12 +309,12 @@ func (m *writeMatrix) nextRound() {
 
 func (m *writeMatrix) run(t *testing.T, s situation) {
 	m.nextRound()
-	m.each(func(c *matrixCell) {
+	m.forEachCell(func(c *matrixCell) {
 		c.round = m.round
-		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint(c.prefix, "r", m.round, "c", c.number), stream: c.stream(), cut: s.cut, region: m.region}
+		c.write = matrixWrite{verb: c.verb, collection: c.collection, key: fmt.Sprint(c.keyPrefix, "r", m.round, "c", c.number), stream: c.stream(), cut: s.cut, region: m.region}
 		c.write.document = c.documentOf(c.write.key, c.scenario.value)
 		if c.promise.exclusive {
-			m.store(t, c, "home", c.round) // brings the home of the collection back to fra
+			m.store(t, c, "home", c.round) // makes fra the owning location of the collection again
 		}
 		if c.scenario.seed != nil {
 			m.store(t, c, c.write.key, c.scenario.seed)
@@ -328,7 +331,7 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 		atOnce /= 3 // These writes have the short default deadline, which must not pass while they queue on a busy machine.
 	}
 	var stale atomic.Int64
-	m.eachLimited(atOnce, func(c *matrixCell) {
+	m.forEachCellLimited(atOnce, func(c *matrixCell) {
 		m.commitRival(t, c)
 		if r := c.scenario.rival; s.remote && r != nil && r.target == "" && c.valueAt(m.syd) != jsonText(c.resolve(r.value)) {
 			stale.Add(1)
@@ -336,14 +339,14 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 		m.write(t, c, s)
 	})
 	m.setLinks(t, object{"state": "up", "oneWayMs": 0})
-	m.each(func(c *matrixCell) {
+	m.forEachCell(func(c *matrixCell) {
 		m.awaitWorker(t, c, s)
 		m.awaitCommit(t, c, s)
 	})
 	m.checkNoOpenTransactions(t, s)
 	m.converge(t)
 	var committedUndecided atomic.Int64
-	m.each(func(c *matrixCell) {
+	m.forEachCell(func(c *matrixCell) {
 		if value := m.verify(t, c, s); outcomeOf(c.first) == undecided && value != jsonText(c.valueBefore()) {
 			committedUndecided.Add(1)
 		}
@@ -354,7 +357,7 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 	t.Logf("%d cells, %d with a stale copy, %d committed without their durability", len(m.cells), stale.Load(), committedUndecided.Load())
 	// A region has so few cells that a busy machine can let all their copies catch up.
 	if s.remote && stale.Load() == 0 && (s.cut || m.region == "") || s.cut && s.durability != "local" && committedUndecided.Load() == 0 {
-		t.Error("no cell met the situation")
+		t.Error("no cell had the stale copy or the unconfirmed commit that this round is meant to test")
 	}
 }
 
@@ -363,7 +366,7 @@ func (c *matrixCell) resolve(value any) any {
 		return (c.number*100+c.round)*10 + int(n)
 	}
 	if key, ok := value.(string); ok {
-		return c.prefix + key
+		return c.keyPrefix + key
 	}
 	return value
 }
@@ -374,7 +377,7 @@ func (c *matrixCell) documentOf(key string, value any) object {
 		document["value"] = c.resolve(value)
 	}
 	if c.path.model == "edge" {
-		document["_from"], document["_to"] = "vertices/"+c.prefix+"a", "vertices/"+c.prefix+"a"
+		document["_from"], document["_to"] = "vertices/"+c.keyPrefix+"a", "vertices/"+c.keyPrefix+"a"
 	}
 	return document
 }
@@ -394,6 +397,7 @@ func (m *writeMatrix) store(t *testing.T, c *matrixCell, key string, value any) 
 	return written[0].Revision
 }
 
+// commitRival commits the scenario's competing write at fra.
 func (m *writeMatrix) commitRival(t *testing.T, c *matrixCell) {
 	switch r := c.scenario.rival; {
 	case r == nil:
@@ -455,7 +459,7 @@ func (m *writeMatrix) write(t *testing.T, c *matrixCell, s situation) {
 	c.repeat = c.path.send(writer, &c.write)
 }
 
-// awaitWorker waits until the worker has handled the message of a cell, and takes its result for the answers.
+// awaitWorker waits until the function or pipeline has handled the message of a cell, and records its result as the cell's replies.
 func (m *writeMatrix) awaitWorker(t *testing.T, c *matrixCell, s situation) {
 	if c.path.worker == "" {
 		return
@@ -499,25 +503,25 @@ func (m *writeMatrix) checkNoOpenTransactions(t *testing.T, s situation) {
 	}
 }
 
-// results lists what is right for the first write of a cell.
-func (c *matrixCell) results(s situation) (results []writeResult) {
-	waits := c.path.worker != "" // for the end of the cut
+// allowedResults lists the correct results for the first write of a cell.
+func (c *matrixCell) allowedResults(s situation) (results []writeResult) {
+	waitsForHeal := c.path.worker != "" // a function or pipeline waits until the network heals
 	switch {
-	case !s.remote && !(s.cut && !waits && c.scenario.asksAll):
+	case !s.remote && !(s.cut && !waitsForHeal && c.scenario.needsAllLocations):
 		results = slices.Clone(c.scenario.informed)
-	case !s.cut || waits:
+	case !s.cut || waitsForHeal:
 		results = slices.Concat(c.scenario.informed, c.scenario.uninformed)
 	case len(c.scenario.uninformed) > 0:
 		results = slices.Clone(c.scenario.uninformed)
 	default:
-		results = gives(unreachable, c.valueBefore())
+		results = onlyResult(unreachable, c.valueBefore())
 	}
 	for i := range results {
-		if c.path.lenient && results[i].outcome == missing {
+		if c.path.ignoresMissing && results[i].outcome == missing {
 			results[i].outcome = accepted
 		}
 	}
-	if s.cut && s.durability != "local" && !waits {
+	if s.cut && s.durability != "local" && !waitsForHeal {
 		for i := range results {
 			if results[i].outcome == accepted {
 				results[i].outcome = undecided
@@ -532,7 +536,7 @@ func (c *matrixCell) results(s situation) (results []writeResult) {
 }
 
 func (c *matrixCell) allows(s situation, o outcome, value string) bool {
-	return slices.ContainsFunc(c.results(s), func(r writeResult) bool { return r.outcome == o && jsonText(c.resolve(r.value)) == value })
+	return slices.ContainsFunc(c.allowedResults(s), func(r writeResult) bool { return r.outcome == o && jsonText(c.resolve(r.value)) == value })
 }
 
 // verify compares the answers and the converged value of a cell with its scenario, and returns the value.
@@ -542,14 +546,14 @@ func (m *writeMatrix) verify(t *testing.T, c *matrixCell, s situation) string {
 		t.Errorf("%s: fra has %s, syd has %s", c, value, there)
 	}
 	if !c.allows(s, first, value) {
-		t.Errorf("%s: %s with the value %s, want one of %v: %s", c, first, value, c.results(s), c.first)
+		t.Errorf("%s: %s with the value %s, want one of %v: %s", c, first, value, c.allowedResults(s), c.first)
 	}
-	// A write that is carried out a second time meets the effect of the first.
-	meetsItself := (first == accepted || first == undecided) && !c.path.idempotent && c.write.transaction == "" &&
+	// A write that runs a second time can fail because of the effect of its first run.
+	conflictsWithFirst := (first == accepted || first == undecided) && !c.path.idempotent && c.write.transaction == "" &&
 		(repeat == violation || repeat == missing || c.path.conditional && c.repeat.status == 412)
 	// A commit can fail between its deadline and its repeat.
 	failedLate := first == undecided && repeat == aborted && value == jsonText(c.valueBefore())
-	if repeat != first && !meetsItself && !failedLate && (first == accepted && c.path.idempotent || !c.allows(s, repeat, value)) {
+	if repeat != first && !conflictsWithFirst && !failedLate && (first == accepted && c.path.idempotent || !c.allows(s, repeat, value)) {
 		t.Errorf("%s: %s, but %s when repeated: %s", c, first, repeat, c.repeat)
 	}
 	return value

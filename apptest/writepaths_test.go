@@ -23,32 +23,32 @@ const (
 	verbTruncate writeVerb = "truncate"
 )
 
-// writePath is a row of the write matrix.
+// writePath is a row of the matrix of TestWriteMatrix: one API through which a document can be written.
 type writePath struct {
 	name string
 	// verbs has the operation of the OpenAPI document that each verb exercises.
 	verbs map[writeVerb]string
-	model string // of the collection: "" for documents, "edge" or "kv"
+	model string // the kind of collection: "" for documents, "edge" or "kv"
 	// idempotent means that a repeat gets the answer of the first request.
 	idempotent bool
-	// lenient means that the path reports no missing document.
-	lenient bool
-	// conditional means that the path writes only if the document has the revision that the rival gave it.
+	// ignoresMissing means that the path reports no error for a missing document.
+	ignoresMissing bool
+	// conditional means that the path writes only if the document has the revision of the scenario's competing write.
 	conditional bool
 	// worker is "pipeline" or "function" if the request only publishes the write, and a worker makes it later.
 	worker string
 	send   func(c restClient, w *matrixWrite) restReply
 }
 
-// matrixWrite is one write, as a path gets it. A repeat gets the same one.
+// matrixWrite is the input of a path's send function. A retry gets the same value.
 type matrixWrite struct {
 	verb            writeVerb
 	collection, key string
 	document        object
 	revision        string
 	region          string // for requests that name no row
-	stream          string // that the worker reads
-	transaction     string // that the first attempt has tried to commit
+	stream          string // the stream that the worker reads
+	transaction     string // id of the transaction that the first attempt tried to commit
 	cut             bool   // the link between the locations is cut
 }
 
@@ -86,7 +86,7 @@ var writePaths = []writePath{
 	{name: "function", idempotent: true, send: sendCall("writer"), verbs: documentVerbs("callFunction")},
 	{name: "action", idempotent: true, send: sendCall("action"), verbs: fewVerbs("callFunction")},
 	{name: "triggered function", idempotent: true, worker: "function", send: sendMessage, verbs: fewVerbs("publishMessages")},
-	{name: "pipeline", idempotent: true, lenient: true, worker: "pipeline", send: sendMessage, verbs: verbsOf("publishMessages", verbUpsert, verbUpdate, verbRemove)},
+	{name: "pipeline", idempotent: true, ignoresMissing: true, worker: "pipeline", send: sendMessage, verbs: verbsOf("publishMessages", verbUpsert, verbUpdate, verbRemove)},
 	{name: "import", idempotent: true, send: sendImport(""), verbs: verbsOf("importLines", verbInsert, verbUpsert)},
 	{name: "complete import", idempotent: true, send: sendImport("&complete=true"), verbs: verbsOf("importLines", verbInsert, verbUpsert)},
 	{name: "import of rows", idempotent: true, send: sendRows, verbs: verbsOf("importRows", verbInsert, verbUpsert)},
@@ -96,11 +96,11 @@ var writePaths = []writePath{
 		verbInsert: "insertVertex", verbUpdate: "updateVertex", verbReplace: "replaceVertex", verbRemove: "removeVertex"}},
 	{name: "edge", model: "edge", send: sendToGraph("edge"), verbs: map[writeVerb]string{
 		verbInsert: "insertEdge", verbUpdate: "updateEdge", verbReplace: "replaceEdge", verbRemove: "removeEdge"}},
-	{name: "truncate", lenient: true, send: sendTruncate("collection"), verbs: verbsOf("truncateCollection", verbTruncate)},
-	{name: "truncate key-values", model: "kv", lenient: true, send: sendTruncate("kv"), verbs: verbsOf("truncateKeyValues", verbTruncate)},
+	{name: "truncate", ignoresMissing: true, send: sendTruncate("collection"), verbs: verbsOf("truncateCollection", verbTruncate)},
+	{name: "truncate key-values", model: "kv", ignoresMissing: true, send: sendTruncate("kv"), verbs: verbsOf("truncateKeyValues", verbTruncate)},
 }
 
-// notDocumentWrites says why an operation that could write is no row of the matrix.
+// notDocumentWrites gives the reason why each of these operations, which could write, is not in the matrix.
 var notDocumentWrites = map[string]string{
 	"beginTransaction":  "the paths that commit a transaction begin one",
 	"abortTransaction":  "it writes nothing",
@@ -177,7 +177,7 @@ func sendMultipart(c restClient, w *matrixWrite) restReply {
 	if document != nil {
 		body = jsonText(document)
 	}
-	// Durability is asked of a part, not of the batch.
+	// The durability header belongs on the part, not on the batch.
 	headers := ""
 	for pair := range slices.Chunk(c.headers, 2) {
 		headers += pair[0] + ": " + pair[1] + "\r\n"
@@ -239,8 +239,8 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 			return c.send("PUT", "/transaction/"+w.transaction, nil)
 		}
 		// The durability and deadline of c are for the commit. During a cut the steps have no deadline, so that they are refused at once.
-		patient := c.withoutHeaders().with("Selvedge-Deadline", "1m")
-		steps := patient
+		withLongDeadline := c.withoutHeaders().with("Selvedge-Deadline", "1m")
+		steps := withLongDeadline
 		if w.cut {
 			steps = c.withoutHeaders()
 		}
@@ -250,7 +250,7 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 			return r
 		}
 		if r = send(steps.with("x-gdn-trxid", begun.Result.ID), w); !r.ok() {
-			patient.send("DELETE", "/transaction/"+begun.Result.ID, nil)
+			withLongDeadline.send("DELETE", "/transaction/"+begun.Result.ID, nil)
 			return r
 		}
 		if r = c.send("PUT", "/transaction/"+begun.Result.ID, nil); r.ok() || outcomeOf(r) == undecided {
@@ -318,7 +318,8 @@ func caughtBy(r restReply) restReply {
 	return r
 }
 
-// pipelineText writes each message into the collection. The message after it, which has no key, shows that the pipeline went on.
+// pipelineText returns a pipeline that writes each message to the collection. A following message with last set is recorded in
+// "results", which shows that the pipeline has handled the write.
 func pipelineText(w *matrixWrite, valueType string) string {
 	statement := map[writeVerb]string{
 		verbUpsert: "INSERT INTO %[1]s SELECT id AS _key, value",

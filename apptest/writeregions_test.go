@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestWriteMatrixInARegion is TestWriteMatrix on placed collections, with a sample of its cells.
+// TestWriteMatrixInARegion runs a sample of the cells of TestWriteMatrix on collections that are stored in a region (a geo-partition of the fabric).
 func TestWriteMatrixInARegion(t *testing.T) {
 	t.Parallel()
 	m := newWriteMatrix(t, sampleCells(t), "eu")
@@ -19,17 +19,18 @@ func TestWriteMatrixInARegion(t *testing.T) {
 	t.Run("the Go client at an outsider", m.routeByClient)
 }
 
-// sampleCells chooses for each path and promise the cell whose verb and scenario have had the fewest turns. It fails if one gets none.
+// sampleCells chooses, for each write path and constraint, the cell whose verb and scenario have been chosen least often. It
+// fails if a verb or scenario is never chosen.
 func sampleCells(t *testing.T) (sample []*matrixCell) {
 	all, verbs, scenarios := matrixCells(t), map[string]int{}, map[*writeScenario]int{}
 	verbOf := func(c *matrixCell) string { return c.path.name + " " + string(c.verb) }
-	turns := func(c *matrixCell) int { return min(verbs[verbOf(c)], 1)*len(all) + scenarios[c.scenario] }
+	timesChosen := func(c *matrixCell) int { return min(verbs[verbOf(c)], 1)*len(all) + scenarios[c.scenario] }
 	for rest := all; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].path == rest[0].path && rest[n].promise == rest[0].promise {
 			n++
 		}
-		c := slices.MinFunc(rest[:n], func(a, b *matrixCell) int { return turns(a) - turns(b) })
+		c := slices.MinFunc(rest[:n], func(a, b *matrixCell) int { return timesChosen(a) - timesChosen(b) })
 		verbs[verbOf(c)]++
 		scenarios[c.scenario]++
 		sample, rest = append(sample, c), rest[n:]
@@ -42,10 +43,10 @@ func sampleCells(t *testing.T) (sample []*matrixCell) {
 	return sample
 }
 
-// createRegion creates the region at both locations. fra is its only member at first, and so its anchor.
+// createRegion creates the region at fra and then adds syd, so that fra is its anchor (membership coordinator).
 func (m *writeMatrix) createRegion(t *testing.T) {
 	for _, c := range m.all {
-		c.prefix = m.region + ":"
+		c.keyPrefix = m.region + ":"
 	}
 	m.admin(t, "POST", "/regions", object{"name": m.region, "locations": []string{"fra"}})
 	m.admin(t, "PATCH", "/regions/"+m.region, object{"locations": []string{"fra", "syd"}})
@@ -57,8 +58,8 @@ func (m *writeMatrix) createRegion(t *testing.T) {
 	})
 }
 
-// placed adds the placement of the matrix, if it has one, to the spec of a collection or stream.
-func (m *writeMatrix) placed(spec object) object {
+// withPlacement adds the placement of the matrix, if it has one, to the spec of a collection or stream.
+func (m *writeMatrix) withPlacement(spec object) object {
 	if m.region != "" {
 		spec["placement"] = object{"here": []string{m.region}}
 	}
@@ -72,7 +73,8 @@ func (c restClient) inRegion(name string) restClient {
 	return c.with("Selvedge-Region", name)
 }
 
-// routeByClient uses a region at syd that refuses outsiders, with clients that know only fra. It shares the planet to save time.
+// routeByClient checks that clients which know only fra reach a region at syd that refuses requests through other locations. It
+// reuses the matrix's cluster to save time.
 func (m *writeMatrix) routeByClient(t *testing.T) {
 	m.admin(t, "POST", "/regions", object{"name": "au", "locations": []string{"syd"}})
 	m.admin(t, "POST", "/collection", object{"name": "people", "placement": object{"by": "region"}})

@@ -6,7 +6,7 @@ type outcome string
 const (
 	accepted    outcome = "accepted"
 	missing     outcome = "missing"     // there is no such document
-	violation   outcome = "violation"   // the key is taken, or the write would break a promise
+	violation   outcome = "violation"   // the key is taken, or the write would violate a constraint
 	unreachable outcome = "unreachable" // the deciding location is cut off, and nothing was written
 	undecided   outcome = "undecided"   // the deadline passed, and the write may be committed
 	aborted     outcome = "aborted"     // a commit that went on after its deadline has failed
@@ -21,10 +21,10 @@ const (
 	removeDocument
 )
 
-// matrixPromise is a column of the write matrix.
+// matrixPromise is a column of the matrix of TestWriteMatrix: one kind of constraint (promise) with its scenarios.
 type matrixPromise struct {
 	name       string
-	declares   string // the member of schema.Promises, or "Counter"
+	declares   string // name of the field in schema.Promises, or "Counter"
 	properties object
 	// referenced means that another collection refers to this one.
 	referenced bool
@@ -37,17 +37,17 @@ type matrixPromise struct {
 type writeScenario struct {
 	name string
 	seed any // the value that both locations have at first
-	// rival is committed at the deciding location just before the write.
+	// rival is a competing write, committed at the location that enforces the constraint just before the write under test.
 	rival  *rivalWrite
 	action action
 	value  any
-	// informed lists the right results at a location that has the rival.
+	// informed lists the correct results at a location that has applied the rival.
 	informed []writeResult
-	// uninformed lists the right results at a location that decides alone, without the rival. It is empty
-	// if the promise makes the location ask.
+	// uninformed lists the correct results at a location that decides alone and has not seen the rival. It is empty if the
+	// constraint requires coordination with the other location.
 	uninformed []writeResult
-	// asksAll means that the deciding location needs the other one, too, which may have raised the counter.
-	asksAll bool
+	// needsAllLocations means that even the deciding location must contact the other one, which may have raised the counter.
+	needsAllLocations bool
 	// rejectsUpsert marks scenarios about the existence of a document, which paths that upsert cannot express.
 	rejectsUpsert bool
 }
@@ -67,67 +67,67 @@ type writeResult struct {
 // uniqueValue stands for a value that no other cell uses.
 type uniqueValue int
 
-func gives(o outcome, value any) []writeResult { return []writeResult{{o, value}} }
+func onlyResult(o outcome, value any) []writeResult { return []writeResult{{o, value}} }
 
-// anywhere is a scenario whose result needs no other location.
-func anywhere(name string, seed any, a action, value any, o outcome, after any) writeScenario {
-	return writeScenario{name: name, seed: seed, action: a, value: value, informed: gives(o, after), uninformed: gives(o, after)}
+// localScenario returns a scenario that any location can decide without contacting another.
+func localScenario(name string, seed any, a action, value any, o outcome, after any) writeScenario {
+	return writeScenario{name: name, seed: seed, action: a, value: value, informed: onlyResult(o, after), uninformed: onlyResult(o, after)}
 }
 
 var strongScenarios = []writeScenario{
-	{name: "equals the stale copy", seed: 1, rival: &rivalWrite{value: 2}, action: setValue, value: 1, informed: gives(accepted, 1)},
-	{name: "sets what the rival created", rival: &rivalWrite{value: 2}, action: setValue, value: 3, informed: gives(accepted, 3)},
-	{name: "sets what the rival removed", seed: 1, rival: &rivalWrite{}, action: setValue, value: 3, informed: gives(missing, nil), rejectsUpsert: true},
-	{name: "creates what the rival removed", seed: 1, rival: &rivalWrite{}, action: createDocument, value: 1, informed: gives(accepted, 1)},
-	{name: "creates what the rival created", rival: &rivalWrite{value: 2}, action: createDocument, value: 3, informed: gives(violation, 2), rejectsUpsert: true},
-	{name: "removes what the rival created", rival: &rivalWrite{value: 2}, action: removeDocument, informed: gives(accepted, nil)},
-	{name: "removes what the rival removed", seed: 1, rival: &rivalWrite{}, action: removeDocument, informed: gives(missing, nil)},
+	{name: "equals the stale copy", seed: 1, rival: &rivalWrite{value: 2}, action: setValue, value: 1, informed: onlyResult(accepted, 1)},
+	{name: "sets what the rival created", rival: &rivalWrite{value: 2}, action: setValue, value: 3, informed: onlyResult(accepted, 3)},
+	{name: "sets what the rival removed", seed: 1, rival: &rivalWrite{}, action: setValue, value: 3, informed: onlyResult(missing, nil), rejectsUpsert: true},
+	{name: "creates what the rival removed", seed: 1, rival: &rivalWrite{}, action: createDocument, value: 1, informed: onlyResult(accepted, 1)},
+	{name: "creates what the rival created", rival: &rivalWrite{value: 2}, action: createDocument, value: 3, informed: onlyResult(violation, 2), rejectsUpsert: true},
+	{name: "removes what the rival created", rival: &rivalWrite{value: 2}, action: removeDocument, informed: onlyResult(accepted, nil)},
+	{name: "removes what the rival removed", seed: 1, rival: &rivalWrite{}, action: removeDocument, informed: onlyResult(missing, nil)},
 }
 
 var matrixPromises = []matrixPromise{
 	{name: "none", properties: object{}, scenarios: []writeScenario{
-		anywhere("creates", nil, createDocument, 1, accepted, 1),
-		anywhere("sets", 1, setValue, 2, accepted, 2),
-		anywhere("removes", 1, removeDocument, nil, accepted, nil),
+		localScenario("creates", nil, createDocument, 1, accepted, 1),
+		localScenario("sets", 1, setValue, 2, accepted, 2),
+		localScenario("removes", 1, removeDocument, nil, accepted, nil),
 	}},
 	{name: "strong", declares: "Home", properties: object{"strong": true}, scenarios: strongScenarios},
 	{name: "onehome", declares: "Home", properties: object{"strong": object{"home": "collection"}}, exclusive: true,
 		scenarios: []writeScenario{strongScenarios[0], strongScenarios[3], strongScenarios[5]}},
 	{name: "unique", declares: "Unique", properties: object{"invariants": object{"unique": [][]string{{"value"}}}}, scenarios: []writeScenario{
-		{name: "creates a free value", action: createDocument, value: uniqueValue(1), informed: gives(accepted, uniqueValue(1))},
-		{name: "creates the rival's value", rival: &rivalWrite{"other", uniqueValue(1)}, action: createDocument, value: uniqueValue(1), informed: gives(violation, nil)},
+		{name: "creates a free value", action: createDocument, value: uniqueValue(1), informed: onlyResult(accepted, uniqueValue(1))},
+		{name: "creates the rival's value", rival: &rivalWrite{"other", uniqueValue(1)}, action: createDocument, value: uniqueValue(1), informed: onlyResult(violation, nil)},
 		{name: "sets the rival's value", seed: uniqueValue(2), rival: &rivalWrite{"other", uniqueValue(1)}, action: setValue, value: uniqueValue(1),
-			informed: gives(violation, uniqueValue(2))},
-		anywhere("removes", uniqueValue(1), removeDocument, nil, accepted, nil),
+			informed: onlyResult(violation, uniqueValue(2))},
+		localScenario("removes", uniqueValue(1), removeDocument, nil, accepted, nil),
 	}},
 	{name: "bounded", declares: "Counter", properties: object{"crdt": object{"value": object{"type": "counter", "min": 0}}}, scenarios: []writeScenario{
-		{name: "creates below the bound", action: createDocument, value: -1, informed: gives(violation, nil), asksAll: true},
-		{name: "goes below the bound", seed: 2, action: setValue, value: -1, informed: gives(violation, 2), asksAll: true},
-		{name: "takes all", seed: 2, action: setValue, value: 0, informed: gives(accepted, 0)},
+		{name: "creates below the bound", action: createDocument, value: -1, informed: onlyResult(violation, nil), needsAllLocations: true},
+		{name: "goes below the bound", seed: 2, action: setValue, value: -1, informed: onlyResult(violation, 2), needsAllLocations: true},
+		{name: "takes all", seed: 2, action: setValue, value: 0, informed: onlyResult(accepted, 0)},
 		// The location either sees that nothing is left, or that the counter has the wanted value already.
 		{name: "takes what the rival took", seed: 1, rival: &rivalWrite{value: 0}, action: setValue, value: 0, informed: []writeResult{{accepted, 0}, {violation, 0}}},
-		anywhere("removes", 2, removeDocument, nil, accepted, nil),
+		localScenario("removes", 2, removeDocument, nil, accepted, nil),
 	}},
 	{name: "check", declares: "Check", properties: object{"invariants": object{"check": []string{"value < 10"}}}, scenarios: []writeScenario{
-		anywhere("creates against it", nil, createDocument, 10, violation, nil),
-		anywhere("sets against it", 1, setValue, 10, violation, 1),
-		anywhere("sets within it", 1, setValue, 9, accepted, 9),
-		anywhere("removes", 1, removeDocument, nil, accepted, nil),
+		localScenario("creates against it", nil, createDocument, 10, violation, nil),
+		localScenario("sets against it", 1, setValue, 10, violation, 1),
+		localScenario("sets within it", 1, setValue, 9, accepted, 9),
+		localScenario("removes", 1, removeDocument, nil, accepted, nil),
 	}},
 	{name: "child", declares: "Reference", properties: object{"invariants": object{"reference": object{"value": "vertices"}}}, scenarios: []writeScenario{
-		anywhere("refers to a document", nil, createDocument, "a", accepted, "a"),
-		anywhere("refers to nothing", nil, createDocument, "nobody", violation, nil),
-		anywhere("is pointed at nothing", "a", setValue, "nobody", violation, "a"),
-		anywhere("removes", "a", removeDocument, nil, accepted, nil),
+		localScenario("refers to a document", nil, createDocument, "a", accepted, "a"),
+		localScenario("refers to nothing", nil, createDocument, "nobody", violation, nil),
+		localScenario("is pointed at nothing", "a", setValue, "nobody", violation, "a"),
+		localScenario("removes", "a", removeDocument, nil, accepted, nil),
 	}},
 	{name: "parent", declares: "Reference", properties: object{}, referenced: true, scenarios: []writeScenario{
 		{name: "removes what the rival refers to", seed: 1, rival: &rivalWrite{target: "child"}, action: removeDocument,
-			informed: gives(violation, 1), uninformed: gives(accepted, 1)},
+			informed: onlyResult(violation, 1), uninformed: onlyResult(accepted, 1)},
 	}},
 	{name: "increasing", declares: "Increasing", properties: object{"invariants": object{"increasing": []string{"value"}}}, scenarios: []writeScenario{
-		anywhere("creates", nil, createDocument, 5, accepted, 5),
-		anywhere("lowers", 5, setValue, 4, violation, 5),
-		{name: "bids below the rival", seed: 5, rival: &rivalWrite{value: 9}, action: setValue, value: 7, informed: gives(violation, 9), uninformed: gives(accepted, 9)},
-		anywhere("removes", 5, removeDocument, nil, accepted, nil),
+		localScenario("creates", nil, createDocument, 5, accepted, 5),
+		localScenario("lowers", 5, setValue, 4, violation, 5),
+		{name: "bids below the rival", seed: 5, rival: &rivalWrite{value: 9}, action: setValue, value: 7, informed: onlyResult(violation, 9), uninformed: onlyResult(accepted, 9)},
+		localScenario("removes", 5, removeDocument, nil, accepted, nil),
 	}},
 }

@@ -58,7 +58,7 @@ type savedLog struct {
 // commit inserts documents at the first location while the second one is down, and saves the log. It returns the processor seconds of
 // the inserts.
 func (l *savedLog) commit(o Options) (seconds float64, err error) {
-	p, err := startPlanet(o)
+	p, err := startPlanet(o) // a cluster of o.Locations locations in this process
 	if err != nil {
 		return 0, err
 	}
@@ -85,6 +85,7 @@ func (l *savedLog) commit(o Options) (seconds float64, err error) {
 	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self()))
 }
 
+// save writes the location's own log entries that are newer than after to the file.
 func (l *savedLog) save(core *fabric.Core, after clock.Time) (err error) {
 	if l.past, err = core.Past(core.Self(), after); err != nil {
 		return err

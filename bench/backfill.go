@@ -37,14 +37,15 @@ func publishAll(s *api.Service, name string, messages iter.Seq[api.StreamMessage
 }
 
 func publishTo(s *api.Service, name string, batch []api.StreamMessage) error {
-	c, err := begin(s)
+	c, err := begin(s) // starts an API call
 	if err == nil {
 		_, err = api.StreamsOf(s).Publish(context.Background(), c, name, batch)
 	}
 	return err
 }
 
-// backfill deploys a pipeline over streams that hold a number of events, and returns the processor seconds until it has committed them all.
+// backfill deploys a pipeline over streams that already hold the given number of events, and returns the CPU seconds that it
+// takes to commit them all.
 func backfill(s *api.Service, name, program string, events int) (seconds float64, info pipelines.Info, err error) {
 	c, err := begin(s)
 	if err != nil {
@@ -75,7 +76,7 @@ func awaitEvents(s *api.Service, name string, events int, poll time.Duration) (i
 		case info.Counts.Events > processed:
 			progressed = time.Now()
 		case time.Since(progressed) > backfillStallTimeout:
-			return info, fmt.Errorf("pipeline %s stands at %d of %d events: %s", name, processed, events, info.BlockedReason)
+			return info, fmt.Errorf("pipeline %s is stalled at %d of %d events: %s", name, processed, events, info.BlockedReason)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func born(o Options) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	p := &planet{own: tempDir}
+	p := &planet{own: tempDir} // an empty cluster that deletes tempDir when it is closed
 	defer func() { err = errors.Join(err, p.close()) }()
 	first, err := p.startNextMember(o, dir)
 	if err != nil {

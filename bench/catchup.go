@@ -16,7 +16,7 @@ const (
 	backlogTimeout = 30 * time.Minute
 )
 
-// atTwoLocations returns a workload that starts two locations without network delay, measures them and closes them.
+// atTwoLocations returns a workload that starts a cluster (planet) of two locations without network delay, measures it and closes it.
 func atTwoLocations(measure func(*planet, Options) (Result, error)) func(Options) (Result, error) {
 	return func(o Options) (Result, error) {
 		o.Locations, o.WAN = 2, "none"

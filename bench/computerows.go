@@ -1,6 +1,7 @@
 package bench
 
-// computeRows are the figures for functions and pipelines, which `bench/run.sh compute` writes. Workloads named go-NAME are Go benchmarks.
+// computeRows are the report rows for functions and pipelines, from `bench/run.sh compute`. In a row, limit means that lower is
+// better, and one(workload, metric) reads a single metric. Workloads named go-NAME are Go benchmarks.
 func computeRows() []row {
 	interferenceRow := func(what, phase string) row {
 		return row{what: "Short calls beside a function " + what + ": p99, relative to none", unit: "x", target: 2, limit: true, value: one("functions-beside", "ratio_"+phase)}

@@ -1,7 +1,7 @@
 package bench
 
-// coreTables are the tables of the core workloads. In a row, limit means that lower is better, and floor is the worst
-// acceptable value: a lower bound, or with limit an upper one.
+// coreTables are the report tables of the core workloads. In a row, limit means that lower is better, floor is the worst
+// acceptable value, and one(workload, metric) reads a single metric.
 func coreTables() []table {
 	return []table{
 		{"Writes and reads", writeRows()},
@@ -81,7 +81,7 @@ func footprintRows() []row {
 	}
 }
 
-// importRows are the figures that `bench/run.sh import` writes.
+// importRows are the report rows for `bench/run.sh import`.
 func importRows() []row {
 	return []row{
 		{what: "`selvedge import` of small CSV rows, time against `\\copy`", unit: "x", target: 1.5, floor: 3, limit: true, value: ratio("import", "seconds", "postgres-copy", "seconds")},

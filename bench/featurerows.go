@@ -1,6 +1,8 @@
 package bench
 
-// The workloads named go-NAME are Go benchmarks, whose output bench/parts.sh converts.
+// This file defines the benchmark report rows of individual features. A row shows one metric of a workload, with a target
+// unless it is untargeted; limit means that lower is better. Workloads named go-NAME are Go benchmarks, whose output
+// bench/parts.sh converts.
 
 func streamRows() []row {
 	return []row{

@@ -135,7 +135,7 @@ func (l *location) measureColdStarts(r *Result) error {
 	return err
 }
 
-var errNoChild = errors.New("no process of functions runs")
+var errNoChild = errors.New("the function sandbox process is not running")
 
 // childOf returns the pid of a child of the process parent, or errNoChild.
 func childOf(parent int) (int, error) {

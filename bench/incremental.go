@@ -45,7 +45,7 @@ func materializedJoin(l *location, o Options) (Result, error) {
 		}
 		info, err := s.CreateCollection(ctx, c, api.CollectionRequest{Name: "joined", Materialized: "FOR o IN " + benchDocuments +
 			" FOR c IN customers FILTER c._key == o.customer RETURN {_key: o._key, total: o.total, name: c.name}"})
-		for ; err == nil && !info.Upkeep.Complete; info, err = s.Collection(ctx, c, "joined") {
+		for ; err == nil && !info.Upkeep.Complete; info, err = s.Collection(ctx, c, "joined") { // wait until the materialized view is built
 			if info.Upkeep.Fault != "" {
 				return nil, errors.New(info.Upkeep.Fault)
 			}

@@ -73,7 +73,7 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 		err := put(ctx, p.services[writer], api.OpInsert, fmt.Sprintf("n%09d", n), document(nil, n))
 		if acked.add(time.Since(planned)); err == nil && n%10 == 0 {
 			own := fabrics[writer].Progress()
-			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd})
+			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd}) // the end of the writer's own log
 			visible.add(time.Since(planned))
 		}
 		if err != nil {
@@ -106,7 +106,7 @@ func (p *planet) awaitEverywhere(ctx context.Context, fabrics []*fabric.Fabric, 
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("location %s lacks a write %v after the last one", p.names[i], catchUpTimeout)
+			return fmt.Errorf("location %s is still missing a write %v after writing ended", p.names[i], catchUpTimeout)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -2,7 +2,7 @@ package bench
 
 import "slices"
 
-// mqttRows are the figures that `bench/run.sh mqtt` writes.
+// mqttRows are the report rows for `bench/run.sh mqtt`. In a row, limit means that lower is better, and one(workload, metric) reads a single metric.
 func mqttRows() []row {
 	mosquittoRows := func(what, unit, workload string) []row {
 		return []row{

@@ -110,7 +110,7 @@ func (p *pipelineFixture) awaitResults(n int64) error {
 			return *failed
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d of %d results came", p.resultsRead.Load(), n)
+			return fmt.Errorf("%d of %d results arrived", p.resultsRead.Load(), n)
 		}
 	}
 	return nil

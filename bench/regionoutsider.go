@@ -48,9 +48,9 @@ func (o outsider) request(ctx context.Context, method, path, body string, result
 
 func (o outsider) read(ctx context.Context) error {
 	var doc struct{ Customer string }
-	err := o.request(ctx, http.MethodGet, "/document/"+placedOrders+"/"+homeRegion+":c0:0", "", &doc)
-	if err == nil && doc.Customer != homeRegion+":c0" {
-		err = fmt.Errorf("the first order is of customer %q", doc.Customer)
+	err := o.request(ctx, http.MethodGet, "/document/"+placedOrders+"/"+primaryRegion+":c0:0", "", &doc)
+	if err == nil && doc.Customer != primaryRegion+":c0" {
+		err = fmt.Errorf("the first order belongs to customer %q", doc.Customer)
 	}
 	return err
 }
@@ -126,7 +126,7 @@ func regionOutsider(ctx context.Context, r *regionRun) error {
 	if err := awaitReady(o.url+"/_api/health/ready", time.Now().Add(catchUpTimeout)); err != nil {
 		return err
 	}
-	home := client.Region{Name: homeRegion, Locations: r.names, Outside: "forward"}
+	home := client.Region{Name: primaryRegion, Locations: r.names, Outside: "forward"}
 	if _, err := r.createRegions(ctx, home); err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func regionForward(ctx context.Context, r *regionRun) error {
 	for i, name := range r.names[1:] {
 		regions = append(regions, client.Region{Name: fmt.Sprint("r", i), Locations: []string{name}, Outside: "forward"})
 	}
-	regions[0].Name = homeRegion
+	regions[0].Name = primaryRegion
 	_, err = r.createRegions(ctx, regions...)
 	for i := 0; err == nil && i < len(regions); i++ {
 		err = r.members(regions[i])[0].fill(ctx, 0, rows)

@@ -14,8 +14,9 @@ func regionWorkloads() []Workload {
 	}
 }
 
-// regionRows are the report rows for the results of bench/regions.sh. An outsider is a location that does not store the region.
-// A receipt collects the confirmations that one person's data is erased.
+// regionRows are the report rows for bench/regions.sh. In a row, limit means that lower is better, and floor is the worst
+// acceptable value. A region is a child fabric that only some locations store, and an outsider is any other location. A receipt
+// collects the confirmations that one person's data is erased.
 func regionRows() []row {
 	ratioWithin := func(workload, name, denominator string) func(figures) (float64, float64, bool) {
 		return ratio(workload, name, workload, denominator)

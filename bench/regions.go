@@ -15,7 +15,7 @@ import (
 
 const (
 	placedOrders       = "orders" // a collection of _system; each order is stored in the region of its customer
-	homeRegion         = "eu"
+	primaryRegion      = "eu"
 	customers          = 10_000
 	orderStatuses      = 10
 	regionRounds       = 3 // rounds for each side of a comparison
@@ -106,7 +106,7 @@ func (p replica) order(i, customer int64) []byte {
 	var buf [documentBytes + 8]byte
 	region, prefix := p.region, ""
 	if region == "" {
-		region, prefix = homeRegion, fmt.Sprintf("%s:c%d:", homeRegion, customer)
+		region, prefix = primaryRegion, fmt.Sprintf("%s:c%d:", primaryRegion, customer)
 	}
 	return fmt.Appendf(nil, `{"_key":"%s%d","customer":"%s:c%d","status":%d,%s`, prefix, i, region, customer, i%orderStatuses, document(buf[:0], i)[1:])
 }
@@ -202,10 +202,10 @@ func (s samples) report(r *Result) {
 // regionWrites alternates inserts into a region and into a fabric without regions, in process and over HTTP.
 func regionWrites(ctx context.Context, r *regionRun) error {
 	const plainFabric, erased = "plain", 100
-	home := client.Region{Name: homeRegion, Locations: r.names}
+	home := client.Region{Name: primaryRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, home)
 	for i := 0; err == nil && i < erased; i++ { // so that each write has to check whether its customer was erased
-		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(homeRegion, ":erased", i), false)
+		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(primaryRegion, ":erased", i), false)
 	}
 	if err == nil {
 		err = errors.Join(c.CreateFabric(ctx, plainFabric), createOrders(ctx, c.InFabric(plainFabric), nil))

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// regionSize is the number of locations in each region.
+// regionSize is the number of locations in each region: a child fabric that replicates only among those locations.
 const regionSize = 5
 
 // regionScale writes at all locations: first to one fabric, then to regions of neighbours by longitude.
@@ -64,6 +64,7 @@ type replicatedScope struct {
 	written  atomic.Int64
 }
 
+// write inserts at one replica, and waits until all replicas have applied that replica's log up to its current end.
 func (s *replicatedScope) write(ctx context.Context, member int, i int64) error {
 	if err := s.replicas[member].insert(ctx, i); err != nil {
 		return err

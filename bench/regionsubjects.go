@@ -12,7 +12,7 @@ import (
 // regionMove moves data subjects (customers with their orders) from one half of the locations to the other.
 func regionMove(ctx context.Context, r *regionRun) error {
 	half := len(r.names) / 2
-	source, target := client.Region{Name: homeRegion, Locations: r.names[:half]}, client.Region{Name: "us", Locations: r.names[half:]}
+	source, target := client.Region{Name: primaryRegion, Locations: r.names[:half]}, client.Region{Name: "us", Locations: r.names[half:]}
 	c, err := r.createRegions(ctx, source, target)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 	all := samples{}
 	for i := range regionRounds {
 		began := time.Now()
-		name, err := client.Subjects{Client: c}.Move(ctx, fmt.Sprint(homeRegion, ":c", i), target.Name)
+		name, err := client.Subjects{Client: c}.Move(ctx, fmt.Sprint(primaryRegion, ":c", i), target.Name)
 		if err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 // regionReceipt erases one customer of a filled region without waiting for old log entries to expire.
 // It measures the time until every location has confirmed the erasure.
 func regionReceipt(ctx context.Context, r *regionRun) error {
-	home := client.Region{Name: homeRegion, Locations: r.names}
+	home := client.Region{Name: primaryRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, home)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func regionReceipt(ctx context.Context, r *regionRun) error {
 	r.result.set("fill_seconds", time.Since(began).Seconds())
 	r.result.set("region_mib", float64(documents)*float64(len(members[0].order(documents/2, subjects/2)))/(1<<20))
 	began, cpuBefore := time.Now(), cpu()
-	receipt, err := client.Subjects{Client: c}.AwaitErasure(ctx, fmt.Sprint(homeRegion, ":c", subjects/2), true)
+	receipt, err := client.Subjects{Client: c}.AwaitErasure(ctx, fmt.Sprint(primaryRegion, ":c", subjects/2), true)
 	if err != nil {
 		return err
 	}

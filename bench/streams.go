@@ -28,8 +28,8 @@ const (
 	socketPath   = "/_ws/ws/v2/%s/persistent/demo/c8global._system/" + benchStream
 )
 
-// message is a payload that begins with i in 20 digits.
-func message(i int64) []byte {
+// benchPayload is a payload that begins with i in 20 digits.
+func benchPayload(i int64) []byte {
 	return append(fmt.Appendf(nil, "%020d", i), "the selvedge is the self finished edge of a woven fabric, and keeps it from fraying when it is cut from the loom; so does a log."[:messageBytes-20]...)
 }
 
@@ -94,7 +94,7 @@ func publishBatches(o Options) (r Result, err error) {
 		body.Reset()
 		for n := range int64(batchSize) {
 			body.WriteString(map[bool]string{true: `[{"payload":"`, false: `"},{"payload":"`}[n == 0])
-			body.Write(base64.StdEncoding.AppendEncode(body.AvailableBuffer(), message(i*batchSize+n)))
+			body.Write(base64.StdEncoding.AppendEncode(body.AvailableBuffer(), benchPayload(i*batchSize+n)))
 		}
 		body.WriteString(`"}]`)
 		return doRequest(client, http.MethodPost, l.node.URL()+streamsPath+"/messages", body.Bytes(), &b[1])
@@ -115,7 +115,7 @@ func (l *location) verifyStream(r *Result, acknowledged int64) error {
 	r.set("acknowledged", float64(acknowledged))
 	r.set("counted", float64(n))
 	if err == nil && n < acknowledged {
-		err = fmt.Errorf("%d messages were acknowledged, %d are there", acknowledged, n)
+		err = fmt.Errorf("%d messages were acknowledged, but only %d are stored", acknowledged, n)
 	}
 	return err
 }
@@ -207,7 +207,7 @@ func (p *producer) readAcks() {
 
 // messageFrame is what a producer sends to publish a message.
 func messageFrame(i int64) []byte {
-	return append(base64.StdEncoding.AppendEncode([]byte(`{"payload":"`), message(i)), `"}`...)
+	return append(base64.StdEncoding.AppendEncode([]byte(`{"payload":"`), benchPayload(i)), `"}`...)
 }
 
 // readAck reads the answer to a message.
@@ -236,7 +236,7 @@ func publish(s *api.Service, first int64, n int) error {
 	}
 	list := make([]api.StreamMessage, n)
 	for i := range list {
-		list[i].Payload = message(first + int64(i))
+		list[i].Payload = benchPayload(first + int64(i))
 	}
 	_, err = api.StreamsOf(s).Publish(context.Background(), c, benchStream, list)
 	return err

@@ -76,7 +76,7 @@ func measureSubscribers(r *Result, pid int, url string) error {
 		return err
 	}
 	began := time.Now()
-	if err := doRequest(client, "POST", url+streamsPath+"/publish", message(1), &reply); err != nil {
+	if err := doRequest(client, "POST", url+streamsPath+"/publish", benchPayload(1), &reply); err != nil {
 		return err
 	}
 	for _, s := range sockets {

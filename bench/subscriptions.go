@@ -94,8 +94,8 @@ func (q *workQueue) pull(limit int) (int, error) {
 	return len(acks), consumers.Acknowledge(ctx, c, q.name, q.name, got.Lease, acks)
 }
 
-// deliver publishes some messages, and returns the processor microseconds for each of those that it then consumes.
-func (q *workQueue) deliver(published, consumed int) (float64, error) {
+// measureDelivery publishes some messages, and returns the processor microseconds for each of those that it then consumes.
+func (q *workQueue) measureDelivery(published, consumed int) (float64, error) {
 	if err := q.publish(published, 0); err != nil {
 		return 0, err
 	}
@@ -128,7 +128,7 @@ func (q *workQueue) readBacklog(times int) (float64, error) {
 
 // behindParked compares the delivery rate with and without parked messages: delayed ones, which the subscription stores aside until they are due.
 func behindParked(q *workQueue, parked int, r *Result) error {
-	baseline, err := q.deliver(parked/5, parked/5)
+	baseline, err := q.measureDelivery(parked/5, parked/5)
 	if err == nil {
 		err = q.publish(parked, time.Now().Add(24*time.Hour).UnixMilli())
 	}
@@ -140,7 +140,7 @@ func behindParked(q *workQueue, parked int, r *Result) error {
 		return errors.Join(err, fmt.Errorf("the pull that parks the delayed messages has returned %d", n))
 	}
 	r.set(q.name+"_parking_cpu_us", (cpu()-before)*1e6/float64(parked))
-	behind, err := q.deliver(parked/5, parked/5)
+	behind, err := q.measureDelivery(parked/5, parked/5)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func behindParked(q *workQueue, parked int, r *Result) error {
 // withBacklogs measures a delivery and a read of the backlog size, with a short backlog and with a long one.
 func withBacklogs(q *workQueue, long int, r *Result) error {
 	for _, backlog := range []int{shortBacklog, long} {
-		message, err := q.deliver(backlog+shortBacklog-q.backlog, shortBacklog)
+		message, err := q.measureDelivery(backlog+shortBacklog-q.backlog, shortBacklog)
 		first, firstErr := q.readBacklog(1)
 		later, laterErr := q.readBacklog(backlogReads)
 		if err := errors.Join(err, firstErr, laterErr); err != nil {

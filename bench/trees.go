@@ -17,13 +17,13 @@ func trees(o Options) (r Result, err error) {
 		return r, err
 	}
 	if len(t.Violations) > 0 {
-		return r, fmt.Errorf("the run broke a promise: %v", t.Violations[0])
+		return r, fmt.Errorf("the run violated an invariant: %v", t.Violations[0])
 	}
 	r.set("locations", float64(o.Locations))
 	r.set("metadata_bytes", t.Metadata)
 	r.set("copies", float64(t.Copies))
 	r.set("busiest_over_mean", t.Busiest)
-	r.set("beats_kb_per_second", t.Beats/1000)
+	r.set("beats_kb_per_second", t.Beats/1000) // heartbeat traffic
 	r.set("token_rows", float64(t.TokenRows))
 	r.set("token_bytes", float64(t.TokenBytes))
 	r.set("transferred_over_lacked", t.Transferred)
@@ -50,7 +50,7 @@ func simulator(o Options) (r Result, err error) {
 			return r, err
 		}
 		if run.Count > 0 {
-			return r, fmt.Errorf("the run broke a promise: %v", run.Violations[0])
+			return r, fmt.Errorf("the run violated an invariant: %v", run.Violations[0])
 		}
 		r.set("virtual_seconds"+faults.suffix, run.Lasted.Seconds())
 		r.set("virtual_over_real"+faults.suffix, run.Lasted.Seconds()/time.Since(began).Seconds())

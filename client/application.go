@@ -8,7 +8,7 @@ import (
 
 // Application deploys the definition of a whole fabric: its collections, roles, functions, migrations and files.
 type Application struct {
-	// Client selects the location and the fabric. It needs the right admin.
+	// Client selects the location and the fabric. It needs admin permission.
 	Client *Client
 	// Progress is called after each request of an apply, with the changes of that request. It may be nil.
 	Progress func(ApplyResult)
@@ -88,7 +88,7 @@ type ApplicationStatus struct {
 	Migrations []MigrationStatus   `json:"migrations"`
 }
 
-// fetch sends a call and decodes the member "result" of its reply.
+// fetch sends a call and decodes the "result" field of its reply.
 func (a Application) fetch(ctx context.Context, k *call, result any) error {
 	return a.Client.do(ctx, k, &struct {
 		Result any `json:"result"`

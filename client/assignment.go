@@ -25,7 +25,7 @@ func (as Assignment) addTo(body map[string]any) map[string]any {
 	return body
 }
 
-// assignmentAck holds the member of a reply that shows that the location supports assignments.
+// assignmentAck holds the reply field whose presence shows that the location supports assignments.
 type assignmentAck struct {
 	Unlimited *bool `json:"unlimited"`
 }

@@ -5,20 +5,20 @@ import (
 	"testing"
 )
 
-// TestLocationThatIsBehind has a client see a write at one location that no other has. When that location is gone, the client
-// goes on only if it may show an older state.
+// TestLocationThatIsBehind gives a client a session with a write that only one location has. When that location fails, the
+// client fails over only with AllowStale.
 func TestLocationThatIsBehind(t *testing.T) {
 	t.Parallel()
-	seeing := func(w http.ResponseWriter, r *http.Request) {
+	upToDate := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Selvedge-Session", "seen-at-fra")
-		healthy(w, r)
+		replyOK(w, r)
 	}
-	lacking := func(w http.ResponseWriter, r *http.Request) {
+	lagging := func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Selvedge-Session") != "" {
-			refusing(504, numDeadlineExceeded, "")(w, r)
+			replyWithError(504, numDeadlineExceeded, "")(w, r)
 			return
 		}
-		healthy(w, r)
+		replyOK(w, r)
 	}
 	for _, stale := range []bool{false, true} {
 		for name, do := range map[string]func(*Client) error{
@@ -28,30 +28,30 @@ func TestLocationThatIsBehind(t *testing.T) {
 				return err
 			},
 		} {
-			c, fra, syd, _, _ := two(t, Config{AllowStale: stale})
-			fra.become(seeing)
-			syd.become(lacking)
+			c, fra, syd, _, _ := newFailoverClient(t, Config{AllowStale: stale})
+			fra.setHandler(upToDate)
+			syd.setHandler(lagging)
 			if err := do(c); err != nil {
 				t.Fatal(err)
 			}
 			fra.CloseClientConnections()
 			fra.Listener.Close()
-			c.CloseIdle() // as when it has noticed
+			c.CloseIdle() // as if the client had noticed the closed connections
 			if err := do(c); (err == nil) != stale || !stale && StatusOf(err) != 504 {
 				t.Errorf("%s, stale %v: %v", name, stale, err)
 			}
 		}
 	}
-	// A location that is there and behind is left for the one that has it all.
-	c, fra, syd, _, _ := two(t, Config{})
-	syd.become(seeing)
-	fra.become(refusing(503, numReadOnly, ""))
+	// The client also fails over from a reachable but lagging location to one that has the session's writes.
+	c, fra, syd, _, _ := newFailoverClient(t, Config{})
+	syd.setHandler(upToDate)
+	fra.setHandler(replyWithError(503, numReadOnly, ""))
 	if _, err := c.Get(t.Context(), "c", "k", nil); err != nil {
 		t.Fatal(err)
 	}
-	fra.become(lacking)
-	c.locations.current = 0 // as after its checks were passed
+	fra.setHandler(lagging)
+	c.locations.current = 0 // as if fra had passed its health checks
 	if _, err := c.Get(t.Context(), "c", "k", nil); err != nil {
-		t.Errorf("the read did not go on: %v", err)
+		t.Errorf("the read did not fail over: %v", err)
 	}
 }

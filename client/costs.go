@@ -7,7 +7,7 @@ import (
 	"net/url"
 )
 
-// Cost is what it currently costs to keep one promise (a declared constraint, such as a unique key) when the client's location writes a document.
+// Cost is the current cost of enforcing one declared constraint (a "promise", such as a unique key) when the client's location writes a document.
 type Cost struct {
 	Promise string `json:"promise"` // as in strong or unique(email), or the path of a bounded counter
 	// Cost describes the cost in words: "local", "home fra: 88 ms away" or "local while rights last: 340 left here".
@@ -22,8 +22,8 @@ type Cost struct {
 	Up   json.Number `json:"up,omitempty"`
 }
 
-// Costs returns the current cost of writing a document, by promise. The list is empty for a
-// collection without promises, whose writes are local.
+// Costs returns the current cost of writing a document, for each constraint. The list is empty for a collection without
+// constraints, whose writes need no other location.
 func (c *Client) Costs(ctx context.Context, collection, key string) ([]Cost, error) {
 	var answer struct {
 		Result []Cost `json:"result"`

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A request that creates a collection cannot repeat the state that a location shows beside the declarations.
+// declaredProperties drops the run-time state that a location reports with a collection's settings, because a create request cannot contain it.
 func TestDefinitionLeavesStateOut(t *testing.T) {
 	t.Parallel()
 	var shown map[string]json.RawMessage

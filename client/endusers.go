@@ -21,7 +21,7 @@ type Issuer struct {
 
 // EndUsers manages the token issuers and revocations of a fabric.
 type EndUsers struct {
-	// Client selects the fabric. It needs the right admin.
+	// Client selects the fabric. It needs admin permission.
 	Client *Client
 	// Warn receives the reason why the keys of an issuer could not be fetched. If it is nil, SetIssuer returns that reason as an error.
 	Warn func(string)

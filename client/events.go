@@ -116,13 +116,13 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	return response.Header, nil
 }
 
-// request makes one attempt to connect. A client from InRegion connects to a member of its region, and reloads the routing
-// table once if that location does not store the region.
+// request makes one attempt to connect. A client from InRegion connects to a location that stores its region, and reloads the
+// routing table once if that location turns out not to.
 func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Response, error) {
 	c := e.client
 	route := routedCall{k, c}
 	connect := func(table *regionTable) (*http.Response, error) {
-		member := route.memberOf(table, c.region)
+		member := route.clientForRegion(table, c.region)
 		response, err := member.once(ctx, k, body)
 		e.failedOver = err != nil && member.failed(k, err) && e.failovers < len(member.locations.list)-1
 		return response, err

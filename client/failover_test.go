@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// TestFailover has the first of two real locations go away under a client: what it saw there it sees at the other one, and its
-// feed misses nothing.
+// TestFailover stops the first of two real locations while a client uses it. The client reads its earlier writes at the other
+// location, and its change feed misses nothing.
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -36,24 +36,24 @@ func TestFailover(t *testing.T) {
 		_, err := c.Insert(ctx, "c", map[string]string{"_key": key}, client.WriteOptions{})
 		must(t, err)
 	}
-	told := map[string]bool{}
-	follow := func(key string) {
+	received := map[string]bool{}
+	readFeedUntil := func(key string) {
 		t.Helper()
-		for !told[key] {
+		for !received[key] {
 			m, err := feed.Next(ctx)
 			must(t, err)
 			for _, change := range m.Changes {
-				told[change.Key] = true
+				received[change.Key] = true
 			}
 		}
 	}
 	for i := range 5 {
 		write(fmt.Sprint("before", i))
 	}
-	follow("before2") // the others come from the location that takes over
+	readFeedUntil("before2") // the others come from the location that takes over
 	there, err := c.At(syd)
 	must(t, err)
-	_, err = there.Get(ctx, "c", "before4", nil) // syd has all that fra acknowledged, which may take a moment
+	_, err = there.Get(ctx, "c", "before4", nil) // waits until syd has all writes that fra acknowledged
 	must(t, err)
 
 	must(t, dev.Nodes()[0].Close(ctx))
@@ -63,9 +63,9 @@ func TestFailover(t *testing.T) {
 	if c.URL() != syd {
 		t.Errorf("the client is at %s", c.URL())
 	}
-	follow("after")
-	if len(told) != 6 {
-		t.Errorf("the feed told of %v", told)
+	readFeedUntil("after")
+	if len(received) != 6 {
+		t.Errorf("the feed delivered %v", received)
 	}
 }
 

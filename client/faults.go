@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Handler names a function or a pipeline, for the calls about its faults and outgoing requests. Making a Handler does not check that it exists.
+// Handler identifies a function or pipeline, for the calls about its dead letters (faults) and outgoing HTTP requests. Creating
+// a Handler does not check that it exists.
 type Handler struct {
 	Client   *Client
 	Name     string
@@ -30,8 +31,8 @@ type FaultRetry struct {
 	Unmarked int `json:"unmarked,omitempty"`
 }
 
-// RetryFaults retries all present faults that no location has retried, each once. After an error the counts are those so far, and
-// another call continues. Faults before since are skipped, and no later call retries them; the zero time skips none.
+// RetryFaults retries, once each, the existing faults that no location has retried yet. After an error it returns the counts so
+// far, and another call resumes. Faults older than since are skipped permanently; the zero time skips none.
 func (h Handler) RetryFaults(ctx context.Context, since time.Time) (total FaultRetry, err error) {
 	body := map[string]any{}
 	if !since.IsZero() {

@@ -15,8 +15,8 @@ type FunctionLimits struct {
 	Streams              int `json:"streams,omitempty"` // calls in flight
 }
 
-// addOptions adds the newer options to the body of a request. It asks the location first, because an older one would ignore
-// them, and run a function with all rights in place of those of its caller.
+// addOptions adds the newer options to a request body. It first checks that the location supports them, because an older one
+// would ignore them and could run the function with full permissions instead of its caller's.
 func (f *Deployment) addOptions(ctx context.Context, c *Client, body map[string]any) error {
 	options := map[string]any{}
 	add := func(name string, isSet bool, v any) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestLevels asks for more than one location's word with some calls, and not with others.
+// TestLevels checks that With sets the consistency and durability headers for the derived client only.
 func TestLevels(t *testing.T) {
 	t.Parallel()
 	var got []string

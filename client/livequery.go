@@ -15,16 +15,16 @@ import (
 // another location if necessary. It is not safe for concurrent use, and must be closed.
 type LiveQuery struct {
 	events
-	query Query
-	every time.Duration
-	rows  []json.RawMessage
+	query         Query
+	rerunInterval time.Duration
+	rows          []json.RawMessage
 }
 
 // Live opens a live query, which must be read-only. The first Next connects. Only Bind and
 // the limits of q apply. For queries that depend on the time, every is the interval at which
 // the query reruns even without changes. It is rounded up to seconds; zero disables these reruns.
 func (c *Client) Live(q Query, every time.Duration) *LiveQuery {
-	return &LiveQuery{events: events{client: c}, query: q, every: every}
+	return &LiveQuery{events: events{client: c}, query: q, rerunInterval: every}
 }
 
 // Close ends the connection.
@@ -44,8 +44,8 @@ func (l *LiveQuery) Next(ctx context.Context) ([]json.RawMessage, error) {
 func (l *LiveQuery) next(ctx context.Context) error {
 	if l.body == nil {
 		k := &call{method: http.MethodPost, path: "/live", body: l.query.body(), repeat: repeatSafe}
-		if l.every > 0 {
-			k.query = url.Values{"every": {strconv.Itoa(int((l.every + time.Second - 1) / time.Second))}}
+		if l.rerunInterval > 0 {
+			k.query = url.Values{"every": {strconv.Itoa(int((l.rerunInterval + time.Second - 1) / time.Second))}}
 		}
 		if _, err := l.open(ctx, k); err != nil {
 			return err

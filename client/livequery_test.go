@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A live query keeps its rows through changes, and reconnects when its connection breaks or the location is overloaded.
+// A live query applies changes to its rows, and reconnects when its connection breaks or the location is overloaded.
 func TestLiveQuery(t *testing.T) {
 	t.Parallel()
 	var connections atomic.Int32
@@ -35,7 +35,7 @@ func TestLiveQuery(t *testing.T) {
 		}
 	}
 	if _, err := live.Next(t.Context()); StatusOf(err) != 403 || !strings.Contains(err.Error(), "no") {
-		t.Errorf("the end of the rights is told as %v", err)
+		t.Errorf("the loss of permission is reported as %v", err)
 	}
 }
 

@@ -134,8 +134,7 @@ func (k *call) reads() bool {
 // hasCallerKey reports whether the caller supplied the Idempotency-Key, and so may reuse it. k.made marks a generated key.
 func (k *call) hasCallerKey() bool { return k.key != "" && !k.made }
 
-// target picks the location of the next attempt: the one that the client or the call is
-// bound to, or else the active one.
+// target picks the location of the next attempt: the one that the client (c.bound) or the call (k.held) is pinned to, or else the active one.
 func (c *Client) target(k *call) string {
 	l := c.locations
 	if len(l.list) == 1 {

@@ -18,69 +18,70 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// handClock stands still until a test moves it, and its timers fire when they are told.
-type handClock struct {
+// manualClock advances only when a test sets it. A send on fire makes a timer expire.
+type manualClock struct {
 	env.Clock
 	now  atomic.Int64
-	over chan time.Time
+	fire chan time.Time
 }
 
-type handTimer struct {
+type manualTimer struct {
 	env.Timer
-	over chan time.Time
+	fire chan time.Time
 }
 
-func (t handTimer) C() <-chan time.Time { return t.over }
+func (t manualTimer) C() <-chan time.Time { return t.fire }
 
-func (c *handClock) Monotonic() time.Duration { return time.Duration(c.now.Load()) }
+func (c *manualClock) Monotonic() time.Duration { return time.Duration(c.now.Load()) }
 
-func (c *handClock) Timer(d time.Duration) env.Timer { return handTimer{c.Clock.Timer(d), c.over} }
+func (c *manualClock) Timer(d time.Duration) env.Timer { return manualTimer{c.Clock.Timer(d), c.fire} }
 
-// place is a location that notes its calls and answers as it is told.
-type place struct {
+// fakeLocation is an HTTP server that records its requests and replies with a replaceable handler.
+type fakeLocation struct {
 	*httptest.Server
-	mu     sync.Mutex
-	calls  []string // method and Idempotency-Key of the caller's choice, or the path of a check
-	answer http.HandlerFunc
+	mu      sync.Mutex
+	calls   []string // the method of each request, except health checks
+	handler http.HandlerFunc
 }
 
-func (p *place) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *fakeLocation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	p.mu.Lock()
 	if r.URL.Path != "/health/ready" {
 		p.calls = append(p.calls, r.Method)
 	}
-	answer := p.answer
+	answer := p.handler
 	p.mu.Unlock()
 	answer(w, r)
 }
 
-func (p *place) become(answer http.HandlerFunc) {
+func (p *fakeLocation) setHandler(answer http.HandlerFunc) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.answer = answer
+	p.handler = answer
 }
 
-func (p *place) took() string {
+// takeCalls returns the recorded methods and clears them.
+func (p *fakeLocation) takeCalls() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer func() { p.calls = nil }()
 	return strings.Join(p.calls, " ")
 }
 
-func healthy(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{"_key":"k"}`) }
+func replyOK(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{"_key":"k"}`) }
 
-func refusing(status, number int, more string) http.HandlerFunc {
+func replyWithError(status, number int, extraJSON string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, status, fmt.Sprintf(`{"error":true,"code":%d,"errorNum":%d,"errorMessage":"no"%s}`, status, number, more))
+		answer(w, status, fmt.Sprintf(`{"error":true,"code":%d,"errorNum":%d,"errorMessage":"no"%s}`, status, number, extraJSON))
 	}
 }
 
-// two gives a client of two locations.
-func two(t *testing.T, cfg Config) (c *Client, fra, syd *place, clock *handClock, pauses *atomic.Int32) {
+// newFailoverClient returns a client of two fake locations, its clock, and a counter of its pauses between retries.
+func newFailoverClient(t *testing.T, cfg Config) (c *Client, fra, syd *fakeLocation, clock *manualClock, pauses *atomic.Int32) {
 	t.Helper()
-	fra, syd, clock, pauses = &place{answer: healthy}, &place{answer: healthy}, &handClock{Clock: env.RealClock(), over: make(chan time.Time)}, &atomic.Int32{}
-	for _, p := range []*place{fra, syd} {
+	fra, syd, clock, pauses = &fakeLocation{handler: replyOK}, &fakeLocation{handler: replyOK}, &manualClock{Clock: env.RealClock(), fire: make(chan time.Time)}, &atomic.Int32{}
+	for _, p := range []*fakeLocation{fra, syd} {
 		p.Server = httptest.NewServer(p)
 	}
 	cfg.URL = fra.URL + ", " + syd.URL + "/"
@@ -92,7 +93,7 @@ func two(t *testing.T, cfg Config) (c *Client, fra, syd *place, clock *handClock
 	c.machine.Clock = clock
 	t.Cleanup(func() {
 		c.CloseIdle()
-		for _, p := range []*place{fra, syd} {
+		for _, p := range []*fakeLocation{fra, syd} {
 			p.CloseClientConnections()
 			p.Close()
 		}
@@ -100,27 +101,28 @@ func two(t *testing.T, cfg Config) (c *Client, fra, syd *place, clock *handClock
 	return c, fra, syd, clock, pauses
 }
 
+// TestWhatMovesOn checks which failures make a read or a write fail over to the next location.
 func TestWhatMovesOn(t *testing.T) {
 	t.Parallel()
 	hangs := func(w http.ResponseWriter, _ *http.Request) { hangUp(w) }
 	for name, c := range map[string]struct {
 		fra         http.HandlerFunc // nil: its port refuses connections
-		read, write string           // what fra and syd take of a read and of a write
+		read, write string           // the requests that each location receives for a read and for a write, as "FRA/SYD"
 		silent      bool
 		onlyRead    bool
 	}{
 		"refused connection":            {read: "/GET", write: "/POST"},
 		"broken connection":             {fra: hangs, read: "GET/GET", write: "POST POST POST/"},
 		"silence":                       {silent: true, read: "GET/GET", onlyRead: true},
-		"shutting down":                 {fra: refusing(503, 30, ""), read: "GET/GET", write: "POST/POST"},
-		"takes no writes":               {fra: refusing(503, 1004, ""), read: "GET/GET", write: "POST/POST"},
-		"the store failed in a write":   {fra: refusing(503, 1004, `,"inDoubt":true`), read: "GET/GET", write: "POST POST POST/"},
+		"shutting down":                 {fra: replyWithError(503, 30, ""), read: "GET/GET", write: "POST/POST"},
+		"takes no writes":               {fra: replyWithError(503, 1004, ""), read: "GET/GET", write: "POST/POST"},
+		"the store failed in a write":   {fra: replyWithError(503, 1004, `,"inDoubt":true`), read: "GET/GET", write: "POST POST POST/"},
 		"a proxy without a location":    {fra: func(w http.ResponseWriter, _ *http.Request) { answer(w, 503, "none") }, read: "GET/GET", write: "POST/POST"},
-		"a proxy without an answer":     {fra: refusing(502, 0, ""), read: "GET/GET", write: "POST POST POST/"},
-		"a 502 of the location":         {fra: refusing(502, 4, ""), read: "GET/", write: "POST/"},
-		"overloaded":                    {fra: refusing(503, 30001, ""), read: "GET GET GET/", write: "POST POST POST/"},
-		"a write ran into its deadline": {fra: refusing(504, 30004, ""), read: "GET/", write: "POST POST/"},
-		"a refusal":                     {fra: refusing(404, 1202, ""), read: "GET/", write: "POST/"},
+		"a proxy without an answer":     {fra: replyWithError(502, 0, ""), read: "GET/GET", write: "POST POST POST/"},
+		"a 502 of the location":         {fra: replyWithError(502, 4, ""), read: "GET/", write: "POST/"},
+		"overloaded":                    {fra: replyWithError(503, 30001, ""), read: "GET GET GET/", write: "POST POST POST/"},
+		"a write ran into its deadline": {fra: replyWithError(504, 30004, ""), read: "GET/", write: "POST POST/"},
+		"a refusal":                     {fra: replyWithError(404, 1202, ""), read: "GET/", write: "POST/"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -128,10 +130,10 @@ func TestWhatMovesOn(t *testing.T) {
 				if writes && c.onlyRead {
 					continue
 				}
-				client, fra, syd, clock, pauses := two(t, Config{Retries: 2})
-				if fra.become(c.fra); c.silent {
-					fra.become(func(_ http.ResponseWriter, r *http.Request) {
-						clock.over <- time.Time{}
+				client, fra, syd, clock, pauses := newFailoverClient(t, Config{Retries: 2})
+				if fra.setHandler(c.fra); c.silent {
+					fra.setHandler(func(_ http.ResponseWriter, r *http.Request) {
+						clock.fire <- time.Time{}
 						<-r.Context().Done()
 					})
 				} else if c.fra == nil {
@@ -144,8 +146,8 @@ func TestWhatMovesOn(t *testing.T) {
 				} else {
 					_, err = client.Get(t.Context(), "c", "k", nil)
 				}
-				if got := fra.took() + "/" + syd.took(); got != want {
-					t.Errorf("fra and syd took %q, want %q", got, want)
+				if got := fra.takeCalls() + "/" + syd.takeCalls(); got != want {
+					t.Errorf("fra and syd received %q, want %q", got, want)
 				}
 				moved := !strings.HasSuffix(want, "/")
 				if (err == nil) != moved || moved && pauses.Load() > 0 {
@@ -156,52 +158,52 @@ func TestWhatMovesOn(t *testing.T) {
 	}
 }
 
-// The caller repeats a write that was not answered, with the same key: only the location that may have it knows the key.
+// When the caller retries an unanswered write with the same idempotency key, the retry goes to the original location: no other one knows the key.
 func TestKeyStaysWithItsLocation(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, _ := two(t, Config{Retries: -1})
-	fra.become(func(w http.ResponseWriter, _ *http.Request) { hangUp(w) })
+	c, fra, syd, _, _ := newFailoverClient(t, Config{Retries: -1})
+	fra.setHandler(func(w http.ResponseWriter, _ *http.Request) { hangUp(w) })
 	mine := WriteOptions{IdempotencyKey: "mine"}
 	if _, err := c.Insert(t.Context(), "c", map[string]int{}, mine); err == nil {
-		t.Fatal("answered")
+		t.Fatal("the insert succeeded although its connection broke")
 	}
 	if _, err := c.Get(t.Context(), "c", "k", nil); err == nil || c.URL() != syd.URL {
 		t.Fatalf("%v, at %s", err, c.URL())
 	}
-	fra.become(healthy)
-	fra.took()
+	fra.setHandler(replyOK)
+	fra.takeCalls()
 	for _, o := range []WriteOptions{mine, {}} {
 		if _, err := c.Insert(t.Context(), "c", map[string]int{}, o); err != nil {
 			t.Error(err)
 		}
 	}
-	if a, b := fra.took(), syd.took(); a != "POST" || b != "POST" {
-		t.Errorf("fra took %q, syd %q", a, b)
+	if a, b := fra.takeCalls(), syd.takeCalls(); a != "POST" || b != "POST" {
+		t.Errorf("fra received %q, syd %q", a, b)
 	}
 }
 
-// A location is killed with a write that it has committed and not answered, on a connection that was used before: no other location gets it.
+// A location dies after committing a write and before replying, on a reused connection. The client must not send the write to another location.
 func TestCommittedWriteOfKilledLocation(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, _ := two(t, Config{Retries: 2})
+	c, fra, syd, _, _ := newFailoverClient(t, Config{Retries: 2})
 	if _, err := c.Get(t.Context(), "c", "k", nil); err != nil {
 		t.Fatal(err)
 	}
-	fra.become(func(w http.ResponseWriter, _ *http.Request) {
+	fra.setHandler(func(w http.ResponseWriter, _ *http.Request) {
 		_ = fra.Listener.Close()
 		hangUp(w)
 	})
 	_, err := c.Insert(t.Context(), "c", map[string]int{}, WriteOptions{})
-	if got := fra.took() + "/" + syd.took(); err == nil || got != "GET POST/" {
-		t.Errorf("%v; fra and syd took %q", err, got)
+	if got := fra.takeCalls() + "/" + syd.takeCalls(); err == nil || got != "GET POST/" {
+		t.Errorf("%v; fra and syd received %q", err, got)
 	}
 }
 
-// A transaction and the rest of a result are where they began.
+// Transactions and query cursors never fail over from the location where they began.
 func TestWhatIsBoundStays(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, _ := two(t, Config{Retries: 1})
-	fra.become(func(w http.ResponseWriter, r *http.Request) {
+	c, fra, syd, _, _ := newFailoverClient(t, Config{Retries: 1})
+	fra.setHandler(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/begin"):
 			answer(w, 201, `{"result":{"id":"7"}}`)
@@ -226,23 +228,23 @@ func TestWhatIsBoundStays(t *testing.T) {
 	if _, err := begun.Get(t.Context(), "c", "k", nil); err == nil || begun.Commit(t.Context()) == nil {
 		t.Error("a transaction went on elsewhere")
 	}
-	if got := syd.took(); got != "" {
-		t.Errorf("syd took %q", got)
+	if got := syd.takeCalls(); got != "" {
+		t.Errorf("syd received %q", got)
 	}
 	if err := c.Leave(t.Context()); err == nil || !strings.Contains(err.Error(), "give the URL of a single location") {
 		t.Errorf("leave: %v", err)
 	}
 }
 
-// The client returns to the first location once that has been well for a while, not for a moment.
+// The client returns to the first location only after several consecutive successful health checks.
 func TestReturn(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, clock, _ := two(t, Config{})
+	c, fra, syd, clock, _ := newFailoverClient(t, Config{})
 	checks := make(chan bool, 1)
-	health := atomic.Value{} // the answer to a check, none for 503
-	fra.become(func(w http.ResponseWriter, r *http.Request) {
+	health := atomic.Value{} // body of the reply to a health check; "" for status 503
+	fra.setHandler(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/health/ready" {
-			refusing(503, 30, "")(w, r)
+			replyWithError(503, 30, "")(w, r)
 			return
 		}
 		if text := health.Load().(string); text != "" {
@@ -259,9 +261,9 @@ func TestReturn(t *testing.T) {
 		}
 	}
 	get()
-	const well, full = `{"readOnly":""}`, `{"readOnly":"the disk is full"}`
-	for i, state := range []string{"", well, well, full, well, well, "", well, well, "none"} {
-		if c.URL() != syd.URL { // asked before a call, which would go on from there again
+	const writable, full = `{"readOnly":""}`, `{"readOnly":"the disk is full"}`
+	for i, state := range []string{"", writable, writable, full, writable, writable, "", writable, writable, "none"} {
+		if c.URL() != syd.URL { // check before the next call, which would fail over to syd again
 			t.Fatalf("back after %d checks", i)
 		}
 		get() // too early for a check
@@ -281,13 +283,13 @@ func TestReturn(t *testing.T) {
 
 func TestFeedMovesOn(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, pauses := two(t, Config{})
-	fra.become(func(w http.ResponseWriter, _ *http.Request) {
+	c, fra, syd, _, pauses := newFailoverClient(t, Config{})
+	fra.setHandler(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, "id: p1\ndata: "+oneChange+"\n\n", 1)
-		fra.become(refusing(503, 30, ""))
+		fra.setHandler(replyWithError(503, 30, ""))
 	})
 	var since []string
-	syd.become(func(w http.ResponseWriter, r *http.Request) {
+	syd.setHandler(func(w http.ResponseWriter, r *http.Request) {
 		since = append(since, r.URL.Query().Get("since"))
 		_, _ = fmt.Fprintf(w, "id: p2\ndata: "+oneChange+"\n\n", 2)
 	})
@@ -298,14 +300,14 @@ func TestFeedMovesOn(t *testing.T) {
 			t.Errorf("%+v, %v, want %s", m, err, want)
 		}
 	}
-	if !slices.Equal(since, []string{"p1"}) || pauses.Load() != 1 { // the one after the broken stream
+	if !slices.Equal(since, []string{"p1"}) || pauses.Load() != 1 { // one pause, after the broken stream
 		t.Errorf("syd was asked since %q, after %d pauses", since, pauses.Load())
 	}
 }
 
 func TestNoneAnswers(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, pauses := two(t, Config{Retries: 2})
+	c, fra, syd, _, pauses := newFailoverClient(t, Config{Retries: 2})
 	fra.Close()
 	syd.Close()
 	_, err := c.Get(t.Context(), "c", "k", nil)
@@ -315,7 +317,7 @@ func TestNoneAnswers(t *testing.T) {
 	}
 	for _, wrong := range []string{"http://a,", "http://a,b", ","} {
 		if _, err := New(Config{URL: wrong}); err == nil {
-			t.Errorf("%q is taken", wrong)
+			t.Errorf("%q is accepted", wrong)
 		}
 	}
 }

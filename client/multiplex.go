@@ -38,7 +38,7 @@ type attempt struct {
 	session string
 }
 
-// roundTrip uses the multiplexed connection if it can, and an ordinary request otherwise.
+// roundTrip sends the call to the location a.at: over the multiplexed connection if possible, and otherwise as an ordinary request.
 func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 	c := a.client
 	part := multiplex.Request{Body: a.encoded, Timeout: a.answerTimeout(c)}
@@ -52,7 +52,7 @@ func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 		case err == nil:
 			return responseOf(&reply), nil
 		case errors.Is(err, multiplex.ErrNotRun):
-		case errors.Is(err, multiplex.ErrBroken) && a.reads(): // net/http also repeats a read that met a stale connection
+		case errors.Is(err, multiplex.ErrBroken) && a.reads(): // net/http also retries a read that hit a stale connection
 		default:
 			return nil, transportError(ctx, a.at, err)
 		}

@@ -16,10 +16,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
+// isPart reports whether a request arrived as a part, that is, over the multiplexed connection instead of as plain HTTP.
 func isPart(r *http.Request) bool { return r.RequestURI == "" }
 
-// multiplexed returns a client that has an upgraded connection to the handler, over TLS and beside HTTP/2. cfg.URL names further locations.
-func multiplexed(t *testing.T, cfg Config, h http.HandlerFunc) *Client {
+// newMultiplexedClient returns a client with an open multiplexed connection to the handler, on a TLS server that also offers
+// HTTP/2. cfg.URL may name further locations.
+func newMultiplexedClient(t *testing.T, cfg Config, h http.HandlerFunc) *Client {
 	t.Helper()
 	parts := multiplex.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/ready") {
@@ -61,7 +63,7 @@ func multiplexed(t *testing.T, cfg Config, h http.HandlerFunc) *Client {
 func TestPartsCarryWhatRequestsDo(t *testing.T) {
 	t.Parallel()
 	seen := make(chan string, 1)
-	c := multiplexed(t, Config{APIKey: "k", Consistency: "stable", Durability: 2, Deadline: time.Minute}, func(w http.ResponseWriter, r *http.Request) {
+	c := newMultiplexedClient(t, Config{APIKey: "k", Consistency: "stable", Durability: 2, Deadline: time.Minute}, func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range []string{"Accept-Encoding", "Content-Length", "User-Agent"} {
 			r.Header.Del(name)
 		}
@@ -87,7 +89,7 @@ func TestPartsCarryWhatRequestsDo(t *testing.T) {
 func TestBrokenPartsAreRepeatedOnlyIfSafe(t *testing.T) {
 	t.Parallel()
 	keys := make(chan string, 10)
-	c := multiplexed(t, Config{Retries: 1}, func(_ http.ResponseWriter, r *http.Request) {
+	c := newMultiplexedClient(t, Config{Retries: 1}, func(_ http.ResponseWriter, r *http.Request) {
 		keys <- r.Header.Get("Idempotency-Key")
 		panic(http.ErrAbortHandler)
 	})
@@ -106,7 +108,7 @@ func TestPartsFollowRedirectsAndFailOver(t *testing.T) {
 	t.Parallel()
 	second, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{"_key":"elsewhere"}`) })
 	var stopping atomic.Bool
-	c := multiplexed(t, Config{URL: "," + second.URL()}, func(w http.ResponseWriter, r *http.Request) {
+	c := newMultiplexedClient(t, Config{URL: "," + second.URL()}, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case stopping.Load():
 			answer(w, 503, fmt.Sprintf(`{"errorNum":%d}`, numShuttingDown))

@@ -17,7 +17,7 @@ import (
 // Position is a place on the map, in degrees.
 type Position struct{ Latitude, Longitude float64 }
 
-// NearLocation is a location that holds a fabric and answers.
+// NearLocation is a reachable location that stores a fabric.
 type NearLocation struct {
 	Name      string  `json:"name"`
 	URL       string  `json:"url"`

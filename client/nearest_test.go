@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// TestNearest starts from one location that lacks the fabric, is led to the nearest one that holds it, and goes on to the other when
-// that fails.
+// TestNearest starts a client at a location that lacks the fabric. The client must find the nearest location that holds it, and
+// fail over to the other holder when that one stops.
 func TestNearest(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -30,14 +30,14 @@ func TestNearest(t *testing.T) {
 	must(t, first.CreateFabric(ctx, "shop", "fra", "syd"))
 
 	cfg := client.Config{URL: tok, APIKey: "demo.root.secret", Fabric: "shop"}
-	asked, err := client.New(cfg)
+	atTok, err := client.New(cfg)
 	must(t, err)
-	t.Cleanup(asked.CloseIdle)
+	t.Cleanup(atTok.CloseIdle)
 	melbourne := client.Position{Latitude: -37.8, Longitude: 145}
-	list, err := asked.Nearest(ctx, &melbourne)
+	list, err := atTok.Nearest(ctx, &melbourne)
 	// The test waits until tok has heard of the fabric and of both holders, and syd has copied it.
 	for client.NumOf(err) == client.NumFabricNotFound || err == nil && len(list) < 2 || slices.ContainsFunc(list, func(l client.NearLocation) bool { return l.Copying }) {
-		list, err = asked.Nearest(ctx, &melbourne)
+		list, err = atTok.Nearest(ctx, &melbourne)
 	}
 	must(t, err)
 	if len(list) != 2 || list[0].Name != "syd" || list[1].Name != "fra" || list[0].URL != syd || list[0].Milliseconds > 20 || list[1].Milliseconds < 200 {
@@ -63,6 +63,6 @@ func TestNearest(t *testing.T) {
 		t.Errorf("after syd has ended the client is at %s", c.URL())
 	}
 	if _, err := client.Connect(ctx, client.Config{URL: fra, APIKey: "demo.root.secret", Fabric: "nowhere"}, nil); client.NumOf(err) != client.NumFabricNotFound {
-		t.Errorf("a fabric that is nowhere: %v", err)
+		t.Errorf("an unknown fabric: %v", err)
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 func TestStopPipelineSendsNoProgram(t *testing.T) {
 	t.Parallel()
-	c, asked := served(t, `{"result":{"text":"outdated"}}`)
-	if _, err := c.StopPipeline(t.Context(), "p"); err != nil || *asked != `PUT /_fabric/_system/_api/pipelines/p {"active":false}` {
-		t.Error(*asked, err)
+	c, lastRequest := served(t, `{"result":{"text":"outdated"}}`)
+	if _, err := c.StopPipeline(t.Context(), "p"); err != nil || *lastRequest != `PUT /_fabric/_system/_api/pipelines/p {"active":false}` {
+		t.Error(*lastRequest, err)
 	}
 }
 

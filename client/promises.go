@@ -71,17 +71,17 @@ type Promise struct {
 	Since int64  `json:"since"` // when it became active, Unix milliseconds
 	// BrokenBy lists the documents that keep it pending.
 	BrokenBy *BrokenBy `json:"brokenBy,omitempty"`
-	// Regions is set if the collection is stored in regions, and the promise is pending in any of them.
+	// Regions is set if the collection is stored in regions, and the constraint is pending in any of them.
 	Regions *PromiseRegions `json:"regions,omitempty"`
 }
 
-// PromiseRegions lists the regions that keep a promise pending.
+// PromiseRegions lists the regions in which a constraint is still pending.
 type PromiseRegions struct {
 	Pending []string `json:"pending"` // they do not report it as active, or did not answer
-	Broken  []string `json:"broken"`  // those of them whose documents break it
+	Broken  []string `json:"broken"`  // the subset of Pending whose documents violate it
 }
 
-// BrokenBy lists documents that break a promise.
+// BrokenBy lists the documents that violate a constraint.
 type BrokenBy struct {
 	Count int64    `json:"count"`
 	Keys  []string `json:"keys"` // the keys of the first few

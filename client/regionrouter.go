@@ -29,7 +29,8 @@ const (
 	maxReroutes       = 8 // resends to another region; a person's rows may have moved several times (Subjects.Move)
 )
 
-// routedCall sends a call to a member of the region that it concerns.
+// routedCall routes a call to a location that stores the region of its rows. A write that may already have committed somewhere
+// (call.held) is never rerouted.
 type routedCall struct {
 	*call
 	client *Client
@@ -55,7 +56,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 	var previous error
 	for reroutes := 0; ; reroutes++ {
 		path := r.path
-		response, err := r.memberOf(table, name).send(ctx, r.call, consume)
+		response, err := r.clientForRegion(table, name).send(ctx, r.call, consume)
 		if err == nil {
 			if r.method == http.MethodPost && createsPlaced(r.path) {
 				c.regions.expire(c.cfg.Fabric)
@@ -74,7 +75,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		}
 		table, _ = c.regions.load(ctx, c) // if this fails, the refusal is returned below
 		name = cmp.Or(r.regionIn(table), refusal.Region)
-		if r.memberOf(table, name) == c && r.at == c.URL() {
+		if r.clientForRegion(table, name) == c && r.at == c.URL() {
 			return nil, err
 		}
 	}
@@ -108,8 +109,8 @@ func (r routedCall) regionIn(table *regionTable) string {
 	return ""
 }
 
-// memberOf returns the client for the members of a region. It returns the call's own client if the table has no route to that region.
-func (r routedCall) memberOf(table *regionTable, name string) *Client {
+// clientForRegion returns the client for the members of a region. It returns the call's own client if the table has no route to that region.
+func (r routedCall) clientForRegion(table *regionTable, name string) *Client {
 	if table == nil || table.members[name] == nil {
 		return r.client
 	}
@@ -169,7 +170,7 @@ func (r routedCall) writeParts(ctx context.Context, table *regionTable, regions 
 			body[j] = bodies[i]
 		}
 		part.body = body
-		results, err := r.memberOf(table, name).writeMany(ctx, &part)
+		results, err := r.clientForRegion(table, name).writeMany(ctx, &part)
 		if slices.ContainsFunc(results, isOutsideRegion) {
 			r.client.regions.expire(r.client.cfg.Fabric)
 		}

@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+// The client routes requests for the rows of a region to a member, a location that stores the region. With Config.Regional, no
+// other location (outsider) even sees their keys.
 func TestCallsReachAMember(t *testing.T) {
 	t.Parallel()
 	const refusal = `{"error":true,"errorNum":30153,"errorCode":"outside-region","region":"eu"}`

@@ -31,7 +31,7 @@ type RegionChange struct {
 
 // Regions manages the regions of a fabric, through any of the fabric's locations.
 type Regions struct {
-	// Client must be set. Changes need the right admin.
+	// Client must be set. Changes need admin permission.
 	Client *Client
 	// Fabric is the parent of the regions. The default is the client's fabric.
 	Fabric string

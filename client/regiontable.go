@@ -23,7 +23,7 @@ type regionTables struct {
 	byFabric  sync.Map   // *regionTable by fabric name
 }
 
-// regionTable says where the rows of a fabric are. It is never changed.
+// regionTable is an immutable routing table. It maps a fabric's rows to regions (geo-partitions), and regions to the locations that store them.
 type regionTable struct {
 	placements map[string]*Placement
 	members    map[string]*locations // the locations of each region that the client's own location does not serve
@@ -99,7 +99,7 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 			continue
 		}
 		if before != nil && before.members[r.Name].sameAs(members) {
-			members = before.members[r.Name] // it knows which are down, and where writes are in doubt
+			members = before.members[r.Name] // keeps the failover state: which locations are down, and where writes may have committed
 		}
 		table.members[r.Name] = members
 	}

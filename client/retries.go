@@ -29,9 +29,8 @@ func isProxyFailure(e *Error) bool {
 // isBadGateway reports whether a proxy got no answer from its location. The request may have arrived there.
 func isBadGateway(e *Error) bool { return e.Status == http.StatusBadGateway && isProxyFailure(e) }
 
-// keepDoubt chooses the error to report after retries. It prefers that of an earlier try whose write is in doubt (may have
-// committed), if there is one. It returns the last error if that rejects the write's content, which proves that the write has
-// not happened.
+// keepDoubt chooses the error to report after retries. earlier, if not nil, is the error of an attempt whose write may have
+// committed, and normally wins. last wins if it rejects the write's content, which proves that the write has not happened.
 func keepDoubt(earlier, last error) error {
 	if e, ok := last.(*Error); ok && e.ErrorNum != 0 {
 		switch e.Status {

@@ -47,11 +47,12 @@ func TestRetriesEndWithTheDeadline(t *testing.T) {
 	}
 }
 
+// Change feeds and consumers continue after a 502, 503 or 504 from a proxy.
 func TestFollowersOutlastABadGateway(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, _ := two(t, Config{})
-	fra.become(refusing(502, 0, ""))
-	syd.become(refusing(403, NumForbidden, ""))
+	c, fra, syd, _, _ := newFailoverClient(t, Config{})
+	fra.setHandler(replyWithError(502, 0, ""))
+	syd.setHandler(replyWithError(403, NumForbidden, ""))
 	if _, err := c.Changes(FeedConfig{}).Next(t.Context()); NumOf(err) != NumForbidden {
 		t.Errorf("the feed did not reach the second location: %v", err)
 	}
@@ -68,7 +69,7 @@ func TestEmptyNameSelectsNoOtherRoute(t *testing.T) {
 		if r.URL.Path != "/_fabric/_system/_api/document/c/.." {
 			t.Errorf("the client sent %s %s", r.Method, r.URL)
 		}
-		healthy(w, r)
+		replyOK(w, r)
 	})
 	if _, err := c.Update(t.Context(), "c", "", []Meta{{Key: "other"}}, WriteOptions{}); NumOf(err) != NumBadParameter {
 		t.Errorf("an empty key: %v", err)

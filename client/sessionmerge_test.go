@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// TestBurstOfCallsLeavesFewTokens answers calls that all carried no token, and lets the server's parser read the session.
+// TestBurstOfCallsLeavesFewTokens gives a session the reply tokens of many concurrent calls. It must merge them into a few,
+// from which the server's parser reads the complete version vectors.
 func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
 	t.Parallel()
 	for _, size := range []struct{ fabrics, origins int }{{1, 1}, {40, 3}, {6, 300}} {
@@ -37,6 +38,7 @@ func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
 	}
 }
 
+// When replies stop naming an evicted location, the session drops it from its version vector, even though calls always overlap.
 func TestBusySessionLosesTheRowsThatAnswersDrop(t *testing.T) {
 	t.Parallel()
 	const callers, evicted = 64, 2

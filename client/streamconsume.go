@@ -50,7 +50,7 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 		pulled, err := s.Pull(ctx, subscription, 100, consumeLease, 30*time.Second)
 		global = global || pulled.Global
 		if err == nil && len(pulled.Messages) > 0 {
-			err = s.handle(ctx, subscription, pulled, handle, commit)
+			err = s.handlePulled(ctx, subscription, pulled, handle, commit)
 		}
 		if err != nil && ctx.Err() == nil {
 			if err = s.client.pauseIfTransient(ctx, err); err != nil {
@@ -64,10 +64,10 @@ func (s Stream) consume(ctx context.Context, subscription string, handle func(St
 	return ctx.Err()
 }
 
-// handle passes the messages of a pull to the handler and reports the results to the server, even if the context has
+// handlePulled passes the messages of a pull to the handler and reports the results to the server, even if the context has
 // ended. The messages share one lease, so after half of consumeLease it releases the unhandled ones, before an expiry
 // could count them as failed.
-func (s Stream) handle(ctx context.Context, subscription string, pulled Pulled, handle func(StreamMessage) error, commit committer) error {
+func (s Stream) handlePulled(ctx context.Context, subscription string, pulled Pulled, handle func(StreamMessage) error, commit committer) error {
 	defer s.keepLeaseAlive(ctx, subscription, pulled.Lease)()
 	clock := s.client.machine.Clock
 	deadline := clock.Monotonic() + consumeLease/2

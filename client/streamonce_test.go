@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A message whose transaction is refused fails alone, and those that came with it are handled.
+// If the transaction of one message is refused, only that message fails. The rest of its batch is still handled.
 func TestConsumeOnce(t *testing.T) {
 	t.Parallel()
 	var done, failed []string
@@ -33,19 +33,19 @@ func TestConsumeOnce(t *testing.T) {
 			}
 			answer(w, 200, `{"lease":"7","result":[{"id":"a","value":1},{"id":"b","value":2},{"id":"c","value":3},{"id":"d","value":4}]}`)
 		case strings.HasSuffix(r.URL.Path, "/ack"):
-			var asked struct{ Failed []string }
-			if err := json.Unmarshal(body, &asked); err != nil {
+			var request struct{ Failed []string }
+			if err := json.Unmarshal(body, &request); err != nil {
 				t.Error(err)
 			}
-			failed = append(failed, asked.Failed...)
+			failed = append(failed, request.Failed...)
 			answer(w, 200, `{}`)
 		default:
-			var asked struct{ Operations []Operation }
-			if err := json.Unmarshal(body, &asked); err != nil {
+			var request struct{ Operations []Operation }
+			if err := json.Unmarshal(body, &request); err != nil {
 				t.Error(err)
 			}
-			last := asked.Operations[len(asked.Operations)-1]
-			if last.Op != "ack" || last.Lease != "7" || len(last.IDs) != len(asked.Operations)-1 {
+			last := request.Operations[len(request.Operations)-1]
+			if last.Op != "ack" || last.Lease != "7" || len(last.IDs) != len(request.Operations)-1 {
 				t.Errorf("committed %s", body)
 			}
 			if strings.Contains(string(body), `"key":"3"`) {
@@ -67,23 +67,23 @@ func TestConsumeOnce(t *testing.T) {
 	}
 }
 
-// inMemory answers requests without a network.
-type inMemory http.HandlerFunc
+// inMemoryTransport answers requests without a network.
+type inMemoryTransport http.HandlerFunc
 
-func (f inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
+func (f inMemoryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	f(w, r)
 	return w.Result(), nil
 }
 
-// TestConsumersKeepMessagesThatTakeLong has a function that takes longer than a lease.
+// TestConsumersKeepMessagesThatTakeLong checks that a consumer extends its lease while a slow handler runs.
 func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var until time.Time // when the lease ends
 		pulls, done := 0, false
 		var mu sync.Mutex // the last extension and the acknowledgement come at the same moment
-		c, err := New(Config{HTTP: &http.Client{Transport: inMemory(func(w http.ResponseWriter, r *http.Request) {
+		c, err := New(Config{HTTP: &http.Client{Transport: inMemoryTransport(func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch _, verb, _ := strings.Cut(r.URL.Path, "/subscriptions/work/"); verb {
@@ -95,14 +95,14 @@ func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
 				until = time.Now().Add(time.Minute)
 				answer(w, 200, `{"lease":"7","result":[{"id":"a","value":1}]}`)
 			case "extend":
-				var asked struct {
+				var request struct {
 					Lease   string
 					Seconds int
 				}
-				if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || asked.Lease != "7" || time.Now().After(until) {
-					t.Errorf("%+v at %s, %v", asked, time.Now(), err)
+				if err := json.NewDecoder(r.Body).Decode(&request); err != nil || request.Lease != "7" || time.Now().After(until) {
+					t.Errorf("%+v at %s, %v", request, time.Now(), err)
 				}
-				until = time.Now().Add(time.Duration(asked.Seconds) * time.Second)
+				until = time.Now().Add(time.Duration(request.Seconds) * time.Second)
 				answer(w, 200, `{"result":true}`)
 			case "ack":
 				done = time.Now().Before(until)
@@ -121,11 +121,11 @@ func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
 	})
 }
 
-// TestSubscriptionsStayAtTheFirstLocation has the first location of a client go away. The other one has a subscription of the same name,
-// which would deliver the messages again.
+// TestSubscriptionsStayAtTheFirstLocation checks that calls on a subscription never fail over. Another location's subscription
+// of the same name would deliver the messages again.
 func TestSubscriptionsStayAtTheFirstLocation(t *testing.T) {
 	t.Parallel()
-	c, fra, syd, _, _ := two(t, Config{})
+	c, fra, syd, _, _ := newFailoverClient(t, Config{})
 	s := c.Stream("s")
 	nothing := func(StreamMessage) ([]Operation, error) { return nil, nil }
 	for name, do := range map[string]func() error{
@@ -139,26 +139,26 @@ func TestSubscriptionsStayAtTheFirstLocation(t *testing.T) {
 			return err
 		},
 	} {
-		away := true
-		fra.become(func(w http.ResponseWriter, r *http.Request) {
-			if away {
-				away = false
-				refusing(503, numShuttingDown, "")(w, r)
+		unavailable := true
+		fra.setHandler(func(w http.ResponseWriter, r *http.Request) {
+			if unavailable {
+				unavailable = false
+				replyWithError(503, numShuttingDown, "")(w, r)
 				return
 			}
-			refusing(404, 30061, "")(w, r)
+			replyWithError(404, 30061, "")(w, r)
 		})
 		if err := do(); NumOf(err) != 30061 {
 			t.Errorf("%s: %v", name, err)
 		}
-		if calls := syd.took(); calls != "" {
-			t.Errorf("%s went on at the other location: %s", name, calls)
+		if calls := syd.takeCalls(); calls != "" {
+			t.Errorf("%s failed over to the other location: %s", name, calls)
 		}
 	}
 }
 
-// TestConsumeGivesBack has slow messages, and a context that ends. Messages that were not handed over are released, and a lease that is over
-// does not end the consumer.
+// TestConsumeGivesBack uses a slow handler and then cancels the context. Messages that have not reached the handler are
+// released, and an expired lease does not stop the consumer.
 func TestConsumeGivesBack(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -171,9 +171,9 @@ func TestConsumeGivesBack(t *testing.T) {
 		}
 		body, _ := io.ReadAll(r.Body)
 		answers = append(answers, string(body))
-		refusing(409, numMessageNotHeld, "")(w, r)
+		replyWithError(409, numMessageNotHeld, "")(w, r)
 	})
-	clock := &handClock{Clock: env.RealClock()}
+	clock := &manualClock{Clock: env.RealClock()}
 	c.machine.Clock = clock
 	handled := 0
 	err := c.Stream("s").Consume(ctx, "work", func(StreamMessage) error {
@@ -195,13 +195,13 @@ func TestConsumeOnceFailsUnencodableMessageAlone(t *testing.T) {
 	defer cancel()
 	var done, failed []string
 	c, _ := serve(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
-		var asked struct {
+		var request struct {
 			Failed     []string
 			Operations []Operation
 		}
-		_ = json.NewDecoder(r.Body).Decode(&asked)
-		failed = append(failed, asked.Failed...)
-		for _, o := range asked.Operations {
+		_ = json.NewDecoder(r.Body).Decode(&request)
+		failed = append(failed, request.Failed...)
+		for _, o := range request.Operations {
 			done = append(done, o.IDs...)
 		}
 		answer(w, 200, `{"lease":"7","result":[{"id":"a"},{"id":"b"},{"id":"c"}]}`)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// When a message of a key-shared subscription fails, the later ones of its key go back unhandled.
+// When a message of a key-shared subscription fails, later messages with the same key are released without being handled.
 func TestConsumersKeepTheOrderOfKeys(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ kind, failure, want string }{
@@ -23,23 +23,23 @@ func TestConsumersKeepTheOrderOfKeys(t *testing.T) {
 		pulls := 0
 		client, _ := serve(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
-			var asked struct {
+			var request struct {
 				IDs, Failed, Released []string
 				Operations            []Operation
 			}
-			switch _ = json.Unmarshal(body, &asked); { // a pull has no body
+			switch _ = json.Unmarshal(body, &request); { // a pull has no body
 			case strings.HasSuffix(r.URL.Path, "/pull") && pulls > 0:
 				answer(w, 404, `{"error":true,"code":404,"errorNum":30061,"errorMessage":"gone"}`)
 			case strings.HasSuffix(r.URL.Path, "/pull"):
 				pulls++
 				answer(w, 200, `{"lease":"7","type":"`+c.kind+`","result":[{"id":"1","key":"a"},{"id":"2","key":"a"},{"id":"3","key":"a"},{"id":"4","key":"b"}]}`)
 			case strings.HasSuffix(r.URL.Path, "/ack"):
-				done, failed, released = append(done, asked.IDs...), asked.Failed, asked.Released
+				done, failed, released = append(done, request.IDs...), request.Failed, request.Released
 				answer(w, 200, `{}`)
 			case strings.Contains(string(body), `"key":"2"`):
 				answer(w, 409, `{"error":true,"code":409,"errorNum":1210,"errorMessage":"taken"}`)
 			default:
-				done = append(done, asked.Operations[len(asked.Operations)-1].IDs...)
+				done = append(done, request.Operations[len(request.Operations)-1].IDs...)
 				answer(w, 202, `{"result":[]}`)
 			}
 		})

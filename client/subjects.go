@@ -9,12 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Subjects moves and erases data subjects. A subject is a person with their rows.
-// Its name is the REGION:ID with which the keys of those rows begin, such as eu:ana, so a move renames it.
+// Subjects moves data subjects between regions, and erases them. A subject is a person together with their rows. Its name is
+// the REGION:ID prefix of those rows' keys, such as eu:ana, so a move renames it.
 type Subjects struct {
 	// Client must be set. Its calls go to a member of the subject's region.
 	Client *Client
-	// OnMove and OnReceipt, if set, get each state that is not complete while Move or AwaitErasure waits.
+	// OnMove and OnReceipt, if set, receive progress updates while Move or AwaitErasure waits.
 	OnMove    func(MoveProgress)
 	OnReceipt func(ErasureReceipt)
 }

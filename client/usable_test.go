@@ -2,7 +2,7 @@ package client
 
 import "testing"
 
-// TestUsableAddresses: a client sends its credentials neither to its own machine in place of another one, nor unencrypted where they were encrypted.
+// TestUsableAddresses checks that a client never follows a remote location's URL to its own machine, or from HTTPS to HTTP, with its credentials.
 func TestUsableAddresses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

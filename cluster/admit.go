@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Admit answers a request to join. The anchor, the member that decides on membership, commits the join entry. Any other location
-// replies with the anchor's address. An anchor runs one Admit at a time.
+// Admit is the state machine that answers a request to join a fabric. The anchor, the member that decides on membership,
+// commits the join entry, which gives the requester an origin (replica id). Any other location replies with the anchor's
+// address. An anchor runs one Admit at a time.
 type Admit struct {
 	Fabric  Fabric
 	Request JoinRequest
@@ -19,7 +20,7 @@ type Admit struct {
 	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
 	Reply  JoinReply // the caller sets Tenant and Founding; Origin is set on admission
 
-	remembered clock.Origin // the origin of the last Remember effect
+	remembered clock.Origin // the origin last persisted with a Remember effect
 	flushed    bool         // a Flush effect was returned
 }
 
@@ -31,7 +32,7 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 	self, members := a.Fabric.Members()
 	anchor, ok := members.ByOrigin(members.Anchor())
 	if !ok {
-		return refuse(CodeNoFabric, "this location is joining itself")
+		return refuse(CodeNoFabric, "this location has not finished joining the fabric")
 	}
 	a.Reply.Anchor, a.Reply.Address = anchor.Name, a.Fabric.Address(anchor)
 	if anchor.Origin != self {
@@ -90,8 +91,8 @@ func (a *Admit) admit(members member.Table) Effect {
 	}
 	origin := r.Origin
 	if origin == 0 || members.StateOf(origin) != 0 {
-		if a.Reply.Founding {
-			return refuse(CodeNotYet, "fabric %s may have been created at other locations too, and not all of them were heard: only then can this location get another number in it", r.Fabric)
+		if a.Reply.Founding { // other anchors may be admitting members too
+			return refuse(CodeNotYet, "fabric %s may have been created at other locations too, and not all of them have responded: this location cannot get a new replica id until they do", r.Fabric)
 		}
 		origin = members.NextOrigin()
 	}
@@ -110,9 +111,9 @@ func (a *Admit) checkMeshLimit(members int) Effect {
 	case a.Mesh == 0 || members < a.Mesh:
 		return nil
 	case r.Feature < feature.Trees:
-		return refuse(CodeRefused, "fabric %s has more than %d locations with this one, which the version at location %s does not know: upgrade that location first, then it can join", r.Fabric, a.Mesh, r.Name)
+		return refuse(CodeRefused, "fabric %s would exceed %d locations, which the version at location %s does not support: upgrade that location first, then it can join", r.Fabric, a.Mesh, r.Name)
 	case members == a.Mesh && a.Knows < feature.Trees:
-		return refuse(CodeNotYet, "fabric %s gets more than %d locations, which all must know: one of them was not heard yet, or has to be upgraded", r.Fabric, a.Mesh)
+		return refuse(CodeNotYet, "fabric %s would exceed %d locations, which all members must support: one of them has not responded yet, or needs an upgrade", r.Fabric, a.Mesh)
 	}
 	return nil
 }

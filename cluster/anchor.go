@@ -22,7 +22,7 @@ type AnchorRequest struct {
 // operator declares the anchor permanently gone. Nothing but that declaration prevents two
 // anchors from deciding on members at once.
 
-// MoveAnchor makes a location the anchor of a fabric.
+// MoveAnchor is the state machine that makes a location the anchor of a fabric.
 type MoveAnchor struct {
 	Fabric  Fabric
 	Request AnchorRequest

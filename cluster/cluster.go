@@ -62,7 +62,7 @@ const (
 	CodeRefused  = "refused"   // asking again does not help
 	CodeNoMember = "no-member" // the named location is not a member
 	CodeNotYet   = "not-yet"   // a later attempt may succeed
-	CodeLate     = "late"      // the run had to end before the others were ready
+	CodeLate     = "late"      // the run was cancelled before the other members had caught up
 )
 
 // Effect is the next action that a run asks its caller to perform.
@@ -86,8 +86,7 @@ type Append struct {
 // Flush makes earlier local commits durable.
 type Flush struct{}
 
-// Remember durably records which request an identity is for, before the anchor grants it.
-// See Fabric.Remembered.
+// Remember durably records the join request to which an origin is assigned, before the anchor grants it. See Fabric.Remembered.
 type Remember struct {
 	Name string // of the location
 	Admission
@@ -99,8 +98,8 @@ type Sleep struct{ Millis int64 }
 // Await waits until an entry of another location is applied here.
 type Await struct{ Stamp clock.Stamp }
 
-// Gate opens or closes the fabric for writes while this location leaves it. Final means that
-// the other members have all local commits and that the departure cannot be undone.
+// Gate enables (Open) or disables writes to the fabric while this location leaves it. Final means that the other members have
+// all local commits and that the departure cannot be undone.
 type Gate struct{ Open, Final bool }
 
 // Done ends the run.

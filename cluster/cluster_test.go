@@ -14,36 +14,37 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// place is a location's fabric in a test: effects change it at once.
-type place struct {
-	self    clock.Origin
-	members member.Table
-	time    clock.Time
-	up      []string
-	lacking []string // answers of Lacking, one after another
-	refused error
-	known   map[string]Admission
+// fakeFabric is one location's view of a fabric, for tests of the membership protocols. Each protocol is a state machine that
+// returns effects, which the fake applies immediately.
+type fakeFabric struct {
+	self       clock.Origin
+	members    member.Table
+	time       clock.Time
+	up         []string
+	lagging    []string // successive results of LaggingMember
+	writesErr  error
+	admissions map[string]Admission
 }
 
-func (p *place) ID() string                             { return "f" }
-func (p *place) Title() string                          { return "shop" }
-func (p *place) Members() (clock.Origin, member.Table)  { return p.self, p.members }
-func (p *place) Address(m member.Member) string         { return "at " + m.Name }
-func (p *place) Remembered(n string) (Admission, error) { return p.known[n], nil }
-func (p *place) Up(name string) bool                    { return slices.Contains(p.up, name) }
-func (p *place) End() clock.Time                        { return p.time }
-func (p *place) WritesRefused() error                   { return p.refused }
+func (p *fakeFabric) ID() string                             { return "f" }
+func (p *fakeFabric) Title() string                          { return "shop" }
+func (p *fakeFabric) Members() (clock.Origin, member.Table)  { return p.self, p.members }
+func (p *fakeFabric) Address(m member.Member) string         { return "at " + m.Name }
+func (p *fakeFabric) Remembered(n string) (Admission, error) { return p.admissions[n], nil }
+func (p *fakeFabric) Up(name string) bool                    { return slices.Contains(p.up, name) }
+func (p *fakeFabric) End() clock.Time                        { return p.time }
+func (p *fakeFabric) WritesRefused() error                   { return p.writesErr }
 
-func (p *place) LaggingMember() string {
-	next := p.lacking[0]
-	p.lacking = p.lacking[1:]
+func (p *fakeFabric) LaggingMember() string {
+	next := p.lagging[0]
+	p.lagging = p.lagging[1:]
 	return next
 }
 
-// newPlace gives a fabric of fra, the anchor, and others, as one of them sees it.
-func newPlace(t *testing.T, self string, others ...string) *place {
+// newFakeFabric returns a fabric as the location self sees it. Its members are fra, which is the anchor (the membership coordinator), and others.
+func newFakeFabric(t *testing.T, self string, others ...string) *fakeFabric {
 	t.Helper()
-	p := &place{known: map[string]Admission{}}
+	p := &fakeFabric{admissions: map[string]Admission{}}
 	p.commit(t, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "fra"})
 	for i, name := range others {
 		p.commit(t, member.Change{Kind: member.Join, Origin: clock.Origin(i + 2), Name: name})
@@ -53,7 +54,7 @@ func newPlace(t *testing.T, self string, others ...string) *place {
 	return p
 }
 
-func (p *place) commit(t *testing.T, c member.Change) {
+func (p *fakeFabric) commit(t *testing.T, c member.Change) {
 	t.Helper()
 	p.time++
 	next, err := p.members.Apply(c, clock.Stamp{Time: p.time, Origin: p.members.Anchor()})
@@ -63,10 +64,11 @@ func (p *place) commit(t *testing.T, c member.Change) {
 	p.members = next
 }
 
-// play runs a protocol with the answers of its calls and sleeps, nil for one that says nothing, and gives what it did.
-func (p *place) play(t *testing.T, next func(int64, Outcome) Effect, answers ...any) string {
+// runProtocol drives a protocol to its end and returns a trace of its effects. Each Call or Sleep consumes one answer: an
+// error, a reply body, or nil for an empty outcome.
+func (p *fakeFabric) runProtocol(t *testing.T, next func(int64, Outcome) Effect, answers ...any) string {
 	t.Helper()
-	var did []string
+	var trace []string
 	var last Outcome
 	reply := func() (o Outcome) {
 		if len(answers) > 0 {
@@ -87,29 +89,29 @@ func (p *place) play(t *testing.T, next func(int64, Outcome) Effect, answers ...
 		switch e := e.(type) {
 		case Done:
 			if e.Err != nil {
-				did = append(did, e.Err.Error())
+				trace = append(trace, e.Err.Error())
 			}
-			return strings.Join(did, "; ")
+			return strings.Join(trace, "; ")
 		case Call:
-			did = append(did, e.Method+" "+e.Address)
+			trace = append(trace, e.Method+" "+e.Address)
 			last = reply()
 		case Sleep:
-			did = append(did, "sleep")
+			trace = append(trace, "sleep")
 			last = reply()
 		case Append:
-			did = append(did, fmt.Sprintf("%s %s", e.Change.Kind, e.Change.Origin))
+			trace = append(trace, fmt.Sprintf("%s %s", e.Change.Kind, e.Change.Origin))
 			if last.Err = p.members.Check(e.Change, p.self); last.Err == nil {
 				p.commit(t, e.Change)
 			}
 		case Remember:
-			p.known[e.Name] = e.Admission
+			p.admissions[e.Name] = e.Admission
 		case Gate:
-			did = append(did, strings.ToLower(fmt.Sprintf("gate%+v", e)))
+			trace = append(trace, strings.ToLower(fmt.Sprintf("gate%+v", e)))
 		default:
-			did = append(did, strings.TrimPrefix(fmt.Sprintf("%T", e), "cluster."))
+			trace = append(trace, strings.TrimPrefix(fmt.Sprintf("%T", e), "cluster."))
 		}
 	}
-	t.Fatalf("no end: %v", did)
+	t.Fatalf("the protocol did not finish: %v", trace)
 	return ""
 }
 
@@ -117,38 +119,39 @@ var errLost = errors.New("lost")
 
 func TestJoin(t *testing.T) {
 	t.Parallel()
-	led := JoinReply{Anchor: "fra", Address: "at fra"}
-	in := JoinReply{Origin: 7}
-	no := &mesh.CallError{Code: CodeRefused, Message: "no"}
+	redirect := JoinReply{Anchor: "fra", Address: "at fra"}
+	admitted := JoinReply{Origin: 7}
+	refusal := &mesh.CallError{Code: CodeRefused, Message: "no"}
 	for _, c := range []struct {
-		name    string
-		answers []any
-		want    string
-		waits   int
+		name        string
+		answers     []any
+		want        string
+		waitReports int
 	}{
-		{"through the anchor", []any{in}, "join a", 0},
-		{"led to it", []any{led, in}, "join a; join at fra", 0},
-		{"led about", []any{led, led, nil, in}, "join a; join at fra; sleep; join b", 1},
-		{"answers are lost", []any{errLost, nil, errLost, nil, errLost, nil, in}, "join a; sleep; join b; sleep; join a; sleep; join b", 1},
-		{"told again after 5 s", []any{errLost, nil, errLost, nil, errLost, nil, errLost, nil, in}, "join a; sleep; join b; sleep; join a; sleep; join b; sleep; join a", 2},
-		{"refused", []any{led, no}, "join a; join at fra; joining f through a: " + no.Error(), 0},
+		{"through the anchor", []any{admitted}, "join a", 0},
+		{"led to it", []any{redirect, admitted}, "join a; join at fra", 0},
+		{"led about", []any{redirect, redirect, nil, admitted}, "join a; join at fra; sleep; join b", 1},
+		{"answers are lost", []any{errLost, nil, errLost, nil, errLost, nil, admitted}, "join a; sleep; join b; sleep; join a; sleep; join b", 1},
+		{"told again after 5 s", []any{errLost, nil, errLost, nil, errLost, nil, errLost, nil, admitted}, "join a; sleep; join b; sleep; join a; sleep; join b; sleep; join a", 2},
+		{"refused", []any{redirect, refusal}, "join a; join at fra; joining f through a: " + refusal.Error(), 0},
 		{"ended", []any{errLost, errLost}, "join a; sleep; joining f through a: lost", 1},
 	} {
-		waits := 0
-		j := Join{Request: JoinRequest{Fabric: "f"}, Targets: func() []string { return []string{"a", "b"} }, Waits: func(string, error) { waits++ }}
-		if got := (&place{}).play(t, j.Next, c.answers...); got != c.want || waits != c.waits {
-			t.Errorf("%s: %s, told %d times; want %s, %d", c.name, got, waits, c.want, c.waits)
+		waitReports := 0
+		j := Join{Request: JoinRequest{Fabric: "f"}, Targets: func() []string { return []string{"a", "b"} }, Waits: func(string, error) { waitReports++ }}
+		if got := (&fakeFabric{}).runProtocol(t, j.Next, c.answers...); got != c.want || waitReports != c.waitReports {
+			t.Errorf("%s: %s, %d reports of waiting; want %s, %d", c.name, got, waitReports, c.want, c.waitReports)
 		}
 	}
 }
 
+// TestAdmit checks how the anchor answers join requests, and which origin (replica id) it assigns.
 func TestAdmit(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, "fra", "syd")
-	ask := func(r JoinRequest, founding bool) (string, JoinReply) {
+	p := newFakeFabric(t, "fra", "syd")
+	admit := func(r JoinRequest, founding bool) (string, JoinReply) {
 		r.Fabric = "f"
 		a := Admit{Fabric: p, Request: r, Listed: r.Name != "off", Reply: JoinReply{Founding: founding}}
-		return p.play(t, a.Next), a.Reply
+		return p.runProtocol(t, a.Next), a.Reply
 	}
 	for _, c := range []struct {
 		name     string
@@ -168,34 +171,34 @@ func TestAdmit(t *testing.T) {
 		{"another anchor has let it in", JoinRequest{Name: "syd", Nonce: "8", Origin: 2}, false, "evict 00000002; join 0000000a; Flush", 10},
 		{"not listed", JoinRequest{Name: "off", Nonce: "7"}, false, "is not on the list", 0},
 	} {
-		if got, reply := ask(c.request, c.founding); !strings.Contains(got, c.want) || reply.Origin != c.origin {
+		if got, reply := admit(c.request, c.founding); !strings.Contains(got, c.want) || reply.Origin != c.origin {
 			t.Errorf("%s: %s, %+v; want %s, %s", c.name, got, reply, c.want, c.origin)
 		}
 	}
 	for feature, want := range map[uint32]string{5: "upgrade that location first", 6: "join 0000000b; Flush"} {
-		alone := newPlace(t, "fra")
+		alone := newFakeFabric(t, "fra")
 		a := Admit{Fabric: alone, Request: JoinRequest{Fabric: "f", Name: "old", Origin: 11, Feature: feature}, Listed: true, Needs: 6}
-		if got := alone.play(t, a.Next); !strings.Contains(got, want) {
-			t.Errorf("of level %d: %s; want %s", feature, got, want)
+		if got := alone.runProtocol(t, a.Next); !strings.Contains(got, want) {
+			t.Errorf("feature level %d: %s; want %s", feature, got, want)
 		}
 	}
-	full := newPlace(t, "fra", "syd", "tok")
+	full := newFakeFabric(t, "fra", "syd", "tok")
 	for request, want := range map[JoinRequest]string{{Name: "tok", Replaces: 3}: "evict 00000003; join 00000004", {Name: "nyc"}: "upgrade that location first"} {
 		a := Admit{Fabric: full, Request: request, Listed: true, Mesh: 3}
-		if got := full.play(t, a.Next); !strings.Contains(got, want) {
+		if got := full.runProtocol(t, a.Next); !strings.Contains(got, want) {
 			t.Errorf("%s in a full mesh: %s; want %s", request.Name, got, want)
 		}
 	}
 	p.self = 10
-	if got, reply := ask(JoinRequest{Name: "nyc"}, false); got != "" || reply.Origin != 0 || reply.Address != "at fra" {
-		t.Errorf("asked at another: %s, %+v", got, reply)
+	if got, reply := admit(JoinRequest{Name: "nyc"}, false); got != "" || reply.Origin != 0 || reply.Address != "at fra" {
+		t.Errorf("a request to a member that is not the anchor: %s, %+v", got, reply)
 	}
 }
 
 func TestMoveAnchor(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name, here, to string
+		name, self, to string
 		force          bool
 		answers        []any
 		want           string
@@ -208,37 +211,38 @@ func TestMoveAnchor(t *testing.T) {
 		{"for another", "syd", "tok", true, nil, "ask tok for it, not syd"},
 		{"no member", "fra", "nyc", false, nil, `"nyc" is not a member`},
 	} {
-		p := newPlace(t, c.here, "syd", "tok")
+		p := newFakeFabric(t, c.self, "syd", "tok")
 		a := MoveAnchor{Fabric: p, Request: AnchorRequest{Fabric: "f", Location: c.to}, Force: c.force}
-		if got := p.play(t, a.Next, c.answers...); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := p.runProtocol(t, a.Next, c.answers...); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %s; want %s", c.name, got, c.want)
 		}
 	}
 }
 
-// TestPassAnchorLate asks a location to pass on what it does not know yet to have. Until it does, the location that is to follow seems to
-// be the anchor already.
+// TestPassAnchorLate asks a location to hand over the anchor role before it has learned that it holds the role. It must wait,
+// because in its stale view the successor still appears to be the anchor.
 func TestPassAnchorLate(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, "syd", "syd", "tok")
+	p := newFakeFabric(t, "syd", "syd", "tok")
 	a := PassAnchor{Fabric: p, Request: AnchorRequest{Fabric: "f", Location: "fra", Epoch: 1}}
 	if e, ok := a.Next(0, Outcome{}).(Sleep); !ok {
 		t.Fatalf("%+v; want it to wait", e)
 	}
 	p.commit(t, member.Change{Kind: member.Anchor, Origin: 2, Epoch: 1})
-	if got := p.play(t, a.Next); got != "anchor 00000001" || p.members.Anchor() != 1 {
+	if got := p.runProtocol(t, a.Next); got != "anchor 00000001" || p.members.Anchor() != 1 {
 		t.Errorf("%s; want the anchor to be passed on", got)
 	}
 }
 
+// A leaving location closes its write gate, waits until the others have its log, and asks the anchor to evict it.
 func TestLeave(t *testing.T) {
 	t.Parallel()
 	const closed, opened, final = "gate{open:false final:false}", "gate{open:true final:false}", "gate{open:false final:true}"
 	for _, c := range []struct {
-		name, here string
+		name, self string
 		up         []string
 		stays      bool
-		lacking    []string
+		lagging    []string
 		answers    []any
 		want       string
 	}{
@@ -249,19 +253,21 @@ func TestLeave(t *testing.T) {
 		{"one is behind for too long", "syd", nil, false, []string{"tok"}, []any{errLost}, closed + "; Flush; sleep; mesh: call refused (late): location tok has not reported all of " +
 			"what was committed here: it is behind or cut off; evict it first, or evict this location at another"},
 	} {
-		p := newPlace(t, c.here, "syd", "tok")
-		p.up, p.lacking = c.up, c.lacking
-		l := Leave{Fabric: p, Location: c.here, Cancelled: func() bool { return c.stays }}
-		if got := p.play(t, l.Next, c.answers...); got != c.want {
+		p := newFakeFabric(t, c.self, "syd", "tok")
+		p.up, p.lagging = c.up, c.lagging
+		l := Leave{Fabric: p, Location: c.self, Cancelled: func() bool { return c.stays }}
+		if got := p.runProtocol(t, l.Next, c.answers...); got != c.want {
 			t.Errorf("%s:\n%s; want\n%s", c.name, got, c.want)
 		}
 	}
 }
 
+// TestReplace checks what a location does when its copy of a fabric is no longer valid: it saves its unreplicated writes
+// (Salvage), and then joins again, drops the fabric or stops.
 func TestReplace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name, here     string
+		name, self     string
 		reason         replication.Reason
 		planet, listed bool
 		want           string
@@ -273,10 +279,10 @@ func TestReplace(t *testing.T) {
 		{"two processes", "syd", replication.TwoLive, true, false, "Salvage; " + errDuplicateProcess.Error()},
 		{"an old copy of the anchor", "fra", replication.Behind, true, false, errIsAnchor.Error()},
 	} {
-		p := newPlace(t, c.here, "syd")
+		p := newFakeFabric(t, c.self, "syd")
 		r := Replace{Fabric: p, Reason: c.reason, Planet: c.planet, Listed: func() bool { return c.listed },
 			Join: func() *Join { return &Join{Targets: func() []string { return []string{"a"} }} }}
-		if got := p.play(t, r.Next, JoinReply{Origin: 7}); got != c.want {
+		if got := p.runProtocol(t, r.Next, JoinReply{Origin: 7}); got != c.want {
 			t.Errorf("%s: %s; want %s", c.name, got, c.want)
 		}
 	}

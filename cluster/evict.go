@@ -16,12 +16,11 @@ const anchorTimeout = 2000
 // EvictRequest asks the anchor, the member that decides on membership, to end a location's membership.
 type EvictRequest struct {
 	Fabric, Location string
-	// Origin is the incarnation to evict. Zero means the current member.
+	// Origin is the replica id to evict; a location gets a new one each time it joins. Zero means its current one.
 	Origin clock.Origin `json:",omitempty"`
 }
 
-// Evict ends a location's membership. Only the anchor commits evictions, so any other
-// location forwards the request.
+// Evict is the state machine that ends a location's membership. Only the anchor commits evictions, so any other location forwards the request.
 type Evict struct {
 	Fabric  Fabric
 	Request EvictRequest
@@ -39,7 +38,7 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	self, members := e.Fabric.Members()
 	anchor, ok := members.ByOrigin(members.Anchor())
 	if !ok {
-		return Done{Err: fmt.Errorf("fabric %s has no anchor that is known here", e.Request.Fabric)}
+		return Done{Err: fmt.Errorf("fabric %s has no anchor known to this location", e.Request.Fabric)}
 	}
 	if anchor.Origin != self {
 		e.anchor = anchor.Name
@@ -73,8 +72,7 @@ func callAnchor(address, method string, request any) Effect {
 	return Call{Address: address, Method: method, Body: body, Timeout: anchorTimeout}
 }
 
-// anchorUnreachable adds the next action to the error of a call to the anchor. It leaves
-// refusals unchanged.
+// anchorUnreachable adds advice for the operator to the error of a call to the anchor. It leaves refusals unchanged.
 func anchorUnreachable(anchor string, err error) error {
 	var call *mesh.CallError
 	if errors.As(err, &call) {

@@ -18,12 +18,12 @@ type JoinRequest struct {
 	Latitude  float64      `json:"latitude"`
 	Longitude float64      `json:"longitude"`
 	Nonce     string       `json:"nonce"`
-	Replaces  clock.Origin `json:"replaces"` // an incarnation of this location that must not continue, to be evicted
-	Origin    clock.Origin `json:"origin"`   // the identity that the location proposes, zero to let the anchor choose
+	Replaces  clock.Origin `json:"replaces"` // this location's previous origin (replica id), which is to be evicted
+	Origin    clock.Origin `json:"origin"`   // the origin that the location proposes, or zero to let the anchor choose
 	Feature   uint32       `json:"feature"`  // the location's feature level; older versions omit it
 }
 
-// JoinReply gives the newcomer its identity, or the anchor to ask.
+// JoinReply gives the joining location its origin, or redirects it to the anchor.
 type JoinReply struct {
 	Origin clock.Origin `json:"origin"`
 	Join   Stamp        `json:"join"`
@@ -33,8 +33,8 @@ type JoinReply struct {
 	Anchor   string      `json:"anchor"`
 	Address  string      `json:"address"` // of the anchor
 	Members  []mesh.Peer `json:"members"`
-	// Directory is the anchor's vector of the system fabric. It is set for a former member
-	// that the fabric's entry in the directory no longer names.
+	// Directory is the anchor's version vector of the system fabric, which lists the locations of each fabric. It is set for a
+	// former member that is no longer listed.
 	Directory []Stamp `json:"directory,omitempty"`
 }
 
@@ -53,7 +53,7 @@ const (
 // ErrNoAddress means that no address to join through is known.
 var ErrNoAddress = errors.New("no other location is known here: set mesh.join to the address of one that is a member")
 
-// Join asks one location after another for an identity in a fabric, until the anchor grants one or refuses.
+// Join is the state machine that asks one location after another for an identity (origin) in a fabric, until the anchor grants one or refuses.
 type Join struct {
 	Request JoinRequest
 	// Targets returns the addresses to ask. The list grows while other locations start.

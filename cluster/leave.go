@@ -36,7 +36,7 @@ func (h *HandOver) Next(_ int64, last Outcome) Effect {
 		}
 	}
 	if others == 0 {
-		return refuse(CodeRefused, "this location is the only one of fabric %q: nobody would have its data. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
+		return refuse(CodeRefused, "this location is the only one of fabric %q: its data would be lost. Delete the fabric, add a location, or just stop this one", h.Fabric.Title())
 	}
 	return refuse(CodeRefused, "this location decides on the members of fabric %q, and no other one is up to take over", h.Fabric.Title())
 }

@@ -29,9 +29,8 @@ func (Retire) effect()  {}
 func (Out) effect()     {}
 func (Empty) effect()   {}
 
-// Replace handles a fabric whose local incarnation must end. It salvages the data that
-// exists only here, and joins as a new incarnation if the fabric still belongs at this
-// location.
+// Replace is the state machine for a local replica (an incarnation) that must not continue, for example because it was evicted.
+// It salvages the data that exists only here, and rejoins under a new identity if the fabric still belongs at this location.
 type Replace struct {
 	Fabric Fabric
 	Reason replication.Reason

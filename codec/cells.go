@@ -2,7 +2,8 @@ package codec
 
 import "math"
 
-// A Cells change is the log's record of writes to a state table; a cell is one key with its value. The data is a head, then cells up to its end:
+// A Cells change is the log record of writes to a state table, the ordered key-value store in which a stream processor keeps
+// its state. A cell is one key with its value. The data is a header, followed by cells up to its end:
 //
 //	head: length, table | uvarint: size of the table | uvarint: ranges | for each: length, from | optional to
 //	cell: byte: length of the prefix shared with the previous key | length, rest of the key | optional value

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// Samples of released formats: the data of a Cells change, and its log record in version 3.
+// Samples of released formats: the data of a Cells change, which updates key-value pairs of a state table, and its stripped log record in version 3.
 const (
 	sampleCells          = "0174070201610262017a0000026b3102760101320101013300"
 	sampleStrippedRecord = "3100000000001d08017300000700010003726f77090000000b0a00199cf879f9f8093a84000000000000000000"

@@ -47,7 +47,7 @@ func (w *documentWriter) counters(all []crdt.BoundedCounter) {
 func (d *documentReader) counters() []crdt.BoundedCounter {
 	n := d.Count(4)
 	if n == 0 {
-		d.Fail("no counters where there are some")
+		d.Fail("the counters flag is set, but the list is empty")
 	}
 	all := make([]crdt.BoundedCounter, 0, n)
 	for range n {

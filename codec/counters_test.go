@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// counted checks that a bounded counter holds all that was ever added, whatever became of the document, and that nothing else is
-// kept of a removed one.
+// counted checks that the bounded counter equals the sum of all its deltas, even if the document was removed, and that the
+// record of a removed document holds nothing else.
 func (w *model) counted(key string, rec []byte) error {
 	sum := int64(0)
 	for _, e := range w.entries {
@@ -33,6 +33,7 @@ func (w *model) counted(key string, rec []byte) error {
 	return nil
 }
 
+// A bounded counter keeps its value through folding, which discards a document's merge metadata once all locations have its writes.
 func TestBoundedCountersOutliveFolding(t *testing.T) {
 	t.Parallel()
 	for seed := range modelSeeds(testsize.Of(18, 60)) {

@@ -7,40 +7,41 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// With hundreds of locations, most rows of the dependency vector change from one log entry to the next. Nearly all of these changes follow
-// from a few, because dependencies are transitive: an entry that depends on another also depends on all of that entry's dependencies. These
-// few entries are called its generators. A compact entry encodes only their rows. The receiver applies the generators before the entry,
-// so it can add their dependencies. Rows that are added or removed are always encoded.
+// Each log entry carries a version vector of its dependencies, with one row per origin (replica ID). With hundreds of
+// locations, most rows change from one entry to the next. Nearly all of these changes follow from a few, because dependencies
+// are transitive: an entry that depends on another also depends on all of that entry's dependencies. These few entries are
+// called its generators. A compact entry encodes only their rows. The receiver applies the generators before the entry, so it
+// can add their dependencies. Rows that are added or removed are always encoded.
 
 // maxGenerators bounds the work of a receiver, which reads one vector per generator. An entry exceeds it when locations lag far behind
 // each other.
 const maxGenerators = 48
 
-// SeenBy looks up the dependency vector of the log entry with a given origin and time. It returns false if that is unknown.
-type SeenBy func(entry clock.Row) (clock.Vector, bool)
+// DepsLookup looks up the dependency vector of the log entry with a given origin and time. It returns false if that is unknown.
+type DepsLookup func(entry clock.Row) (clock.Vector, bool)
 
 // CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past has the dependencies of the
 // preceding entry, b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if seenBy does not know one of
 // them.
-func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
+func CompactBatch(b *Batch, past Past, depsOf DepsLookup) []byte {
 	dst := appendBatchHead(nil, b.Origin, b.After, len(b.Entries))
-	dst = AppendUint32(dst, b.Entries[0].Chain)
+	dst = AppendUint32(dst, b.Entries[0].Chain) // the running hash of the log
 	for i := range b.Entries {
 		e := &b.Entries[i]
 		flags, rows := byte(0), e.Deps
 		if e.Strippable {
 			flags |= entryStrippable
 		}
-		if e.System != past.System {
+		if e.System != past.System { // the position of the writer's own log in the system fabric
 			flags |= flagSystem
 		}
 		if !e.Deps.Equal(past.Deps) {
 			flags |= flagDeps
-			if reduced, ok := reduceToGenerators(past.Deps, e.Deps, seenBy); ok {
+			if reduced, ok := reduceToGenerators(past.Deps, e.Deps, depsOf); ok {
 				flags, rows = flags|entryGenerators, reduced
 			}
 		}
-		dst = appendApart(append(dst, flags), e.Prev, e.Stamp.Time, false)
+		dst = appendApart(append(dst, flags), e.Prev, e.Stamp.Time, false) // delta-encodes the time
 		if flags&flagSystem != 0 {
 			dst = appendApart(dst, e.Stamp.Time, e.System, true)
 		}
@@ -58,7 +59,7 @@ func CompactBatch(b *Batch, past Past, seenBy SeenBy) []byte {
 // reduceToGenerators takes the previous vector and the current one. It returns a copy of the current one in which every row
 // that other rows imply is reset to its previous value. It returns false if no row can be reset, or if Expand would not restore
 // the current vector.
-func reduceToGenerators(previous, current clock.Vector, seenBy SeenBy) (clock.Vector, bool) {
+func reduceToGenerators(previous, current clock.Vector, depsOf DepsLookup) (clock.Vector, bool) {
 	reduced := current.Clone()
 	var advanced []int
 	forEachAdvanced(previous, current, func(i int, old clock.Time) { advanced, reduced[i].Time = append(advanced, i), old })
@@ -72,12 +73,12 @@ func reduceToGenerators(previous, current clock.Vector, seenBy SeenBy) (clock.Ve
 		if rebuilt[i].Time >= current[i].Time {
 			continue
 		}
-		seen, ok := seenBy(current[i])
+		deps, ok := depsOf(current[i])
 		if !ok || count == maxGenerators {
 			return nil, false
 		}
 		reduced[i], rebuilt[i] = current[i], current[i]
-		mergeMax(rebuilt, seen)
+		mergeMax(rebuilt, deps)
 		count++
 	}
 	return reduced, count < len(advanced) && rebuilt.Equal(current)
@@ -85,15 +86,15 @@ func reduceToGenerators(previous, current clock.Vector, seenBy SeenBy) (clock.Ve
 
 // Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the dependencies of the
 // previous entry. If seenBy does not know a generator, Expand returns false and leaves reduced invalid.
-func Expand(previous, reduced clock.Vector, seenBy SeenBy) bool {
+func Expand(previous, reduced clock.Vector, depsOf DepsLookup) bool {
 	generatorRows := make([]clock.Row, 0, maxGenerators)
 	forEachAdvanced(previous, reduced, func(i int, _ clock.Time) { generatorRows = append(generatorRows, reduced[i]) })
 	for _, entry := range generatorRows {
-		seen, ok := seenBy(entry)
+		deps, ok := depsOf(entry)
 		if !ok {
 			return false
 		}
-		mergeMax(reduced, seen)
+		mergeMax(reduced, deps)
 	}
 	return true
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// history is entries of many origins in an order that respects what they had seen.
+// history holds the log entries of many origins (replica ids) in causal order. The tests use it to check compact batches, which
+// encode an entry's dependency vector as generators: a few entries whose own dependencies imply the rest.
 type history struct {
 	entries []codec.Entry
-	pasts   []codec.Past // of the entry before each in its log
+	pasts   []codec.Past // for each entry, the Past of its predecessor in the same log
 	deps    map[clock.Row]clock.Vector
 }
 
@@ -21,8 +22,8 @@ func (h *history) seenBy(entry clock.Row) (clock.Vector, bool) {
 	return deps, ok
 }
 
-// newHistory has origins commit, each after hearing of some recent entries and all that these had seen. Origin 1 is closed half-way: its row
-// leaves the dependencies of later entries.
+// newHistory generates commits of random origins. Each depends on some recent entries and on their dependencies. Origin 1
+// leaves the fabric half-way, and is dropped from the dependencies of later entries.
 func newHistory(seed uint64, origins, entries int) *history {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	h := &history{deps: map[clock.Row]clock.Vector{}}
@@ -49,19 +50,19 @@ func newHistory(seed uint64, origins, entries int) *history {
 	return h
 }
 
-func (h *history) compact(i int, seenBy codec.SeenBy) []byte {
+func (h *history) compact(i int, seenBy codec.DepsLookup) []byte {
 	e := h.entries[i]
 	return codec.CompactBatch(&codec.Batch{Origin: e.Stamp.Origin, After: e.Prev, Entries: []codec.Entry{e}}, h.pasts[i], seenBy)
 }
 
-// expanded reads a batch as a receiver does.
-func expanded(data []byte, past codec.Past, seenBy codec.SeenBy) ([]codec.Entry, error) {
+// expandBatch decodes a batch and expands its generators to full dependencies, as a receiver does.
+func expandBatch(data []byte, past codec.Past, seenBy codec.DepsLookup) ([]codec.Entry, error) {
 	b, err := codec.SplitBatch(data)
 	for i := 0; err == nil && i < len(b.Entries); i++ {
 		e := &b.Entries[i]
 		if err = b.Coded[i].Decode(e, past); err == nil && b.Coded[i].Generators() {
 			if !codec.Expand(past.Deps, e.Deps, seenBy) {
-				err = errUnknown
+				err = errUnknownGenerator
 			}
 		}
 		past = e.Past()
@@ -69,9 +70,9 @@ func expanded(data []byte, past codec.Past, seenBy codec.SeenBy) ([]codec.Entry,
 	return b.Entries, err
 }
 
-var errUnknown = errors.New("a generator is not known")
+var errUnknownGenerator = errors.New("a generator is not known")
 
-func knowsNone(clock.Row) (clock.Vector, bool) { return nil, false }
+func noKnownEntries(clock.Row) (clock.Vector, bool) { return nil, false }
 
 func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
 	t.Parallel()
@@ -80,12 +81,12 @@ func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
 		compact, whole := 0, 0
 		for i, want := range h.entries {
 			data := h.compact(i, h.seenBy)
-			got, err := expanded(data, h.pasts[i], h.seenBy)
+			got, err := expandBatch(data, h.pasts[i], h.seenBy)
 			if err != nil || !got[0].Deps.Equal(want.Deps) || got[0].System != want.System || got[0].Chain != want.Chain {
-				t.Fatalf("seed %d: entry %+v came as %+v, %v", seed, want, got, err)
+				t.Fatalf("seed %d: entry %+v was decoded as %+v, %v", seed, want, got, err)
 			}
 			if i > len(h.entries)/2 {
-				compact, whole = compact+len(data), whole+len(h.compact(i, knowsNone))
+				compact, whole = compact+len(data), whole+len(h.compact(i, noKnownEntries))
 			}
 		}
 		if 2*compact > whole {
@@ -94,19 +95,20 @@ func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
 	}
 }
 
+// A receiver that does not know a generator fails instead of guessing the dependencies.
 func TestUnknownGeneratorsAreNoGuess(t *testing.T) {
 	t.Parallel()
 	h, refused := newHistory(1, 30, 300), 0
 	for i, want := range h.entries {
-		if b, err := codec.DecodeBatch(h.compact(i, knowsNone), h.pasts[i]); err != nil || !b.Entries[0].Deps.Equal(want.Deps) {
+		if b, err := codec.DecodeBatch(h.compact(i, noKnownEntries), h.pasts[i]); err != nil || !b.Entries[0].Deps.Equal(want.Deps) {
 			t.Fatalf("a sender that knows no generators wrote %+v as %+v, %v", want, b, err)
 		}
 		data := h.compact(i, h.seenBy)
-		got, err := expanded(data, h.pasts[i], knowsNone)
+		got, err := expandBatch(data, h.pasts[i], noKnownEntries)
 		if err == nil && !got[0].Deps.Equal(want.Deps) {
 			t.Fatalf("a receiver that knows no generators read %+v as %+v", want, got)
 		}
-		if _, plain := codec.DecodeBatch(data, h.pasts[i]); errors.Is(err, errUnknown) != errors.Is(plain, codec.ErrMalformed) {
+		if _, plain := codec.DecodeBatch(data, h.pasts[i]); errors.Is(err, errUnknownGenerator) != errors.Is(plain, codec.ErrMalformed) {
 			t.Fatalf("entry %d: Expand says %v, DecodeBatch %v", i, err, plain)
 		}
 		if err != nil {
@@ -118,14 +120,14 @@ func TestUnknownGeneratorsAreNoGuess(t *testing.T) {
 	}
 }
 
-// TestAGeneratorThatSawMoreIsNotNamed has dependencies that cannot be: the entry goes whole, and arrives as it is.
+// If a generator has dependencies that the entry lacks, which no valid history allows, the entry is sent with its full vector and arrives unchanged.
 func TestAGeneratorThatSawMoreIsNotNamed(t *testing.T) {
 	t.Parallel()
 	h := newHistory(2, 30, 300)
 	more := func(entry clock.Row) (clock.Vector, bool) { return h.deps[entry].With(2, clock.MaxTime), true }
 	for i, want := range h.entries {
-		if got, err := expanded(h.compact(i, more), h.pasts[i], more); err != nil || !got[0].Deps.Equal(want.Deps) {
-			t.Fatalf("entry %+v came as %+v, %v", want, got, err)
+		if got, err := expandBatch(h.compact(i, more), h.pasts[i], more); err != nil || !got[0].Deps.Equal(want.Deps) {
+			t.Fatalf("entry %+v was decoded as %+v, %v", want, got, err)
 		}
 	}
 }
@@ -137,12 +139,12 @@ func FuzzCompactBatch(f *testing.F) {
 		f.Add(h.compact(i, h.seenBy))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		entries, err := expanded(data, h.pasts[last], h.seenBy)
+		entries, err := expandBatch(data, h.pasts[last], h.seenBy)
 		if err != nil {
 			return
 		}
 		b := codec.Batch{Origin: entries[0].Stamp.Origin, After: entries[0].Prev, Entries: entries}
-		again, err := expanded(codec.CompactBatch(&b, h.pasts[last], h.seenBy), h.pasts[last], h.seenBy)
+		again, err := expandBatch(codec.CompactBatch(&b, h.pasts[last], h.seenBy), h.pasts[last], h.seenBy)
 		for i := range entries {
 			if err != nil || !again[i].Deps.Equal(entries[i].Deps) {
 				t.Fatalf("%+v came back as %+v, %v", entries, again, err)

@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// increasing writes the candidates (values that may be the maximum) and the seals (which close it to later writes)
-// of an increasing field. Either may be missing, but not both.
+// increasing encodes the CRDT state of an increase-only field: its candidates for the maximum (Raises) and its seals, which
+// freeze the field against later writes. Each has the hybrid timestamp (stamp) of its write. Either list may be empty, but not
+// both.
 func (w *documentWriter) increasing(s *crdt.Slots) {
 	w.out = AppendUvarint(w.out, uint64(len(s.Raises)))
 	for _, c := range s.Raises {
@@ -35,6 +36,6 @@ func (d *documentReader) increasing(s *crdt.Slots) {
 		s.Seals = append(s.Seals, x)
 	}
 	if len(s.Raises)+len(s.Seals) == 0 {
-		d.Fail("an increasing field with nothing in it")
+		d.Fail("an increasing field has neither candidates nor seals")
 	}
 }

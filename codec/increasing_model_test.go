@@ -7,22 +7,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The part of the model about the increasing field "i", which is compared by its member "amount".
+// increasing is the model's increasing field "i". Like the top bid of an auction, it can only rise, as compared by its member
+// "amount", until a seal closes it to further writes.
 
 var increasing = value.Path{"i"}
 
-// bid lets a write raise the increasing field where it is not sealed. No write may do anything else to it.
+// bid adjusts the new document next so that it either keeps the increasing field or, at random and unless it is sealed, raises
+// it. No other change is allowed.
 func (l *modelLocation) bid(key string, old value.Value, existed bool, next value.Value, exists bool) (value.Value, error) {
 	d, err := l.load(key)
 	if err != nil || !exists {
 		return next, err
 	}
-	present, shows := old.Get("i")
+	present, hasField := old.Get("i")
 	if !existed {
-		present, shows = value.Value{}, false
+		present, hasField = value.Value{}, false
 	}
 	if _, sealed := d.Sealed(increasing); (sealed && existed) || l.w.IntN(3) > 0 {
-		if shows {
+		if hasField {
 			return next.With("i", present), nil
 		}
 		return next.Without("i"), nil
@@ -33,7 +35,7 @@ func (l *modelLocation) bid(key string, old value.Value, existed bool, next valu
 		value.Member{Name: "bidder", Value: number(l.w.IntN(9))})), nil
 }
 
-// seal adds a seal to a write of a document that is there, now and then.
+// seal occasionally adds a seal to an update of an existing document.
 func (l *modelLocation) seal(key string, existed, exists bool, ops []crdt.Op) ([]crdt.Op, error) {
 	d, err := l.load(key)
 	if _, sealed := d.Sealed(increasing); err != nil || sealed || !existed || !exists || l.w.IntN(8) > 0 {
@@ -42,7 +44,7 @@ func (l *modelLocation) seal(key string, existed, exists bool, ops []crdt.Op) ([
 	return append(ops, crdt.Op{Kind: crdt.OpSeal, Path: increasing}), nil
 }
 
-// keepLastOfOrigin forgets all candidates of an origin but the last, as a plain maximum does.
+// keepLastOfOrigin discards all but the last value that each origin (replica) offered for the field, as an ordinary max field does.
 func keepLastOfOrigin(n *crdt.Node) {
 	if n.Slots != nil {
 		list := n.Slots.Raises
@@ -55,7 +57,8 @@ func keepLastOfOrigin(n *crdt.Node) {
 	}
 }
 
-// restMost is how many bytes a record may have beside its text when all is stable. A seal is kept, and what it sealed besides.
+// restMost returns how many bytes of metadata a record may have once all locations have all writes. A sealed record also keeps
+// the seal and the sealed value.
 func restMost(rec []byte) int {
 	if d, err := DecodeDocument(rec); err == nil {
 		if _, sealed := d.Sealed(increasing); sealed {

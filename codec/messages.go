@@ -98,7 +98,7 @@ func (b *MessageReader) Next(m *Message) bool {
 	b.Messages--
 	flags := b.r.Byte()
 	if flags >= messageFlagsEnd {
-		b.r.FailNewer("unknown flags of a message")
+		b.r.FailNewer("unknown flags of a message") // reported as a format of a newer version
 	}
 	*m = Message{JSON: flags&messageJSON != 0}
 	if flags&messageKey != 0 {

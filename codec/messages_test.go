@@ -40,11 +40,11 @@ func TestMessagesComeBack(t *testing.T) {
 		}
 		for n := range len(data) {
 			if _, _, err := readMessages(data[:n]); err == nil {
-				t.Errorf("the first %d of %d bytes were read", n, len(data))
+				t.Errorf("the first %d of %d bytes were accepted", n, len(data))
 			}
 		}
 		if _, _, err := readMessages(append(data, 0)); err == nil {
-			t.Error("a byte too many was read")
+			t.Error("a trailing byte was accepted")
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package codec
 
-// A declared reference between collections can override whether a document is visible, which otherwise follows from its own writes.
+// Whether a document is visible normally follows from its own writes. A foreign key can override ("overrule") that, when one
+// location removes a document while another adds a reference to it. In a record's first byte, recordHidden is the effective
+// visibility, and recordOverruled says that it is the opposite of the document's own state.
 
 // RecordRetained reports whether the document is removed, but shown because others refer to it.
 func RecordRetained(record []byte) bool {

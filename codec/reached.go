@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Checkpoint records which messages of a stream were handled, in terms that are valid at every location: for each origin
-// (incarnation of a location), all messages up to its time in Done, except those in Pending.
+// Checkpoint is a consumer's position in a stream, in a form that is valid at every location. A message is identified by the
+// hybrid timestamp (stamp) of its batch and its index in that batch. All messages that the version vector Done covers are
+// handled, except those in Pending.
 //
 //	checkpoint = version | vector Done | uvarint runs | runs
 //	run     = stamp | uvarint first index | uvarint indexes after it | uvarint failed attempts
@@ -79,8 +80,8 @@ func (r *Checkpoint) find(s clock.Stamp, index uint32) int {
 	return at
 }
 
-// Has reports whether a message was handled, and if not, how many attempts failed.
-func (r *Checkpoint) Has(s clock.Stamp, index uint32) (done bool, failed uint16) {
+// IsHandled reports whether a message was handled, and if not, how many attempts failed.
+func (r *Checkpoint) IsHandled(s clock.Stamp, index uint32) (done bool, failed uint16) {
 	if !r.Done.Covers(s) {
 		return false, 0
 	}
@@ -90,8 +91,8 @@ func (r *Checkpoint) Has(s clock.Stamp, index uint32) (done bool, failed uint16)
 	return true, 0
 }
 
-// HasAll reports whether all messages of a batch were handled.
-func (r *Checkpoint) HasAll(s clock.Stamp) bool {
+// IsBatchHandled reports whether all messages of a batch were handled.
+func (r *Checkpoint) IsBatchHandled(s clock.Stamp) bool {
 	if !r.Done.Covers(s) {
 		return false
 	}

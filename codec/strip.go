@@ -10,17 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// Payloads can be stripped from a log without breaking its chain hashes. The chain hash of a strippable entry covers its body with
-// each payload replaced by a Payload record, which describes the payload and holds its hash. The chain hash is therefore the same
-// with all, some or none of the payloads, and still covers every remaining byte.
+// Payloads can be stripped from a log without breaking its hash chain, in which each entry's hash also covers all earlier
+// entries. The hash of a strippable entry is computed over its body with each payload replaced by a Payload record, which
+// describes the payload and holds its hash. The chain is therefore the same with all, some or none of the payloads, and still
+// covers every remaining byte.
 //
-// Only stream messages and cells (the keys and values of state tables) are payloads. Stripping another kind of change would need a new feature level.
+// Only stream messages and cells (the keys and values of state tables) are payloads. Stripping another kind of change would
+// need a new cluster version (feature level).
 
 // Payload describes a stripped payload. It is the data of a Stripped change.
 type Payload struct {
 	Kind  ChangeKind // of the change before it was stripped
-	Items int        // how many messages there were; 0 for cells
-	Bytes int        // their size
+	Items int        // the number of messages; 0 for cells
+	Bytes int        // the size of the payload
 	Hash  uint64     // xxHash64 of the payload
 }
 
@@ -71,7 +73,7 @@ func appendStrippedIf(dst, body []byte, shouldStrip func(kind ChangeKind, collec
 	for r.Len() > 0 {
 		start := r.off
 		head := r.Byte()
-		if head&changeSame == 0 {
+		if head&changeSame == 0 { // the collection differs from that of the previous change
 			name, changeGeneration = r.Bytes(), r.Uvarint32()
 		}
 		r.Bytes() // the key
@@ -115,10 +117,10 @@ func (r *Reader) skipOps() {
 		switch {
 		case kind == crdt.OpDelta:
 			r.Uvarint()
-		case kind == crdt.OpCount:
+		case kind == crdt.OpCount: // a change of a bounded counter
 			r.Uvarint()
 			r.Byte()
-		case kind == crdt.OpGive:
+		case kind == crdt.OpGive: // a transfer of a bounded counter's escrow
 			r.Uvarint()
 			r.Byte()
 			r.Uvarint()

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// published makes the change of a transaction that publishes some messages.
+// published returns the change that publishes the payloads to a stream.
 func published(stream string, payloads ...string) codec.Change {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(payloads))
 	for _, p := range payloads {
@@ -24,7 +24,8 @@ func published(stream string, payloads ...string) codec.Change {
 	return codec.Change{Kind: codec.Messages, Collection: stream, Generation: 1, Data: batch}
 }
 
-// mixedBodies are bodies with documents and messages, of which those of the streams s0 to s3 can be stripped one by one.
+// mixedBodies generates log entry bodies with documents and messages. The streams s0 to s3 can be stripped one by one;
+// stripping replaces a stream's payloads by a short description, without breaking the log's hash chain.
 func mixedBodies() *rapid.Generator[[]byte] {
 	ops := []crdt.Op{
 		{Kind: crdt.OpInsert, Value: value.Object(value.Member{Name: "a", Value: value.Int(1)})},
@@ -54,8 +55,8 @@ func mixedBodies() *rapid.Generator[[]byte] {
 	})
 }
 
-// chained is a log of strippable entries and others, and its records.
-func chained(t *rapid.T) (log []codec.Entry, records []codec.LogRecord) {
+// drawChainedLog generates a hash-chained log in which some entries are strippable, and its encoded records.
+func drawChainedLog(t *rapid.T) (log []codec.Entry, records []codec.LogRecord) {
 	at, chain, past := clock.Time(0), uint32(0), codec.Past{}
 	for range rapid.IntRange(1, 6).Draw(t, "entries") {
 		e := codec.Entry{Prev: at, Body: mixedBodies().Draw(t, "body"), Strippable: rapid.Bool().Draw(t, "strippable")}
@@ -80,12 +81,12 @@ func chained(t *rapid.T) (log []codec.Entry, records []codec.LogRecord) {
 	return log, records
 }
 
-// TestPayloadsLeaveAndTheChainVerifies strips random streams of random records. What is left is what was there, and the chain hashes are
-// the same; any bit that changes is found.
+// TestPayloadsLeaveAndTheChainVerifies strips random streams from random records. The remaining changes and the chain hashes
+// stay the same, and any flipped bit is detected.
 func TestPayloadsLeaveAndTheChainVerifies(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		log, records := chained(t)
+		log, records := drawChainedLog(t)
 		for i := range records {
 			for stream := range 4 {
 				if !rapid.Bool().Draw(t, "leaves") {
@@ -97,7 +98,7 @@ func TestPayloadsLeaveAndTheChainVerifies(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !stripped && !bytes.Equal(record, records[i].Data) {
-					t.Fatal("a record from which nothing left has changed")
+					t.Fatal("the record changed although nothing was stripped")
 				}
 				records[i].Data = record
 				if again, twice, err := codec.StripRecord(records[i].Time, record, name, 1); twice || err != nil || !bytes.Equal(again, record) {
@@ -117,30 +118,30 @@ func TestPayloadsLeaveAndTheChainVerifies(t *testing.T) {
 			if b.Entries[i].Chain != log[i].Chain || b.Entries[i].Strippable != log[i].Strippable {
 				t.Fatalf("%+v\nbecame\n%+v", log[i], b.Entries[i])
 			}
-			sameButForPayloads(t, &log[i], &b.Entries[i])
+			wantEqualExceptPayloads(t, &log[i], &b.Entries[i])
 		}
 		at := rapid.IntRange(0, len(data)-1).Draw(t, "byte")
 		bad := bytes.Clone(data)
 		bad[at] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		if b, err := codec.DecodeBatch(bad, codec.Past{}); err == nil && b.Origin == origin && b.After == 0 && b.Follows(0) {
-			t.Fatalf("byte %d of %x may change unseen", at, data)
+			t.Fatalf("byte %d of %x can change undetected", at, data)
 		}
 	})
 }
 
-// sameButForPayloads compares an entry with one from which payloads have left.
-func sameButForPayloads(t *rapid.T, was, is *codec.Entry) {
-	before, err := codec.DecodeChanges(was.Body)
+// wantEqualExceptPayloads compares an entry with its stripped form.
+func wantEqualExceptPayloads(t *rapid.T, original, stripped *codec.Entry) {
+	before, err := codec.DecodeChanges(original.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := codec.DecodeChanges(is.Body)
+	after, err := codec.DecodeChanges(stripped.Body)
 	if err != nil || len(after) != len(before) {
 		t.Fatalf("%d changes became %d, %v", len(before), len(after), err)
 	}
 	for i := range before {
 		a, b := before[i], after[i]
-		if b.Kind == codec.Stripped && was.Strippable {
+		if b.Kind == codec.Stripped && original.Strippable {
 			p, err := codec.DecodePayload(b.Data)
 			messages, _, _ := codec.CheckMessages(a.Data)
 			if err != nil || p.Kind != a.Kind || p.Items != messages || p.Bytes != len(a.Data) {
@@ -154,21 +155,21 @@ func sameButForPayloads(t *rapid.T, was, is *codec.Entry) {
 	}
 }
 
-// TestLocalPayloadsLeave strips what no other location ever gets, which no chain hash covers.
+// Payloads of local streams can always be stripped, because they are not replicated and no chain hash covers them.
 func TestLocalPayloadsLeave(t *testing.T) {
 	t.Parallel()
 	e := codec.Entry{Stamp: clock.Stamp{Time: 9, Origin: origin}, Prev: 5, Body: codec.AppendChanges(nil, []codec.Change{published("s", "for all")}),
 		Local: codec.AppendChanges(nil, []codec.Change{published("own", "for here")})}
 	data := codec.AppendLogRecord(nil, &e, codec.Past{}, true)
 	if _, stripped, err := codec.StripRecord(9, data, "s", 1); stripped || err != nil {
-		t.Errorf("a payload left an entry that is not strippable, %v", err)
+		t.Errorf("a payload was stripped from an entry that is not strippable, %v", err)
 	}
 	record, stripped, err := codec.StripRecord(9, data, "own", 1)
 	if !stripped || err != nil || bytes.Contains(record, []byte("for here")) || !bytes.Contains(record, []byte("for all")) {
 		t.Errorf("stripped %v, %v: %q", stripped, err, record)
 	}
 	if _, stripped, err := codec.StripRecord(9, data, "own", 2); stripped || err != nil {
-		t.Errorf("a payload of another generation left, %v", err)
+		t.Errorf("a payload of another generation was stripped, %v", err)
 	}
 	if _, _, err := codec.StripRecord(9, []byte{0xf0}, "s", 1); !errors.Is(err, codec.ErrNewer) {
 		t.Errorf("a record of version 15: %v", err)
@@ -196,7 +197,7 @@ func TestEarlierRecordsVerify(t *testing.T) {
 		e := &b.Entries[i]
 		record := codec.AppendLogRecord(nil, e, past, false)
 		if _, stripped, err := codec.StripRecord(e.Stamp.Time, record, "s", 1); stripped || err != nil {
-			t.Errorf("its payload left, %v", err)
+			t.Errorf("a payload was stripped from an old record, %v", err)
 		}
 		records, past = append(records, codec.LogRecord{Time: e.Stamp.Time, Data: record}), e.Past()
 	}

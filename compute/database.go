@@ -26,7 +26,8 @@ type Database interface {
 	consumer.Database
 	// Transact runs do in a transaction that is charged to the tenant. It runs do again after a write conflict.
 	Transact(ctx context.Context, options TxOptions, do func(context.Context, Tx) error) error
-	// CallAction calls the action options.As, and acknowledges the messages after it has succeeded.
+	// CallAction calls options.As, which is an action: a function that runs its own transactions. It acknowledges options.Acks
+	// after the call has succeeded.
 	CallAction(ctx context.Context, options TxOptions, call Invocation) error
 	// Publish publishes messages in a transaction of their own.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
@@ -40,9 +41,9 @@ type Database interface {
 	AwaitSecondCopy(ctx context.Context, commits clock.Vector) error
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
-	// Turn waits for a CPU slot of the tenant, for work outside of Transact. end releases the slot; its argument is the CPU time
+	// AcquireCPU waits for a CPU slot of the tenant, for work outside of Transact. end releases the slot; its argument is the CPU time
 	// that the caller has already charged through turn.
-	Turn(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	AcquireCPU(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 }
 
 // TxOptions configure a transaction.
@@ -69,7 +70,7 @@ type Invocation struct {
 	Message string      // identifies the message in its fabric, at all locations
 	Event   []byte      // JSON
 	Trigger value.Value // the value that the function sees as its trigger property
-	Depth   int         // of the messages that the function publishes; see consumer.Depth
+	Depth   int         // the chain depth of the messages that the function publishes; see consumer.Depth
 	Subject string      // the person whom the message is about, for erasure; may be empty
 }
 
@@ -77,14 +78,14 @@ type Invocation struct {
 type Env struct {
 	Fabric     *fabric.Fabric
 	Tenant     string
-	Name       string // of the fabric
+	Name       string // the fabric's name
 	Location   string
 	DB         Database
 	Streams    *partition.Coordinator
 	HTTP       *requests.Sender
 	Sandbox    program.Runner
-	Deliveries *requests.History // of this fabric
-	Traffic    *Traffic          // of the pipelines of this fabric
+	Deliveries *requests.History // this fabric's recent outgoing HTTP requests
+	Traffic    *Traffic          // read and write counts of this fabric's pipelines
 	Clock      env.Clock
 	Rand       env.Rand
 	Log        *slog.Logger
@@ -93,8 +94,8 @@ type Env struct {
 	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
 }
 
-// Loggable returns the part of a message's error that may go to the server log. In a region that is only the error code,
-// because personal data could not be erased from that log.
+// Loggable returns the part of a message's error that may go to the server log. In a region (a geo-partition, which may hold
+// personal data) that is only the error code, because personal data could not be erased from that log.
 func (e Env) Loggable(err error) any {
 	if e.Fabric.Scope.Region != "" {
 		return errcode.From(err).Code

@@ -21,11 +21,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// outboxTest is a region with one member, and its parent with the collection totals.
+// outboxTest tests exports: rows that a region (a child fabric) queues in an outbox and sends to its parent. The region eu has
+// one location, and the parent has the collection totals.
 type outboxTest struct {
 	*testing.T
 	parent, eu *fabric.Fabric
-	outside    region.Policy
+	outside    region.Policy // which data may leave the region
 }
 
 func (o *outboxTest) must(err error) {
@@ -58,25 +59,25 @@ func (o *outboxTest) write(f *fabric.Fabric, w fabric.Write) {
 	o.must(err)
 }
 
-func (o *outboxTest) add(owner string, content export.Content, docs ...string) {
+func (o *outboxTest) enqueue(owner string, content export.Content, docs ...string) {
 	for i, doc := range docs {
-		w, err := export.NewQueue(o.eu, export.Owner{Kind: export.Pipeline, Name: owner}, uint64(100-i)).Add(export.Row{Content: content, Target: "totals", Table: true, Value: doc})
+		w, err := export.NewQueue(o.eu, export.Owner{Kind: export.Pipeline, Name: owner}, uint64(100-i)).Add(export.Row{Content: content, Target: "totals", ToCollection: true, Value: doc})
 		o.must(err)
 		o.write(o.eu, w)
 	}
 }
 
 func (o *outboxTest) sender() *export.Sender {
-	alone := func(context.Context, clock.Vector) error { return nil }
-	return &export.Sender{Fabric: o.eu, ID: "eu1", Location: "fra", Clock: env.RealClock(), AwaitCopy: alone,
-		Region: func() region.Region { return region.Region{Name: "eu", Outside: o.outside} },
-		Exists: func(owner export.Owner) (bool, error) { return owner.Name != "dropped", nil },
+	skipAwaitCopy := func(context.Context, clock.Vector) error { return nil }
+	return &export.Sender{Fabric: o.eu, ID: "eu1", Location: "fra", Clock: env.RealClock(), AwaitCopy: skipAwaitCopy,
+		Region:      func() region.Region { return region.Region{Name: "eu", Outside: o.outside} },
+		OwnerExists: func(owner export.Owner) (bool, error) { return owner.Name != "dropped", nil },
 		Send: func(ctx context.Context, b *export.Batch) (export.Position, error) {
-			return export.Receive(ctx, o.parent, b, alone)
+			return export.Receive(ctx, o.parent, b, skipAwaitCopy)
 		}}
 }
 
-// drain runs a new sender, as after a restart.
+// drain runs a new sender, as after a restart, until it has nothing more to send.
 func (o *outboxTest) drain() {
 	var err error
 	for s, more := o.sender(), true; more; o.must(err) {
@@ -84,7 +85,7 @@ func (o *outboxTest) drain() {
 	}
 }
 
-func (o *outboxTest) want(f *fabric.Fabric, collection string, want int64) {
+func (o *outboxTest) wantRowCount(f *fabric.Fabric, collection string, want int64) {
 	o.Helper()
 	v := f.View()
 	defer func() { _ = v.Close() }()
@@ -94,12 +95,13 @@ func (o *outboxTest) want(f *fabric.Fabric, collection string, want int64) {
 	}
 }
 
+// Each row arrives exactly once despite a lost request, a lost reply or a competing sender.
 func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		lost, rows := errcode.Fail(errcode.RegionUnreachable, "lost"), int64(0)
 		for _, fault := range []string{"rival", "request", "reply", "rival"} {
-			o.add("p", export.Content{}, `{}`, `{}`)
+			o.enqueue("p", export.Content{}, `{}`, `{}`)
 			s := o.sender()
 			send := s.Send
 			s.Send = func(ctx context.Context, b *export.Batch) (export.Position, error) {
@@ -120,8 +122,8 @@ func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
 			}
 			o.drain()
 			rows += 2
-			o.want(o.parent, "totals", rows)
-			o.want(o.eu, reserved.Exports, 0)
+			o.wantRowCount(o.parent, "totals", rows)
+			o.wantRowCount(o.eu, reserved.Exports, 0)
 		}
 	})
 }
@@ -130,24 +132,25 @@ func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		o.outside = region.Aggregates
-		o.add("dropped", export.Content{}, `{}`, `{}`)
-		o.add("raw", export.Content{}, `{"_key":"k","n":1}`, `{"_key":"no key"}`, `{"_key":"k","n":2}`, `{"_key":"k","n":3}`)
-		o.add("sums", export.Content{Totals: true}, `{}`)
+		o.enqueue("dropped", export.Content{}, `{}`, `{}`)
+		o.enqueue("raw", export.Content{}, `{"_key":"k","n":1}`, `{"_key":"no key"}`, `{"_key":"k","n":2}`, `{"_key":"k","n":3}`)
+		o.enqueue("sums", export.Content{AggregatesOnly: true}, `{}`)
 		o.drain()
-		o.want(o.parent, "totals", 1)
-		o.want(o.eu, reserved.Exports, 4)
-		o.want(o.eu, "dropped-faults", 2)
+		o.wantRowCount(o.parent, "totals", 1)
+		o.wantRowCount(o.eu, reserved.Exports, 4)
+		o.wantRowCount(o.eu, "dropped-faults", 2)
 		o.outside = region.Forward
 		o.drain()
-		o.want(o.parent, "totals", 2)
-		o.want(o.eu, "raw-faults", 1)
+		o.wantRowCount(o.parent, "totals", 2)
+		o.wantRowCount(o.eu, "raw-faults", 1)
 		if d, _, _ := o.parent.Get(o.Context(), "totals", "eu:k"); string(d.Text) != `{"n":3}` {
 			o.Errorf("the last row is %s", d.Text)
 		}
 	})
 }
 
-// TestExportReadsVersion1 also has another member take over.
+// TestExportReadsVersion1 reads rows and a cursor in format version 1. The cursor names another location as the sender, so this
+// one also has to take over.
 func TestExportReadsVersion1(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
@@ -160,11 +163,12 @@ func TestExportReadsVersion1(t *testing.T) {
 		ctx, cancel := context.WithTimeout(o.Context(), 15*time.Second)
 		defer cancel()
 		o.sender().Run(ctx)
-		o.want(o.parent, "totals", 1)
-		o.want(o.eu, reserved.Exports, 0)
+		o.wantRowCount(o.parent, "totals", 1)
+		o.wantRowCount(o.eu, reserved.Exports, 0)
 	})
 }
 
+// A region removes an obsolete subscription only once the drop in the parent is stable, that is, all locations have it.
 func TestSweepWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
@@ -182,7 +186,7 @@ func TestSweepWaitsForAllMembers(t *testing.T) {
 		o.parent.SetStable(o.parent.Seen())
 		time.Sleep(time.Minute)
 		if removed.Load() != 1 {
-			o.Fatal("the subscription stays")
+			o.Fatal("the subscription was not removed exactly once")
 		}
 	})
 }

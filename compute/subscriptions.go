@@ -12,7 +12,8 @@ import (
 // SubscriptionID identifies a subscription in a fabric.
 type SubscriptionID struct{ Stream, Name string }
 
-// StoredSubscriptions lists the local and global subscriptions whose names have a prefix.
+// StoredSubscriptions lists the subscriptions whose names have a prefix: this location's own (View.Positions), and those that
+// all locations share (partition.Each).
 func (e Env) StoredSubscriptions(prefix string) (out []SubscriptionID, err error) {
 	v := e.Fabric.View()
 	defer func() { _ = v.Close() }()

@@ -19,9 +19,9 @@ import (
 type Task struct {
 	Name    string // unique among the tasks of a supervisor
 	Version any    // comparable; a task with another version replaces the running one
-	// Run works until the context ends, or returns nil when it is finished. After an error the supervisor restarts it with backoff. That error
-	// is the status of the task until Run calls healthy.
-	Run func(ctx context.Context, healthy func()) error
+	// Run works until the context ends, or returns nil when it is finished. After an error the supervisor restarts it with backoff.
+	// Status reports that error until Run calls clearFailure.
+	Run func(ctx context.Context, clearFailure func()) error
 	// Cleanup, unless nil, removes what the task has stored, once its name and version are no longer listed. The first attempt precedes the
 	// start of new tasks. A failed one is repeated until the task is listed again. Cleanup does not run when the supervisor stops.
 	Cleanup func(ctx context.Context) error
@@ -104,7 +104,7 @@ func (s *Supervisor) Run(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	wake <- struct{}{} // for the first listing
 	defer s.cfg.Fabric.Observers().Watch(s.cfg.Definitions, wake)()
-	if s.cfg.Fabric.Scope.Region != "" {
+	if s.cfg.Fabric.Scope.Region != "" { // a region is a child fabric, whose definitions are stored in its parent
 		var watch sync.WaitGroup
 		defer watch.Wait()
 		watch.Go(func() { scope.WatchParent(ctx, s.cfg.Clock, s.cfg.Fabric, s.cfg.Definitions, wake) })
@@ -206,11 +206,11 @@ func (s *Supervisor) start(ctx context.Context, task Task) {
 	s.mu.Lock()
 	s.running[t.Name] = t
 	s.mu.Unlock()
-	healthy := func() { t.failure.Store(nil) }
+	clearFailure := func() { t.failure.Store(nil) }
 	go func() {
 		defer close(t.done)
-		Retry(ctx, s.cfg.Clock, s.cfg.Backoff, func(ctx context.Context) error { return t.Run(ctx, healthy) }, func(err error) { s.recordFailure(t, err) })
-		healthy()
+		Retry(ctx, s.cfg.Clock, s.cfg.Backoff, func(ctx context.Context) error { return t.Run(ctx, clearFailure) }, func(err error) { s.recordFailure(t, err) })
+		clearFailure()
 	}()
 }
 
@@ -220,6 +220,6 @@ func (s *Supervisor) recordFailure(t *runningTask, err error) {
 		return
 	}
 	if last := t.failure.Swap(&err); last == nil || (*last).Error() != err.Error() {
-		s.cfg.Log.Warn("a "+s.cfg.Kind+" waits", s.cfg.Kind, t.Name, "error", err)
+		s.cfg.Log.Warn("a "+s.cfg.Kind+" has failed and will be restarted", s.cfg.Kind, t.Name, "error", err)
 	}
 }

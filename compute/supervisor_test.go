@@ -115,11 +115,11 @@ func (x *fixture) tasks(context.Context) (tasks []compute.Task, err error) {
 	err = v.Each(definitions, "", false, func(d fabric.Document) bool {
 		version, _ := value.Lazy(d.Text).Get("version")
 		id := fmt.Sprint(d.Key, version)
-		run := func(ctx context.Context, healthy func()) error {
+		run := func(ctx context.Context, clearFailure func()) error {
 			if err := x.record("start " + id); err != nil {
 				return err
 			}
-			healthy()
+			clearFailure()
 			<-ctx.Done()
 			return x.record("stop " + id)
 		}

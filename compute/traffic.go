@@ -36,9 +36,9 @@ type Connection struct {
 }
 
 // HideCounts clears the metrics of the streams and collections that are not visible.
-func HideCounts(connections []Connection, visible func(name string) bool) {
+func HideCounts(connections []Connection, isVisible func(name string) bool) {
 	for i, c := range connections {
-		if (c.Kind == KindStream || c.Kind == KindCollection) && !visible(c.Name) {
+		if (c.Kind == KindStream || c.Kind == KindCollection) && !isVisible(c.Name) {
 			connections[i] = Connection{Endpoint: c.Endpoint}
 		}
 	}
@@ -47,7 +47,7 @@ func HideCounts(connections []Connection, visible func(name string) bool) {
 // Bounds of a Traffic.
 const (
 	maxTrafficWorkers   = 2000 // at this size most entries belong to dropped workers, so all counts are reset
-	maxTrafficEndpoints = 256  // of one worker
+	maxTrafficEndpoints = 256  // per worker
 )
 
 // Traffic counts in memory what functions or pipelines read and write. The zero value is empty. It is safe for concurrent use.

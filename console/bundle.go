@@ -13,10 +13,9 @@ import (
 	esbuild "github.com/evanw/esbuild/pkg/api"
 )
 
-// The frame (app/main.js, the shell around all pages) and each page (page.js)
-// are bundled with the modules of their folder that they import, so that each is
-// one request and not forty. The modules of app that only pages import are one
-// more bundle (app/parts.js), for which the frame does not wait.
+// The frame (app/main.js, the shell around all pages) and each page (page.js) are bundled with the modules of their folder that
+// they import, so that each loads in one request instead of forty. The modules of app that only pages import form one more
+// bundle (app/parts.js), which the frame does not wait for.
 //
 // esbuild's own code splitting would emit a chunk for every combination of
 // pages that share a module. Instead, each module is assigned to one bundle,
@@ -101,7 +100,7 @@ func (f *folder) bundle(files map[string]*file) error {
 	} else {
 		f.assignBundle(f.path + "/page.js")
 	}
-	types := kinds()
+	types := kinds() // content types, by file extension
 	for name, m := range f.modules {
 		if f.contains(name) && m.entry != name {
 			f.outputs[name] = newFile([]byte(f.facade(name)), types[".js"])
@@ -151,10 +150,10 @@ func (f *folder) scan() error {
 // run in a worker.
 func (f *folder) assignBundle(entry string) {
 	members, unbundled := map[string]bool{}, map[string]bool{}
-	f.collect(entry, members)
+	f.collectImports(entry, members)
 	for name := range f.modules {
 		if strings.HasSuffix(name, "worker.js") || slices.Contains(sharedModules, name) {
-			f.collect(name, unbundled)
+			f.collectImports(name, unbundled)
 		}
 	}
 	for name := range members {
@@ -164,14 +163,14 @@ func (f *folder) assignBundle(entry string) {
 	}
 }
 
-// collect adds a module and its transitive static imports within the folder to a set.
-func (f *folder) collect(name string, set map[string]bool) {
+// collectImports adds a module and its transitive static imports within the folder to a set.
+func (f *folder) collectImports(name string, set map[string]bool) {
 	if f.modules[name] == nil || set[name] || !f.contains(name) {
 		return
 	}
 	set[name] = true
 	for _, target := range f.modules[name].imports {
-		f.collect(target, set)
+		f.collectImports(target, set)
 	}
 }
 

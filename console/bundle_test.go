@@ -32,8 +32,8 @@ func bundle(files map[string]*file) (map[string]*file, error) {
 	return out, nil
 }
 
-// requests lists the files that a browser must load before f runs.
-func requests(f *file) []string {
+// staticImports lists the files that a browser must load before f runs.
+func staticImports(f *file) []string {
 	var out []string
 	for _, m := range regexp.MustCompile(`(?m)(?:^import|from) ["']/console/([^"']+)["'];?$`).FindAllSubmatch(f.content, -1) {
 		out = append(out, string(m[1]))
@@ -42,8 +42,8 @@ func requests(f *file) []string {
 	return slices.Compact(out)
 }
 
-// TestBundleConsole checks that the real frame is one request, that no page loads
-// another, and that every location serves the same frame.
+// TestBundleConsole checks that the console's frame (the application shell) loads in one request, that no page imports another,
+// and that builds are reproducible, so that every location serves the same frame.
 func TestBundleConsole(t *testing.T) {
 	t.Parallel()
 	files, err := load(embedded)
@@ -58,7 +58,7 @@ func TestBundleConsole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := requests(first["app/main.js"]); len(got) > 0 {
+	if got := staticImports(first["app/main.js"]); len(got) > 0 {
 		t.Errorf("the first view also waits for %v", got)
 	}
 	for name, f := range first {
@@ -68,7 +68,7 @@ func TestBundleConsole(t *testing.T) {
 		if path.Ext(name) != ".js" {
 			continue
 		}
-		for _, target := range requests(f) {
+		for _, target := range staticImports(f) {
 			if files[target] == nil {
 				t.Errorf("%s imports %s, which does not exist", name, target)
 			}
@@ -131,7 +131,7 @@ func TestBundleAssignment(t *testing.T) {
 		"pages/query/layout-worker.js": "pages/query/calculation.js",
 		"pages/two/page.js":            "pages/query/schema.js",
 	} {
-		if got := strings.Join(requests(out[name]), " "); got != want {
+		if got := strings.Join(staticImports(out[name]), " "); got != want {
 			t.Errorf("%s requests %q, want %q", name, got, want)
 		}
 	}

@@ -45,7 +45,7 @@ func (r Rights) Of(side Sides) int64 {
 type BoundedCounter struct {
 	Path   value.Path
 	Sum    int64    // the value, in units of 10^-scale
-	Rights []Rights // sorted by origin; a transaction without a stamp has origin 0, as in Pending
+	Rights []Rights // sorted by origin; an uncommitted transaction, whose stamp is Pending, has origin 0
 }
 
 // isZero reports whether the state equals that of a counter that was never changed.
@@ -111,7 +111,8 @@ func (d *Document) counterAt(path value.Path) *BoundedCounter {
 	return &d.bounded[i]
 }
 
-// account adds an operation to the state of its counter. Sums wrap around, as those of other counters do.
+// account applies a change (OpCount) or a transfer of rights by origin o to the state of its counter. Sums wrap around, as
+// those of other counters do.
 func (d *Document) account(o clock.Origin, op *Op) {
 	b := d.counterAt(op.Path)
 	from := b.rightsOf(o)
@@ -144,8 +145,8 @@ func (m *merge) markCounted(n *Node) {
 	n.Counted, n.Stamp = true, m.stamp
 }
 
-// CountFromHidden corrects the operations of Difference for this document. Difference sees only visible values, but a hidden
-// bounded counter may be non-zero. old and existed are the arguments that Difference was given.
+// CountFromHidden corrects the deltas that Difference computed for this document. Difference sees only visible values, but the
+// bounded counter of a removed field may still be non-zero. old and existed are the arguments that Difference was given.
 func (d *Document) CountFromHidden(old value.Value, existed bool, ops []Op, decls Declarations) {
 	for i := range ops {
 		if ops[i].Kind != OpCount {

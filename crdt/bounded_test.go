@@ -10,10 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// countedHere stands in the specification for what a bounded counter shows.
+// countedHere stands for the value of a bounded counter in the specification, the tests' reference model.
 var countedHere = value.String("the bounded counter")
 
-// counter is the state of a bounded counter as the specification has it: every operation counts, whatever was cleared.
+// counter computes the expected state of a bounded counter: its sum, and each replica's rights (escrow), by which it may move
+// the counter on its own. Every operation counts, even if the field was cleared.
 func (h history) counter(path value.Path) BoundedCounter {
 	out := BoundedCounter{Path: path}
 	for o := range clock.Origin(4) {
@@ -58,9 +59,9 @@ func (r *replica) rightsAddUp() error {
 	return nil
 }
 
-const bounded = `{"stock":{"type":"counter","min":0},"o.n":{"type":"counter","min":-1,"max":2.5,"scale":1}}`
+const boundedDeclarations = `{"stock":{"type":"counter","min":0},"o.n":{"type":"counter","min":-1,"max":2.5,"scale":1}}`
 
-// put writes a document over what is there, as a transaction without a stamp does.
+// put replaces the content of d with text, as a local write does, and returns the operations. An empty text removes the document.
 func put(t *testing.T, d *Document, text string, decls Declarations) []Op {
 	t.Helper()
 	old, existed := d.View(decls)
@@ -84,9 +85,11 @@ func put(t *testing.T, d *Document, text string, decls Declarations) []Op {
 	return ops
 }
 
+// A bounded counter keeps its sum when its document is removed. Fold, which discards merge metadata, may delete the document
+// only once the counter is back in its initial state.
 func TestBoundedCounterOutlivesItsDocument(t *testing.T) {
 	t.Parallel()
-	decls, d := declare(t, bounded), New()
+	decls, d := declare(t, boundedDeclarations), New()
 	all := clock.VectorOf(clock.Row{Origin: 1, Time: 1 << 40})
 	for _, c := range []struct {
 		text  string
@@ -108,13 +111,13 @@ func TestBoundedCounterOutlivesItsDocument(t *testing.T) {
 	put(t, d, `{"stock":0}`, decls)
 	put(t, d, ``, decls)
 	if !d.Fold(all, decls) {
-		t.Error("a removed document is kept although its counter is as if never changed")
+		t.Error("a removed document is kept although its counter is back in its initial state")
 	}
 }
 
 func TestConcurrentFirstInsertsAddUp(t *testing.T) {
 	t.Parallel()
-	decls, d := declare(t, bounded), New()
+	decls, d := declare(t, boundedDeclarations), New()
 	for o := range clock.Origin(2) {
 		ops, err := Difference(value.Value{}, false, parse(t, `{"stock":500,"o":{"n":0.5}}`), true, decls)
 		if err != nil {
@@ -133,7 +136,7 @@ func TestConcurrentFirstInsertsAddUp(t *testing.T) {
 
 func TestDeclarationsOfBounds(t *testing.T) {
 	t.Parallel()
-	decls := declare(t, bounded)
+	decls := declare(t, boundedDeclarations)
 	if b := decls.At(value.Path{"o", "n"}).Bounds; b != (Bounds{Sides: Down | Up, Min: -10, Max: 25}) || b.Initial() != (Rights{Down: 10, Up: 25}) {
 		t.Errorf("read as %+v", b)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestExpiryClearsWhatItHasSeen merges an expiry and an insert that do not know of each other, in both orders.
+// An expiry removes only the writes that causally precede it. A concurrent insert survives, in either merge order.
 func TestExpiryClearsWhatItHasSeen(t *testing.T) {
 	t.Parallel()
 	type step struct {
@@ -22,8 +22,8 @@ func TestExpiryClearsWhatItHasSeen(t *testing.T) {
 	insert := step{clock.Stamp{Time: 7, Origin: 2}, seen, Op{Kind: OpInsert, Value: object(2)}}
 	for name, c := range map[string]struct {
 		steps   []step
-		shows   bool
-		touched clock.Stamp
+		visible bool
+		touched clock.Stamp // the stamp of the last write
 	}{
 		"alone":         {[]step{expire}, false, first},
 		"expiry first":  {[]step{expire, insert}, true, insert.stamp},
@@ -37,9 +37,9 @@ func TestExpiryClearsWhatItHasSeen(t *testing.T) {
 				t.Fatalf("%s: %v %v", name, losses, err)
 			}
 		}
-		v, shows := d.View(Declarations{})
-		if shows != c.shows || shows && !value.Identical(v, object(2)) || d.Touched() != c.touched {
-			t.Errorf("%s: shows %v %s, touched by %s", name, shows, value.AppendJSON(nil, v), d.Touched())
+		v, visible := d.View(Declarations{})
+		if visible != c.visible || visible && !value.Identical(v, object(2)) || d.Touched() != c.touched {
+			t.Errorf("%s: shows %v %s, touched by %s", name, visible, value.AppendJSON(nil, v), d.Touched())
 		}
 	}
 	if _, err := New().Merge(first, nil, Op{Kind: OpExpire, Path: value.Path{"a"}}, nil); err == nil {

@@ -77,7 +77,8 @@ func (m *merge) seal(n *Node) {
 	slices.SortFunc(s.Seals, compareSeals)
 }
 
-// refuseSealed fails a local transaction that changes a field which is sealed here, and reports whether it did.
+// refuseSealed fails an uncommitted local transaction (its stamp is Pending) that changes a field which an earlier transaction
+// has sealed, and reports whether it did.
 func (m *merge) refuseSealed(s *Slots) bool {
 	if m.stamp != Pending || len(s.Seals) == 0 || s.Seals[0].Stamp == Pending {
 		return false
@@ -88,7 +89,7 @@ func (m *merge) refuseSealed(s *Slots) bool {
 	return true
 }
 
-// clearSeals removes the seals that the merged operation has seen.
+// clearSeals removes the seals that happened before the operation being merged.
 func (m *merge) clearSeals(list []Seal) []Seal {
 	return slices.DeleteFunc(list, func(s Seal) bool { return m.seen(s.Stamp) })
 }
@@ -100,7 +101,8 @@ func (s *Slots) eligible() []Candidate {
 	})
 }
 
-// highest returns the value of an increasing field. The field is absent if it was sealed before any raise.
+// highest returns the value of an increasing field: the best of the eligible candidates and of base, the value assigned at
+// stamp. The field is absent if it was sealed before any raise.
 func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *Slots) (value.Value, bool) {
 	if present && len(s.Seals) > 0 && s.Seals[0].excludes(stamp) {
 		base, present = value.Value{}, false
@@ -150,7 +152,7 @@ func (n *Node) foldIncreasing(decl *declared) bool {
 	if len(s.Seals) > 0 {
 		rest = &Slots{Seals: []Seal{{At: s.Seals[0].At}}}
 	}
-	shown, present := n.show(decl)
+	shown, present := n.show(decl) // the value that readers see
 	switch {
 	case !present:
 		n.setRegister(Absent, value.Value{})

@@ -8,7 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func increasing(t *testing.T, path string, by string) Declarations {
+// declareIncreasing adds an increasing field at path to the declarations of allTypes. Such a field can only be raised, like a
+// top bid. If it holds objects, by names the member to compare.
+func declareIncreasing(t *testing.T, path string, by string) Declarations {
 	t.Helper()
 	at, err := value.ParsePath(path)
 	if err != nil {
@@ -23,7 +25,7 @@ func increasing(t *testing.T, path string, by string) Declarations {
 
 func TestOnlyRaisesAreWritten(t *testing.T) {
 	t.Parallel()
-	decls := increasing(t, "lot.highest", "amount")
+	decls := declareIncreasing(t, "lot.highest", "amount")
 	for _, c := range []struct {
 		old, new string
 		removes  bool
@@ -40,8 +42,8 @@ func TestOnlyRaisesAreWritten(t *testing.T) {
 			t.Errorf("%s over %s: %v", c.new, c.old, err)
 		}
 	}
-	var odd *NotExpressible
-	if _, err := Difference(parse(t, `{}`), true, parse(t, `{"lot":{"highest":8}}`), true, decls); !errors.As(err, &odd) {
+	var notExpressible *NotExpressible
+	if _, err := Difference(parse(t, `{}`), true, parse(t, `{"lot":{"highest":8}}`), true, decls); !errors.As(err, &notExpressible) {
 		t.Errorf("a number where objects are compared: %v", err)
 	}
 	for _, c := range [][2]string{{`{"lot":{"highest":{"amount":5}}}`, `{"lot":{"highest":{"amount":6}}}`}, {`{"lot":{}}`, `{"lot":{"highest":{"amount":6}}}`}} {
@@ -63,10 +65,10 @@ func stamp(ms int64, o clock.Origin) clock.Stamp {
 	return clock.Stamp{Time: clock.TimeOf(ms), Origin: o}
 }
 
-// TestSealCountsByTime bids twice at one location and seals at another, between the two.
+// A seal closes an increasing field. The earliest seal wins, and only raises with earlier timestamps count, whatever their order of arrival.
 func TestSealCountsByTime(t *testing.T) {
 	t.Parallel()
-	path, decls := value.Path{"level"}, increasing(t, "level", "")
+	path, decls := value.Path{"level"}, declareIncreasing(t, "level", "")
 	d := New()
 	merge := func(ms int64, o clock.Origin, kind OpKind, path value.Path, v value.Value) {
 		t.Helper()
@@ -74,7 +76,7 @@ func TestSealCountsByTime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	shows := func(want string) {
+	wantView := func(want string) {
 		t.Helper()
 		if v, _ := d.View(decls); string(value.AppendJSON(nil, v)) != want {
 			t.Errorf("shows %s, want %s", value.AppendJSON(nil, v), want)
@@ -84,30 +86,31 @@ func TestSealCountsByTime(t *testing.T) {
 	merge(10, 1, OpRaise, path, value.Int(3))
 	merge(20, 1, OpRaise, path, value.Int(7))
 	merge(30, 2, OpSeal, path, value.Value{})
-	shows(`{"level":7}`)
+	wantView(`{"level":7}`)
 	merge(15, 3, OpSeal, path, value.Value{})
-	shows(`{"level":3}`)
+	wantView(`{"level":3}`)
 	merge(12, 2, OpRaise, path, value.Int(4))
-	shows(`{"level":4}`)
+	wantView(`{"level":4}`)
 	stable := clock.VectorOf(clock.Row{Origin: 1, Time: clock.TimeOf(99)}, clock.Row{Origin: 2, Time: clock.TimeOf(99)}, clock.Row{Origin: 3, Time: clock.TimeOf(99)})
 	d.Fold(stable, decls)
-	shows(`{"level":4}`)
+	wantView(`{"level":4}`)
 	seal, sealed := d.Sealed(path)
 	if !sealed || seal.At != clock.TimeOf(15) || !seal.Stamp.IsZero() || len(d.root.Children) != 1 || len(d.root.Children[0].Node.Slots.Raises) != 0 {
-		t.Errorf("at rest: sealed %v %v, %+v", seal, sealed, d.root)
+		t.Errorf("after Fold: sealed %v %v, %+v", seal, sealed, d.root)
 	}
 	for _, kind := range []OpKind{OpRaise, OpSeal} {
 		var refused *SealedError
 		if _, err := d.Merge(Pending, nil, Op{Kind: kind, Path: path, Value: value.Int(9)}, nil); !errors.As(err, &refused) || refused.At != clock.TimeOf(15) {
-			t.Errorf("%v of what is sealed: %v", kind, err)
+			t.Errorf("%v on a sealed field: %v", kind, err)
 		}
 	}
 }
 
-// TestMaximumBecomesIncreasing declares a plain maximum as increasing while candidates for it are under way.
+// A max field is redeclared as increasing while writes to it are still replicating. The largest value wins, before and after
+// Fold discards the merge metadata.
 func TestMaximumBecomesIncreasing(t *testing.T) {
 	t.Parallel()
-	path, decls := value.Path{"level"}, increasing(t, "level", "")
+	path, decls := value.Path{"level"}, declareIncreasing(t, "level", "")
 	for _, folds := range []bool{false, true} {
 		d := New()
 		for _, op := range []struct {
@@ -128,7 +131,7 @@ func TestMaximumBecomesIncreasing(t *testing.T) {
 		}
 		d.Fold(clock.VectorOf(clock.Row{Origin: 1, Time: clock.TimeOf(9)}, clock.Row{Origin: 2, Time: clock.TimeOf(9)}), decls)
 		if v, _ := d.View(decls); string(value.AppendJSON(nil, v)) != `{"level":9}` || !d.Quiet() {
-			t.Errorf("at rest: shows %s, %+v", value.AppendJSON(nil, v), d.root)
+			t.Errorf("after the last Fold: shows %s, %+v", value.AppendJSON(nil, v), d.root)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestDevicesGuide runs that guide with the clients of Mosquitto and with OpenSSL.
+// TestDevicesGuide runs the commands of guides/devices.md, with the Mosquitto clients and OpenSSL.
 func TestDevicesGuide(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"mosquitto_pub", "mosquitto_sub", "openssl"} {
@@ -30,5 +30,5 @@ func TestDevicesGuide(t *testing.T) {
 			s.config(t, b)
 		}
 	}
-	s.enough(t, 25, 8)
+	s.enough(t, 25, 8) // at least 25 commands and 8 checks must have run
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestExportingPage runs the commands of that guide.
+// TestExportingPage runs the commands of guides/exporting.md.
 func TestExportingPage(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, 1)
@@ -18,5 +18,5 @@ func TestExportingPage(t *testing.T) {
 			s.script(t, b)
 		}
 	}
-	s.enough(t, 5, 4)
+	s.enough(t, 5, 4) // at least 5 commands and 4 checks must have run
 }

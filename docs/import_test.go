@@ -17,5 +17,5 @@ func TestImportGuide(t *testing.T) {
 			s.script(t, b)
 		}
 	}
-	s.enough(t, 9, 10)
+	s.enough(t, 9, 10) // at least 9 commands and 10 checks must have run
 }

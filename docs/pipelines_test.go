@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// TestProgramsOfPipelines reads the programs of the guides.
+// TestProgramsOfPipelines checks that the pipeline programs in the guides parse.
 func TestProgramsOfPipelines(t *testing.T) {
 	t.Parallel()
 	count := 0

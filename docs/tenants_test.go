@@ -22,7 +22,7 @@ func TestTenantsPage(t *testing.T) {
 	}
 }
 
-// awaitTenant waits until another location has heard of the tenant.
+// awaitTenant waits until the tenant acme has replicated from fra to the given location.
 func (r *reader) awaitTenant(t *testing.T, b block, location string) {
 	t.Helper()
 	if location != "fra" {

@@ -154,7 +154,7 @@ const (
 // DerivedRows is the code of writes to the rows of a materialized query.
 const DerivedRows Code = "derived-rows"
 
-// The codes of pipelines.
+// The codes of pipelines, and of applying an application's definition.
 const (
 	PipelineNotFound Code = "pipeline-not-found"
 	PipelineInvalid  Code = "pipeline-invalid"
@@ -325,7 +325,7 @@ func queryRows() []Row {
 	}
 }
 
-// sessionRows are the errors of state that lasts across requests, and of tenants.
+// sessionRows are the errors of state that lasts across requests, such as cursors and subscriptions, and of pipelines, functions and tenants.
 func sessionRows() []Row {
 	return []Row{
 		{CursorNotFound, 404, 1600, "cursor not found", "The cursor was read to its end, has expired, or belongs to another user, fabric or location. Run the query again; `ttl` keeps cursors longer.", 0},

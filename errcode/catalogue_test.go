@@ -14,8 +14,8 @@ var rewrite = flag.Bool("rewrite", false, "write docs/reference/errors.md anew")
 
 const errorsPage = "../docs/reference/errors.md"
 
-// page is the documentation of the catalogue.
-func page() string {
+// renderErrorsPage generates docs/reference/errors.md from the catalogue.
+func renderErrorsPage() string {
 	var b strings.Builder
 	b.WriteString(`# Errors
 
@@ -50,12 +50,12 @@ fabric are shown without their beginning, ` + "`/_fabric/NAME/_api`" + `.
 func TestErrorsPageIsCurrent(t *testing.T) {
 	t.Parallel()
 	if *rewrite {
-		if err := os.WriteFile(errorsPage, []byte(page()), 0o644); err != nil {
+		if err := os.WriteFile(errorsPage, []byte(renderErrorsPage()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	have, err := os.ReadFile(errorsPage)
-	if err != nil || string(have) != page() {
+	if err != nil || string(have) != renderErrorsPage() {
 		t.Errorf("%s is not what the catalogue says (%v): go test ./errcode -run ErrorsPage -rewrite", errorsPage, err)
 	}
 }
@@ -69,7 +69,7 @@ func TestCatalogue(t *testing.T) {
 		}
 		seen[r.Code] = true
 		if r.Status < 400 && r.Code != SubjectMoved || r.Status > 599 || r.Num == 0 || r.Text == "" || r.Help == "" {
-			t.Errorf("row %+v lacks something", r)
+			t.Errorf("row %+v has a missing field or an invalid status", r)
 		}
 		e := Fail(r.Code, "because of %q", "x")
 		if e.Status != r.Status || e.Num != r.Num || !strings.HasPrefix(e.Message, r.Text) {
@@ -84,7 +84,7 @@ func TestCatalogue(t *testing.T) {
 	}
 }
 
-// A detail that begins as its row does is not told twice.
+// If a detail begins with the catalogue's text for its error, the message does not repeat that text.
 func TestMessagesDoNotRepeat(t *testing.T) {
 	t.Parallel()
 	for detail, want := range map[string]string{
@@ -102,7 +102,7 @@ func TestMessagesDoNotRepeat(t *testing.T) {
 	}
 }
 
-// TestHelp has each error say what to do next, in plain text.
+// TestHelp checks that every error has a help text without Markdown.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	for _, r := range Catalogue() {

@@ -30,7 +30,7 @@ type Error struct {
 	// Present is the current value of an increasing field (one that may only rise), if a write failed to raise it.
 	Present value.Value
 	help    string // the caller's next action, from the catalogue
-	// InDoubt means that a refused write may have happened, because the store failed while writing it.
+	// InDoubt means that the failed write may have been committed, because the store failed while writing it.
 	InDoubt bool
 	// Function has the code and the data of a FunctionError.
 	Function value.Value

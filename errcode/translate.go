@@ -21,7 +21,7 @@ func From(err error) *Error {
 	return translate(err)
 }
 
-// OrNil is From for an error that may be nil.
+// OrNil is like From, but returns a nil error if err is nil.
 func OrNil(err error) error {
 	if err == nil {
 		return nil
@@ -29,7 +29,7 @@ func OrNil(err error) error {
 	return From(err)
 }
 
-// Ignore returns an error unless it has the code.
+// Ignore returns nil if err has the given code, and otherwise err.
 func Ignore(err error, code Code) error {
 	if err == nil || From(err).Code == code {
 		return nil
@@ -185,7 +185,7 @@ func fromQuery(err error) (*Error, bool) {
 	return e, true
 }
 
-// fromPolicy translates the error for a missing right.
+// fromPolicy translates a permission denial.
 func fromPolicy(err error) (*Error, bool) {
 	var denied *policy.DeniedError
 	if !errors.As(err, &denied) {

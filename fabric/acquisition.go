@@ -26,9 +26,10 @@ func (ps *Promises) PrepareGrants(wallMs int64) (*Prepared, error) {
 	return ps.prepareGrants(wallMs, false, Outage{})
 }
 
-// prepareGrants is PrepareGrants that skips unreachable requesters. With inOrder it runs under the sequencer's lock and also sees the open group.
+// prepareGrants is like PrepareGrants, but skips unreachable requesters. With inOrder it runs under the sequencer's lock and
+// also sees the writes of the open group commit.
 func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
-	p := ps.core.begin(wallMs, inOrder)
+	p := ps.core.begin(wallMs, inOrder) // p.seen is the state that p is prepared against, and p.seen.self is this location
 	c := constraintCheck{ps.core, p}
 	if _, ok := p.schema.Collection(OwnersCollection); !ok || !isJoined(p.seen.members, p.seen.self) {
 		return p, nil
@@ -122,7 +123,7 @@ func (c constraintCheck) nameSuccessors() error {
 		if m.State != member.Closed || c.promises.owners.successor(m.Origin) != m.Origin {
 			continue
 		}
-		c.p.alone = true // a concurrent commit could move the anchor
+		c.p.alone = true // conflicts with every concurrent commit, because one could move the anchor
 		if err := c.writeOwners(fmt.Sprintf("h:%d", m.Origin), ownerDocument(c.p.seen.self)); err != nil {
 			return err
 		}
@@ -150,9 +151,9 @@ type Acquisition struct {
 // Requested reports whether a request exists that must be withdrawn in the end.
 func (a *Acquisition) Requested() bool { return a.key != "" }
 
-// Need adds what a transaction needs, and reports whether the request must be written again. The parameter until is the
-// requester's deadline, in Unix milliseconds.
-func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
+// Need adds what a transaction needs to the request, and reports whether the request must be written again. deadlineMs is when
+// the requester stops waiting, in Unix milliseconds.
+func (a *Acquisition) Need(t *Prepared, deadlineMs int64) (write bool) {
 	if a.documents == nil {
 		a.documents = map[string]string{}
 	}
@@ -163,7 +164,7 @@ func (a *Acquisition) Need(t *Prepared, until int64) (write bool) {
 		}
 	}
 	if write = a.addEscrow(t) || write; write {
-		a.deadlineMs = until
+		a.deadlineMs = deadlineMs
 	}
 	return write
 }
@@ -277,7 +278,7 @@ func (p *commitPipeline) awaitResources(ctx context.Context, a *Acquisition) err
 	defer timer.Stop()
 	for {
 		wake := p.changed.wait()
-		if err := p.gate.check(); err != nil {
+		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
 			return err
 		}
 		core := p.core.Load()
@@ -359,7 +360,7 @@ func grantLoop(ctx context.Context, f *Fabric) {
 		core := f.Core()
 		select {
 		case <-core.promises.owners.wake:
-		case <-core.retired.done:
+		case <-core.retired.done: // the core was replaced, or the fabric was closed
 			if f.pipeline.gate.closed() != nil {
 				return
 			}

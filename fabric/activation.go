@@ -48,13 +48,13 @@ const (
 // calls again at once if more is true.
 func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	c := ps.core
-	if c.usable() != nil || c.pub.self == 0 {
+	if c.usable() != nil || c.pub.self == 0 { // c.pub is the sequenced state; self is 0 until this location has the fabric's data
 		return nil, false, nil
 	}
 	if change := ps.confirmEscrow(); change != nil {
 		return change, false, nil
 	}
-	for _, coll := range c.pub.schema.WithUpkeep() {
+	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		pending := pendingPromises(coll)
 		if len(pending) == 0 || !ps.checks.canEvaluate(coll) || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
 			delete(ps.activations, coll.Number)
@@ -247,7 +247,7 @@ func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
 			return
 		}
-		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
+		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) { // either round has more work to do
 			until = f.cfg.Env.Clock.Monotonic() + activationTimeout
 			continue
 		}

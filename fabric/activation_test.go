@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// declare declares promises in the name of a replica.
+// declare declares a collection's promises (constraints) at this replica. They stay pending until they are activated.
 func (r *replica) declare(collection, strong, invariants string) error {
 	r.t.Helper()
 	s, in := parse(r.t, strong), parse(r.t, invariants)
@@ -23,7 +23,7 @@ func (r *replica) declare(collection, strong, invariants string) error {
 	return r.schema(fabric.SetProperties(collection, fabric.Properties{Declaration: &d}))
 }
 
-// activate goes on with the activation of promises, and tells whether something was found out.
+// activate advances the activation of pending constraints, and reports whether that produced a schema change.
 func (r *replica) activate() bool {
 	r.t.Helper()
 	for {
@@ -41,8 +41,8 @@ func (r *replica) activate() bool {
 	}
 }
 
-// states gives the promises that are active, and the number of documents that break the others.
-func (r *replica) states(collection string) (active []string, broken int64) {
+// promiseStates returns the names of the active constraints, and the number of documents that violate the others.
+func (r *replica) promiseStates(collection string) (active []string, broken int64) {
 	r.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
@@ -58,8 +58,8 @@ func (r *replica) states(collection string) (active []string, broken int64) {
 	return active, broken
 }
 
-// TestActivationTakesTwoRounds declares a promise while another location writes without knowing it. The promise is active
-// when that write is everywhere, not when the declaration is.
+// TestActivationTakesTwoRounds declares a constraint while another location writes concurrently. The constraint becomes active
+// only when all locations have that write, not as soon as they have the declaration.
 func TestActivationTakesTwoRounds(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 1, 3)
@@ -69,28 +69,28 @@ func TestActivationTakesTwoRounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must(fabric.NewWrite(fabric.Insert, "docs", "k", value.Object()))
-	early := func(when string) {
+	wantPending := func(when string) {
 		t.Helper()
-		a.learn(p.all)
+		a.learn(p.all) // a learns which writes all locations have
 		if a.activate() || b.activate() {
 			t.Fatalf("active when %s", when)
 		}
 	}
-	early("nobody else knows the declaration")
+	wantPending("nobody else knows the declaration")
 	b.pull(a, a.self, 1<<30)
 	c.pull(a, a.self, 1<<30)
-	early("others know it, but may have written before")
+	wantPending("others know it, but may have written before")
 	a.pull(b, b.self, 1<<30)
 	a.pull(c, c.self, 1<<30)
-	early("the declaration is everywhere")
-	early("the declaration is everywhere")
+	wantPending("the declaration is everywhere")
+	wantPending("the declaration is everywhere")
 	exchange(p.all)
 	if a.learn(p.all); !a.activate() {
-		t.Error("not active when everything is everywhere")
+		t.Error("not active although all locations have all writes")
 	}
 	exchange(p.all)
 	for _, r := range p.all {
-		if active, _ := r.states("docs"); len(active) != 1 {
+		if active, _ := r.promiseStates("docs"); len(active) != 1 {
 			t.Errorf("%s: active: %v", r.name, active)
 		}
 	}

@@ -74,7 +74,7 @@ func (s semaphore) tryAcquire() bool {
 
 func (s semaphore) release() { <-s }
 
-// admitPoints waits while a time series of the transaction is throttled.
+// admitPoints waits while a time series of the transaction is throttled. It gives up turn, the caller's share of the processor, during the wait.
 func (a *Admission) admitPoints(ctx context.Context, t *Prepared, turn rows.Turn) error {
 	for _, g := range t.points {
 		if !a.takeTokens(ctx, g.collection.Number, g.Points, turn) {

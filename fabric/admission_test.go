@@ -113,7 +113,7 @@ func TestLocalCommitOvertakesRemoteEntries(t *testing.T) {
 		mark := codec.AppendChange(nil, codec.Change{Kind: codec.Mark})
 		body := bytes.Repeat(mark, 1024/len(mark))
 		var last codec.Entry
-		entries := make([]codec.Entry, 800) // they would fit into one group
+		entries := make([]codec.Entry, 800) // they would fit into one group commit
 		for i := range entries {
 			at := seen.Newest() + clock.Time(i+1)
 			last = codec.Entry{Stamp: clock.Stamp{Time: at, Origin: 2}, Prev: last.Stamp.Time, Deps: seen, Body: body, Chain: codec.ChainNext(last.Chain, at, codec.BodyHash(body))}
@@ -171,7 +171,7 @@ func TestIndexBuildWaitsForPendingCommits(t *testing.T) {
 			writes = append(writes, insertEmpty(t, fmt.Sprint(i)))
 		}
 		commit(t, f, writes...)
-		answer := fabric.HoldCommit(f)
+		releaseCommit := fabric.HoldCommit(f)
 		built := make(chan error, 1)
 		go func() {
 			_, _, err := f.CreateIndex(t.Context(), "c", fabric.IndexSpec{Type: "persistent", Fields: []string{"a"}})
@@ -180,13 +180,14 @@ func TestIndexBuildWaitsForPendingCommits(t *testing.T) {
 		if time.Sleep(time.Minute); len(built) > 0 {
 			t.Error("the index was built while a commit was pending")
 		}
-		answer()
+		releaseCommit()
 		if err := <-built; err != nil {
 			t.Error(err)
 		}
 	})
 }
 
+// Writes to a time series wait while its compaction is behind. Document writes do not.
 func TestPointsWaitForCompaction(t *testing.T) {
 	limits := fabric.Limits{Series: fabric.SeriesLimits{Batches: 1, Points: 1}}
 	t.Parallel()

@@ -10,7 +10,7 @@ import (
 
 // RecallResult says which of the writes that a session has seen still exist at a location, and which were lost.
 type RecallResult struct {
-	// Seen is the part of the vector that still exists, for the next token of the session.
+	// Seen is the part of the session's version vector that still exists. It goes into the session's next token.
 	Seen clock.Vector
 	// Lost names the locations whose entries the session has seen, but an eviction or a restore has discarded.
 	Lost []string
@@ -32,7 +32,7 @@ func (c *Core) Recall(v clock.Vector) RecallResult {
 	if durable.vector.Dominates(v) {
 		return RecallResult{Seen: v}
 	}
-	local := withClosed(durable.vector, durable.members, true)
+	local := withClosed(durable.vector, durable.members, true) // adds the final log positions of former members
 	if local.Dominates(v) {
 		return RecallResult{Seen: v}
 	}
@@ -103,7 +103,7 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
 		case <-wake:
-		case <-core.retired.done:
+		case <-core.retired.done: // the core was replaced, or the fabric was closed
 			if err := f.pipeline.gate.closed(); err != nil {
 				return r, err
 			}

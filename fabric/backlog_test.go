@@ -12,22 +12,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// countingDB notes the bytes of the largest batch that it was given.
+// countingDB records the size of the largest batch applied to it.
 type countingDB struct {
 	kv.DB
-	mu   sync.Mutex
-	most int // guarded by mu
+	mu                sync.Mutex
+	largestBatchBytes int // guarded by mu
 }
 
 func (db *countingDB) Apply(b kv.Batch) (kv.Pending, error) {
 	db.mu.Lock()
-	db.most = max(db.most, b.Len())
+	db.largestBatchBytes = max(db.largestBatchBytes, b.Len())
 	db.mu.Unlock()
 	return db.DB.Apply(b)
 }
 
-// TestBacklogIsAppliedInParts: a long backlog does not make one group, which commits and readers would wait for. An entry that is refused in the
-// first part holds up what depends on it in the last.
+// A long backlog of remote entries is split into several group commits, so that local commits and readers do not wait for all
+// of it. An entry that is refused in the first part still blocks its dependents in the last.
 func TestBacklogIsAppliedInParts(t *testing.T) {
 	t.Parallel()
 	const backlog = 500
@@ -37,12 +37,12 @@ func TestBacklogIsAppliedInParts(t *testing.T) {
 	at := seen.Newest().Plus(10)
 	mark := codec.AppendChange(nil, codec.Change{Kind: codec.Mark})
 	long, unknown := bytes.Repeat(mark, (8<<10)/len(mark)), []byte{200, 1, 2, 3}
-	ends := map[clock.Origin]codec.Entry{}
+	lastEntries := map[clock.Origin]codec.Entry{}
 	var entries []codec.Entry
 	add := func(o clock.Origin, deps clock.Vector, body []byte) clock.Time {
 		at++
-		ends[o] = codec.Entry{Stamp: clock.Stamp{Time: at, Origin: o}, Prev: ends[o].Stamp.Time, Deps: deps, Body: body, Chain: codec.ChainNext(ends[o].Chain, at, codec.BodyHash(body))}
-		entries = append(entries, ends[o])
+		lastEntries[o] = codec.Entry{Stamp: clock.Stamp{Time: at, Origin: o}, Prev: lastEntries[o].Stamp.Time, Deps: deps, Body: body, Chain: codec.ChainNext(lastEntries[o].Chain, at, codec.BodyHash(body))}
+		entries = append(entries, lastEntries[o])
 		return at
 	}
 	bad := add(3, seen, unknown)
@@ -57,16 +57,16 @@ func TestBacklogIsAppliedInParts(t *testing.T) {
 		t.Fatalf("refused %+v, %v", refused, err)
 	}
 	v := f.View()
-	defer func() { _ = v.Close() }() // it only frees
+	defer func() { _ = v.Close() }() // only releases the snapshot
 	if err := f.Settle(t.Context(), v.Number()); err != nil {
 		t.Fatal(err)
 	}
-	if got := f.Progress().Vector; got.At(2) != ends[2].Stamp.Time || got.At(3) != 0 || got.At(4) != 0 {
+	if got := f.Progress().Vector; got.At(2) != lastEntries[2].Stamp.Time || got.At(3) != 0 || got.At(4) != 0 {
 		t.Errorf("the vector is %s", got)
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if all := backlog * len(long); db.most > all/3 {
-		t.Errorf("one group wrote %d bytes for a backlog of %d", db.most, all)
+	if all := backlog * len(long); db.largestBatchBytes > all/3 {
+		t.Errorf("one group wrote %d bytes for a backlog of %d", db.largestBatchBytes, all)
 	}
 }

@@ -29,16 +29,16 @@ const maxSharedBytes = 2 << 20
 // Chunk is a list of independent writes to one collection.
 type Chunk struct {
 	Writes      []Write
-	Positions   []int  // the index of each write in its request: ascending, and all in one block of ChunkItems
-	Idempotency string // the request's idempotency key; ItemKey gives the key for a write that is committed alone
-	Async       bool   // as in Transaction
-	Turn        rows.Turn
+	Positions   []int     // the index of each write in its request: ascending, and all in one block of ChunkItems
+	Idempotency string    // the request's idempotency key; ItemKey gives the key for a write that is committed alone
+	Async       bool      // as in Transaction
+	Turn        rows.Turn // the caller's share of the processor, released while it waits
 }
 
 // Outcome is the result of one write of a chunk. The zero value means that the write was deferred: nothing was written, and the
 // caller passes it again, in a chunk or as a transaction.
 type Outcome struct {
-	Decided  bool
+	Decided  bool // false if the write was deferred
 	Result   Result
 	Err      error       // why it was refused
 	Replayed clock.Stamp // the stamp of the earlier commit whose result is replayed, else zero
@@ -110,7 +110,7 @@ type sharedCommit struct {
 	skipsLookup   bool   // no record of a single write existed, so none was looked up
 }
 
-// part is one write that changes something.
+// part is one write of the chunk that changes data, and so goes into the shared commit.
 type part struct {
 	write       int // index in the chunk
 	result      pendingResult
@@ -186,13 +186,13 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	if err != nil && (code == "" || code == Failed) {
 		return err
 	}
-	s.remote = s.remote || p.Lacks()
+	s.remote = s.remote || p.Lacks() // Lacks: the write needs something that another location owns
 	switch {
 	case p.Lacks() || isTransient(code) || s.readsChangedKey(p) || s.mayFreeValues && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
 		s.mayFreeValues = true
 		s.recordChangedKeys(p)
 		if key := t.Writes[0].Key; key != "" {
-			s.changed[guard(s.core.keys.Document(nil, coll.Number, key))] = struct{}{}
+			s.changed[guard(s.core.keys.Document(nil, coll.Number, key))] = struct{}{} // guard hashes a key for conflict detection
 		}
 	case err != nil || p.Empty():
 		s.all.lasting = true // the reply reveals what was read, so that must be durable first
@@ -268,7 +268,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 
 // deferStale runs under the sequencer's lock. It marks the parts whose reads have changed or expired since they were prepared.
 func (s *sharedCommit) deferStale(core *Core, wallMs int64) {
-	nowMs := core.begin(wallMs, true).judgedMs
+	nowMs := core.begin(wallMs, true).judgedMs // the time against which expiry is checked
 	from := 0
 	for i := range s.parts {
 		part := &s.parts[i]

@@ -18,7 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// openBulk opens a fabric with the collection c, in a store that may have held it before.
+// openBulk opens a fabric in db and creates the collection c unless it exists. These tests cover chunks: parts of a bulk
+// request whose items share one commit, but succeed or fail individually.
 func openBulk(t *testing.T, db kv.DB, cfg fabric.Config) *fabric.Fabric {
 	t.Helper()
 	cfg.Name, cfg.DB, cfg.Env, cfg.Options.Number = "test", db, env.Real(), 1
@@ -40,7 +41,8 @@ func bulkInsert(t *testing.T, key, doc string) fabric.Write {
 	return fabric.NewWrite(fabric.Insert, "c", key, parse(t, doc))
 }
 
-// commitChunk commits writes from a position on, and describes the outcomes: written, replayed, deferred, or the code of the refusal.
+// commitChunk commits writes under an idempotency key, as the items of a bulk request from index first on. It also returns a
+// word for each outcome: written, replayed, deferred, or the error code.
 func commitChunk(t *testing.T, f *fabric.Fabric, key string, first int, writes ...fabric.Write) ([]fabric.Outcome, string) {
 	t.Helper()
 	chunk := fabric.Chunk{Writes: writes, Idempotency: key}
@@ -76,6 +78,8 @@ func wantOutcomes(t *testing.T, f *fabric.Fabric, key string, first int, want st
 	return outcomes
 }
 
+// An item whose document changes during preparation is deferred; the rest of the chunk is not prepared again. Key generation
+// calls Options.Random, which serves as the hook for the concurrent write.
 func TestHotDocumentLeavesItsChunk(t *testing.T) {
 	t.Parallel()
 	var duringPreparation atomic.Pointer[func()]
@@ -88,11 +92,11 @@ func TestHotDocumentLeavesItsChunk(t *testing.T) {
 	f := openBulk(t, memory.New(memory.Options{}), fabric.Config{Options: fabric.Options{Random: random}})
 	commit(t, f, bulkInsert(t, "hot", `{"n":0}`))
 	preparations := 0
-	overtake := func() {
+	writeConcurrently := func() {
 		preparations++
 		commit(t, f, fabric.NewWrite(fabric.Update, "c", "hot", parse(t, fmt.Sprintf(`{"n":%d}`, preparations))))
 	}
-	duringPreparation.Store(&overtake)
+	duringPreparation.Store(&writeConcurrently)
 	writes := []fabric.Write{bulkInsert(t, "a", `{}`), fabric.NewWrite(fabric.Update, "c", "hot", parse(t, `{"m":1}`)), bulkInsert(t, "", `{"x":1}`)}
 	first := wantOutcomes(t, f, "k", 0, "written deferred written", writes...)
 	if hot, last := text(t, f, "c", "hot"), text(t, f, "c", first[2].Result.Key); preparations != 1 || hot != `{"n":1}` || last != `{"x":1}` {
@@ -121,6 +125,7 @@ func TestRepeatedChunkWritesNothingTwice(t *testing.T) {
 	wantOutcomes(t, f, "k", 0, "idempotency-key-reused written replayed replayed", writes[3], bulkInsert(t, "free", `{}`), writes[2], writes[3])
 }
 
+// If a retry commits while the first attempt is being prepared, the first attempt replays the retry's results.
 func TestRepeatThatOvertakesAChunkCausesNoRefusal(t *testing.T) {
 	t.Parallel()
 	var once atomic.Pointer[func()]
@@ -137,7 +142,7 @@ func TestRepeatThatOvertakesAChunkCausesNoRefusal(t *testing.T) {
 	once.Store(&repeat)
 	wantOutcomes(t, f, "k", 0, "replayed replayed", writes...)
 
-	// The repeat commits an item alone, after the chunk has found that it need not look for such records.
+	// The retry commits one item on its own, after the chunk has decided to skip the lookup of per-item idempotency records.
 	alone := func() {
 		if _, err := f.Commit(t.Context(), fabric.Transaction{Writes: writes[:1], Idempotency: fabric.ItemKey("l", 0)}); err != nil {
 			t.Error(err)
@@ -147,7 +152,7 @@ func TestRepeatThatOvertakesAChunkCausesNoRefusal(t *testing.T) {
 	wantOutcomes(t, f, "l", 0, "replayed written", writes[0], bulkInsert(t, "b", `{}`))
 }
 
-// Earlier versions commit each item under ItemKey, and look for nothing else.
+// Earlier versions store and look up idempotency records only per item, under ItemKey. Retries must work across versions in both directions.
 func TestChunksAndRecordsOfEarlierVersions(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
@@ -183,23 +188,25 @@ func TestSharedCommitStaysWithinBatchBytes(t *testing.T) {
 	}
 }
 
+// When the unreplicated chunk of an evicted location is salvaged, only the conflicting item is refused.
 func TestUnsentChunkIsCommittedAgainItemByItem(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	after := w.old.Seen().At(2)
-	wantOutcomes(t, w.old, "k", 0, "written written written", w.writes("insert a {\"x\":1}\ninsert b {\"x\":1}\ninsert c {\"x\":1}")...)
+	w := newSalvageFixture(t)
+	after := w.evicted.Seen().At(2)
+	wantOutcomes(t, w.evicted, "k", 0, "written written written", w.parseWrites("insert a {\"x\":1}\ninsert b {\"x\":1}\ninsert c {\"x\":1}")...)
 	repeated := []fabric.Write{bulkInsert(t, "", `{}`), bulkInsert(t, "", `{}`)}
-	w.both(func(f *fabric.Fabric) { wantOutcomes(t, f, "l", 0, "written written", repeated...) })
-	commit(t, w.home, bulkInsert(t, "b", `{"x":2}`))
-	if fates := w.redo(after); len(fates) != 2 || fates[0] != fabric.RecommitRefused || fates[1] != fabric.RecommitSkipped {
-		t.Errorf("fates: %v", fates)
+	w.onBoth(func(f *fabric.Fabric) { wantOutcomes(t, f, "l", 0, "written written", repeated...) })
+	commit(t, w.survivor, bulkInsert(t, "b", `{"x":2}`))
+	if outcomes := w.recommitAfter(after); len(outcomes) != 2 || outcomes[0] != fabric.RecommitRefused || outcomes[1] != fabric.RecommitSkipped {
+		t.Errorf("outcomes: %v", outcomes)
 	}
-	got := text(t, w.home, "c", "a") + text(t, w.home, "c", "b") + text(t, w.home, "c", "c") + w.lost()
+	got := text(t, w.survivor, "c", "a") + text(t, w.survivor, "c", "b") + text(t, w.survivor, "c", "c") + w.conflicts()
 	if want := `{"x":1}{"x":2}{"x":1}b  {"x":1}` + "\n"; got != want {
 		t.Errorf("documents and conflicts: %s, want %s", got, want)
 	}
 }
 
+// A chunk of inserts in ascending key order detects the keys that already exist.
 func TestAscendingKeysFindTheDocumentsAmongThem(t *testing.T) {
 	t.Parallel()
 	for _, taken := range [][]int{{10, 25, 49}, {11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 48}} { // fewer and more than a scan reads
@@ -220,12 +227,12 @@ func TestAscendingKeysFindTheDocumentsAmongThem(t *testing.T) {
 func TestChunkDefersWritesThatNeedAnotherLocation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{Unique: [][]string{{"mail"}}}, "fra", "sin")
+		all := startLocations(t, schema.Promises{Unique: [][]string{{"mail"}}}, "fra", "sin")
 		fra, sin := all[0], all[1]
 		writes := []fabric.Write{bulkInsert(t, "a", `{"mail":"a"}`), bulkInsert(t, "b", `{}`), bulkInsert(t, "a", `{}`), bulkInsert(t, "", `{}`)}
-		sin.cut.Store(true)
+		sin.partitioned.Store(true)
 		first := wantOutcomes(t, sin.Fabric, "k", 0, "deferred written deferred written", writes...)
-		sin.cut.Store(false)
+		sin.partitioned.Store(false)
 		if err := fra.Await(t.Context(), sin.Seen()); err != nil {
 			t.Fatal(err)
 		}

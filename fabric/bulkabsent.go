@@ -32,7 +32,7 @@ func scanAbsent(c *Core, coll *schema.Collection, writes []Write) (*absentKeys, 
 	}
 	a := &absentKeys{collection: coll.Number, first: writes[0].Key, last: writes[len(writes)-1].Key, present: map[string]bool{}}
 	limit := len(writes) / 4
-	found, err := c.take(c.keys.Document(nil, coll.Number, a.first), append(c.keys.Document(nil, coll.Number, a.last), 0), limit)
+	found, err := c.take(c.keys.Document(nil, coll.Number, a.first), append(c.keys.Document(nil, coll.Number, a.last), 0), limit) // the first limit keys of the range
 	if err != nil || len(found) == limit {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ func (f *Fabric) ReplayChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	if err := s.replayChunk(); err != nil {
 		return ChunkReceipt{}, f.pipeline.withCode(err)
 	}
-	if !s.all.lasting {
+	if !s.all.lasting { // no write was replayed, so the reply need not wait for the disk
 		return ChunkReceipt{Outcomes: s.outcomes}, nil
 	}
 	err := f.pipeline.waitDurable(ctx, core.applying.Load())
@@ -62,7 +62,7 @@ func replayFromChunk(c *Core, p *Prepared, t *Transaction) (done bool, err error
 	if err := s.replayChunk(); err != nil {
 		return false, err
 	}
-	p.Reads = append(p.Reads, guard(c.keys.Idempotency(s.recordHash)))
+	p.Reads = append(p.Reads, guard(c.keys.Idempotency(s.recordHash))) // guard hashes the key for conflict detection
 	outcome := &s.outcomes[0]
 	if !outcome.Decided || outcome.Err != nil {
 		return false, outcome.Err
@@ -129,7 +129,7 @@ func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
 // retryCommittedFirst reports whether a concurrent repeat of the request committed while the writes were prepared. The caller then
 // prepares them again, so that they are replayed and not refused as duplicates.
 func (s *sharedCommit) retryCommittedFirst() (bool, error) {
-	if s.chunk.Idempotency == "" || !s.all.lasting {
+	if s.chunk.Idempotency == "" || !s.all.lasting { // lasting is set here if a write was refused, replayed or changed nothing
 		return false, nil
 	}
 	_, found, err := s.nextRecord()
@@ -142,7 +142,7 @@ func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
 	if s.chunk.Idempotency == "" {
 		return false, nil
 	}
-	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs {
+	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs { // singlesUntil is when the last record of a single write expires
 		s.skipsLookup = true
 		return false, nil
 	}
@@ -196,7 +196,7 @@ func noteSingle(c *Core, until int64) { c.singlesUntil.Store(max(c.singlesUntil.
 
 // loadSingles sets Core.singlesUntil to the latest expiry in the store, because any stored record may belong to a single write.
 func loadSingles(c *Core) error {
-	space := c.keys.Space(nil, layout.Forgetting)
+	space := c.keys.Space(nil, layout.Forgetting) // the idempotency records, ordered by expiry
 	it, err := c.db.Scan(space, layout.End(space))
 	if err != nil {
 		return err

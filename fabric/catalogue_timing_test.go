@@ -34,8 +34,7 @@ func createMany(b *testing.B, f *fabric.Fabric, from, to int) {
 	}
 }
 
-// BenchmarkCollections creates, declares and drops a collection beside others that are idle. The disk is in memory, so that the
-// figures are processor time and not that of a sync.
+// BenchmarkCollections creates, alters and drops a collection among many idle ones. The disk is in memory, so it measures CPU time without syncs.
 func BenchmarkCollections(b *testing.B) {
 	for _, others := range []int{10, 1_000, 10_000, 50_000} {
 		b.Run(fmt.Sprintf("others=%d", others), func(b *testing.B) {
@@ -74,7 +73,7 @@ func BenchmarkCollections(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleCollections tells how much memory a collection takes that nobody uses.
+// BenchmarkIdleCollections measures the memory of an unused collection.
 func BenchmarkIdleCollections(b *testing.B) {
 	db, err := pebble.Open(b.TempDir(), pebble.Options{})
 	if err != nil {

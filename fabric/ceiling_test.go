@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// slowReads takes longer to read one document than the clock's durable ceiling lasts.
+// slowReads delays the read of one document until the clock has passed its ceiling, the persisted upper bound for commit timestamps.
 type slowReads struct{ kv.DB }
 
 func (d slowReads) Get(key []byte) ([]byte, bool, error) {
@@ -22,7 +22,8 @@ func (d slowReads) Get(key []byte) ([]byte, bool, error) {
 	return d.DB.Get(key)
 }
 
-// TestSlowTransactionCommits prepares a transaction for long, as a very large one on a busy machine takes, at a location that has no other commits.
+// TestSlowTransactionCommits checks that an otherwise idle location commits a transaction whose preparation takes very long, as
+// that of a large one can on a busy machine.
 func TestSlowTransactionCommits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

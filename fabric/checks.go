@@ -32,7 +32,7 @@ func (p *checkCache) get(text string) (*Predicate, error) {
 		entry, _ := known.(compiledCheck)
 		return entry.predicate, entry.err
 	}
-	entry := compiledCheck{err: fmt.Errorf("this program cannot compute checks")}
+	entry := compiledCheck{err: fmt.Errorf("this binary cannot evaluate check constraints")}
 	if p.compile != nil {
 		entry.predicate, entry.err = p.compile(text)
 	}
@@ -58,7 +58,7 @@ func (p *checkCache) enforce(d *writing) error {
 		reason, err := p.violation(text, d.value)
 		name := schema.NameOf(schema.Check, text)
 		if err != nil {
-			return failure(SchemaInvalid, "%s cannot be computed by the version of this location: upgrade it, or take the check back: %v", name, err).in(d.collection.Name, d.key).from(err)
+			return failure(SchemaInvalid, "%s cannot be computed by the version of this location: upgrade it, or remove the check: %v", name, err).in(d.collection.Name, d.key).from(err)
 		}
 		if reason != "" {
 			return failure(InvariantBroken, "%s %s", name, reason).in(d.collection.Name, d.key)
@@ -114,7 +114,7 @@ func (ps *Promises) inspections(coll *Collection, promises map[string]uint64, st
 // findDuplicates finds documents whose values in the fields equal those of an earlier document. It remembers at most
 // maxRememberedValues values.
 func findDuplicates(fields []string, stored func(key string) (value.Value, bool, error)) inspection {
-	first := map[uint64]string{}
+	first := map[uint64]string{} // maps the hash (guard) of a value to the first document that has it
 	return func(key string, doc value.Value) (bool, error) {
 		encoded, complete := uniqueValue(fields, doc)
 		if !complete {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// compileCheck knows conditions of the kind "a > b AND c > d".
+// compileCheck compiles check constraints of the form "a > b AND c > d".
 func compileCheck(text string) (*fabric.Predicate, error) {
 	p := &fabric.Predicate{}
 	for _, part := range strings.Split(text, " AND ") {
@@ -40,20 +40,20 @@ func compileCheck(text string) (*fabric.Predicate, error) {
 	return p, nil
 }
 
-const spans = "end > start AND at.to > at.from"
+const intervalCheck = "end > start AND at.to > at.from"
 
-// TestChecksSurviveMerges writes documents at three locations at once, with parts of what a check names, and looks at every
-// location after every merge.
+// TestChecksSurviveMerges writes subsets of a check constraint's fields concurrently at three locations, and verifies the
+// constraint after every merge.
 func TestChecksSurviveMerges(t *testing.T) {
 	t.Parallel()
-	check, err := compileCheck(spans)
+	check, err := compileCheck(intervalCheck)
 	if err != nil {
 		t.Fatal(err)
 	}
 	refused := 0
 	for seed := range uint64(40) {
 		p := newPlanet(t, seed, 3)
-		if err := p.all[0].declare("edges", "false", `{"check":["`+spans+`"]}`); err != nil {
+		if err := p.all[0].declare("edges", "false", `{"check":["`+intervalCheck+`"]}`); err != nil {
 			t.Fatal(err)
 		}
 		exchange(p.all)
@@ -69,7 +69,7 @@ func TestChecksSurviveMerges(t *testing.T) {
 			} else if rng.IntN(10) == 0 {
 				r.learn(p.all)
 				r.upkeep()
-			} else if _, err := r.try(fabric.Transaction{Writes: []fabric.Write{spanning(rng)}}); fabric.CodeOf(err) == fabric.InvariantBroken {
+			} else if _, err := r.try(fabric.Transaction{Writes: []fabric.Write{randomIntervalWrite(rng)}}); fabric.CodeOf(err) == fabric.InvariantBroken {
 				refused++
 			}
 			r.seal()
@@ -90,8 +90,8 @@ func TestChecksSurviveMerges(t *testing.T) {
 	}
 }
 
-// spanning makes a random write of fields that the check names, and of one that it does not.
-func spanning(rng *rand.Rand) fabric.Write {
+// randomIntervalWrite returns a random write of fields inside and outside intervalCheck.
+func randomIntervalWrite(rng *rand.Rand) fabric.Write {
 	members := []value.Member{{Name: "_from", Value: value.String("docs/a")}, {Name: "_to", Value: value.String("docs/b")}}
 	add := func(to []value.Member, names ...string) []value.Member {
 		for _, name := range names {
@@ -111,7 +111,8 @@ func spanning(rng *rand.Rand) fabric.Write {
 	return w
 }
 
-// TestBrokenPromisesStayPending has documents from before that break promises, which become active when they are corrected.
+// TestBrokenPromisesStayPending declares constraints (promises) that existing documents violate. Each becomes active once its
+// violations are corrected.
 func TestBrokenPromisesStayPending(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 3, 2)
@@ -124,7 +125,7 @@ func TestBrokenPromisesStayPending(t *testing.T) {
 	if err := a.declare("c", "false", `{"check":["end > start","to > from"],"unique":[["email"]]}`); err != nil {
 		t.Fatal(err)
 	}
-	around := func() {
+	replicateAndActivate := func() {
 		for range 3 {
 			exchange(p.all)
 			a.learn(p.all)
@@ -139,8 +140,8 @@ func TestBrokenPromisesStayPending(t *testing.T) {
 		broken    int64
 	}{{"none", `{"a":1}`, 1, 2}, {"bad", `{"end":3}`, 2, 1}, {"twin", `{"email":null}`, 3, 0}} {
 		b.must(fabric.NewWrite(fabric.Update, "c", step.key, parse(t, step.text)))
-		around()
-		if active, broken := b.states("c"); len(active) != step.active || broken != step.broken {
+		replicateAndActivate()
+		if active, broken := b.promiseStates("c"); len(active) != step.active || broken != step.broken {
 			t.Errorf("after a write of %s: active are %v, broken by %d", step.key, active, broken)
 		}
 	}

@@ -23,7 +23,7 @@ const maxCeilingAttempts = 4
 // commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
 type commitOptions struct {
 	async          bool
-	turn           rows.Turn
+	turn           rows.Turn       // the caller's share of the processor, released while it waits
 	lock           *lockqueue.Lock // set for a transaction that is retried
 	age            uint64          // position in the lock queue; 0 before the first wait
 	caughtUp       bool            // this location has applied what the others had committed when the transaction arrived
@@ -52,7 +52,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	defer func() { p.withdraw(c.acquisition) }()
 	withdrawsRequest := false
 	for conflicts := 0; ; {
-		if err := p.gate.check(); err != nil {
+		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
 			return Receipt{}, err
 		}
 		core := p.core.Load()
@@ -60,7 +60,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		if err != nil {
 			return Receipt{}, p.durableError(ctx, core, err)
 		}
-		if t.Empty() && !t.Lacks() {
+		if t.Empty() && !t.Lacks() { // Lacks: it needs something that another location owns
 			return p.emptyReceipt(ctx, core, t)
 		}
 		if acquire := p.nextPrerequisite(t, &c); acquire != nil {
@@ -97,7 +97,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			return p.emptyReceipt(ctx, core, r.prepared)
 		case err == nil:
 			if c.acquisition != nil {
-				c.acquisition.Withdraw = !r.prepared.Quiet
+				c.acquisition.Withdraw = !r.prepared.Quiet // the commit has withdrawn the request, unless it made no log entry
 			}
 			receipt := r.prepared.Receipt(stamp)
 			receipt.Vector = core.durable.Load().with(stamp)
@@ -116,7 +116,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 // Overloaded means that the context ended before the request was queued, so it is not committed.
 func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn) (clock.Stamp, error) {
 	cancelled := ctx.Done()
-	if r.prepared.certain {
+	if r.prepared.certain { // the caller must learn the outcome, even after its deadline
 		cancelled = nil
 	}
 	if turn != nil {
@@ -236,7 +236,7 @@ func (p *Prepared) allowsAsync() bool {
 			return false
 		}
 	}
-	if p.lasting {
+	if p.lasting { // some part of it must be durable before the acknowledgement
 		return false
 	}
 	for _, g := range p.points {

@@ -11,8 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// BenchmarkCommit inserts small documents. The disk is in memory, so that the figure is the processor time of the commit and
-// not that of a sync.
+// BenchmarkCommit inserts small documents. The disk is in memory, so it measures the commit's CPU time without syncs.
 func BenchmarkCommit(b *testing.B) {
 	for _, writers := range []int{1, 64} {
 		b.Run(fmt.Sprintf("writers=%d", writers), func(b *testing.B) {

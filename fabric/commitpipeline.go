@@ -47,14 +47,14 @@ type commitPipeline struct {
 	admission  *Admission
 	arbiter    *priority.Arbiter
 	delay      groupCommitDelay
-	locks      lockqueue.Queue    // orders the transactions that are retried after a conflict
-	slots      chan struct{}      // holds one element for each group between begin and durable
-	groups     chan inFlightGroup // sealed, in order
-	changed    signal             // fires when a group becomes durable, and when the store fails
-	gate       gate
-	lastActive atomic.Int64  // monotonic ms of the last group with log entries
-	resumed    chan struct{} // signals activity after an idle period; capacity 1
-	arrivals   arrivals
+	locks      lockqueue.Queue        // orders the transactions that are retried after a conflict
+	slots      chan struct{}          // holds one element for each group between begin and durable
+	groups     chan inFlightGroup     // sealed, in order
+	changed    signal                 // fires when a group becomes durable, and when the store fails
+	gate       gate                   // holds the reasons for which writes are refused, if any
+	lastActive atomic.Int64           // monotonic ms of the last group with log entries
+	resumed    chan struct{}          // signals activity after an idle period; capacity 1
+	arrivals   arrivals               // counts the durable log entries of each location
 	outages    atomic.Pointer[Outage] // the unreachable locations, as replication last reported them
 
 	withdrawals          sync.WaitGroup // goroutines that withdraw ownership requests
@@ -256,8 +256,8 @@ func (p *commitPipeline) betweenGroups(work func(core *Core)) {
 	work(p.core.Load())
 }
 
-// checkClock asks whether the wall clock can be trusted, and returns the time for the sequencing side. A distrusted clock is
-// capped at the hybrid clock, so that it cannot make anything expire or be trimmed.
+// checkClock checks whether the wall clock can be trusted, and returns the time for the sequencing side. A distrusted clock is
+// capped at the hybrid clock, so that it cannot cause expiry or log truncation.
 func (p *commitPipeline) checkClock(core *Core) int64 {
 	p.clockErr = nil
 	if p.cfg.Trust != nil {
@@ -344,7 +344,7 @@ func (p *commitPipeline) seal(core *Core, wall int64, acks []ack) {
 			a.request = nil
 		}
 	}
-	if g != nil && len(g.brought) > 0 {
+	if g != nil && len(g.brought) > 0 { // the group has log entries
 		p.markActive()
 	}
 	p.delay.unanswered.Add(countUnanswered(acks))
@@ -404,7 +404,7 @@ func (p *commitPipeline) fail(err error) {
 	p.changed.fire()
 }
 
-// waitDurable waits until the commit with a number is on disk.
+// waitDurable waits until the commit with the given number is on disk.
 func (p *commitPipeline) waitDurable(ctx context.Context, number uint64) error {
 	for {
 		wake := p.changed.wait()
@@ -431,7 +431,7 @@ func (p *commitPipeline) replace(core *Core) {
 	core.observers.wake(nil, core.state.Load().schema)
 	old.retired.retire(historyGone())
 	old.streams.watchers.close()
-	old.held.Shut()
+	old.held.Shut() // releases the store snapshot that the old core's views share
 	p.markActive()
 	p.changed.fire()
 }

@@ -111,7 +111,8 @@ func (r *compactionRound) canDropEmpty() (bool, error) {
 	return len(r.subscriptions) == 0 && r.firstNeeded >= e.Before || e.Until.Millis()+r.retentionMs <= r.wallMs, nil
 }
 
-// dropEmpty deletes a bounded number of tombstones up to the horizon. After the last of them it sets a new horizon if later ones remain.
+// dropEmpty deletes a bounded number of tombstones up to the time in head.EmptyHorizon. After the last of them it sets a new
+// horizon if later ones remain.
 func (r *compactionRound) dropEmpty() error {
 	more, err := r.DeleteEmpty(r.head.EmptyHorizon.Until)
 	if more || err != nil {

@@ -14,30 +14,30 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// keep changes the retention of a stream.
-func (r *replica) keep(stream string, retention time.Duration, wall int64) {
+// setRetention changes the retention of a stream.
+func (r *replica) setRetention(stream string, retention time.Duration, wall int64) {
 	r.t.Helper()
 	r.mustSchema(fabric.SetStream(stream, fabric.StreamChange{Retention: &retention}, wall))
 }
 
-// compact turns the compaction of a stream on or off.
-func (r *replica) compact(stream string, on bool) {
+// setCompaction turns the compaction of a stream on or off.
+func (r *replica) setCompaction(stream string, on bool) {
 	r.t.Helper()
 	r.mustSchema(fabric.SetStream(stream, fabric.StreamChange{Compact: &on}, r.wall))
 }
 
-// keyed is a message with a key. An empty one removes its key.
-type keyed struct {
+// keyedMessage is a message of a compacted stream, which keeps the latest message of each key beyond its retention. An empty payload is a tombstone.
+type keyedMessage struct {
 	stamp        clock.Stamp
 	index        uint32
 	key, payload string
 }
 
-func (m *keyed) less(o *keyed) bool {
+func (m *keyedMessage) less(o *keyedMessage) bool {
 	return m.stamp.Less(o.stamp) || m.stamp == o.stamp && m.index < o.index
 }
 
-func (r *replica) publishKeyed(stream string, list ...keyed) []keyed {
+func (r *replica) publishKeyed(stream string, list ...keyedMessage) []keyedMessage {
 	r.t.Helper()
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, len(list))
 	for _, m := range list {
@@ -56,7 +56,7 @@ func (r *replica) publishKeyed(stream string, list ...keyed) []keyed {
 }
 
 // keyedMessages reads a stream.
-func (r *replica) keyedMessages(stream string) (out []keyed) {
+func (r *replica) keyedMessages(stream string) (out []keyedMessage) {
 	r.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
@@ -67,7 +67,7 @@ func (r *replica) keyedMessages(stream string) (out []keyed) {
 		}
 		list, m := codec.ReadMessages(b.Data), codec.Message{}
 		for i := b.First; list.Next(&m); i++ {
-			out = append(out, keyed{b.Stamp, i, string(m.Key), string(m.Payload)})
+			out = append(out, keyedMessage{b.Stamp, i, string(m.Key), string(m.Payload)})
 		}
 		return true
 	})
@@ -80,9 +80,9 @@ func (r *replica) keyedMessages(stream string) (out []keyed) {
 	return out
 }
 
-// stateOf is the last message of each key that has one which is not empty.
-func stateOf(list []keyed) map[string]string {
-	last := map[string]keyed{}
+// latestPayloads returns the last payload of each key, omitting keys that end in a tombstone.
+func latestPayloads(list []keyedMessage) map[string]string {
+	last := map[string]keyedMessage{}
 	for _, m := range list {
 		if old, ok := last[m.key]; m.key != "" && (!ok || old.less(&m)) {
 			last[m.key] = m
@@ -97,25 +97,25 @@ func stateOf(list []keyed) map[string]string {
 	return out
 }
 
-const clocksApartMs = 2000 // in a compactWorld
+const maxClockSkewMs = 2000 // in a compactWorld
 
-// compactWorld is replicas that publish to one stream with compaction, and everything that was ever published.
+// compactWorld is a randomized model test: it holds replicas that publish to one compacted stream, and a record of all published messages.
 type compactWorld struct {
-	t         *testing.T
-	rng       *rand.Rand
-	all       []*replica
-	sent      []keyed
-	cuts      []clock.Stamp // of truncations
-	retention int64
-	deleted   int
+	t           *testing.T
+	rng         *rand.Rand
+	all         []*replica
+	sent        []keyedMessage
+	truncations []clock.Stamp // the stamp of each truncation
+	retention   int64
+	deleted     int
 }
 
 func (w *compactWorld) publish(r *replica) {
 	n := 1 + w.rng.IntN(4)
 	if w.rng.IntN(25) == 0 {
-		n = 700 // is divided first
+		n = 700 // large enough that the batch is split before it is compacted
 	}
-	list := make([]keyed, n)
+	list := make([]keyedMessage, n)
 	for i := range list {
 		list[i].payload = fmt.Sprint(len(w.sent) + i)
 		if w.rng.IntN(8) > 0 {
@@ -128,38 +128,38 @@ func (w *compactWorld) publish(r *replica) {
 	w.sent = append(w.sent, r.publishKeyed("s", list...)...)
 }
 
-// check compares what a replica shows with what it has seen.
+// check compares a replica's stream with the published messages that its version vector covers.
 func (w *compactWorld) check(r *replica) {
 	w.t.Helper()
 	seen := r.core.Progress(r.wall).Vector
 	var cut clock.Stamp
-	for _, stamp := range w.cuts {
+	for _, stamp := range w.truncations {
 		if seen.Covers(stamp) && cut.Less(stamp) {
 			cut = stamp
 		}
 	}
-	want := slices.DeleteFunc(slices.Clone(w.sent), func(m keyed) bool { return !seen.Covers(m.stamp) || m.stamp.Less(cut) })
+	want := slices.DeleteFunc(slices.Clone(w.sent), func(m keyedMessage) bool { return !seen.Covers(m.stamp) || m.stamp.Less(cut) })
 	got := r.keyedMessages("s")
-	there := map[keyed]bool{}
+	present := map[keyedMessage]bool{}
 	for _, m := range got {
-		if there[m] {
+		if present[m] {
 			w.t.Errorf("%s shows %+v twice", r.name, m)
 		}
-		there[m] = true
+		present[m] = true
 	}
 	for _, m := range want {
-		if young := r.wall-m.stamp.Time.Millis() < w.retention-clocksApartMs-4000; young && !there[m] {
-			w.t.Errorf("%s lacks %+v, which is young", r.name, m)
+		if young := r.wall-m.stamp.Time.Millis() < w.retention-maxClockSkewMs-4000; young && !present[m] {
+			w.t.Errorf("%s lacks %+v, which is within the retention", r.name, m)
 		}
-		if !there[m] {
+		if !present[m] {
 			w.deleted++
 		}
-		delete(there, m)
+		delete(present, m)
 	}
-	for m := range there {
+	for m := range present {
 		w.t.Errorf("%s shows %+v, which it should not have", r.name, m)
 	}
-	if have, want := stateOf(got), stateOf(want); !maps.Equal(have, want) {
+	if have, want := latestPayloads(got), latestPayloads(want); !maps.Equal(have, want) {
 		w.t.Errorf("%s: the stream gives %v, want %v", r.name, have, want)
 	}
 }
@@ -167,7 +167,7 @@ func (w *compactWorld) check(r *replica) {
 func (w *compactWorld) step() {
 	r := w.all[w.rng.IntN(len(w.all))]
 	for _, o := range w.all {
-		r.wall = max(r.wall, o.wall-clocksApartMs)
+		r.wall = max(r.wall, o.wall-maxClockSkewMs)
 	}
 	r.wall += int64(w.rng.IntN(4000))
 	switch n := w.rng.IntN(100); {
@@ -180,10 +180,10 @@ func (w *compactWorld) step() {
 	case n < 80:
 		r.learn(w.all)
 		r.upkeep()
-	case n < 81 && len(w.cuts) < 2 && len(w.sent) < 1000:
+	case n < 81 && len(w.truncations) < 2 && len(w.sent) < 1000:
 		r.do(func() error {
 			stamp, err := r.core.Truncate("s", r.wall)
-			w.cuts = append(w.cuts, stamp)
+			w.truncations = append(w.truncations, stamp)
 			return err
 		})
 	case n < 85:
@@ -199,14 +199,14 @@ func (w *compactWorld) step() {
 		for _, r := range w.all {
 			now = max(now, r.wall)
 		}
-		r.keep("s", time.Duration(w.retention*(1+w.rng.Int64N(2)))*time.Millisecond, now)
+		r.setRetention("s", time.Duration(w.retention*(1+w.rng.Int64N(2)))*time.Millisecond, now)
 	default:
 		w.check(r)
 	}
 }
 
-// settle lets time pass until all that can go is gone.
-func (w *compactWorld) settle() {
+// expireAll advances time until every message that can be deleted has been deleted.
+func (w *compactWorld) expireAll() {
 	for range 4 {
 		at := int64(0)
 		for _, r := range w.all {
@@ -224,7 +224,7 @@ func (w *compactWorld) settle() {
 	}
 }
 
-// TestCompaction has every replica keep the state of all keys, whatever went, and in the end nothing else.
+// TestCompaction checks that every replica always keeps the latest value of each key, and eventually nothing else.
 func TestCompaction(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](9, 25) {
@@ -242,10 +242,10 @@ func TestCompaction(t *testing.T) {
 			for range 350 {
 				w.step()
 			}
-			w.settle()
+			w.expireAll()
 			for _, r := range w.all {
 				w.check(r)
-				if left, state := r.keyedMessages("s"), stateOf(w.all[0].keyedMessages("s")); len(left) != len(state) {
+				if left, state := r.keyedMessages("s"), latestPayloads(w.all[0].keyedMessages("s")); len(left) != len(state) {
 					t.Errorf("%s: in the end %d keys have %d messages", r.name, len(state), len(left))
 				}
 			}
@@ -264,41 +264,41 @@ func TestCompactionIsSwitched(t *testing.T) {
 	a.found()
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Minute}}, nil))
 	a.join(b)
-	a.publishKeyed("s", keyed{key: "before", payload: "1"})
-	w.settle()
+	a.publishKeyed("s", keyedMessage{key: "before", payload: "1"})
+	w.expireAll()
 	if left := a.keyedMessages("s"); len(left) > 0 {
 		t.Errorf("without compaction there are %+v", left)
 	}
-	a.compact("s", true)
-	a.publishKeyed("s", keyed{key: "old", payload: "1"}, keyed{key: "gone", payload: "1"}, keyed{key: "gone"})
-	w.settle()
+	a.setCompaction("s", true)
+	a.publishKeyed("s", keyedMessage{key: "old", payload: "1"}, keyedMessage{key: "gone", payload: "1"}, keyedMessage{key: "gone"})
+	w.expireAll()
 	for _, r := range w.all {
-		if state := stateOf(r.keyedMessages("s")); !maps.Equal(state, map[string]string{"old": "1"}) {
+		if state := latestPayloads(r.keyedMessages("s")); !maps.Equal(state, map[string]string{"old": "1"}) {
 			t.Errorf("%s: with compaction there is %v", r.name, state)
 		}
 	}
-	a.compact("s", false)
+	a.setCompaction("s", false)
 	a.wall += 100_000
 	a.upkeep() // b does not know yet
-	a.compact("s", true)
-	a.publishKeyed("s", keyed{key: "new", payload: "1"})
-	w.settle()
+	a.setCompaction("s", true)
+	a.publishKeyed("s", keyedMessage{key: "new", payload: "1"})
+	w.expireAll()
 	for _, r := range w.all {
-		if state := stateOf(r.keyedMessages("s")); !maps.Equal(state, map[string]string{"new": "1"}) {
+		if state := latestPayloads(r.keyedMessages("s")); !maps.Equal(state, map[string]string{"new": "1"}) {
 			t.Errorf("%s: with compaction again there is %v", r.name, state)
 		}
 	}
 }
 
-// TestCompactionWaitsForReaders has a reader that has not passed what is to go.
+// TestCompactionWaitsForReaders checks that a lagging reader delays compaction, up to twice the retention.
 func TestCompactionWaitsForReaders(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "a", 1)
 	r.found()
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour, Compact: fabric.CompactAll}}, nil))
-	r.publishKeyed("s", keyed{key: "a", payload: "1"})
-	r.publishKeyed("s", keyed{key: "a", payload: "2"}, keyed{payload: "without a key"})
-	r.pass("s", "reader", 1, []byte("x"))
+	r.publishKeyed("s", keyedMessage{key: "a", payload: "1"})
+	r.publishKeyed("s", keyedMessage{key: "a", payload: "2"}, keyedMessage{payload: "without a key"})
+	r.storePosition("s", "reader", 1, []byte("x"))
 	begin := r.wall
 	for _, c := range []struct {
 		after   time.Duration
@@ -313,7 +313,7 @@ func TestCompactionWaitsForReaders(t *testing.T) {
 			t.Errorf("after %s there are %+v", c.after, left)
 		}
 		v := r.core.NewView(r.wall)
-		if p := position(t, v, "s", "reader"); p.Skipped != c.skipped {
+		if p := readPosition(t, v, "s", "reader"); p.Skipped != c.skipped {
 			t.Errorf("after %s the reader has skipped %d messages, want %d", c.after, p.Skipped, c.skipped)
 		}
 		_ = v.Close()

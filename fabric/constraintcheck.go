@@ -80,7 +80,7 @@ func (c constraintCheck) require(r resource) (bool, error) { return c.requireFor
 func (c constraintCheck) requireFor(r resource, document string) (bool, error) {
 	name := r.name()
 	if n := c.p.needs.find(name); n != nil {
-		return n.owner == c.p.seen.self, nil
+		return n.owner == c.p.seen.self, nil // seen.self is this location
 	}
 	n := neededResource{resource: r, name: name, document: document, key: ownerKey(c.Core, c.p.schema, name), owner: c.promises.owners.successor(r.collection.Promises.Owner)}
 	if n.key != nil {
@@ -104,7 +104,8 @@ func (p *Prepared) Lacks() bool {
 	return len(p.needs.missing)+len(p.needs.shortages) > 0 || p.needs.unconfirmed
 }
 
-// atHome reports whether this location can decide a write. Only the home of a strong document knows its current state.
+// atHome reports whether this location is the home of a strong document, and records that the transaction needs it to be. Only
+// the home knows the document's current state.
 func (c constraintCheck) atHome(collection *schema.Collection, key string) (bool, error) {
 	if c.p.reader != nil {
 		return true, nil // an interactive transaction is checked at its commit
@@ -159,6 +160,8 @@ func (d *writing) assignsAny(fields []string) bool {
 	})
 }
 
+// reserveUniqueValue fails if the index shows that another document has the value. Otherwise it records that the transaction
+// must own the value. It returns ErrStale under the sequencer's lock (inOrder), where the index lacks the latest writes.
 func (c constraintCheck) reserveUniqueValue(d *writing, fields []string, encoded []byte) error {
 	if c.p.needs.readsIndex = true; c.p.inOrder {
 		return sequencer.ErrStale

@@ -32,7 +32,7 @@ func (c *Core) convertible(coll *schema.Collection, x *schema.Index) bool {
 // convertSome converts a bounded range of an index.
 func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 	space := c.keys.IndexSpace(nil, x.Number)
-	progress, begun := c.filling[x.Number]
+	progress, begun := c.filling[x.Number] // the progress of the index build
 	if !begun {
 		progress.next = space
 	}
@@ -40,7 +40,7 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 	if err != nil {
 		return err
 	}
-	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: the commit makes no log entry
 	var last []byte
 	more := it.Next()
 	scanned := 0
@@ -59,11 +59,11 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 		c.filling[x.Number] = filling{append(last, 0), progress.documents + int64(scanned)} // an estimate: a document may have several entries
 		return c.quietly(&work)
 	}
-	return c.filled(coll, x, &work)
+	return c.filled(coll, x, &work) // commits the last entries and completes the index
 }
 
-// convertEntry replaces an outdated entry with the document's current ones: several if integers collided in it, none if the document
-// has changed.
+// convertEntry replaces an outdated entry with the document's current ones: several if integers collided in it, none if the
+// document has changed. holder is the entry's value, which in a unique index is the document's key.
 func (c *Core) convertEntry(coll *schema.Collection, x *schema.Index, ikey, holder []byte, work *sequencer.Prepared) error {
 	entry := ikey[len(c.keys.IndexSpace(nil, x.Number)):]
 	rest, outdated, err := index.Outdated(x, entry)

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// makeOlder puts in the place of all index entries of a collection those of before integers beyond 2^53 were exact.
-func (r *replica) makeOlder(collection string) {
+// downgradeIndexes rewrites a collection's index entries in the old format, which rounded integers beyond 2^53.
+func (r *replica) downgradeIndexes(collection string) {
 	r.t.Helper()
 	keys, b := layout.NewKeys(3), r.db.NewBatch()
 	v := r.core.NewView(r.wall)
@@ -51,7 +51,7 @@ func (r *replica) makeOlder(collection string) {
 	r.rewriteVersions(3)
 }
 
-// rewriteVersions makes the store say in which version the entries of all indexes were written, and opens it.
+// rewriteVersions overwrites the stored format version of all indexes, and reopens the replica.
 func (r *replica) rewriteVersions(version byte) {
 	r.t.Helper()
 	b, states := r.db.NewBatch(), layout.NewKeys(3).State(layout.StateIndex)
@@ -84,8 +84,7 @@ func valueIndexes() []fabric.IndexSpec {
 	}
 }
 
-// TestEntriesOfRoundedIntegersAreConverted compares the indexes of an older store, written to while they are converted,
-// with ones rebuilt.
+// TestEntriesOfRoundedIntegersAreConverted writes to old-format indexes during their conversion, and compares the result with rebuilt indexes.
 func TestEntriesOfRoundedIntegersAreConverted(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -98,7 +97,7 @@ func TestEntriesOfRoundedIntegersAreConverted(t *testing.T) {
 		}
 		number := rapid.SampledFrom([]string{`1`, `null`, `"t"`, `369553424691494912`, `369553424691494913`, `369553424691494914`, `-9007199254740993`,
 			`-9007199254740992`, `18446744073709551615`, `18446744073709551616`, `[9007199254740993]`})
-		apart := rapid.SampledFrom([]string{`1`, `null`, `369553424691494913`, `-9007199254740993`, `18446744073709551615`, `[9007199254740993]`}) // also as doubles
+		distinct := rapid.SampledFrom([]string{`1`, `null`, `369553424691494913`, `-9007199254740993`, `18446744073709551615`, `[9007199254740993]`}) // even when rounded to doubles
 		key := rapid.SampledFrom([]string{"a", "b", "c", "d", "e"})
 		step := func(n *rapid.Generator[string]) {
 			if rapid.IntRange(0, 4).Draw(rt, "step") == 0 {
@@ -109,9 +108,9 @@ func TestEntriesOfRoundedIntegersAreConverted(t *testing.T) {
 			r.write(fabric.NewWrite(fabric.Upsert, "c", key.Draw(rt, "key"), parse(t, doc)))
 		}
 		for range rapid.IntRange(1, 8).Draw(rt, "before") {
-			step(apart)
+			step(distinct)
 		}
-		r.makeOlder("c")
+		r.downgradeIndexes("c")
 		if !r.index("small").Ready {
 			rt.Fatal("an index without large integers has to be converted")
 		}
@@ -132,7 +131,8 @@ func TestEntriesOfRoundedIntegersAreConverted(t *testing.T) {
 	})
 }
 
-// TestUniqueWhileConverted lets in the neighbours of what is there, but not the same again: in transactions of both kinds.
+// TestUniqueWhileConverted checks that a unique index under conversion accepts adjacent large integers and refuses duplicates,
+// in one-shot and interactive transactions.
 func TestUniqueWhileConverted(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 3)
@@ -141,7 +141,7 @@ func TestUniqueWhileConverted(t *testing.T) {
 	var x fabric.Index
 	r.mustSchema(fabric.CreateIndex("c", valueIndexes()[0], &x))
 	r.must(write(t, fabric.Insert, "c", "a", `{"n":369553424691494913}`), write(t, fabric.Insert, "c", "b", `{"n":9007199254740993}`))
-	r.makeOlder("c")
+	r.downgradeIndexes("c")
 	if r.index("n").Ready {
 		t.Fatal("the index is ready before it is converted")
 	}
@@ -179,7 +179,8 @@ func TestUniqueWhileConverted(t *testing.T) {
 	}
 }
 
-// TestIndexesInSnapshots finds them filled, and not where a program from before there was a version per type took the snapshot.
+// TestIndexesInSnapshots checks that indexes from a snapshot are ready, unless the snapshot was installed by a release without
+// a version per index type.
 func TestIndexesInSnapshots(t *testing.T) {
 	t.Parallel()
 	one, two := newReplica(t, "one", 1), newReplica(t, "two", 2)
@@ -196,7 +197,7 @@ func TestIndexesInSnapshots(t *testing.T) {
 	want := two.entriesOf(number)
 	two.rewriteVersions(index.ToSnapshot(index.Version("persistent")))
 	if two.index("small").Ready {
-		t.Fatal("an index that another program kept up counts as filled")
+		t.Fatal("an index that another release maintained counts as ready")
 	}
 	two.upkeep()
 	if got := two.entriesOf(number); !two.index("small").Ready || !slices.Equal(got, want) {

@@ -12,28 +12,28 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// follower keeps a copy of all collections by a change feed alone.
-type follower struct {
-	name  string
-	at    *replica
-	token string
-	docs  map[string]string // served text by id
-	log   []string          // what it was told, for the report of a failure
+// feedCopy is a copy of all collections that is maintained only from a change feed.
+type feedCopy struct {
+	name   string
+	source *replica
+	token  string
+	docs   map[string]string // served text by id
+	log    []string          // the changes received, for failure messages
 }
 
-// follow begins a copy with the documents as they are now.
-func follow(name string, at *replica) *follower {
-	f := &follower{name: name, at: at}
+// newFeedCopy starts a copy from the replica's current documents.
+func newFeedCopy(name string, at *replica) *feedCopy {
+	f := &feedCopy{name: name, source: at}
 	f.restart()
 	return f
 }
 
-// read applies what the feed has after the token.
-func (f *follower) read() {
-	for _, m := range ready(f.at.t, f.at.feed(f.token, "")) {
+// read applies the changes after the current token.
+func (f *feedCopy) read() {
+	for _, m := range ready(f.source.t, f.source.feed(f.token, "")) {
 		for _, ch := range m.Changes {
 			id := ch.Collection + "/" + ch.Key
-			f.log = append(f.log, fmt.Sprintf("%s: %s %s %s", f.at.name, ch.Type, id, ch.Document))
+			f.log = append(f.log, fmt.Sprintf("%s: %s %s %s", f.source.name, ch.Type, id, ch.Document))
 			switch ch.Type {
 			case "write":
 				f.docs[id] = string(ch.Document)
@@ -48,12 +48,12 @@ func (f *follower) read() {
 }
 
 // differences compares the copy with the collections of the replica that it follows.
-func (f *follower) differences() (out string) {
-	v := f.at.core.NewView(f.at.wall)
+func (f *feedCopy) differences() (out string) {
+	v := f.source.core.NewView(f.source.wall)
 	defer func() { _ = v.Close() }()
 	left := maps.Clone(f.docs)
 	differ := func(id, has, want string) {
-		out += fmt.Sprintf("%s follows %s: %s is %q, want %q\n", f.name, f.at.name, id, has, want)
+		out += fmt.Sprintf("%s follows %s: %s is %q, want %q\n", f.name, f.source.name, id, has, want)
 		for _, line := range f.log {
 			if strings.Contains(line, " "+id+" ") {
 				out += "  " + line + "\n"
@@ -68,7 +68,7 @@ func (f *follower) differences() (out string) {
 			delete(left, d.ID())
 			return true
 		}); err != nil {
-			f.at.t.Fatal(err)
+			f.source.t.Fatal(err)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(left)) {
@@ -77,23 +77,23 @@ func (f *follower) differences() (out string) {
 	return out
 }
 
-// restart begins with the documents as they are, and follows from before they were read.
-func (f *follower) restart() {
-	f.token, f.docs = f.at.feed("now", "").Opened().String(), map[string]string{}
-	v := f.at.core.NewView(f.at.wall)
+// restart takes a new feed token and then copies the current documents.
+func (f *feedCopy) restart() {
+	f.token, f.docs = f.source.feed("now", "").Opened().String(), map[string]string{}
+	v := f.source.core.NewView(f.source.wall)
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
 		if err := v.Each(c.Name, "", false, func(d fabric.Document) bool {
 			f.docs[d.ID()] = string(d.AppendServed(nil))
 			return true
 		}); err != nil {
-			f.at.t.Fatal(err)
+			f.source.t.Fatal(err)
 		}
 	}
 }
 
-// checkFollowers brings everything to rest and wants each copy to end as the collections do, wherever it is read on.
-func (p *planet) checkFollowers(followers []*follower) {
+// checkFeedCopies lets the replicas converge, and checks that each copy ends up equal to the collections, at whichever replica it resumes.
+func (p *planet) checkFeedCopies(followers []*feedCopy) {
 	p.t.Helper()
 	exchange(p.all)
 	at := int64(0)
@@ -107,7 +107,7 @@ func (p *planet) checkFollowers(followers []*follower) {
 	}
 	for _, f := range followers {
 		for _, r := range p.all {
-			there := &follower{f.name, r, f.token, maps.Clone(f.docs), slices.Clone(f.log)}
+			there := &feedCopy{f.name, r, f.token, maps.Clone(f.docs), slices.Clone(f.log)}
 			there.read()
 			if d := there.differences(); d != "" {
 				p.t.Fatal(d)
@@ -122,8 +122,8 @@ func TestCopiesEndAsTheCollections(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			p := newPlanet(t, 1000+seed, 2+int(seed%3))
-			start := func(name string) *follower {
-				return &follower{name: name, at: p.all[0], token: "start", docs: map[string]string{}}
+			start := func(name string) *feedCopy {
+				return &feedCopy{name: name, source: p.all[0], token: "start", docs: map[string]string{}}
 			}
 			stays, moves, again := start("the one that stays"), start("the one that moves"), start("the one that restarts")
 			for range 250 {
@@ -132,26 +132,26 @@ func TestCopiesEndAsTheCollections(t *testing.T) {
 					stays.read()
 				}
 				if p.rng.IntN(6) == 0 {
-					moves.at = p.all[p.rng.IntN(len(p.all))]
+					moves.source = p.all[p.rng.IntN(len(p.all))]
 					moves.read()
 				}
 				if p.rng.IntN(20) == 0 {
-					again.at = p.all[p.rng.IntN(len(p.all))]
+					again.source = p.all[p.rng.IntN(len(p.all))]
 					again.restart()
 				}
 			}
-			p.checkFollowers([]*follower{stays, moves, again})
+			p.checkFeedCopies([]*feedCopy{stays, moves, again})
 		})
 	}
 }
 
-// TestAPatchOfWhatHasExpired lets a document expire at one location before an older patch of another one arrives.
+// TestAPatchOfWhatHasExpired lets a document expire at one location before an earlier update from another location arrives.
 func TestAPatchOfWhatHasExpired(t *testing.T) {
 	t.Parallel()
 	for _, reported := range []bool{true, false} {
 		p := newPlanet(t, 77, 2)
 		a, b := p.all[0], p.all[1]
-		copies := []*follower{{name: "a reader", at: a, token: "start", docs: map[string]string{}}, follow("a reader of b", b)}
+		copies := []*feedCopy{{name: "a reader", source: a, token: "start", docs: map[string]string{}}, newFeedCopy("a reader of b", b)}
 		a.must(write(t, fabric.Insert, "kv", "k", `{"value":1,"expireAt":`+itoa(wallBase/1000+5)+`}`))
 		exchange(p.all)
 		b.must(write(t, fabric.Update, "kv", "k", `{"value":2}`))
@@ -164,31 +164,31 @@ func TestAPatchOfWhatHasExpired(t *testing.T) {
 		if last := messages[len(messages)-1].Changes[0]; last.Type != "expire" || last.Document != nil {
 			t.Errorf("reported %v: the last change is %+v, want an expire", reported, last)
 		}
-		p.checkFollowers(copies)
+		p.checkFeedCopies(copies)
 	}
 }
 
-// TestTheSameEndAgain writes over an expired document one that has the same time in it, and one that has expired before.
+// TestTheSameEndAgain overwrites an expired document with one that has the same, already past, expiry time.
 func TestTheSameEndAgain(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 78, 1)
 	a := p.all[0]
-	reader := follow("a reader", a)
+	reader := newFeedCopy("a reader", a)
 	ended := `{"expireAt":` + itoa(wallBase/1000-5) + `}`
 	a.must(write(t, fabric.Insert, "kv", "k", ended))
 	reader.read()
 	a.upkeep()
 	a.must(write(t, fabric.Insert, "kv", "k", ended))
-	p.checkFollowers([]*follower{reader})
+	p.checkFeedCopies([]*feedCopy{reader})
 }
 
-// TestADroppedRuleShowsWhatHadExpired drops a ttl index at a location for which a document lives, while it has expired at
-// another.
+// TestADroppedRuleShowsWhatHadExpired drops a TTL index at one location after a document has expired only at the other. The
+// document must reappear there, also in the feed.
 func TestADroppedRuleShowsWhatHadExpired(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 79, 2)
 	a, b := p.all[0], p.all[1]
-	reader := follow("a reader", a)
+	reader := newFeedCopy("a reader", a)
 	a.must(write(t, fabric.Insert, "docs", "k", `{"a":1,"at":`+itoa(wallBase/1000+3)+`}`))
 	exchange(p.all)
 	a.wall += 30_000
@@ -202,26 +202,26 @@ func TestADroppedRuleShowsWhatHadExpired(t *testing.T) {
 	if got := a.text("docs", "k"); got == "" {
 		t.Fatal("the document does not show without the rule")
 	}
-	p.checkFollowers([]*follower{reader})
+	p.checkFeedCopies([]*feedCopy{reader})
 }
 
-// TestReadersOfSeveralLocations has what each of two locations wrote arrive at the other one in another order.
+// TestReadersOfSeveralLocations moves a feed reader between two locations that apply concurrent writes in different orders.
 func TestReadersOfSeveralLocations(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 81, 2)
 	a, b := p.all[0], p.all[1]
 	a.must(fabric.NewWrite(fabric.Insert, "docs", "k", parse(t, `{"a":0}`)))
 	exchange(p.all)
-	reader := &follower{name: "a reader", at: a, token: "start", docs: map[string]string{}}
+	reader := &feedCopy{name: "a reader", source: a, token: "start", docs: map[string]string{}}
 	b.must(write(t, fabric.Update, "docs", "k", `{"b":"of b"}`))
 	a.must(write(t, fabric.Update, "docs", "k", `{"a":9}`))
-	reader.read() // has seen what b has not
-	reader.at = b
+	reader.read() // the reader is now ahead of b
+	reader.source = b
 	reader.read()
 	exchange(p.all)
 	reader.read()
 	if want := value.Int(9); !strings.Contains(reader.docs["docs/k"], `"a":`+want.Digits()+`,"b":"of b"`) {
 		t.Errorf("the copy has %s", reader.docs["docs/k"])
 	}
-	p.checkFollowers([]*follower{reader})
+	p.checkFeedCopies([]*feedCopy{reader})
 }

@@ -57,7 +57,7 @@ func (ps *Promises) counterCosts(state *published, coll *schema.Collection, key 
 	c := ps.core
 	var doc *crdt.Document
 	coll.CRDT.Visit(func(path value.Path, d crdt.Declaration) {
-		if d.Sides == 0 || err != nil {
+		if d.Sides == 0 || err != nil { // no Sides: the field has no bounds
 			return
 		}
 		if doc == nil {

@@ -122,14 +122,14 @@ func checkImmutableRules(current *schema.Promises, d *Declaration) error {
 	return nil
 }
 
-// checkPromises refuses promises that the collection cannot keep.
+// checkPromises refuses constraints that cannot be enforced on the collection.
 func checkPromises(s *schema.Schema, c *Collection) error {
 	p := &c.Promises
 	refuse := func(format string, args ...any) error { return failure(BadArgument, format, args...).in(c.Name, "") }
 	if p.Empty() {
 		return nil
 	}
-	if err := kindOf(c).checkSupports(&c.CollectionSpec, ofPromises); err != nil {
+	if err := kindOf(c).checkSupports(&c.CollectionSpec, capConstraints); err != nil {
 		return err
 	}
 	switch {
@@ -188,7 +188,7 @@ func checkReferences(s *schema.Schema, c *Collection) error {
 		switch {
 		case !exists || to.Number < schema.FirstNumber && to != c:
 			return failure(BadArgument, "invariants.reference: %s refers to collection %q, which does not exist: create it first", r.Field, r.Collection).in(c.Name, "")
-		case to.Local || kindOf(to).checkSupports(&to.CollectionSpec, ofReferrers) != nil:
+		case to.Local || kindOf(to).checkSupports(&to.CollectionSpec, capReferrers) != nil:
 			return failure(BadArgument, "invariants.reference: %s refers to collection %q, which is local or a time series or stream: only documents that all locations have can be referred to", r.Field, r.Collection).in(c.Name, "")
 		}
 		if err := checkReferenceScope(c, to, r.Field); err != nil {

@@ -23,7 +23,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	next.Promises = coll.Promises.Declared(*d)
 	newPromises := map[string]uint64{}
 	for name, number := range next.Promises.Numbers {
-		if number == d.Number {
+		if number == d.Number { // declared by d, not earlier
 			newPromises[name] = number
 		}
 	}

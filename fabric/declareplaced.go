@@ -24,7 +24,7 @@ func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
 	}
 }
 
-// schemaWrite completes one write of a schema document.
+// schemaWrite validates one write of a schema document, and adds what the write implies.
 type schemaWrite struct {
 	core  *Core
 	p     *Prepared
@@ -60,7 +60,7 @@ func (s *schemaWrite) prepare() error {
 // preparePlaced converts the write to the versioned settings of a schema.Definition.
 func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	p, patch := s.p, s.write.Document
-	now := max(p.seen.now, clock.Time(s.core.vouched.Load()))
+	now := max(p.seen.now, clock.Time(s.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
 	if !schema.IsCopy(patch) {
 		patch = current.Stamp(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
 	}
@@ -69,7 +69,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 		patch = current.AddScoped(patch, next, p.seen.members.Anchor(), now)
 		promises := next.Promises()
 		s.needsOwners = s.needsOwners || !promises.Empty()
-		// As in stampNew, now must be later than every commit before a new reference.
+		// As in stampNew, now must be later than every commit before a new reference. Setting alone makes every concurrent commit a conflict.
 		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
 		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
 		if coll, ok := p.schema.Identified(next.Identity); ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
@@ -87,7 +87,7 @@ func checkReferenceScope(from, to *Collection, field string) error {
 	switch {
 	case source == nil || target == nil:
 		sameScopes = source == nil && target == nil
-	case len(source.Here) > 0:
+	case len(source.Here) > 0: // Here lists the regions among which the receiving location selects
 		sameScopes = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
 	default:
 		sameScopes = len(target.Here) == 0 && source.Shards == target.Shards

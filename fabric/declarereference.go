@@ -130,7 +130,7 @@ func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
 		}
 		// No concurrent commit is allowed, so that Since is later than everything that the declaration has seen.
 		d.p.alone = true
-		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load()))
+		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
 		if r.HideChild {
 			newKeys = append(newKeys, f)
 		}
@@ -184,7 +184,7 @@ func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error
 		}
 		return nil
 	}
-	if d.p.inOrder {
+	if d.p.inOrder { // under the sequencer's lock, the scan includes the open group commit
 		return d.core.eachRecord(d.coll.Number, visit)
 	}
 	space := d.core.keys.DocumentSpace(d.coll.Number)
@@ -215,7 +215,7 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 		if err := v.scan(f, c.keys.IndexSpace(nil, f.Index.Number), check); err != nil {
 			return err
 		}
-		for parent, children := range c.links.referring {
+		for parent, children := range c.links.referring { // the references that the index does not show yet
 			if first == "" && bytes.HasPrefix([]byte(parent), c.keys.DocumentSpace(coll.Number)) {
 				for _, child := range children {
 					if _, err := check(child[layout.PrefixLen+5:]); err != nil {
@@ -240,7 +240,7 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 			if f.Index.Ready || c.outdated(coll, f.Index) {
 				continue
 			}
-			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: the commit makes no log entry
 			if err := c.eachRecord(coll.Number, indexBuild{c, f.Index, &work}.add); err != nil {
 				return err
 			}
@@ -267,7 +267,7 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
 		}
-		if !after.Retains() {
+		if !after.Retains() { // references do not keep its removed documents visible
 			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
 		if v == nil {
@@ -277,7 +277,7 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 			return err
 		}
 	}
-	if v == nil || len(v.open) == 0 {
+	if v == nil || len(v.open) == 0 { // v.open lists the documents whose visibility must be recomputed
 		return nil
 	}
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis(), visibility: v}
@@ -305,7 +305,7 @@ func isSubset(subset, all []*schema.ForeignKey) bool {
 // markAffected marks for recomputation the documents of a collection whose visibility may depend on references.
 func (v *visibility) markAffected(coll *schema.Collection) error {
 	return v.core.eachRecord(coll.Number, func(dkey, record []byte) error {
-		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record)
+		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record) // a reference keeps it visible or hides it
 		if !overruled && (codec.RecordHidden(record) || len(coll.References) == 0) {
 			return nil
 		}

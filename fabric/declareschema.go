@@ -9,14 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// SchemaDeclaration is a request to give a new or existing collection a schema.
+// SchemaDeclaration is a request to give a new or existing collection a schema, whose "rule" is a JSON Schema.
 type SchemaDeclaration struct {
 	Collection *CollectionSpec
 	Schema     value.Value
 	Restore    bool // the schema was stored before, so it may have constraints without effect
 }
 
-// Check is ParseSchema with the further checks for a rule that the collection does not have yet.
+// Check validates the schema and returns its text, as ParseSchema does. A rule that is new to the collection is also refused if
+// the validator would ignore one of its keywords, or if some location cannot compile it.
 func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error) {
 	text, err := ParseSchema(d.Schema)
 	if err != nil || text == "" {
@@ -39,7 +40,8 @@ func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error)
 	return text, err
 }
 
-// HasLargeClasses reports whether the rule of a replicated collection needs feature.LargeClasses.
+// HasLargeClasses reports whether the rule of a replicated collection has a pattern that repeats a large character class many
+// times, which needs feature.LargeClasses.
 func HasLargeClasses(collections []*Collection) bool {
 	for _, c := range collections {
 		if c.Local || c.Validator == nil {

@@ -27,7 +27,7 @@ func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 		v = core.NewView(f.pipeline.wall())
 	})
 	defer func() { _ = v.Close() }()
-	if err := f.Settle(ctx, v.Number()); err != nil {
+	if err := f.Settle(ctx, v.Number()); err != nil { // waits until what the view shows is durable
 		return Digest{}, err
 	}
 	d, err := v.digest(ctx, at)

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// TestDigestsTellIndexesApart wants one digest of an index that is built and of one that is not, of a document that has
-// expired and of one that is deleted for it, and another one where an entry is missing or needless.
+// TestDigestsTellIndexesApart checks the digest (state checksum). It must not depend on whether an index is built or expired
+// documents are deleted yet, but must change with a missing or extra index entry.
 func TestDigestsTellIndexesApart(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -59,9 +59,9 @@ func TestDigestsTellIndexesApart(t *testing.T) {
 	if n := a.core.Counters().Purges; n != 5 {
 		t.Fatalf("%d documents deleted, want 5", n)
 	}
-	good := digest(b, b.wall)
-	if got := digest(a, b.wall); got != good {
-		t.Errorf("%s where expired documents are deleted, %s where they are not", got, good)
+	want := digest(b, b.wall)
+	if got := digest(a, b.wall); got != want {
+		t.Errorf("%s where expired documents are deleted, %s where they are not", got, want)
 	}
 
 	v := a.core.NewView(a.wall)
@@ -86,19 +86,19 @@ func TestDigestsTellIndexesApart(t *testing.T) {
 		if _, err := a.db.Apply(batch); err != nil {
 			t.Fatal(err)
 		}
-		if what != "" && digest(a, a.wall) == good {
+		if what != "" && digest(a, a.wall) == want {
 			t.Errorf("%s does not show", what)
 		}
 	}
 	change("a missing entry", false, entry)
 	change("", true, entry)
-	if digest(a, a.wall) != good {
+	if digest(a, a.wall) != want {
 		t.Fatal("the index is not as it was")
 	}
 	change("a needless entry", true, append(entry, '1'))
 }
 
-// TestDigestEndsWithItsCaller: it reads the whole fabric, which is nothing to go on with when nobody waits.
+// A digest reads the whole fabric, so it must stop when its context is cancelled.
 func TestDigestEndsWithItsCaller(t *testing.T) {
 	t.Parallel()
 	f := inMemory(t, fabric.Limits{})

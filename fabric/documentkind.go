@@ -20,7 +20,7 @@ func (documentKind) declare(*CollectionSpec) error { return nil }
 func (documentKind) checkSupports(*CollectionSpec, capability) error { return nil }
 
 func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
-	folding, err := c.fold(wallMs)
+	folding, err := c.fold(wallMs) // discards merge metadata that no location needs any more
 	if err != nil {
 		return false, err
 	}
@@ -35,7 +35,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	}
 	generated := key == ""
 	if generated {
-		if key = w.Fresh; key == "" {
+		if key = w.Fresh; key == "" { // Fresh is a key that was generated in advance
 			if key, err = freshKey(c, collection, p.wallMs); err != nil {
 				return err.in(w.Collection, "")
 			}
@@ -68,10 +68,10 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	}
 	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
 	switch w.Op {
-	case expel:
+	case expel: // removes the document even if it has expired
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
 		return nil
-	case expect:
+	case expect: // checks the revision, and writes nothing
 		if d.oldRev() != w.IfRev {
 			return failure(RevConflict, "the document has been written since it was read").in(w.Collection, key)
 		}
@@ -113,7 +113,7 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}
-	if !w.admitted {
+	if !w.admitted { // admitted: the write was validated earlier
 		if err := d.checkPlacingField(next); err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, error) {
 	d, findErr := t.find(&w)
 	if findErr != nil {
-		return TxWritten{}, t.noted(findErr)
+		return TxWritten{}, t.noted(findErr) // noted stops all writes if the store has failed
 	}
 	t.state.Reads, t.state.results = t.state.Reads[:0], t.state.results[:0]
 	if w.Key != "" { // no other location has a document with a generated key
@@ -180,7 +180,7 @@ func (documentKind) truncate(m *merging, collection *schema.Collection, stamp cl
 	return c.eachRecord(collection.Number, func(dkey, record []byte) error {
 		// The document's key follows the prefix, the byte of the key space and the collection's number (4 bytes).
 		d := &writing{collection: collection, key: string(dkey[layout.PrefixLen+5:]), dkey: dkey}
-		if err := d.before(record); err != nil {
+		if err := d.before(record); err != nil { // loads the stored state into d
 			return err
 		}
 		doc, err := c.decode(record, collection, &c.pub)
@@ -191,7 +191,7 @@ func (documentKind) truncate(m *merging, collection *schema.Collection, stamp cl
 		if err != nil {
 			return err
 		}
-		m.losses(d, doc, losses)
+		m.losses(d, doc, losses) // records the losing writes as conflicts
 		return m.store(d, doc)
 	})
 }

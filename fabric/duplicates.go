@@ -11,7 +11,8 @@ import (
 // by Promises.Activate, which uses the index.
 const maxRememberedValues = 500_000
 
-// indexedDuplicates finds documents whose unique value the index lists under another key first. It keeps nothing in memory.
+// indexedDuplicates returns an inspection that flags a document if the first index entry for its unique value belongs to
+// another document. It keeps nothing in memory.
 func indexedDuplicates(c *Core, x *schema.Index, fields []string) inspection {
 	return func(key string, doc value.Value) (bool, error) {
 		encoded, complete := uniqueValue(fields, doc)
@@ -21,7 +22,7 @@ func indexedDuplicates(c *Core, x *schema.Index, fields []string) inspection {
 		space := c.keys.IndexSpace(nil, x.Number)
 		skip := len(space)
 		lower := append(space, encoded...)
-		entries, err := c.take(lower, layout.End(lower), 1)
+		entries, err := c.take(lower, layout.End(lower), 1) // the first key of the range
 		if err != nil || len(entries) == 0 {
 			return false, err
 		}

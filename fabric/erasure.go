@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The system collections that can hold data of a subject.
+// The system collections that can hold data of a data subject (a person).
 const (
 	timersCollection  = "_timers"
 	exportsCollection = "_system.exports"
@@ -68,7 +68,7 @@ func (s *SubjectSet) OfKey(key string) string {
 	return s.lastHash
 }
 
-// OfDocumentKey is OfKey, and also reads the escaped keys of retained messages.
+// OfDocumentKey is like OfKey, but also accepts the escaped keys of retained messages.
 func (s *SubjectSet) OfDocumentKey(key string) string {
 	return s.OfKey(Scope{Region: s.region}.UnescapedKey(key))
 }
@@ -138,7 +138,7 @@ func (s *SubjectSet) OfCopy(key string, texts ...[]byte) string {
 // ofDocument finds the subject of a stored document.
 func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []byte) string {
 	switch {
-	case coll.Extra[RetainsOption] != "" && !codec.RecordHidden(record):
+	case coll.Extra[RetainsOption] != "" && !codec.RecordHidden(record): // the collection holds the retained messages of a stream
 		messageKey, _ := value.Lazy(codec.RecordText(record)).Get("key")
 		return s.OfKey(messageKey.Str())
 	case (coll.Name == timersCollection || coll.Name == exportsCollection) && !codec.RecordHidden(record):
@@ -172,7 +172,8 @@ func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(*schema.Collection) bool { return true })
 }
 
-// UnplacedRemovals is Removals for the collections that have no placement, such as the one for timers. It reads far less.
+// UnplacedRemovals is like Removals, but only for the collections that have no placement (a rule that assigns rows to regions),
+// such as the one for timers. It reads far less.
 func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(coll *schema.Collection) bool { return coll.Placement == nil })
 }
@@ -186,7 +187,7 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 		}
 		space := v.core.keys.DocumentSpace(coll.Number)
 		err = each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
-			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])}
+			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])} // expel removes a document even if it has expired
 			switch subject := set.ofDocument(coll, w.Key, record); {
 			case e.Now && isStaleReply(coll, record, closedAt):
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")

@@ -37,7 +37,7 @@ func (r *subjectRecords) get(recordKey string) []byte {
 	var record []byte
 	var err error
 	if p := r.prepared; p != nil {
-		p.Reads = append(p.Reads, guard(key))
+		p.Reads = append(p.Reads, guard(key)) // a concurrent change of the record is then a conflict
 		record, err = r.core.get(p, key)
 	} else {
 		record, _, err = r.reader.Get(key)
@@ -108,7 +108,7 @@ func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	return batch, kept
 }
 
-// withoutErasedCopies returns the write of a table of parked messages without the copies of erased subjects.
+// withoutErasedCopies filters a write to a table of parked messages: it drops the cells (key-value pairs) that hold messages of erased subjects.
 func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error) {
 	w.Changes.Cells = slices.DeleteFunc(slices.Clone(w.Changes.Cells), func(cell state.Cell) bool {
 		return bytes.HasPrefix(cell.Key, w.Table.copyPrefix()) && r.stateOfKey(string(parkedMessage(cell.Value).Key)) == SubjectErased

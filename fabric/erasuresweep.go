@@ -169,7 +169,8 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 	return round.AddWrites(&s.work)
 }
 
-// stripEntry removes the messages of a stream from a log entry after the cut. If it cannot, the subjects wait for a later cut.
+// stripEntry removes a stream's messages from a log entry that lies after the truncation point, s.cut. If it cannot, the
+// subjects wait for a later truncation.
 func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subjects []string) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -181,7 +182,7 @@ func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subject
 	if err != nil {
 		return corrupt(key, err)
 	}
-	if stripped && s.core.pub.stable.Covers(stamp) {
+	if stripped && s.core.pub.stable.Covers(stamp) { // all members have the entry
 		s.put(key, record)
 		return nil
 	}
@@ -236,7 +237,7 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 		s.work.Puts, s.work.Deletes = append(s.work.Puts, round.Puts...), append(s.work.Deletes, round.Deletes...)
 		s.work.Changes = []changelog.Change{{Type: changelog.Points, Collection: scan.coll.Number, Name: scan.coll.Name}}
 	}
-	if scan.from == nil && scan.changed { // upkeep may have moved points behind the scan
+	if scan.from == nil && scan.changed { // background maintenance may have moved points behind the scan
 		scan.from, scan.changed = scan.space, false
 	}
 	return nil

@@ -63,7 +63,7 @@ func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.
 			continue
 		}
 		a, self := accountOf(doc, d.collection, op.Path), c.p.seen.self
-		if a.direct(self, s.side)+a.direct(crdt.Pending.Origin, s.side) >= 0 {
+		if a.direct(self, s.side)+a.direct(crdt.Pending.Origin, s.side) >= 0 { // Pending.Origin stands for the uncommitted transaction
 			continue // inherited escrow is never negative, so it cannot change the result
 		}
 		left := a.remaining(c.Core, self, s.side)
@@ -129,7 +129,7 @@ func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
 	return sum
 }
 
-// RequireBounds requires feature.Promises of all members if one of the crdt declarations has bounds.
+// RequireBounds fails if one of the crdt declarations has bounds and some member does not support feature.Promises.
 func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]value.Value) error {
 	for text, shape := range declarations {
 		path, err := value.ParsePath(text)
@@ -209,7 +209,7 @@ func (c constraintCheck) isSoleMember() bool {
 
 // checkFieldsUnused refuses fields that documents of the collection already have.
 func (c constraintCheck) checkFieldsUnused(collection *schema.Collection, fields []value.Path) error {
-	c.p.alone = true
+	c.p.alone = true // conflicts with every concurrent commit
 	check := func(dkey, record []byte) error {
 		if codec.RecordHidden(record) {
 			return nil

@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func refused(t testing.TB, f *fabric.Fabric, want fabric.Code, about string, w ...fabric.Write) {
+func expectCommitError(t testing.TB, f *fabric.Fabric, want fabric.Code, wantText string, w ...fabric.Write) {
 	t.Helper()
 	_, err := f.Commit(context.Background(), fabric.Transaction{Writes: w})
-	if fabric.CodeOf(err) != want || !strings.Contains(err.Error(), about) {
-		t.Errorf("%v, want code %s and %q", err, want, about)
+	if fabric.CodeOf(err) != want || !strings.Contains(err.Error(), wantText) {
+		t.Errorf("%v, want code %s and %q", err, want, wantText)
 	}
 }
 
@@ -24,17 +24,17 @@ func TestCountersStayWithinBounds(t *testing.T) {
 	t.Run("declared", func(t *testing.T) {
 		f := open(t, dir)
 		create(t, f, "items", map[string]value.Value{"stock": parse(t, `{"type":"counter","min":0}`), "room.free": parse(t, `{"type":"counter","scale":1,"min":-1,"max":2.5}`)})
-		refused(t, f, fabric.OutOfBounds, "stock is 0 and would go below 0: 1 cannot be subtracted", fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":-1}`)))
+		expectCommitError(t, f, fabric.OutOfBounds, "stock is 0 and would go below 0: 1 cannot be subtracted", fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":-1}`)))
 		commit(t, f, fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":5,"room":{"free":-1}}`)))
-		refused(t, f, fabric.OutOfBounds, "room.free is -1 and would go above 2.5: 3.6 cannot be added", update(`{"stock":0,"room":{"free":2.6}}`))
-		refused(t, f, fabric.OutOfBounds, "below -1: 0.1 cannot", update(`{"room":{"free":-1.1}}`))
+		expectCommitError(t, f, fabric.OutOfBounds, "room.free is -1 and would go above 2.5: 3.6 cannot be added", update(`{"stock":0,"room":{"free":2.6}}`))
+		expectCommitError(t, f, fabric.OutOfBounds, "below -1: 0.1 cannot", update(`{"room":{"free":-1.1}}`))
 		commit(t, f, update(`{"stock":2,"room":{"free":2.5}}`))
 		commit(t, f, fabric.NewWrite(fabric.Remove, "items", "a", value.Null()))
 	})
 	f := open(t, dir)
 	commit(t, f, fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":7}`)))
 	commit(t, f, update(`{"stock":0}`))
-	refused(t, f, fabric.OutOfBounds, "stock is 0", update(`{"stock":-3}`))
+	expectCommitError(t, f, fabric.OutOfBounds, "stock is 0", update(`{"stock":-3}`))
 	if got := text(t, f, "items", "a"); got != `{"stock":0}` {
 		t.Errorf("the document is %s", got)
 	}
@@ -57,20 +57,20 @@ func TestBoundsAreForNewFields(t *testing.T) {
 	if err := declare("fresh", `{"type":"counter","max":5}`); err == nil {
 		t.Error("a bound was changed")
 	}
-	refused(t, f, fabric.OutOfBounds, "above 4", fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"fresh":5}`)))
+	expectCommitError(t, f, fabric.OutOfBounds, "above 4", fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"fresh":5}`)))
 	commit(t, f, fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"fresh":4}`)))
 }
 
-// TestExpiredDocumentsLeaveTheirCounters: deleting what has expired must not delete what other locations go on counting.
+// Deleting an expired document must keep its bounded counters, which other locations may still be changing.
 func TestExpiredDocumentsLeaveTheirCounters(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
 	r.found()
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "kv", Type: 2}, map[string]value.Value{"stock": parse(t, `{"type":"counter","min":0}`)}))
-	r.rawSchema("kv", `{"expires":true}`) // as when another location has created it so at the same time
+	r.patchSchemaDocument("kv", `{"expires":true}`) // as if another location had concurrently created the collection with expiry
 	r.must(write(t, fabric.Insert, "kv", "a", `{"expireAt":`+itoa(wallBase/1000+10)+`,"stock":5}`), write(t, fabric.Insert, "kv", "b", `{"expireAt":`+itoa(wallBase/1000+10)+`,"stock":0}`))
 	r.wall += 20_000
-	r.alone()
+	r.alone() // marks all writes stable and runs background maintenance
 	r.wall += 5000
 	r.renew()
 	r.alone()
@@ -90,7 +90,7 @@ func TestExpiredDocumentsLeaveTheirCounters(t *testing.T) {
 	}
 }
 
-// TestBoundsWhereDocumentsExpire: an expired document would leave its counters for good, but for one in a local collection.
+// Bounded counters and expiry can be combined only in local collections. Elsewhere the counters of expired documents would stay forever.
 func TestBoundsWhereDocumentsExpire(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
@@ -110,7 +110,7 @@ func TestBoundsWhereDocumentsExpire(t *testing.T) {
 			t.Errorf("%s: %v", way, err)
 		}
 	}
-	r.rawSchema("lasting", `{"expires":true}`)
+	r.patchSchemaDocument("lasting", `{"expires":true}`)
 	r.mustSchema(fabric.SetProperties("lasting", fabric.Properties{CRDT: map[string]value.Value{"n": bounds["n"], "plain": parse(t, `{"type":"counter"}`)}}))
 
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "here", Type: 2, Expires: true, Local: true}, bounds))
@@ -121,6 +121,6 @@ func TestBoundsWhereDocumentsExpire(t *testing.T) {
 	r.renew()
 	r.alone()
 	if got, rights := r.counter("here", "n"); r.core.Counters().Purges != 1 || got != 0 || rights != 9 {
-		t.Errorf("after its end the counter holds %d, and %d can be added", got, rights)
+		t.Errorf("after expiry the counter holds %d, and %d can be added", got, rights)
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// BenchmarkDecrement sells from one document, with a counter that has a bound and with one that has none. The disk is in memory, so
-// that the figure is processor time.
+// BenchmarkDecrement decrements a bounded and an unbounded counter in one document. The disk is in memory, so it measures CPU time.
 func BenchmarkDecrement(b *testing.B) {
 	for name, declaration := range map[string]string{"plain": `{"type":"counter"}`, "bounded": `{"type":"counter","min":0}`} {
 		b.Run(name, func(b *testing.B) {

@@ -6,16 +6,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// confirmEscrow returns the schema change that confirms this location's pending initial escrow (see prepareBounds), or nil.
-// It waits until every member has applied the declaration: then all concurrent declarations have arrived, and no other location
-// can hold the same escrow. The wait is kept in memory and begins again after a restart.
+// confirmEscrow returns the schema change that confirms this location's pending initial escrow, or nil. The initial escrow is
+// the whole distance from a new bounded counter to its bounds, which the declaring location gets (see prepareBounds).
+// Confirmation waits until every member has applied the declaration: then all concurrent declarations have arrived, and no
+// other location can hold the same escrow. The wait is kept in memory and begins again after a restart.
 func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	c := ps.core
 	stillPending := map[schema.PendingEscrow]clock.Vector{}
 	for _, coll := range c.pub.schema.WithUpkeep() {
 		var confirmed []schema.PendingEscrow
 		for _, p := range coll.PendingEscrow {
-			if ps.owners.successor(p.From) != c.pub.self {
+			if ps.owners.successor(p.From) != c.pub.self { // this location neither declared the counter nor inherited it
 				continue
 			}
 			id := p

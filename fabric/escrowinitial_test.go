@@ -11,15 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rawSchema changes a schema document as no request does.
-func (r *replica) rawSchema(collection, patch string) {
+// patchSchemaDocument updates a schema document directly, to reach states that no single request can produce.
+func (r *replica) patchSchemaDocument(collection, patch string) {
 	r.t.Helper()
 	r.mustSchema(func(*schema.Schema) ([]fabric.Write, error) {
 		return []fabric.Write{fabric.NewWrite(fabric.Update, schema.Replicated, schema.Key(collection, 1), parse(r.t, patch))}, nil
 	})
 }
 
-// counter tells what a field of document a holds, and how much this replica can add without asking.
+// counter returns the value of a bounded counter in document a, and this replica's escrow share (its rights): how much it can
+// add without asking other locations.
 func (r *replica) counter(collection, field string) (sum, up int64) {
 	r.t.Helper()
 	v := r.core.NewView(r.wall)
@@ -33,8 +34,8 @@ func (r *replica) counter(collection, field string) (sum, up int64) {
 	return sum, up
 }
 
-// change changes a counter if the replica can do so without asking.
-func (r *replica) change(field string, by int64) {
+// addWithinEscrow adds to a counter if the replica's own escrow share covers the change.
+func (r *replica) addWithinEscrow(field string, by int64) {
 	r.t.Helper()
 	sum, _ := r.counter("items", field)
 	w := write(r.t, fabric.UpsertPatch, "items", "a", fmt.Sprintf(`{%q:%d}`, field, sum+by))
@@ -47,7 +48,7 @@ func (r *replica) change(field string, by int64) {
 	}
 }
 
-// TestBoundsDeclaredAtOnce: whoever declares what at the same time, the rights that a counter begins with exist once.
+// A counter's initial escrow is granted only once, even if several locations declare its bounds concurrently.
 func TestBoundsDeclaredAtOnce(t *testing.T) {
 	t.Parallel()
 	fra, syd, tok := newReplica(t, "fra", 1), newReplica(t, "syd", 2), newReplica(t, "tok", 3)
@@ -58,19 +59,19 @@ func TestBoundsDeclaredAtOnce(t *testing.T) {
 	ceiling, floor := parse(t, `{"type":"counter","max":10}`), parse(t, `{"type":"counter","min":-10}`)
 	fra.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"a": ceiling, "both": ceiling, "low": floor}}))
 	syd.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"b": ceiling, "both": ceiling, "low": floor}}))
-	use := func(by ...*replica) {
+	spendEscrow := func(by ...*replica) {
 		for _, r := range by {
 			v := r.core.NewView(r.wall)
 			in, _ := v.Collection("items")
 			_ = v.Close()
 			for field, by := range map[string]int64{"a": 10, "b": 10, "both": 10, "low": -10} {
 				if in.CRDT.At(value.Path{field}).Sides != 0 {
-					r.change(field, by)
+					r.addWithinEscrow(field, by)
 				}
 			}
 		}
 	}
-	spread := func(among ...*replica) {
+	replicate := func(among ...*replica) {
 		for range 4 {
 			exchange(among)
 			for _, r := range among {
@@ -79,7 +80,7 @@ func TestBoundsDeclaredAtOnce(t *testing.T) {
 			}
 		}
 	}
-	holds := func(when string, want int64) {
+	expectCounters := func(when string, want int64) {
 		t.Helper()
 		for field, want := range map[string]int64{"a": want, "b": want, "both": want, "low": -want} {
 			if got, _ := fra.counter("items", field); got != want {
@@ -87,33 +88,33 @@ func TestBoundsDeclaredAtOnce(t *testing.T) {
 			}
 		}
 	}
-	use(fra, syd)
-	spread(fra, syd)
-	use(fra, syd)
-	spread(fra, syd)
-	holds("before all know the declarations", 0)
-	spread(all...)
-	use(all...)
-	spread(all...)
-	use(all...)
-	spread(all...)
-	holds("in the end", 10)
+	spendEscrow(fra, syd)
+	replicate(fra, syd)
+	spendEscrow(fra, syd)
+	replicate(fra, syd)
+	expectCounters("before all know the declarations", 0)
+	replicate(all...)
+	spendEscrow(all...)
+	replicate(all...)
+	spendEscrow(all...)
+	replicate(all...)
+	expectCounters("in the end", 10)
 	if err := tok.schema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"a": ceiling}})); err != nil {
 		t.Errorf("the same declaration again: %v", err)
 	}
-	spread(all...)
-	use(all...)
-	spread(all...)
-	holds("after one was declared again", 10)
+	replicate(all...)
+	spendEscrow(all...)
+	replicate(all...)
+	expectCounters("after one was declared again", 10)
 }
 
-// TestRightsDeclaredBefore: one register for the whole collection is how rights were declared at first.
+// TestRightsDeclaredBefore covers the old format, in which one setting (rightsFrom) names the initial escrow holder for the whole collection.
 func TestRightsDeclaredBefore(t *testing.T) {
 	t.Parallel()
 	fra, syd := newReplica(t, "fra", 1), newReplica(t, "syd", 2)
 	fra.found()
 	fra.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "items", Type: 2}, map[string]value.Value{"old": parse(t, `{"type":"counter","max":10}`)}))
-	fra.rawSchema("items", `{"extra":{"rightsFrom":"1","rights:old":""}}`)
+	fra.patchSchemaDocument("items", `{"extra":{"rightsFrom":"1","rights:old":""}}`)
 	fra.join(syd)
 	syd.mustSchema(fabric.SetProperties("items", fabric.Properties{CRDT: map[string]value.Value{"new": parse(t, `{"type":"counter","max":5}`)}}))
 	exchange([]*replica{fra, syd})
@@ -124,24 +125,23 @@ func TestRightsDeclaredBefore(t *testing.T) {
 	}
 }
 
-// TestNewBoundsWaitForAll: who wants to use a new counter waits until every location knows it, but not for ever. One with min 0 has
-// nothing to wait for.
+// A write to a new bounded counter waits, with a timeout, until every location has the declaration. A counter with min 0 needs no wait.
 func TestNewBoundsWaitForAll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{}, "fra", "syd")
+		all := startLocations(t, schema.Promises{}, "fra", "syd")
 		fra, syd := all[0], all[1]
 		create(t, fra.Fabric, "items", map[string]value.Value{"seats": parse(t, `{"type":"counter","max":10}`), "stock": parse(t, `{"type":"counter","min":0}`)})
-		took(t, fra, fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":5}`)))
-		taken := func(n string) fabric.Write {
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "items", "a", parse(t, `{"stock":5}`)))
+		setSeats := func(n string) fabric.Write {
 			return fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"seats":`+n+`}`))
 		}
-		refused(t, fra.Fabric, fabric.RightsUnreachable, "has not reached every location yet", taken("4"))
+		expectCommitError(t, fra.Fabric, fabric.RightsUnreachable, "has not reached every location yet", setSeats("4"))
 		for _, p := range all {
 			time.AfterFunc(2*time.Second, func() { p.SetStable(p.Seen()) })
 		}
 		began := time.Now()
-		took(t, syd, taken("4"))
+		timedCommit(t, syd, setSeats("4"))
 		if d := time.Since(began); d < 2*time.Second || d > 4*time.Second {
 			t.Errorf("the change took %v", d)
 		}

@@ -197,7 +197,7 @@ func (g *escrowTransfer) grantEscrow(a *ownershipRequest) error {
 		}
 		op := crdt.Op{Kind: crdt.OpGive, Path: w.path, Number: min(free, max(shortfall, free/2)), Sides: w.side, To: a.requester}
 		if _, err := d.doc.Merge(crdt.Pending, nil, op, nil); err != nil {
-			return fmt.Errorf("giving rights of %s/%s: %w", collection.Name, w.key, err)
+			return fmt.Errorf("transferring escrow of %s/%s: %w", collection.Name, w.key, err)
 		}
 		d.ops = append(d.ops, op)
 	}
@@ -223,18 +223,18 @@ func (g *escrowTransfer) document(collection *schema.Collection, key string) (*e
 // finish adds the transfers to the transaction. The documents keep their content and revision, so transactions that have read
 // them stay valid.
 func (g *escrowTransfer) finish() error {
-	g.p.Unseen = len(g.p.Body) == 0
+	g.p.Unseen = len(g.p.Body) == 0 // Unseen: nothing that a query reads changes
 	for _, d := range g.docs {
 		if len(d.ops) == 0 {
 			continue
 		}
 		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT)
 		if codec.RecordRetained(d.old) || codec.RecordOrphaned(d.old) {
-			codec.Overrule(record)
+			codec.Overrule(record) // keeps the visibility that references imposed on the old record
 		}
 		g.p.Puts = append(g.p.Puts, sequencer.Put{Key: d.dkey, Value: record, Stamps: stamps, Guard: guard(d.dkey)})
 		if d.old == nil || codec.RecordSettled(d.old) {
-			g.p.Puts = append(g.p.Puts, sequencer.Put{Key: g.keys.Fold(clock.TimeOf(g.p.wallMs), d.collection.Number, d.key)})
+			g.p.Puts = append(g.p.Puts, sequencer.Put{Key: g.keys.Fold(clock.TimeOf(g.p.wallMs), d.collection.Number, d.key)}) // schedules the compaction of the new merge metadata
 		}
 		g.p.Body = d.appendChange(g.p.Body, d.ops)
 	}

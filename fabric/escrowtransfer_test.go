@@ -15,21 +15,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stocked gives places a collection with a bounded counter and one document in it.
-func stocked(t *testing.T, stock int, names ...string) []*place {
+// startWithStock starts locations that share the document items/a, whose counter stock has min 0. The bound is enforced by
+// escrow: a location may subtract only its own share (its rights), and must ask the others for more.
+func startWithStock(t *testing.T, stock int, names ...string) []*testLocation {
 	t.Helper()
-	all := together(t, schema.Promises{}, names...)
+	all := startLocations(t, schema.Promises{}, names...)
 	create(t, all[0].Fabric, "items", map[string]value.Value{"stock": parse(t, `{"type":"counter","min":0}`)})
-	took(t, all[0], fabric.NewWrite(fabric.Insert, "items", "a", parse(t, fmt.Sprintf(`{"stock":%d}`, stock))))
+	timedCommit(t, all[0], fabric.NewWrite(fabric.Insert, "items", "a", parse(t, fmt.Sprintf(`{"stock":%d}`, stock))))
 	time.Sleep(time.Second)
 	return all
 }
 
-// caughtUp waits until a place has what the others had when it was called.
-func caughtUp(ctx context.Context, all []*place, at int) (behind []string, err error) {
+// awaitCatchUp waits until all[at] has applied the current entries of each other location.
+func awaitCatchUp(ctx context.Context, all []*testLocation, at int) (behind []string, err error) {
 	for i, p := range all {
 		had, _ := p.Known()
-		for i != at && !all[at].has(had) {
+		for i != at && !all[at].hasApplied(had) {
 			if time.Sleep(time.Millisecond); ctx.Err() != nil {
 				return []string{p.name}, ctx.Err()
 			}
@@ -38,8 +39,8 @@ func caughtUp(ctx context.Context, all []*place, at int) (behind []string, err e
 	return nil, nil
 }
 
-// sell takes some of the stock, as a reader does that writes back what is left.
-func sell(ctx context.Context, p *place, n int) error {
+// sell subtracts n from the stock by read-modify-write, and retries on revision conflicts.
+func sell(ctx context.Context, p *testLocation, n int) error {
 	for {
 		d, _, err := p.Get(ctx, "items", "a")
 		if err != nil {
@@ -61,9 +62,9 @@ func sell(ctx context.Context, p *place, n int) error {
 func TestRightsComeWhereTheyAreUsed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 100, "fra", "syd", "tok")
+		all := startWithStock(t, 100, "fra", "syd", "tok")
 		syd := all[1]
-		for i, want := range []time.Duration{2 * oneWay, 0, 0} {
+		for i, want := range []time.Duration{2 * oneWayDelay, 0, 0} {
 			began := time.Now()
 			if err := sell(t.Context(), syd, 3); err != nil {
 				t.Fatal(err)
@@ -92,18 +93,18 @@ func TestRightsComeWhereTheyAreUsed(t *testing.T) {
 			}
 			v := p.View()
 			if n, err := v.Count(fabric.OwnersCollection); n != 0 || err != nil {
-				t.Errorf("%s still has %d asks, %v", p.name, n, err)
+				t.Errorf("%s still has %d escrow requests, %v", p.name, n, err)
 			}
 			_ = v.Close()
 		}
 	})
 }
 
-// TestGiftsAreNotSeen: a sale that has to wait for rights is one message in each feed.
+// Escrow transfers do not appear in change feeds: a sale that needs one is still a single message.
 func TestGiftsAreNotSeen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 10, "fra", "syd", "tok")
+		all := startWithStock(t, 10, "fra", "syd", "tok")
 		feeds := make([]*fabric.Feed, len(all))
 		for i, p := range all {
 			var err error
@@ -117,18 +118,17 @@ func TestGiftsAreNotSeen(t *testing.T) {
 		time.Sleep(time.Second)
 		for i, feed := range feeds {
 			if got := describe(ready(t, feed)); got != "write items/a ;" {
-				t.Errorf("%s tells %q", all[i].name, got)
+				t.Errorf("the feed of %s has %q", all[i].name, got)
 			}
 		}
 	})
 }
 
-// TestInteractiveSalesGetRights: an interactive transaction that has read the item is not in conflict with the gift that it waits
-// for.
+// An interactive transaction that has read the item does not conflict with the escrow transfer that it waits for.
 func TestInteractiveSalesGetRights(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 10, "fra", "syd")
+		all := startWithStock(t, 10, "fra", "syd")
 		tx, err := all[1].Begin(fabric.TxOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -154,8 +154,8 @@ func TestTenPlacesSellOneItem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const stock = 2500
-		all := stocked(t, stock, "a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
-		var sold, away atomic.Int64
+		all := startWithStock(t, stock, "a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
+		var sold, remoteSales atomic.Int64
 		var work sync.WaitGroup
 		for _, p := range all {
 			work.Go(func() {
@@ -170,7 +170,7 @@ func TestTenPlacesSellOneItem(t *testing.T) {
 						return
 					}
 					if n := sold.Add(1); time.Since(began) > 0 && n < stock*95/100 {
-						away.Add(1)
+						remoteSales.Add(1)
 					}
 					time.Sleep(time.Millisecond)
 				}
@@ -181,42 +181,43 @@ func TestTenPlacesSellOneItem(t *testing.T) {
 		if got := text(t, all[3].Fabric, "items", "a"); sold.Load() != stock || got != `{"stock":0}` {
 			t.Errorf("%d of %d were sold, and %s is left", sold.Load(), stock, got)
 		}
-		t.Logf("%d sales had to ask other places", away.Load())
-		if away.Load() > stock/100 {
-			t.Errorf("%d sales had to ask other places, want at most %d", away.Load(), stock/100)
+		t.Logf("%d sales had to ask other places", remoteSales.Load())
+		if remoteSales.Load() > stock/100 {
+			t.Errorf("%d sales had to ask other places, want at most %d", remoteSales.Load(), stock/100)
 		}
 	})
 }
 
-// TestSoldOutIsCertain: a place that has not heard yet of new stock must not say that there is none.
+// A location that has not yet received a restock must not report the item as sold out.
 func TestSoldOutIsCertain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 0, "fra", "syd")
+		all := startWithStock(t, 0, "fra", "syd")
 		fra, syd := all[0], all[1]
-		took(t, fra, fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"stock":5}`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"stock":5}`)))
 		if err := sell(t.Context(), syd, 2); err != nil {
 			t.Errorf("selling what was stocked a moment ago: %v", err)
 		}
 		time.Sleep(time.Second)
-		syd.cut.Store(true)
-		took(t, fra, fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"stock":20}`)))
+		syd.partitioned.Store(true)
+		timedCommit(t, fra, fabric.NewWrite(fabric.Update, "items", "a", parse(t, `{"stock":20}`)))
 		if err := sell(t.Context(), syd, 9); fabric.CodeOf(err) != fabric.RightsUnreachable {
-			t.Errorf("selling what may have come since: %v", err)
+			t.Errorf("selling while cut off from a possible restock: %v", err)
 		}
 	})
 }
 
+// The escrow share of an evicted location becomes available to the others.
 func TestRightsOfClosedPlaces(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 10, "fra", "syd", "tok")
+		all := startWithStock(t, 10, "fra", "syd", "tok")
 		fra, syd, tok := all[0], all[1], all[2]
 		if err := sell(t.Context(), syd, 1); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		syd.cut.Store(true)
+		syd.partitioned.Store(true)
 		if err := sell(t.Context(), tok, 9); fabric.CodeOf(err) != fabric.RightsUnreachable {
 			t.Errorf("selling what only a place that is cut off may sell: %v", err)
 		}
@@ -228,7 +229,7 @@ func TestRightsOfClosedPlaces(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if err := sell(t.Context(), tok, 9); err != nil {
-			t.Errorf("selling what a closed place left: %v", err)
+			t.Errorf("selling the share of an evicted location: %v", err)
 		}
 	})
 }

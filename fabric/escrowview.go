@@ -12,7 +12,7 @@ import (
 type CounterRights struct {
 	Value    value.Value // set even if the document does not show the field
 	Min, Max value.Value // null where there is no such bound
-	Here     Allowance
+	Here     Allowance   // of this location
 	By       []Allowance // every location with escrow, this one included, ordered by clock.Origin
 }
 

@@ -34,7 +34,7 @@ func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFun
 		defer done()
 		wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return len(o.Silent) > 0 }) })
 		defer stop()
-		behind, err := p.cfg.Fresh(wait)
+		behind, err := p.cfg.Fresh(wait) // waits until this location has applied what the others have committed
 		if err != nil {
 			return failure(RightsUnreachable, "nothing was written: %s did not answer, and may have changed the counter; at this location %s",
 				joinLocations(behind), s.boundsError().Message).in(s.doc.collection.Name, s.doc.key).from(cmp.Or(context.Cause(wait), err))
@@ -97,7 +97,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 	defer timer.Stop()
 	for {
 		wake := p.changed.wait()
-		if err := p.gate.check(); err != nil {
+		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
 			return err
 		}
 		if retry, err := s.shouldRetry(p.core.Load(), t, c.acquisition); err != nil || retry {

@@ -65,7 +65,7 @@ func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
 	b.count++
 }
 
-// depthProperties returns the properties that carry a Write.Depth into a message, or nil for depth 0.
+// depthProperties returns the message properties that carry Write.Depth, which limits chains of triggered writes. It returns nil for depth 0.
 func depthProperties(depth int) []byte {
 	if depth <= 0 {
 		return nil
@@ -229,7 +229,7 @@ func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
-	if known, err := c.ruleStable(coll); !known || err != nil {
+	if known, err := c.ruleStable(coll); !known || err != nil { // whether every location knows the collection's expiry rule
 		return nil, err
 	}
 	return keys, nil

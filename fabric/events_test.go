@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// eventsIn reads a batch of events, each as TYPE KEY BEFORE -> AFTER.
+// eventsIn formats a batch of change events as TYPE KEY BEFORE -> AFTER. A collection with events publishes its changes to the stream NAME:events.
 func eventsIn(t testing.TB, batch []byte) (out []string) {
 	t.Helper()
 	r, m := codec.ReadMessages(batch), codec.Message{}
@@ -66,7 +66,7 @@ func (r *replica) eventsOf(collection string) map[clock.Stamp][]string {
 	return out
 }
 
-// randomWrites commits some writes, and gives the events that they should make: what a reader here saw before and after.
+// randomWrites commits random writes and returns the expected events, derived from local reads before and after the commit.
 func (r *replica) randomWrites(rng *rand.Rand, number int) (clock.Stamp, []string) {
 	r.t.Helper()
 	var writes []fabric.Write
@@ -103,7 +103,7 @@ func (r *replica) randomWrites(rng *rand.Rand, number int) (clock.Stamp, []strin
 	return receipt.Stamp, events
 }
 
-// TestEventsAreTheChanges has each change that a location committed published once, everywhere.
+// TestEventsAreTheChanges checks that each committed change appears exactly once in the event stream of every location.
 func TestEventsAreTheChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
@@ -117,7 +117,7 @@ func TestEventsAreTheChanges(t *testing.T) {
 			all[0].found()
 			all[0].mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2, Events: true}, map[string]value.Value{"f2": parse(t, `{"type":"counter"}`)}))
 			all[0].join(all[1:]...)
-			want, made := map[clock.Stamp][]string{}, 0
+			want, eventCount := map[clock.Stamp][]string{}, 0
 			for n := range 150 {
 				r := all[rng.IntN(len(all))]
 				r.wall += int64(rng.IntN(200))
@@ -132,7 +132,7 @@ func TestEventsAreTheChanges(t *testing.T) {
 				default:
 					if stamp, events := r.randomWrites(rng, n); len(events) > 0 {
 						want[stamp] = events
-						made += len(events)
+						eventCount += len(events)
 					}
 				}
 			}
@@ -149,15 +149,15 @@ func TestEventsAreTheChanges(t *testing.T) {
 					t.Errorf("%s has events that nobody made: %q", r.name, got)
 				}
 			}
-			if made < 50 {
-				t.Errorf("little happened: %d events", made)
+			if eventCount < 50 {
+				t.Errorf("little happened: %d events", eventCount)
 			}
 		})
 	}
 }
 
-// lapse removes what has expired and this replica owes.
-func (r *replica) lapse() {
+// removeExpired removes the expired documents whose expiry event this replica must publish.
+func (r *replica) removeExpired() {
 	r.t.Helper()
 	for more := true; more; {
 		var writes []fabric.Write
@@ -171,7 +171,7 @@ func (r *replica) lapse() {
 	}
 }
 
-// TestExpiryIsPublishedOnce has documents expire that different locations wrote.
+// TestExpiryIsPublishedOnce expects one expiry event per document, whichever locations wrote it.
 func TestExpiryIsPublishedOnce(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -188,12 +188,12 @@ func TestExpiryIsPublishedOnce(t *testing.T) {
 		r.wall += 20_000
 		r.renew()
 	}
-	a.must(write(t, fabric.Insert, "kv", "again", `{"value":3}`)) // over what has expired, and was not removed yet
+	a.must(write(t, fabric.Insert, "kv", "again", `{"value":3}`)) // overwrites an expired document that is not yet removed
 	for range 3 {
 		for _, r := range all {
 			r.learn(all)
 			r.upkeep()
-			r.lapse()
+			r.removeExpired()
 		}
 		exchange(all)
 	}
@@ -213,7 +213,7 @@ func TestExpiryIsPublishedOnce(t *testing.T) {
 	}
 }
 
-// TestExpiryLosesToMoreTime: a location that nobody hears of gives documents more time, before they expire or before it knows that they have.
+// Documents survive if a partitioned location extends their lifetime before they expire, or before it learns of their expiry.
 func TestExpiryLosesToMoreTime(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -233,7 +233,7 @@ func TestExpiryLosesToMoreTime(t *testing.T) {
 		a.renew()
 		a.learn(all)
 		a.upkeep()
-		a.lapse()
+		a.removeExpired()
 	}
 	for range 3 {
 		exchange(all)
@@ -242,7 +242,7 @@ func TestExpiryLosesToMoreTime(t *testing.T) {
 			r.renew()
 			r.learn(all)
 			r.upkeep()
-			r.lapse()
+			r.removeExpired()
 		}
 	}
 	exchange(all)
@@ -266,10 +266,10 @@ func TestExpiryLosesToMoreTime(t *testing.T) {
 	}
 }
 
-// TestEventsOnAndOff uses the option on a collection that exists.
+// TestEventsOnAndOff enables and disables events on an existing collection.
 func TestEventsOnAndOff(t *testing.T) {
 	t.Parallel()
-	f := streaming(t, nil)
+	f := openWithFeatureLevel(t, nil)
 	defer func() { _ = f.Close() }()
 	if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "docs", Type: 2}, nil); err != nil {
 		t.Fatal(err)
@@ -280,7 +280,7 @@ func TestEventsOnAndOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	turn := func(on bool) {
+	setEvents := func(on bool) {
 		t.Helper()
 		if err := f.SchemaUpdate(t.Context(), fabric.SetProperties("docs", fabric.Properties{Events: &on, WallMs: time.Now().UnixMilli()})); err != nil {
 			t.Fatal(err)
@@ -303,11 +303,11 @@ func TestEventsOnAndOff(t *testing.T) {
 		}
 	}
 	put("a", `{"n":1}`)
-	turn(true)
+	setEvents(true)
 	put("a", `{"n":2}`)
 	put("a", `{"n":2}`)
 	check(`update a {"n":1} -> {"n":2}`)
-	turn(true)
+	setEvents(true)
 	if err := f.Truncate(t.Context(), "docs"); err != nil {
 		t.Fatal(err)
 	}
@@ -330,12 +330,12 @@ func TestEventsOnAndOff(t *testing.T) {
 		t.Errorf("the retention is %s", in.Stream.EffectiveRetention())
 	}
 	check(`update a {"n":1} -> {"n":2}`, `remove a {"n":2} -> `)
-	turn(false)
+	setEvents(false)
 	if _, ok := f.Collection("docs:events"); ok {
 		t.Error("the stream is still there")
 	}
 	put("a", `{"n":3}`)
-	turn(true)
+	setEvents(true)
 	check()
 	put("b", `{}`)
 	check(`insert b  -> {}`)
@@ -355,10 +355,10 @@ func TestRetentionLeavesEventsOff(t *testing.T) {
 	a.found()
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2, Events: true}, nil))
 	a.join(b)
-	turn := func(on bool) {
+	setEvents := func(on bool) {
 		a.mustSchema(fabric.SetProperties("docs", fabric.Properties{Events: &on, WallMs: a.wall}))
 	}
-	turn(false)
+	setEvents(false)
 	b.wall += 1000
 	week := 7 * 24 * time.Hour
 	b.mustSchema(fabric.SetStream("docs:events", fabric.StreamChange{Retention: &week}, b.wall))
@@ -373,39 +373,39 @@ func TestRetentionLeavesEventsOff(t *testing.T) {
 			t.Errorf("%s has the stream again", r.name)
 		}
 	}
-	turn(true)
+	setEvents(true)
 	exchange(all)
 	for _, r := range all {
 		if in, there := stream(r); !there || in.Stream.EffectiveRetention() != schema.DefaultRetention {
-			t.Errorf("%s has not the stream with the retention of a new one: %+v", r.name, in)
+			t.Errorf("%s lacks the stream, or its retention is not the default: %+v", r.name, in)
 		}
 	}
 }
 
-// TestUnsentEventsComeFromTheWrites commits writes of an ended incarnation again.
+// Salvaging an unreplicated write of an evicted location publishes its event exactly once.
 func TestUnsentEventsComeFromTheWrites(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	w.both(func(f *fabric.Fabric) {
+	w := newSalvageFixture(t)
+	w.onBoth(func(f *fabric.Fabric) {
 		if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "docs", Type: 2, Events: true}, nil); err != nil {
 			t.Fatal(err)
 		}
 	})
-	after := w.old.Seen().At(2)
-	if _, err := w.old.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "docs", "a", `{"n":1}`)}}); err != nil {
+	after := w.evicted.Seen().At(2)
+	if _, err := w.evicted.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "docs", "a", `{"n":1}`)}}); err != nil {
 		t.Fatal(err)
 	}
-	if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone}) {
-		t.Errorf("the transaction became %v", fates)
+	if outcomes := w.recommitAfter(after); !slices.Equal(outcomes, []fabric.RecommitOutcome{fabric.RecommitDone}) {
+		t.Errorf("the outcome is %v", outcomes)
 	}
-	v := w.home.View()
+	v := w.survivor.View()
 	defer func() { _ = v.Close() }()
 	if n, err := v.Count("docs:events"); n != 1 || err != nil {
 		t.Errorf("%d events, %v", n, err)
 	}
 }
 
-// TestManyBytesAreRemovedInParts: what a truncation and expiry remove by themselves is more than one transaction may hold.
+// Truncation and expiry split their removals when these exceed the size limit of a transaction.
 func TestManyBytesAreRemovedInParts(t *testing.T) {
 	t.Parallel()
 	limits := fabric.Limits{BatchBytes: 2000}
@@ -436,7 +436,7 @@ func TestManyBytesAreRemovedInParts(t *testing.T) {
 	r.wall += 20_000
 	r.renew()
 	r.upkeep()
-	r.lapse()
+	r.removeExpired()
 	expired := 0
 	for _, events := range r.eventsOf("kv") {
 		for _, e := range events {

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// later lets time go by at all replicas, which tell each other of it, without removing what has expired.
-func later(all []*replica, ms int64) {
+// advanceAndReplicate advances all clocks, replicates, and runs background maintenance. It does not commit the removals that publish expiry events.
+func advanceAndReplicate(all []*replica, ms int64) {
 	for _, r := range all {
 		r.wall += ms
 		r.renew()
@@ -27,8 +27,8 @@ func later(all []*replica, ms int64) {
 	}
 }
 
-// expiries counts the published ones that a replica knows.
-func (r *replica) expiries(collection string) (n int) {
+// countExpiryEvents counts the expiry events in this replica's change stream of a collection.
+func (r *replica) countExpiryEvents(collection string) (n int) {
 	r.t.Helper()
 	for _, events := range r.eventsOf(collection) {
 		for _, e := range events {
@@ -40,7 +40,7 @@ func (r *replica) expiries(collection string) (n int) {
 	return n
 }
 
-// TestExpirySparesWhatOthersInserted: b writes an expired document anew while a, which has not heard of that, removes the expired one.
+// Replica b reinserts an expired document while a concurrently removes the expired version. The new version must survive.
 func TestExpirySparesWhatOthersInserted(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -49,14 +49,14 @@ func TestExpirySparesWhatOthersInserted(t *testing.T) {
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "kv", Type: 2, Model: "KV", Expires: true, Events: true}, nil))
 	a.join(b)
 	a.must(write(t, fabric.Insert, "kv", "lock", fmt.Sprintf(`{"expireAt":%d,"value":"a"}`, wallBase/1000+10)))
-	later(all, 20_000)
+	advanceAndReplicate(all, 20_000)
 	rev := b.must(write(t, fabric.Insert, "kv", "lock", `{"value":"b"}`)).Results[0].Rev
 	a.wall += 1000
-	a.lapse()
-	if n := a.expiries("kv"); n != 1 {
+	a.removeExpired()
+	if n := a.countExpiryEvents("kv"); n != 1 {
 		t.Fatalf("a has published %d expiries", n)
 	}
-	later(all, 1000)
+	advanceAndReplicate(all, 1000)
 	for _, r := range all {
 		d, found, _, err := r.core.Get("kv", "lock", r.wall)
 		if err != nil || !found || string(d.Text) != `{"value":"b"}` || d.Rev() != rev {
@@ -68,7 +68,7 @@ func TestExpirySparesWhatOthersInserted(t *testing.T) {
 	}
 }
 
-// TestExpiryWaitsForItsRule: a has a ttl index that b does not know yet, and b keeps a document alive.
+// Replica a creates a TTL index while b concurrently refreshes a document. Expiry must wait until b has the index.
 func TestExpiryWaitsForItsRule(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -77,22 +77,22 @@ func TestExpiryWaitsForItsRule(t *testing.T) {
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2, Events: true}, nil))
 	a.join(b)
 	a.must(write(t, fabric.Insert, "docs", "old", fmt.Sprintf(`{"n":1,"seen":%d}`, wallBase/1000)), write(t, fabric.Insert, "docs", "gone", fmt.Sprintf(`{"seen":%d}`, wallBase/1000)))
-	later(all, 60_000)
+	advanceAndReplicate(all, 60_000)
 	var existed fabric.Index
 	a.mustSchema(fabric.CreateIndex("docs", fabric.IndexSpec{Type: schema.TTL, Fields: []string{"seen"}, ExpireAfter: 30}, &existed))
 	b.must(write(t, fabric.Update, "docs", "old", fmt.Sprintf(`{"seen":%d}`, b.wall/1000)))
 	a.upkeep()
-	a.lapse()
+	a.removeExpired()
 	for range 2 {
-		later(all, 1000)
-		a.lapse()
+		advanceAndReplicate(all, 1000)
+		a.removeExpired()
 	}
-	later(all, 1000)
+	advanceAndReplicate(all, 1000)
 	for _, r := range all {
 		if got, want := r.text("docs", "old"), fmt.Sprintf(`{"n":1,"seen":%d}`, wallBase/1000+60); got != want {
 			t.Errorf("%s has %q, want %q", r.name, got, want)
 		}
-		if n := r.expiries("docs"); n != 1 {
+		if n := r.countExpiryEvents("docs"); n != 1 {
 			t.Errorf("%s has %d expiries, want that of one document", r.name, n)
 		}
 	}
@@ -123,14 +123,14 @@ func TestEventsChangeNoDocument(t *testing.T) {
 				r.renew()
 				r.learn(all)
 				r.upkeep()
-				r.lapse()
+				r.removeExpired()
 			case 3, 4, 5:
 				for o := all[rng.IntN(len(all))]; r != o && r.pull(o, o.self, 1<<30) > 0; {
 				}
 			default:
 				r.writeTwins(rng, n)
 			}
-			if n == 75 { // a further rule, which the others hear of later
+			if n == 75 { // add a TTL index, which reaches the other replicas later
 				var existed fabric.Index
 				for _, name := range []string{"docs", "twin"} {
 					r.mustSchema(fabric.CreateIndex(name, fabric.IndexSpec{Type: schema.TTL, Fields: []string{"seen"}, ExpireAfter: 5}, &existed))
@@ -146,7 +146,7 @@ func TestEventsChangeNoDocument(t *testing.T) {
 				}
 			}
 		}
-		expired += all[0].expiries("docs")
+		expired += all[0].countExpiryEvents("docs")
 	}
 	if expired < 100 {
 		t.Errorf("little happened: %d expiries", expired)
@@ -171,7 +171,7 @@ func (r *replica) writeTwins(rng *rand.Rand, n int) {
 	r.must(writes...)
 }
 
-// TestHomesPublishExpiry: a has written a strong document whose home is b.
+// The expiry of a strong (single-writer) document is published by its owning location b, even though a wrote it.
 func TestHomesPublishExpiry(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -182,14 +182,14 @@ func TestHomesPublishExpiry(t *testing.T) {
 		Extra: map[string]string{schema.ExtraPromises: promises.Text()}}, nil))
 	a.join(b)
 	a.must(write(t, fabric.Insert, "docs", "k", fmt.Sprintf(`{"at":"b","expireAt":%d}`, wallBase/1000+10)))
-	later(all, 20_000)
+	advanceAndReplicate(all, 20_000)
 	if writes, _, err := a.core.Streams().ExpiryRemovals(a.wall); len(writes) > 0 || err != nil {
 		t.Errorf("a has to remove %d documents: %v", len(writes), err)
 	}
-	b.lapse()
-	later(all, 1000)
+	b.removeExpired()
+	advanceAndReplicate(all, 1000)
 	for _, r := range all {
-		if n := r.expiries("docs"); n != 1 {
+		if n := r.countExpiryEvents("docs"); n != 1 {
 			t.Errorf("%s has %d expiries, want one", r.name, n)
 		}
 	}

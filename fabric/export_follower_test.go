@@ -22,5 +22,6 @@ func Describe(c *Core) string {
 	return out.String()
 }
 
-// Ahead reports whether a commit would first ask a system fabric for a mark.
+// Ahead reports whether a commit would first need a mark: an empty entry in this location's log of the system fabric, through
+// which it depends on remote system writes.
 func Ahead(c *Core) bool { return c.state.Load().ahead }

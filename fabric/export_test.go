@@ -1,9 +1,9 @@
 package fabric
 
-// Unanswered tells how many requests wait for their group to be durable.
+// Unanswered returns the number of requests that wait for their group commit to become durable.
 func Unanswered(f *Fabric) int64 { return f.pipeline.delay.unanswered.Load() }
 
-// InTransit is the shortcut of Resume.
+// InTransit exposes the fast path of Resume, which detects an entry that is neither applied nor lost.
 var InTransit = isInTransit
 
 // HoldCommit counts one local commit as pending until answer is called.

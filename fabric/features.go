@@ -12,7 +12,7 @@ import (
 // materializedCollection has the definitions of the materialized queries of a fabric.
 const materializedCollection = "_materialized"
 
-// FeatureLevel returns the lowest feature level of all members, or 0 until this process has heard from each of them.
+// FeatureLevel returns the lowest feature level (cluster version) of all members, or 0 until this process has heard from each of them.
 func (f *Fabric) FeatureLevel() uint32 {
 	if f.cfg.Feature == nil {
 		return feature.Current
@@ -42,7 +42,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
 		return feature.Cells // a member may have begun to write state tables, even if no such write has arrived here
 	case f.Core().state.Load().members.HasRoutes():
-		return feature.Trees
+		return feature.Trees // logs are relayed through other members
 	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):
 		return feature.Events
 	case has(materializedCollection):

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPromisesWaitForOldVersions declares while a member runs an older program, while one is not heard, and after it is.
+// TestPromisesWaitForOldVersions checks the feature level for constraints (promises) while a member runs an older version,
+// while its level is unknown (0), and once all levels are known.
 func TestPromisesWaitForOldVersions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -40,11 +41,11 @@ func TestPromisesWaitForOldVersions(t *testing.T) {
 			t.Errorf("roles beside a location that is away: %v", err)
 		}
 		if err := f.Require(t.Context(), feature.Promises); fabric.CodeOf(err) != fabric.UpgradeNeeded {
-			t.Errorf("beside a location that was never heard: %v", err)
+			t.Errorf("with a location of unknown level: %v", err)
 		}
 		levels = []uint32{0, 0, feature.Promises}
 		if err := f.Require(t.Context(), feature.Promises); err != nil {
-			t.Errorf("when all were heard: %v", err)
+			t.Errorf("when all levels are known: %v", err)
 		}
 	})
 }
@@ -52,9 +53,9 @@ func TestPromisesWaitForOldVersions(t *testing.T) {
 // While a member lacks feature.Strippable, the streams themselves decide which level a new member needs.
 func TestJoinLevelOfCompactedStreams(t *testing.T) {
 	t.Parallel()
-	f := streaming(t, func() uint32 { return feature.Compaction })
+	f := openWithFeatureLevel(t, func() uint32 { return feature.Compaction })
 	defer func() { _ = f.Close() }()
-	spec := stream("latest", false)
+	spec := streamSpec("latest", false)
 	spec.Stream.Compact = 1
 	if _, err := f.CreateCollection(t.Context(), spec, nil); err != nil {
 		t.Fatal(err)
@@ -64,6 +65,7 @@ func TestJoinLevelOfCompactedStreams(t *testing.T) {
 	}
 }
 
+// A JSON Schema pattern that repeats a large character class needs feature.LargeClasses at all members, unless the collection is local.
 func TestLargeClassesWaitForOldVersions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -76,7 +78,7 @@ func TestLargeClassesWaitForOldVersions(t *testing.T) {
 		{pattern: `\pL{50}`, level: feature.LargeClasses - 1, refused: true},
 		{pattern: `\pL{50}`, level: feature.LargeClasses, inUse: true},
 	} {
-		f := streaming(t, func() uint32 { return c.level })
+		f := openWithFeatureLevel(t, func() uint32 { return c.level })
 		t.Cleanup(func() { _ = f.Close() })
 		spec := fabric.CollectionSpec{Name: "names", Type: fabric.DocumentCollection, Local: c.local}
 		rule := value.Object().With("pattern", value.String(c.pattern))

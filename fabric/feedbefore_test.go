@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Every location knows what a document was before a change, whoever made it, while the change is new.
+// Change feeds include the previous document for recent local and remote changes. These before-images are kept only in memory;
+// Recalls reports whether they are available.
 func TestFeedsKnowWhatWasBefore(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 9, 2)
@@ -23,7 +24,7 @@ func TestFeedsKnowWhatWasBefore(t *testing.T) {
 		for _, m := range ready(t, r.feed("start", "docs")) {
 			for _, ch := range m.Changes {
 				if ch.Before == nil {
-					t.Errorf("%s: %s %s does not say", r.name, ch.Type, ch.Key)
+					t.Errorf("%s: %s %s has no before-image", r.name, ch.Type, ch.Key)
 				}
 				before = append(before, ch.Type+": "+string(ch.Before))
 			}
@@ -33,14 +34,14 @@ func TestFeedsKnowWhatWasBefore(t *testing.T) {
 		}
 		all := func(string) bool { return true }
 		if known, err := r.feed("start", "docs").Recalls(all); !known || err != nil {
-			t.Errorf("%s: what is new is forgotten: %v", r.name, err)
+			t.Errorf("%s: recent before-images are missing: %v", r.name, err)
 		}
 		r.crash()
 		if known, err := r.feed("start", "docs").Recalls(all); known || err != nil {
-			t.Errorf("%s: what was in memory is known after a crash: %v", r.name, err)
+			t.Errorf("%s: before-images are reported as available after a crash: %v", r.name, err)
 		}
 		if known, err := r.feed("start", "docs").Recalls(func(string) bool { return false }); !known || err != nil {
-			t.Errorf("%s: nothing had to be known: %v", r.name, err)
+			t.Errorf("%s: Recalls fails although no collection needs before-images: %v", r.name, err)
 		}
 	}
 }

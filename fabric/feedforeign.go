@@ -88,6 +88,6 @@ func checkNotLost(seen clock.Vector, r RecallResult) error {
 	if len(r.Lost) == 0 && len(r.Seen) >= len(seen) {
 		return nil
 	}
-	return failure(HistoryGone, "the reader has seen changes that are gone for good, for a location was evicted before it had sent them "+
+	return failure(HistoryGone, "the reader has seen changes that are permanently lost, because a location was evicted before it had sent them "+
 		"or the fabric was created again: read the collections again, then follow from now")
 }

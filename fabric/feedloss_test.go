@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// A feed reports what reads by name show: the local collection, and the replicated one only after the local one is dropped.
+// A local collection shadows a replicated one of the same name. Like reads, a feed shows the replicated one only after a drop
+// of the local one uncovers it.
 func TestFeedsOmitShadowedCollections(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -86,14 +87,14 @@ func TestOpenFeedsReportAnEviction(t *testing.T) {
 	t.Parallel()
 	for _, arrives := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			all := together(t, schema.Promises{}, "fra", "syd")
+			all := startLocations(t, schema.Promises{}, "fra", "syd")
 			fra, syd := all[0], all[1]
-			syd.cut.Store(!arrives)
+			syd.partitioned.Store(!arrives)
 			first, err := syd.Changes(mustToken(t, "now"), "c")
 			if err != nil {
 				t.Fatal(err)
 			}
-			took(t, syd, write(t, fabric.Insert, "c", "a", `{}`))
+			timedCommit(t, syd, write(t, fabric.Insert, "c", "a", `{}`))
 			seen, err := first.Next(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -110,7 +111,7 @@ func TestOpenFeedsReportAnEviction(t *testing.T) {
 				ended <- err
 			}()
 			time.Sleep(time.Second) // virtual time
-			syd.cut.Store(true)
+			syd.partitioned.Store(true)
 			end, _ := fra.Known()
 			for _, change := range []member.Change{{Kind: member.Evict, Origin: syd.self}, {Kind: member.End, Origin: syd.self, End: end.At(syd.self)}} {
 				if err := fra.AppendMember(t.Context(), change); err != nil {

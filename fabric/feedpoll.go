@@ -2,7 +2,7 @@ package fabric
 
 import "context"
 
-// Poll is Next without the wait: found is false when the feed has read everything that is durable here.
+// Poll is like Next, but does not wait: found is false when the feed has read everything that is durable at this location.
 func (f *Feed) Poll() (m Message, found bool, err error) {
 	for {
 		if f.record != nil {
@@ -10,16 +10,16 @@ func (f *Feed) Poll() (m Message, found bool, err error) {
 				return m, ok, err
 			}
 		}
-		if more, err := f.take(); !more || err != nil {
+		if more, err := f.take(); !more || err != nil { // loads the next changelog record
 			return Message{}, false, err
 		}
 	}
 }
 
-// Wait returns when something became durable here that the feed has not read.
+// Wait blocks until this location has a durable change that the feed has not read.
 func (f *Feed) Wait(ctx context.Context) error { return f.wait(ctx, nil) }
 
-// wait is Wait that also returns when changed is closed.
+// wait is like Wait, but also returns when changed is closed.
 func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
 	_, found, newest, wake := f.core.tail.After(f.order)
 	if found || f.order < newest {
@@ -30,7 +30,7 @@ func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
 		return nil
 	case <-changed:
 		return nil
-	case <-f.core.retired.done:
+	case <-f.core.retired.done: // the fabric was closed, or a snapshot has replaced its state
 		return f.core.retired.reason
 	case <-ctx.Done():
 		return ctx.Err()

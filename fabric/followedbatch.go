@@ -57,7 +57,7 @@ func (b *followedBatch) add(op kv.Operation) {
 		b.addDocument(op, binary.BigEndian.Uint32(rest), rest[4:])
 	case space == layout.Log && op.Kind == kv.OpSet && len(rest) == 12:
 		err = b.addEntry(clock.Origin(binary.BigEndian.Uint32(rest)), clock.Time(binary.BigEndian.Uint64(rest[4:])), op.Value)
-	case space == layout.Order && op.Kind == kv.OpSet && len(rest) == 8:
+	case space == layout.Order && op.Kind == kv.OpSet && len(rest) == 8: // a changelog record
 		var r changelog.Record
 		r, err = changelog.DecodeRecord(orderOf(op.Key), op.Value)
 		b.records = append(b.records, r)
@@ -87,7 +87,7 @@ func (b *followedBatch) addDocument(op kv.Operation, collection uint32, key []by
 	}
 }
 
-// addEntry advances the head of an origin's log to a new entry.
+// addEntry advances the head of the log of an origin (one membership of a location) to a new entry.
 func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byte) error {
 	last := sequencer.HeadIn(b.heads, origin)
 	if t <= last.End {
@@ -197,7 +197,7 @@ func (b *followedBatch) updateNumber(name byte, op kv.Operation) error {
 	if name == layout.StateIndex {
 		text, _, _ := strings.Cut(id, "\x00")
 		key, local := strings.CutSuffix(text, "/local")
-		if collection, ok := schema.IdentityOf(home(local), key); ok {
+		if collection, ok := schema.IdentityOf(home(local), key); ok { // home names the collection that holds schema documents
 			b.redefined = append(b.redefined, collection)
 		}
 	}
@@ -237,7 +237,7 @@ func (b *followedBatch) updateSchema() (err error) {
 	return err
 }
 
-// publish does for readers what Core.Seal and Core.Durable do in a running fabric.
+// publish makes the batch visible to readers and wakes them, as Core.Seal and Core.Durable do in a running fabric.
 func (b *followedBatch) publish() {
 	c := b.core
 	if len(b.records) == 0 {
@@ -249,8 +249,8 @@ func (b *followedBatch) publish() {
 	c.pub.number++
 	c.pub.schema, c.pub.members = c.schema, c.members
 	c.pub.own, c.pub.ahead = sequencer.HeadIn(b.heads, c.pub.self).End, b.ahead
-	c.pub.seen = withClosed(c.pub.vector, c.members, true)
-	c.show()
+	c.pub.seen = withClosed(c.pub.vector, c.members, true) // adds the final log positions of former members
+	c.show()                                               // publishes c.pub, the working copy of the readers' state
 	c.durable.Store(&durableState{number: c.pub.number, self: c.pub.self, vector: c.pub.vector, end: c.pub.own, heads: b.heads, members: c.members})
 	for i := range b.records {
 		c.tail.Add(b.records[i])

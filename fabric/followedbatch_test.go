@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// followedReplica compares a followed fabric with a freshly opened one after each batch of a replica.
+// followedReplica pairs a replica with a followed fabric: the read-only instance that a follower machine updates from the
+// store's batches. After each batch, it compares that instance with a freshly opened one.
 type followedReplica struct {
 	*replica
 	store    *fabrictest.Store
@@ -26,7 +27,7 @@ func followReplica(r *replica) *followedReplica {
 	r.wrap = func(db kv.DB) kv.DB {
 		if f.store == nil || f.store.DB != db { // a crash makes a new store
 			f.store = &fabrictest.Store{DB: db, Applied: f.compareFresh}
-			f.followed = followIn(r.t, f.store, configOf(3))
+			f.followed = openFollowed(r.t, f.store, configOf(3))
 		}
 		return f.store
 	}
@@ -60,7 +61,8 @@ func (f *followedReplica) compare(name string, other *fabric.Core) {
 	}
 }
 
-// install takes a snapshot. An empty last chunk makes sure that the copy is partial at some time.
+// install installs a snapshot of from. An extra, empty last chunk ensures that the copy is partial at some point; Here must be
+// false until it is complete.
 func (f *followedReplica) install(from *replica) {
 	s, err := from.core.OpenSnapshot(fmt.Sprint(from.random.Uint64()))
 	noError(f.t, err)
@@ -110,12 +112,12 @@ func TestFollowedEqualsRunning(t *testing.T) {
 			}
 		})
 		t.Run(fmt.Sprint("references ", seed), func(t *testing.T) {
-			w := newWeb(t, seed, "->")
-			w.dangling = true
+			w := newReferenceWorkload(t, seed, "->")
+			w.allowDangling = true
 			f := followReplica(w.all[0])
 			for i := range 150 {
 				if w.step(); i%10 == 0 {
-					w.declare(w.all[w.rng.IntN(3)])
+					w.declareRandomReferences(w.all[w.rng.IntN(3)])
 				}
 				f.compareRunning()
 			}
@@ -147,11 +149,12 @@ func TestFollowedMembershipAndDestruction(t *testing.T) {
 			}
 		}
 		if _, err := destroy(f.store, 3); err != nil || f.followed.Here() {
-			t.Fatalf("still here: %v", err)
+			t.Fatalf("the destroyed fabric is still present: %v", err)
 		}
 	}
 }
 
+// A follower shows the in-memory status that the running fabric reports, but adopts a watermark only once it has the entries behind it.
 func TestFollowedShowsReports(t *testing.T) {
 	t.Parallel()
 	_, running, followed := runAndFollow(t)

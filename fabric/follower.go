@@ -99,7 +99,7 @@ func (fl *follower) notifyApplied(err error) {
 func (fl *follower) stop(reason error) {
 	fl.ended = reason
 	core := fl.fabric.Core()
-	core.held.Shut()
+	core.held.Shut() // releases the store snapshot that views share
 	core.observers.notify(nil)
 	core.retired.retire(reason)
 }
@@ -169,12 +169,12 @@ func (fl *follower) dropSnapshots(ctx context.Context) {
 	for {
 		core := fl.fabric.Core()
 		select {
-		case <-core.held.Kept():
+		case <-core.held.Kept(): // there is a shared snapshot to release
 			if env.Sleep(ctx, fl.fabric.cfg.Env.Clock, idleInterval) != nil {
 				return
 			}
 			core.held.Drop()
-		case <-core.retired.done:
+		case <-core.retired.done: // the core was replaced or closed
 			if fl.fabric.Core() == core {
 				return
 			}

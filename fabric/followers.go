@@ -82,7 +82,7 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 	}
 	for _, b := range parts {
 		b.follower.reading.Lock()
-		b.core.held.Begin()
+		b.core.held.Begin() // tells the keeper of the views' shared snapshot that the store is changing
 		b.core.applying.Store(b.core.pub.number + 1)
 	}
 	err := apply()
@@ -158,8 +158,8 @@ func Mark(ctx context.Context, system *Fabric) error {
 	if fl := system.pipeline.follower; fl != nil {
 		return fl.refusal()
 	}
-	// The caller may have applied a group that is not published here yet, so this waits for the open one.
-	ahead := false
+	// The caller may have applied a group commit that is not published here yet, so this waits for the open one.
+	ahead := false // whether entries of other locations were applied after the last local entry
 	system.pipeline.betweenGroups(func(core *Core) { ahead = core.seq.Ahead() })
 	if !ahead {
 		return system.Failure()

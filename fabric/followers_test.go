@@ -29,7 +29,9 @@ func configOf(number uint32) fabric.Config {
 	return fabric.Config{Name: "test", Env: env.Real(), Options: fabric.Options{Number: number}}
 }
 
-func followIn(t testing.TB, s *fabrictest.Store, cfg fabric.Config) *fabric.Fabric {
+// openFollowed opens a followed fabric: the read-only instance that a follower machine updates from the batches that the
+// running fabric writes to the store.
+func openFollowed(t testing.TB, s *fabrictest.Store, cfg fabric.Config) *fabric.Fabric {
 	cfg.DB = s
 	f, err := s.Followers.Open(cfg)
 	noError(t, err)
@@ -37,8 +39,8 @@ func followIn(t testing.TB, s *fabrictest.Store, cfg fabric.Config) *fabric.Fabr
 	return f
 }
 
-// runIn opens a running fabric. A new one gets the collection c.
-func runIn(t testing.TB, db kv.DB, cfg fabric.Config) *fabric.Fabric {
+// openRunning opens a running fabric. A new one gets the collection c.
+func openRunning(t testing.TB, db kv.DB, cfg fabric.Config) *fabric.Fabric {
 	cfg.DB = db
 	f, err := fabric.Open(cfg)
 	noError(t, err)
@@ -52,8 +54,8 @@ func runIn(t testing.TB, db kv.DB, cfg fabric.Config) *fabric.Fabric {
 
 func runAndFollow(t testing.TB) (s *fabrictest.Store, running, followed *fabric.Fabric) {
 	s = &fabrictest.Store{DB: memory.New(memory.Options{})}
-	followed = followIn(t, s, configOf(1))
-	return s, runIn(t, s, configOf(1)), followed
+	followed = openFollowed(t, s, configOf(1))
+	return s, openRunning(t, s, configOf(1)), followed
 }
 
 func insertion(key string) fabric.Write {
@@ -86,7 +88,7 @@ func TestFollowedNeverWrites(t *testing.T) {
 			t.Errorf("%d batches, %d open snapshots", m.Batches-before, m.SnapshotsOpened)
 		}
 		if p := f.Progress(); p.Vouched != p.OwnEnd {
-			t.Errorf("it vouches for %s", p.Vouched)
+			t.Errorf("the follower declares its log complete up to %s, which is not its end", p.Vouched)
 		}
 	})
 }
@@ -98,7 +100,7 @@ func TestFollowedWakesWaiters(t *testing.T) {
 		var durable atomic.Bool
 		cfg := configOf(1)
 		cfg.OnDurable = func() { durable.Store(true) }
-		f := followIn(t, s, cfg)
+		f := openFollowed(t, s, cfg)
 		now, _ := fabric.ParseToken("now")
 		feed, err := f.Changes(now, "c")
 		noError(t, err)
@@ -177,6 +179,8 @@ func TestFollowedFailure(t *testing.T) {
 	}
 }
 
+// After a remote write to the system fabric, the next commit in another fabric needs a mark: an empty local system entry to
+// depend on. A follower must request it through Config.Mark.
 func TestFollowedSystemFabricIsMarked(t *testing.T) {
 	t.Parallel()
 	s, system, _ := runAndFollow(t)
@@ -191,11 +195,11 @@ func TestFollowedSystemFabricIsMarked(t *testing.T) {
 		noError(t, system.Flush(t.Context()))
 	}
 	mark := codec.AppendChange(nil, codec.Change{Kind: codec.Mark})
-	receive(mark) // a fabric that is opened now takes it for a write
+	receive(mark) // a fabric that is opened now cannot tell this mark from a write
 	calls, following, cfg := 0, configOf(1), configOf(2)
 	following.Mark = func(ctx context.Context) error { calls++; return fabric.Mark(ctx, system) }
-	cfg.System = followIn(t, s, following)
-	f := runIn(t, s, cfg)
+	cfg.System = openFollowed(t, s, following)
+	f := openRunning(t, s, cfg)
 	for i, step := range []struct {
 		body  []byte
 		calls int
@@ -208,12 +212,13 @@ func TestFollowedSystemFabricIsMarked(t *testing.T) {
 	}
 }
 
+// A fabric that returns to a machine must not read stale values from that machine's state cache.
 func TestAFabricMovesAwayAndBack(t *testing.T) {
 	t.Parallel()
 	db, here := memory.New(memory.Options{}), configOf(1)
 	here.Options.StateCache = state.NewCache(1 << 20)
 	for i, cfg := range []fabric.Config{here, here, configOf(1), here} {
-		f := runIn(t, db, cfg)
+		f := openRunning(t, db, cfg)
 		coll, _ := f.Collection("c")
 		id, v := fabric.CollectionTable(coll, "t"), f.View()
 		table, err := f.Streams().Tables().Open(v, id)

@@ -15,7 +15,7 @@ import (
 // may include entries that the session has not seen. If this location lacks a part of seen, Frontier returns seen unchanged.
 func (c *Core) Frontier(seen clock.Vector) clock.Vector {
 	d := c.durable.Load()
-	if !withClosed(d.vector, d.members, true).Dominates(seen) {
+	if !withClosed(d.vector, d.members, true).Dominates(seen) { // withClosed adds the final log positions of former members
 		return seen
 	}
 	stable := c.Stable()

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestFrontier has locations write one after another, each after it has all earlier writes: the last one stands for all of them.
+// TestFrontier checks that Frontier reduces a version vector to its causally latest entries. Each location writes after
+// applying all earlier writes, so the last write implies the others.
 func TestFrontier(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 1, 5)
@@ -31,6 +32,6 @@ func TestFrontier(t *testing.T) {
 		t.Errorf("%s, shortened: %s; want the two writes of which neither had seen the other", all, got)
 	}
 	if got := first.core.Frontier(all); !got.Equal(all) {
-		t.Errorf("%s, shortened where not all of it is: %s", all, got)
+		t.Errorf("%s, shortened at a replica that lacks some entries: %s", all, got)
 	}
 }

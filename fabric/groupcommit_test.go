@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// TestGroupsGather: a group waits for more transactions only while others can still come and the last group is recent.
+// A group commit waits for more transactions only while more callers are expected and the previous group is recent.
 func TestGroupsGather(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name         string
 		busy, queued int
 		since        time.Duration
-		enough       bool
+		wantStart    bool
 	}{
 		{"one caller", 1, 1, 0, true},
 		{"some of many callers, right after a group", 20, 3, 0, false},
@@ -23,13 +23,13 @@ func TestGroupsGather(t *testing.T) {
 		{"enough of very many", 500, 2 * fullGroupSize, 0, true},
 	} {
 		g := groupCommitDelay{peakCallers: c.busy}
-		if got := g.shouldStart(c.queued, c.since); got != c.enough {
+		if got := g.shouldStart(c.queued, c.since); got != c.wantStart {
 			t.Errorf("%s: the group begins: %v", c.name, got)
 		}
 	}
 }
 
-// TestGatheringRemembersCallers: how many callers are busy is found out from what is under way, and forgotten when they go.
+// The estimate of concurrent callers rises with the requests in flight, and decays when the load drops.
 func TestGatheringRemembersCallers(t *testing.T) {
 	t.Parallel()
 	var g groupCommitDelay

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TestAnsweredCallersAreNotWaitedFor: whoever has an answer no longer counts as a busy caller, also one who did not wait for the disk.
+// Group commit no longer counts a caller as waiting once it has its reply, even an asynchronous caller that did not wait for the sync.
 func TestAnsweredCallersAreNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	f := open(t, t.TempDir())

@@ -41,7 +41,7 @@ func (ps *Promises) HomeLocations(coll *Collection) ([]clock.Origin, error) {
 	}
 	if count == homeScanLimit || !coll.Active(schema.StrongName) {
 		found = found[:0]
-		for _, m := range v.state.members.Counted() {
+		for _, m := range v.state.members.Counted() { // the joined members, and those that are being evicted
 			found = append(found, m.Origin)
 		}
 	}

@@ -30,7 +30,7 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 		if err != nil || !owned || to.Origin == p.seen.self {
 			return p, err
 		}
-		return p, c.writeOwners("t:"+home.name(), ownerDocument(to.Origin))
+		return p, c.writeOwners("t:"+home.name(), ownerDocument(to.Origin)) // "t:" begins the key of an ownership document
 	})
 	return err
 }

@@ -55,7 +55,7 @@ func addIncreasing(c *Collection) (err error) {
 func checkStillIncreasing(current, next *schema.Promises) error {
 	for _, field := range current.Increasing {
 		if !slices.Contains(next.Increasing, field) {
-			return failure(BadArgument, "invariants.increasing: that %s only increases cannot be taken back, as its values merge so from now on: use another field", field)
+			return failure(BadArgument, "invariants.increasing: the declaration of %s cannot be removed, because its values permanently merge by maximum: use another field", field)
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field st
 		number := v.Number()
 		_ = v.Close()
 		if err == nil {
-			err = f.Settle(ctx, number)
+			err = f.Settle(ctx, number) // waits until what the view showed is durable
 		}
 		if err != nil || out.Final || out.Sealed == 0 || !final {
 			return out, err
@@ -202,7 +202,7 @@ func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field st
 				return out, err
 			}
 		case <-ctx.Done():
-			return out, timedOut(ctx, fmt.Sprintf("%s is sealed, but a location that cannot be heard may still have an earlier write of it", field))
+			return out, timedOut(ctx, fmt.Sprintf("%s is sealed, but an unreachable location may still have an earlier write of it", field))
 		}
 	}
 }

@@ -11,20 +11,21 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// bid is one that was accepted.
+// bid is an accepted bid.
 type bid struct {
 	amount int64
 	stamp  clock.Stamp
 }
 
-// auction is a lot that replicas bid for, and what they were told.
+// auction models replicas that bid for one lot, and records the acknowledged bids and seals. The highest bid is an increasing
+// field: writes may only raise it, and a seal closes it to later writes.
 type auction struct {
-	t     *testing.T
-	rng   *rand.Rand
-	all   []*replica
-	bids  []bid
-	seals []clock.Stamp
-	final int // how often a replica called the result final
+	t            *testing.T
+	rng          *rand.Rand
+	all          []*replica
+	bids         []bid
+	seals        []clock.Stamp
+	finalReports int // how often a replica called the result final
 }
 
 func newAuction(t *testing.T, seed uint64, n int) *auction {
@@ -44,11 +45,11 @@ func newAuction(t *testing.T, seed uint64, n int) *auction {
 	}
 	first.join(a.all[1:]...)
 	exchange(a.all)
-	a.learn()
+	a.shareProgress()
 	return a
 }
 
-func (a *auction) learn() {
+func (a *auction) shareProgress() {
 	for _, r := range a.all {
 		r.sync()
 	}
@@ -68,14 +69,14 @@ func (a *auction) state(r *replica) fabric.IncreasingState {
 	return state
 }
 
-// bid offers somewhat more or less than the replica shows; what is accepted must be more.
+// bid offers slightly more or less than the replica's current amount, and checks that only a higher bid is accepted.
 func (a *auction) bid(r *replica) {
 	before := a.state(r)
 	present, _ := before.Value.Get("amount")
 	now, _ := present.Int64()
 	amount := max(1, now+int64(a.rng.IntN(8))-2)
 	receipt, err := r.try(fabric.Transaction{Writes: []fabric.Write{write(a.t, fabric.Update, "lots", "k", fmt.Sprintf(`{"highest":{"amount":%d,"by":%q}}`, amount, r.name))}})
-	r.seal()
+	r.seal() // closes the group commit; unrelated to sealing the field
 	r.sync()
 	want := fabric.Code("")
 	switch {
@@ -85,7 +86,7 @@ func (a *auction) bid(r *replica) {
 		want = fabric.NotRaised
 	}
 	if receipt.Stamp.IsZero() && err == nil {
-		return // the same again
+		return // an identical bid writes nothing
 	}
 	if fabric.CodeOf(err) != want {
 		a.t.Fatalf("%s bids %d over %s, sealed %s: %v, want %q", r.name, amount, before.Value, before.Sealed, err, want)
@@ -108,7 +109,7 @@ func (a *auction) seal(r *replica) {
 	}
 }
 
-// winner is the highest bid before the earliest seal, of equals the earlier.
+// winner returns the highest bid before the earliest seal. The earlier bid wins a tie.
 func (a *auction) winner() (best bid) {
 	for _, b := range a.bids {
 		late := false
@@ -145,20 +146,20 @@ func (a *auction) step() {
 	}
 }
 
-// check compares a final result with the winner, now and whatever comes later.
+// check verifies that a result that r reports as final matches the winner among all bids so far.
 func (a *auction) check(r *replica) {
 	s := a.state(r)
 	if !s.Final {
 		return
 	}
-	a.final++
+	a.finalReports++
 	amount, _ := s.Value.Get("amount")
 	if n, _ := amount.Int64(); n != a.winner().amount || s.Present != (n != 0) {
 		a.t.Fatalf("%s says that %s is final, the winner is %+v; bids %+v, seals %v", r.name, s.Value, a.winner(), a.bids, a.seals)
 	}
 }
 
-// TestAuctions plays auctions at several replicas. A result that one calls final must be that of all acknowledged bids and seals.
+// TestAuctions runs random auctions at several replicas. A result that is reported as final must agree with all acknowledged bids and seals.
 func TestAuctions(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](21, 60) {
@@ -169,12 +170,12 @@ func TestAuctions(t *testing.T) {
 				a.step()
 			}
 			exchange(a.all)
-			a.learn()
+			a.shareProgress()
 			if a.seal(a.all[0]); len(a.seals) == 0 {
 				t.Fatal("nobody sealed the lot")
 			}
 			exchange(a.all)
-			a.learn()
+			a.shareProgress()
 			for _, r := range a.all {
 				r.upkeep()
 				if s := a.state(r); !s.Final {
@@ -191,7 +192,7 @@ func TestAuctions(t *testing.T) {
 	}
 }
 
-// TestRefusedBidNamesThePresentOne refuses a bid that is too low and one that is too late.
+// The errors for bids that are too low or too late include the current bid.
 func TestRefusedBidNamesThePresentOne(t *testing.T) {
 	t.Parallel()
 	a := newAuction(t, 1, 2)
@@ -212,7 +213,7 @@ func TestRefusedBidNamesThePresentOne(t *testing.T) {
 	refused(fabric.Sealed, fabric.Update, `{"highest":{"amount":2}}`)
 	r.must(write(t, fabric.Update, "lots", "k", `{"name":"urn"}`))
 	if s := a.state(r); s.Sealed == 0 || s.Final {
-		t.Errorf("nobody has heard from the other location: %+v", s)
+		t.Errorf("want sealed but not final before the other location reports: %+v", s)
 	}
 	tx := r.core.BeginTx(r.wall, fabric.TxOptions{})
 	defer tx.Rollback()
@@ -240,7 +241,7 @@ func TestSealNeedsToBeKnown(t *testing.T) {
 	}
 	for done := false; !done; done = r.activate() {
 		exchange(a.all)
-		a.learn()
+		a.shareProgress()
 	}
 	if code := seal("new", "level"); code != "" {
 		t.Errorf("when every location knows: %q", code)

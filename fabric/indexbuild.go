@@ -27,7 +27,8 @@ type indexBuild struct {
 	work  *sequencer.Prepared
 }
 
-// scan does one round, and returns the progress after it. The result's next key is nil at the end of the collection.
+// scan indexes one round of documents, starting at the progress in from, and returns the new progress. The result's next key is
+// nil at the end of the collection.
 func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	it, err := b.core.db.Scan(from.next, end)
 	if err != nil {
@@ -38,7 +39,7 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	limit := from.documents + min(max(from.documents/16, upkeepChunk), maxBuildRoundDocuments)
 	to := filling{documents: from.documents}
 	for size := 0; to.next == nil && it.Next(); {
-		record, changed := b.core.overlay[string(it.Key())]
+		record, changed := b.core.overlay[string(it.Key())] // the writes of the open group commit
 		if !changed {
 			record = it.Value()
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An index build must see the writes of the open group commit (the overlay), which are not in the store yet.
 func TestIndexBuildReadsTheOpenGroup(t *testing.T) {
 	t.Parallel()
 	record := func(name string) []byte {

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// TestInOrderNeverAnswersWhatLacksSomething: the home of a document may be given away in the same group, just before a transaction
-// that has lost twice is prepared again. It writes nothing then, which must not pass for having nothing to write.
+// After two conflicts, the sequencer prepares a transaction itself. If the same group commit has just transferred the ownership
+// of its document, the preparation yields no writes. That must be reported as stale, not as an empty success.
 func TestInOrderNeverAnswersWhatLacksSomething(t *testing.T) {
 	t.Parallel()
 	r := &request{prepare: func(*Core, int64, bool) (*Prepared, error) {

@@ -111,7 +111,7 @@ func (t *Transaction) generateStrongKeys(f *Fabric) {
 	cloned := false
 	for i := range t.Writes {
 		w := &t.Writes[i]
-		if w.Key != "" || w.Fresh != "" {
+		if w.Key != "" || w.Fresh != "" { // Fresh holds a key that was generated in advance
 			continue
 		}
 		if coll, ok := f.Collection(w.Collection); !ok || !coll.Promises.Strong() {

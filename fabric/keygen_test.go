@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestNumbersGoOnAfterReopening has many writers take numbered keys at once: none is given twice, nor after a restart, though
-// the documents with the highest are gone.
+// TestNumbersGoOnAfterReopening checks that autoincrement keys are never reused: neither by concurrent writers, nor after the
+// highest keys are removed and the fabric restarts.
 func TestNumbersGoOnAfterReopening(t *testing.T) {
 	t.Parallel()
 	dir, empty := t.TempDir(), value.Object()
-	const writers, each = 8, 25
+	const writers, insertsPerWriter = 8, 25
 	t.Run("write", func(t *testing.T) {
 		f := open(t, dir)
 		spec := fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection, Local: true,
@@ -28,7 +28,7 @@ func TestNumbersGoOnAfterReopening(t *testing.T) {
 		var wait sync.WaitGroup
 		for range writers {
 			wait.Go(func() {
-				for range each {
+				for range insertsPerWriter {
 					r, err := f.Commit(context.Background(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", "", empty)}})
 					if err != nil {
 						t.Error(err)
@@ -42,11 +42,11 @@ func TestNumbersGoOnAfterReopening(t *testing.T) {
 		}
 		wait.Wait()
 		for n := range 10 {
-			commit(t, f, fabric.NewWrite(fabric.Remove, "c", strconv.Itoa(writers*each-n), value.Null()))
+			commit(t, f, fabric.NewWrite(fabric.Remove, "c", strconv.Itoa(writers*insertsPerWriter-n), value.Null()))
 		}
 	})
 	f := open(t, dir)
-	for _, want := range []int{writers*each + 1, writers*each + 2} {
+	for _, want := range []int{writers*insertsPerWriter + 1, writers*insertsPerWriter + 2} {
 		if got := commit(t, f, fabric.NewWrite(fabric.Insert, "c", "", empty)).Results[0].Key; got != strconv.Itoa(want) {
 			t.Errorf("after reopening: key %s, want %d", got, want)
 		}

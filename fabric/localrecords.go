@@ -12,11 +12,10 @@ import (
 )
 
 // RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers.
-// It serves readers that are too many for positions (PositionWrite), and whose state changes too often for documents.
-// Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups.
-//
-// The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are those of HoldKey. A transaction
-// that removes and stores the same key stores it.
+// Records are for cases with too many readers for stored positions (PositionWrite), and with state that changes too often for
+// documents. Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups. The
+// caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are reserved for
+// HoldKey. If a transaction both removes and stores a key, the key is stored.
 type RecordWrite struct {
 	Key  string
 	Data []byte // nil removes the record

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// A hold keeps messages as a position does. One of another numbering keeps all of them.
+// A hold is a local record that, like a reader's position, delays the deletion of a stream's messages from a batch number on. A
+// hold that refers to a different numbering of the batches retains all of them.
 func TestHoldsKeepMessages(t *testing.T) {
 	t.Parallel()
 	for numbering, kept := range [][]string{{"2:b", "3:c"}, {"1:a", "2:b", "3:c"}} {
@@ -38,7 +39,7 @@ func TestHoldsKeepMessages(t *testing.T) {
 			r.upkeep()
 			v := r.core.NewView(r.wall)
 			t.Cleanup(func() { _ = v.Close() })
-			if got := shown(t, v, "s", 0); !slices.Equal(got, want) {
+			if got := readStream(t, v, "s", 0); !slices.Equal(got, want) {
 				t.Errorf("after %d hours there are %q, want %q", i+1, got, want)
 			}
 		}

@@ -24,7 +24,7 @@ func (f *Fabric) LostWrites(ctx context.Context, collection, key string) ([]Lost
 	if err != nil {
 		return nil, f.pipeline.withCode(err)
 	}
-	return out, f.Settle(ctx, core.applying.Load())
+	return out, f.Settle(ctx, core.applying.Load()) // waits until what was read is durable
 }
 
 func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWrite, error) {
@@ -37,7 +37,7 @@ func lostWrites(ctx context.Context, c *Core, collection, key string) ([]LostWri
 	var out []LostWrite
 	for n := 0; it.Next(); n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
-			return nil, timedOut(ctx, "this location keeps many conflicts, and not all were looked at")
+			return nil, timedOut(ctx, "this location stores too many conflicts to scan them all in time")
 		}
 		if !isConflictAbout(it.Value(), collection, key) {
 			continue

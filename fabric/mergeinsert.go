@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// insertsWhole reports whether the operations create a document that has nothing to merge with: no record, no truncation and no references.
+// insertsWhole reports whether the operations of a remote log entry create a document that has nothing to merge with: no
+// record, no truncation and no references.
 func (m *merging) insertsWhole(d *writing, ops []crdt.Op) bool {
 	if d.old != nil || len(ops) != 1 || ops[0].Kind != crdt.OpInsert || len(ops[0].Path) > 0 || ops[0].Value.Kind() != value.KindObject {
 		return false

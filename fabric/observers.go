@@ -13,7 +13,7 @@ import (
 // be quick, must not call the fabric, and must not keep the record.
 type Observer func(*changelog.Record)
 
-// Observers are the callbacks and watches of a fabric. They are passed from each core to the next.
+// Observers are the callbacks and watches of a fabric. They survive when a snapshot replaces the fabric's Core.
 type Observers struct {
 	mu      sync.Mutex
 	list    []*Observer

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// olderForm converts a snapshot for locations below feature.Forms: index entries lose the part that makes large integers exact
-// (index.OlderEntry), and conflict records get version 1.
+// olderForm converts a snapshot to the storage formats of locations whose version is below feature.Forms: index entries lose
+// the part that makes large integers exact (index.OlderEntry), and conflict records get version 1.
 type olderForm struct {
 	records map[string]bool          // keys of the records of indexes whose entries change
 	entries map[string]*schema.Index // those indexes, by the key prefix of their entries

@@ -85,7 +85,7 @@ func openOrderedReader(currentCore func() *Core, since, collection string) (*Ord
 		}
 	case !isOrderedToken:
 		if _, err := ParseToken(since); err == nil {
-			return nil, failure(BadArgument, "the token %.20q is of a feed with another order: at the consistency stable use start, now, or a token of a feed at that level", since)
+			return nil, failure(BadArgument, "the token %.20q belongs to a feed with a different order: at the consistency stable use start, now, or a token of a feed at that level", since)
 		}
 		return nil, failure(BadArgument, "%.60q is not a feed token: use start, now, or the token of an earlier message", since)
 	default:
@@ -107,7 +107,7 @@ func openOrderedReader(currentCore func() *Core, since, collection string) (*Ord
 func (c logMerger) currentPosition() clock.Stamp {
 	state, durable := c.state.Load(), c.durable.Load()
 	lowest := clock.MaxTime
-	for _, m := range durable.members.Counted() {
+	for _, m := range durable.members.Counted() { // the joined members, and those that are being evicted
 		lowest = min(lowest, max(durable.vector.At(m.Origin), m.Incarnation))
 	}
 	if lowest == clock.MaxTime {
@@ -224,7 +224,7 @@ func (c logMerger) readAfter(at clock.Stamp, out *[]orderedEntry) (reached clock
 	for len(*out) < maxOrderedEntries && size < maxOrderedBytes && len(unfinished) > 0 {
 		first := slices.MinFunc(unfinished, func(a, b *logIterator) int { return a.stamp().Compare(b.stamp()) })
 		stamp := first.stamp()
-		if !state.stable.Covers(stamp) {
+		if !state.stable.Covers(stamp) { // some member does not have the entry yet
 			watermark = 0 // later entries must wait for this one
 			break
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// told lists what an ordered feed can tell now.
-func told(t testing.TB, feed *fabric.OrderedReader) (out []fabric.Message) {
+// drainOrdered returns the available messages of an ordered feed: a change feed in timestamp order, which is the same at every location.
+func drainOrdered(t testing.TB, feed *fabric.OrderedReader) (out []fabric.Message) {
 	t.Helper()
 	for {
 		m, found, err := feed.Poll()
@@ -24,7 +24,7 @@ func told(t testing.TB, feed *fabric.OrderedReader) (out []fabric.Message) {
 	}
 }
 
-func (r *replica) ordered(token, collection string) *fabric.OrderedReader {
+func (r *replica) orderedFeed(token, collection string) *fabric.OrderedReader {
 	r.t.Helper()
 	feed, err := fabric.NewOrderedReader(r.core, token, collection)
 	if err != nil {
@@ -33,8 +33,8 @@ func (r *replica) ordered(token, collection string) *fabric.OrderedReader {
 	return feed
 }
 
-// wrote describes messages by what is the same at every location.
-func wrote(messages []fabric.Message) string {
+// describeOperations formats the parts of messages that are identical at every location.
+func describeOperations(messages []fabric.Message) string {
 	var out strings.Builder
 	for _, m := range messages {
 		fmt.Fprintf(&out, "%s:", m.Transaction)
@@ -49,8 +49,7 @@ func wrote(messages []fabric.Message) string {
 	return out.String()
 }
 
-// TestOrderedFeedsAreTheSame has two locations write at once and compares what their feeds tell, also when a reader goes on
-// at the other one.
+// TestOrderedFeedsAreTheSame compares the feeds of two locations after concurrent writes, also for a reader that resumes at the other location.
 func TestOrderedFeedsAreTheSame(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -59,7 +58,7 @@ func TestOrderedFeedsAreTheSame(t *testing.T) {
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, map[string]value.Value{"n": parse(t, `{"type":"counter","scale":1}`)}))
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "d", Type: fabric.DocumentCollection}, nil))
 	all := []*replica{a, b}
-	meet := func() {
+	converge := func() {
 		for range 3 {
 			exchange(all)
 			for _, r := range all {
@@ -71,8 +70,8 @@ func TestOrderedFeedsAreTheSame(t *testing.T) {
 			}
 		}
 	}
-	meet()
-	from := a.ordered("now", "").Token()
+	converge()
+	from := a.orderedFeed("now", "").Token()
 	for i := range 20 {
 		r := all[i%2]
 		r.wall += int64(i % 3)
@@ -80,28 +79,28 @@ func TestOrderedFeedsAreTheSame(t *testing.T) {
 	}
 	b.must(write(t, fabric.Remove, "c", "k1", ""))
 	a.do(func() error { _, err := a.core.Truncate("d", a.wall); return err })
-	if early := told(t, a.ordered(from, "")); len(early) > 1 {
-		t.Errorf("before b has said anything, a tells %s", wrote(early))
+	if early := drainOrdered(t, a.orderedFeed(from, "")); len(early) > 1 {
+		t.Errorf("before b has reported its progress, a delivers %s", describeOperations(early))
 	}
-	meet()
+	converge()
 	a.mustSchema(fabric.DropCollection("d"))
-	one, other := told(t, a.ordered(from, "")), told(t, b.ordered(from, ""))
-	if wrote(one) != wrote(other) || len(one) != 22 {
-		t.Fatalf("a tells\n%sb tells\n%s", wrote(one), wrote(other))
+	one, other := drainOrdered(t, a.orderedFeed(from, "")), drainOrdered(t, b.orderedFeed(from, ""))
+	if describeOperations(one) != describeOperations(other) || len(one) != 22 {
+		t.Fatalf("a delivers\n%sb delivers\n%s", describeOperations(one), describeOperations(other))
 	}
 	for i := range one {
 		if i > 0 && one[i-1].Transaction >= one[i].Transaction {
 			t.Errorf("%s comes before %s", one[i-1].Transaction, one[i].Transaction)
 		}
 	}
-	feed := a.ordered(from, "c")
+	feed := a.orderedFeed(from, "c")
 	for i := range 7 {
 		if m, found, err := feed.Poll(); err != nil || !found || m.Transaction != one[i].Transaction {
 			t.Fatalf("%+v %v", m, err)
 		}
 	}
-	if rest := told(t, b.ordered(feed.Token(), "")); wrote(rest) != wrote(one[7:]) {
-		t.Errorf("after seven, b tells\n%s", wrote(rest))
+	if rest := drainOrdered(t, b.orderedFeed(feed.Token(), "")); describeOperations(rest) != describeOperations(one[7:]) {
+		t.Errorf("after seven, b delivers\n%s", describeOperations(rest))
 	}
 	if _, err := fabric.NewOrderedReader(a.core, a.feed("now", "").Opened().String(), ""); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "another order") {
 		t.Errorf("a token of another feed: %v", err)

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 )
 
-// IncludeStates makes the reader fill in FeedChange.Before and After, while the changelog has the transaction in memory. They are
-// the document before and after this location applied the transaction, and both are empty if it changed nothing here.
+// IncludeStates makes the reader fill in FeedChange.Before and After, as long as the changelog still has the transaction in
+// memory. They are the document before and after this location applied the transaction, and both are empty if it changed
+// nothing here.
 func (f *OrderedReader) IncludeStates() { f.states = &tailIndex{} }
 
 // tailIndex finds transactions by stamp in the part of the changelog that is in memory. Stamps must be requested in ascending order.

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// The states are those of the local order, in which the later of two concurrent writes came first. A restart forgets them.
+// A feed in timestamp order takes its before- and after-images from the local order of application, in which the later of two
+// concurrent writes came first here. A restart loses the images.
 func TestOrderedFeedsIncludeStates(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -31,9 +32,9 @@ func TestOrderedFeedsIncludeStates(t *testing.T) {
 			}
 			a.learn(all)
 		}
-		feed := a.ordered("start", "c")
+		feed := a.orderedFeed("start", "c")
 		feed.IncludeStates()
-		for _, m := range told(t, feed) {
+		for _, m := range drainOrdered(t, feed) {
 			ch := m.Changes[0]
 			out += fmt.Sprintf("%v %s>%s; ", ch.Before != nil && ch.After != nil, ch.Before, ch.After)
 		}

@@ -21,13 +21,13 @@ const maxOrphansPerRound = 1024
 // more is true until the scan has ended.
 func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	c := ps.core
-	if c.usable() != nil || c.pub.self == 0 {
+	if c.usable() != nil || c.pub.self == 0 { // self is 0 until this location has the fabric's data
 		return nil, false, nil
 	}
 	after := ps.orphanCursor
 	ps.orphanCursor = nil
 	left, size := min(maxOrphansPerRound, c.limits.Writes), 0
-	for _, coll := range c.pub.schema.WithUpkeep() {
+	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		for _, f := range coll.References {
 			space := c.keys.OrphanSpace(f.Index.Number)
 			lower := space

@@ -116,7 +116,7 @@ func (o Outage) blocking(missing []neededResource) (out []neededResource) {
 	return out
 }
 
-// blocksEscrow reports whether a shortage can be covered only with the escrow of unreachable locations.
+// blocksEscrow reports whether a change of a bounded counter needs escrow (a share of the counter) that only unreachable locations hold.
 func (o Outage) blocksEscrow(s *escrowShortage) bool {
 	missing := s.missing
 	for _, h := range s.holders {

@@ -14,17 +14,17 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// cutOff cuts a place off, and tells the others so.
-func cutOff(all []*place, gone *place) {
-	gone.cut.Store(true)
+// cutOff partitions a location from the network, and marks it unreachable at the others.
+func cutOff(all []*testLocation, target *testLocation) {
+	target.partitioned.Store(true)
 	for _, p := range all {
-		if p != gone {
-			p.Fabric.SetOutage(fabric.Outage{Unreachable: []clock.Origin{gone.self}, Silent: []clock.Origin{gone.self}})
+		if p != target {
+			p.Fabric.SetOutage(fabric.Outage{Unreachable: []clock.Origin{target.self}, Silent: []clock.Origin{target.self}})
 		}
 	}
 }
 
-func upsertAt(ctx context.Context, t *testing.T, p *place, key, doc string) error {
+func upsertAt(ctx context.Context, t *testing.T, p *testLocation, key, doc string) error {
 	t.Helper()
 	_, err := p.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, "c", key, parse(t, doc))}})
 	return err
@@ -33,20 +33,20 @@ func upsertAt(ctx context.Context, t *testing.T, p *place, key, doc string) erro
 // TestFailFast sends 100 writes as one request, which all need a location that is known to be unreachable.
 func TestFailFast(t *testing.T) {
 	t.Parallel()
-	for name, promises := range map[string]schema.Promises{"strong": strong(schema.HomeDocument), "unique": {Unique: [][]string{{"n"}}}, "rights": {}, "sold out": {}} {
+	for name, promises := range map[string]schema.Promises{"strong": strongPromises(schema.HomeDocument), "unique": {Unique: [][]string{{"n"}}}, "rights": {}, "sold out": {}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				var all []*place
+				var all []*testLocation
 				write, want := func(ctx context.Context, i int) error {
 					return upsertAt(ctx, t, all[1], fmt.Sprint(i), fmt.Sprintf(`{"n":%d}`, i))
 				}, fabric.HomeUnreachable
 				if promises.Empty() {
-					all = stocked(t, 10, "fra", "syd", "tok")
+					all = startWithStock(t, 10, "fra", "syd", "tok")
 					n := map[string]int{"rights": 1, "sold out": 11}[name]
 					write, want = func(ctx context.Context, _ int) error { return sell(ctx, all[1], n) }, fabric.RightsUnreachable
 				} else {
-					all = together(t, promises, "fra", "syd", "tok")
+					all = startLocations(t, promises, "fra", "syd", "tok")
 					time.Sleep(time.Second)
 				}
 				cutOff(all, all[0])
@@ -66,28 +66,28 @@ func TestFailFast(t *testing.T) {
 	}
 }
 
-// TestReachableRightsAreUsed: the location with most rights is unreachable, and another one has enough.
+// The location with the largest escrow share (rights) of a counter is unreachable, so a sale uses the share of another one.
 func TestReachableRightsAreUsed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 100, "fra", "syd", "tok")
+		all := startWithStock(t, 100, "fra", "syd", "tok")
 		if err := sell(t.Context(), all[1], 10); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		cutOff(all, all[0])
 		began := time.Now()
-		if err := sell(fabric.FailFast(t.Context()), all[2], 1); err != nil || time.Since(began) > 3*oneWay {
+		if err := sell(fabric.FailFast(t.Context()), all[2], 1); err != nil || time.Since(began) > 3*oneWayDelay {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
 }
 
-// TestUnreachableAskerGetsNothing: syd asks for a home that is in use and dies. tok must get it, though syd has asked first.
+// Location syd requests the ownership (home) of a pinned document and becomes unreachable. Ownership must go to tok, although syd asked first.
 func TestUnreachableAskerGetsNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
 		fra, syd, tok := all[0], all[1], all[2]
 		free := time.Now().Add(time.Second)
 		fra.Promises().PinHome("c", "a", 0, func() bool { return time.Now().Before(free) })
@@ -96,7 +96,7 @@ func TestUnreachableAskerGetsNothing(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		cutOff(all, syd)
 		time.Sleep(time.Second)
-		if d := took(t, tok, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":2}`))); d > 3*oneWay {
+		if d := timedCommit(t, tok, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":2}`))); d > 3*oneWayDelay {
 			t.Errorf("the write took %v", d)
 		}
 		if err := <-asked; fabric.CodeOf(err) != fabric.HomeUnreachable {
@@ -105,42 +105,42 @@ func TestUnreachableAskerGetsNothing(t *testing.T) {
 	})
 }
 
-// TestAskOfDeadProcessBlocksNobody stops a location while it waits for rights. The next sale there asks for itself.
+// TestAskOfDeadProcessBlocksNobody restarts a location during an escrow request. Its next sale must send a new request.
 func TestAskOfDeadProcessBlocksNobody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := stocked(t, 10, "fra", "syd")
+		all := startWithStock(t, 10, "fra", "syd")
 		fra, syd := all[0], all[1]
-		syd.cut.Store(true)
+		syd.partitioned.Store(true)
 		sold := make(chan error, 1)
 		go func() { sold <- sell(t.Context(), syd, 1) }()
 		time.Sleep(100 * time.Millisecond)
-		syd.RefuseWrites("dead", "the process has ended") // so the ask is not taken back
+		syd.RefuseWrites("dead", "the process has ended") // so the request is not withdrawn
 		if err := <-sold; err == nil {
 			t.Fatal("a location without rights has sold")
 		}
-		time.Sleep(11 * time.Second) // fra ignores the ask from here on
+		time.Sleep(11 * time.Second) // fra ignores the request from now on
 		if err := fabric.Reopen(syd.Fabric); err != nil {
 			t.Fatal(err)
 		}
 		syd.AllowWrites("dead")
-		syd.cut.Store(false)
+		syd.partitioned.Store(false)
 		began := time.Now()
-		if err := sell(t.Context(), syd, 1); err != nil || time.Since(began) > 3*oneWay {
+		if err := sell(t.Context(), syd, 1); err != nil || time.Since(began) > 3*oneWayDelay {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		time.Sleep(time.Second)
 		if n := fabric.OpenRequests(fra.Fabric); n != 0 {
-			t.Errorf("%d asks are left", n)
+			t.Errorf("%d requests are left", n)
 		}
 	})
 }
 
-// TestWaitForEvictedHomeEnds: a strong read that waits for a home learns that the heir decides.
+// A strong read that waits for an owning location ends with ErrInherited when that location is evicted and another inherits its documents.
 func TestWaitForEvictedHomeEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
 		cutOff(all, syd)
 		wait, stop := fra.Fabric.Promises().WithHomesReachable(t.Context(), []clock.Origin{syd.self})
@@ -158,12 +158,13 @@ func TestWaitForEvictedHomeEnds(t *testing.T) {
 	})
 }
 
+// An insert with a generated key acquires ownership in one round trip.
 func TestGeneratedKeyFetchesOneHome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		time.Sleep(time.Second)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*oneWay)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*oneWayDelay)
 		defer cancel()
 		if _, err := all[1].Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", "", parse(t, `{}`))}}); err != nil {
 			t.Error(err)

@@ -19,28 +19,29 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// oneWay is how long an entry takes from one place to another.
-const oneWay = 40 * time.Millisecond
+// oneWayDelay is the replication latency between two locations.
+const oneWayDelay = 40 * time.Millisecond
 
-// place is a running fabric at one of several locations, for use in a synctest bubble.
-type place struct {
+// testLocation is a running fabric at one of several locations, for use in a synctest bubble.
+type testLocation struct {
 	*fabric.Fabric
-	name string
-	self clock.Origin
-	cut  atomic.Bool // nothing reaches or leaves the place
+	name        string
+	self        clock.Origin
+	partitioned atomic.Bool // no entries reach or leave the location
 }
 
-// together runs a fabric at some places until the test ends. They are sent each other's logs.
-func together(t *testing.T, promises schema.Promises, names ...string) []*place {
+// startLocations runs a fabric at the named locations, and replicates their logs until the test ends. It creates the collection
+// c with the given constraints (promises), owned by the first location.
+func startLocations(t *testing.T, promises schema.Promises, names ...string) []*testLocation {
 	t.Helper()
-	var all []*place
+	var all []*testLocation
 	for i, name := range names {
 		f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1},
-			Fresh: func(ctx context.Context) ([]string, error) { return caughtUp(ctx, all, i) }})
+			Fresh: func(ctx context.Context) ([]string, error) { return awaitCatchUp(ctx, all, i) }})
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &place{Fabric: f, name: name, self: 1}
+		p := &testLocation{Fabric: f, name: name, self: 1}
 		change := member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: name, Address: name + ":1"}
 		if i == 0 {
 			err = f.Create(t.Context(), change)
@@ -62,12 +63,12 @@ func together(t *testing.T, promises schema.Promises, names ...string) []*place 
 	ctx, stop := context.WithCancel(context.Background())
 	var wires sync.WaitGroup
 	for _, p := range all[1:] {
-		copyTo(t, all[0], p)
+		transferSnapshot(t, all[0], p)
 	}
 	for _, from := range all {
 		for _, to := range all {
 			if from != to {
-				wires.Go(func() { deliver(ctx, t, from, to) })
+				wires.Go(func() { replicateLog(ctx, t, from, to) })
 			}
 		}
 	}
@@ -83,7 +84,7 @@ func together(t *testing.T, promises schema.Promises, names ...string) []*place 
 	return all
 }
 
-func copyTo(t *testing.T, from, to *place) {
+func transferSnapshot(t *testing.T, from, to *testLocation) {
 	t.Helper()
 	s, err := from.OpenSnapshot(t.Context())
 	if err != nil {
@@ -101,21 +102,21 @@ func copyTo(t *testing.T, from, to *place) {
 	}
 }
 
-// deliver brings one place's own log to another: every entry is on its way for the same time.
-func deliver(ctx context.Context, t *testing.T, from, to *place) {
-	type parcel struct {
+// replicateLog sends one location's own log to another, delaying each entry by oneWayDelay.
+func replicateLog(ctx context.Context, t *testing.T, from, to *testLocation) {
+	type delayedBatch struct {
 		entries []codec.Entry
 		at      time.Time
 	}
-	way := make(chan parcel, 10_000)
+	inFlight := make(chan delayedBatch, 10_000)
 	var arrival sync.WaitGroup
 	defer arrival.Wait()
-	defer close(way)
+	defer close(inFlight)
 	arrival.Go(func() {
-		for p := range way {
+		for p := range inFlight {
 			time.Sleep(time.Until(p.at))
 			for i := range p.entries {
-				for !to.has(p.entries[i].Deps) && ctx.Err() == nil {
+				for !to.hasApplied(p.entries[i].Deps) && ctx.Err() == nil {
 					time.Sleep(time.Millisecond)
 				}
 				if ctx.Err() != nil {
@@ -130,7 +131,7 @@ func deliver(ctx context.Context, t *testing.T, from, to *place) {
 	})
 	at, chain := to.Seen().At(from.self), uint32(0)
 	for began := at; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		if from.cut.Load() || to.cut.Load() {
+		if from.partitioned.Load() || to.partitioned.Load() {
 			continue
 		}
 		data, _, err := from.ReadLog(from.self, at, 1<<20)
@@ -152,25 +153,25 @@ func deliver(ctx context.Context, t *testing.T, from, to *place) {
 			return
 		}
 		if at != began && !batch.Follows(chain) {
-			t.Errorf("%s to %s: the log of the sender is another one than before", from.name, to.name)
+			t.Errorf("%s to %s: the log of the sender has forked", from.name, to.name)
 			return
 		}
 		last := &batch.Entries[len(batch.Entries)-1]
 		at, chain = last.Stamp.Time, last.Chain
-		way <- parcel{batch.Entries, time.Now().Add(oneWay)}
+		inFlight <- delayedBatch{batch.Entries, time.Now().Add(oneWayDelay)}
 	}
 }
 
-// has tells whether dependencies are applied here. Vectors do not carry the logs of closed incarnations.
-func (p *place) has(deps clock.Vector) bool {
+// hasApplied reports whether the location has applied deps. It ignores members that have left or were evicted, because version vectors omit them.
+func (p *testLocation) hasApplied(deps clock.Vector) bool {
 	seen, members := p.Known()
 	return !slices.ContainsFunc(deps, func(row clock.Row) bool {
 		return seen.At(row.Origin) < row.Time && members.StateOf(row.Origin) != member.Closed
 	})
 }
 
-// took is how long a write takes.
-func took(t *testing.T, p *place, w fabric.Write) time.Duration {
+// timedCommit commits a write and returns how long that took.
+func timedCommit(t *testing.T, p *testLocation, w fabric.Write) time.Duration {
 	t.Helper()
 	began := time.Now()
 	if _, err := p.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
@@ -179,23 +180,23 @@ func took(t *testing.T, p *place, w fabric.Write) time.Duration {
 	return time.Since(began)
 }
 
-func strong(home string) schema.Promises { return schema.Promises{Home: home} }
+// strongPromises declares strong documents, which only one location at a time, their home, may write.
+func strongPromises(home string) schema.Promises { return schema.Promises{Home: home} }
 
-// TestHomeFollowsDemand: a strong document is written without delay where its home is, and elsewhere after one round trip,
-// which brings the home along.
+// A write of a strong document is immediate at its home. Elsewhere it takes one round trip, which also moves the home to the writer.
 func TestHomeFollowsDemand(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
 		fra, syd := all[0], all[1]
-		if d := took(t, fra, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`))); d > 0 {
+		if d := timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`))); d > 0 {
 			t.Errorf("the first write at the home took %v", d)
 		}
-		away := took(t, syd, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":1}`)))
-		if away < 2*oneWay || away > 2*oneWay+10*time.Millisecond {
-			t.Errorf("the first write elsewhere took %v, one round trip is %v", away, 2*oneWay)
+		remoteLatency := timedCommit(t, syd, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":1}`)))
+		if remoteLatency < 2*oneWayDelay || remoteLatency > 2*oneWayDelay+10*time.Millisecond {
+			t.Errorf("the first write elsewhere took %v, one round trip is %v", remoteLatency, 2*oneWayDelay)
 		}
-		if d := took(t, syd, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":2}`))); d > 0 {
+		if d := timedCommit(t, syd, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":2}`))); d > 0 {
 			t.Errorf("the next write there took %v", d)
 		}
 		time.Sleep(time.Second)
@@ -210,17 +211,17 @@ func TestHomeFollowsDemand(t *testing.T) {
 	})
 }
 
-// TestStrongIncrementsAreNotLost has three places read, add and write back at once. Merging would lose most of it.
+// TestStrongIncrementsAreNotLost runs concurrent read-modify-write increments at three locations. Merging would lose most of them.
 func TestStrongIncrementsAreNotLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
-		took(t, all[0], fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
-		const each = 20
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
+		timedCommit(t, all[0], fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
+		const perLocation = 20
 		var work sync.WaitGroup
 		for _, p := range all {
 			work.Go(func() {
-				for n := 0; n < each; {
+				for n := 0; n < perLocation; {
 					d, found, err := p.Get(t.Context(), "c", "a")
 					if !found && err == nil {
 						time.Sleep(time.Millisecond)
@@ -249,18 +250,18 @@ func TestStrongIncrementsAreNotLost(t *testing.T) {
 		work.Wait()
 		time.Sleep(time.Second)
 		for _, p := range all {
-			if got, want := text(t, p.Fabric, "c", "a"), fmt.Sprintf(`{"n":%d}`, 3*each); got != want {
+			if got, want := text(t, p.Fabric, "c", "a"), fmt.Sprintf(`{"n":%d}`, 3*perLocation); got != want {
 				t.Errorf("%s shows %s, want %s", p.name, got, want)
 			}
 		}
 	})
 }
 
-// TestTransactionsGatherHomes has transactions that want the homes of two documents in opposite order.
+// Transactions that acquire the ownership of two documents in opposite orders must all commit.
 func TestTransactionsGatherHomes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
 		var work sync.WaitGroup
 		for i, p := range all {
 			work.Go(func() {
@@ -287,11 +288,11 @@ func TestTransactionsGatherHomes(t *testing.T) {
 	})
 }
 
-// TestOneSignUpPerAddress has places register one e-mail address at once.
+// When several locations insert the same unique e-mail address concurrently, exactly one succeeds.
 func TestOneSignUpPerAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd", "tok")
+		all := startLocations(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd", "tok")
 		for round := range 5 {
 			var work sync.WaitGroup
 			var mu sync.Mutex
@@ -321,28 +322,28 @@ func TestOneSignUpPerAddress(t *testing.T) {
 				t.Errorf("%s has %d documents, %v", p.name, n, err)
 			}
 			if n, err := v.Count(fabric.OwnersCollection); n != 0 || err != nil {
-				t.Errorf("%s still has %d documents about who owns what, %v", p.name, n, err)
+				t.Errorf("%s still has %d ownership records, %v", p.name, n, err)
 			}
 			_ = v.Close()
 		}
 	})
 }
 
-// TestRemovedDocumentsComeBackWithoutTheirUniqueValues: one place removes a document, whose address somebody else takes at
-// once. Another place, cut off, updates the document later, which brings it back.
+// One location removes a document and reuses its unique address. A later update at a partitioned location resurrects the
+// document, which must come back without the address.
 func TestRemovedDocumentsComeBackWithoutTheirUniqueValues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd")
+		all := startLocations(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd")
 		fra, syd := all[0], all[1]
-		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "ana", parse(t, `{"email":"a@example.com","city":"Bonn"}`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "ana", parse(t, `{"email":"a@example.com","city":"Bonn"}`)))
 		time.Sleep(time.Second)
-		syd.cut.Store(true)
-		took(t, fra, fabric.NewWrite(fabric.Remove, "c", "ana", parse(t, `null`)))
-		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "ben", parse(t, `{"email":"a@example.com"}`)))
+		syd.partitioned.Store(true)
+		timedCommit(t, fra, fabric.NewWrite(fabric.Remove, "c", "ana", parse(t, `null`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "ben", parse(t, `{"email":"a@example.com"}`)))
 		time.Sleep(time.Second)
-		took(t, syd, fabric.NewWrite(fabric.Update, "c", "ana", parse(t, `{"city":"Köln"}`)))
-		syd.cut.Store(false)
+		timedCommit(t, syd, fabric.NewWrite(fabric.Update, "c", "ana", parse(t, `{"city":"Köln"}`)))
+		syd.partitioned.Store(false)
 		time.Sleep(time.Second)
 		for _, p := range all {
 			if got := text(t, p.Fabric, "c", "ana"); got != `{"city":"Köln"}` {
@@ -355,15 +356,15 @@ func TestRemovedDocumentsComeBackWithoutTheirUniqueValues(t *testing.T) {
 	})
 }
 
-// TestHeirsGoOn closes out the location that owns everything.
+// TestHeirsGoOn evicts a document's home. Another location, the heir, inherits the ownership, and writes resume.
 func TestHeirsGoOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
 		fra, syd, tok := all[0], all[1], all[2]
-		took(t, syd, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
+		timedCommit(t, syd, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
 		time.Sleep(time.Second)
-		syd.cut.Store(true)
+		syd.partitioned.Store(true)
 		ctx, done := context.WithTimeout(t.Context(), time.Second)
 		defer done()
 		_, err := tok.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":1}`))}})
@@ -377,7 +378,7 @@ func TestHeirsGoOn(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second)
-		if d := took(t, tok, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":2}`))); d < 2*oneWay {
+		if d := timedCommit(t, tok, fabric.NewWrite(fabric.Update, "c", "a", parse(t, `{"n":2}`))); d < 2*oneWayDelay {
 			t.Errorf("a document was written %v after its home was closed, without asking the heir", d)
 		}
 		time.Sleep(time.Second)
@@ -387,14 +388,14 @@ func TestHeirsGoOn(t *testing.T) {
 	})
 }
 
-// TestHomesAreMovedAndEmptied: an operator gives a home away, and a collection is emptied where few of its documents are at home.
+// TestHomesAreMovedAndEmptied moves a home explicitly, and then truncates the collection at a location that owns none of its documents.
 func TestHomesAreMovedAndEmptied(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd", "tok")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
 		fra, syd, tok := all[0], all[1], all[2]
-		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
-		took(t, syd, fabric.NewWrite(fabric.Insert, "c", "b", parse(t, `{"n":0}`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"n":0}`)))
+		timedCommit(t, syd, fabric.NewWrite(fabric.Insert, "c", "b", parse(t, `{"n":0}`)))
 		if err := tok.Fabric.Promises().MoveHome(t.Context(), "c", "a", "syd"); err != nil {
 			t.Fatal(err)
 		}
@@ -417,20 +418,20 @@ func TestHomesAreMovedAndEmptied(t *testing.T) {
 	})
 }
 
-// TestRewrittenFieldsAreReserved: the country and the address of a person are one unit, so whoever writes the country writes the
-// address as well. Meanwhile another place changes the address and gives it to somebody else.
+// The fields of a compound unique key merge as a unit, so an update of country also rewrites email and must reserve its value.
+// Meanwhile another location changes email and tries to reuse the old value.
 func TestRewrittenFieldsAreReserved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{Unique: [][]string{{"email"}, {"country", "email"}}}, "fra", "syd")
+		all := startLocations(t, schema.Promises{Unique: [][]string{{"email"}, {"country", "email"}}}, "fra", "syd")
 		fra, syd := all[0], all[1]
-		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "d", parse(t, `{"country":"de","email":"v"}`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "d", parse(t, `{"country":"de","email":"v"}`)))
 		time.Sleep(time.Second)
 		var work sync.WaitGroup
-		work.Go(func() { took(t, syd, fabric.NewWrite(fabric.Update, "c", "d", parse(t, `{"country":"fr"}`))) })
+		work.Go(func() { timedCommit(t, syd, fabric.NewWrite(fabric.Update, "c", "d", parse(t, `{"country":"fr"}`))) })
 		work.Go(func() {
-			time.Sleep(oneWay + oneWay/2) // fra has let syd use the new pair, and syd does not know yet
-			took(t, fra, fabric.NewWrite(fabric.Update, "c", "d", parse(t, `{"email":"x"}`)))
+			time.Sleep(oneWayDelay + oneWayDelay/2) // fra has let syd use the new pair, and syd does not know yet
+			timedCommit(t, fra, fabric.NewWrite(fabric.Update, "c", "d", parse(t, `{"email":"x"}`)))
 			e := fabric.NewWrite(fabric.Insert, "c", "e", parse(t, `{"country":"it","email":"v"}`))
 			if _, err := fra.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{e}}); fabric.CodeOf(err) != fabric.UniqueViolated {
 				t.Errorf("syd has written the address again, and fra gives it to another document: %v", err)
@@ -446,39 +447,39 @@ func TestRewrittenFieldsAreReserved(t *testing.T) {
 	})
 }
 
-// TestNothingIsLeftOfWhatCameToNothing asks for the home of a document that does not exist, and for a value whose owner is cut off.
+// Failed writes leave no ownership records: neither an update of a missing document, nor an insert of a unique value whose owner is unreachable.
 func TestNothingIsLeftOfWhatCameToNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		_, err := all[1].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, "c", "none", parse(t, `{}`))}})
 		if fabric.CodeOf(err) != fabric.NotFound {
-			t.Errorf("an update of nothing: %v", err)
+			t.Errorf("an update of a missing document: %v", err)
 		}
 		time.Sleep(5 * time.Second)
-		ownsNothing(t, all)
+		expectNoOwnershipRecords(t, all)
 	})
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd")
-		all[0].cut.Store(true)
+		all := startLocations(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd")
+		all[0].partitioned.Store(true)
 		ctx, done := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer done()
 		_, err := all[1].Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", "a", parse(t, `{"email":"v"}`))}})
 		if fabric.CodeOf(err) != fabric.HomeUnreachable {
 			t.Errorf("an insert while the owner is cut off: %v", err)
 		}
-		all[0].cut.Store(false)
+		all[0].partitioned.Store(false)
 		time.Sleep(5 * time.Second)
-		ownsNothing(t, all)
+		expectNoOwnershipRecords(t, all)
 	})
 }
 
-func ownsNothing(t *testing.T, all []*place) {
+func expectNoOwnershipRecords(t *testing.T, all []*testLocation) {
 	t.Helper()
 	for _, p := range all {
 		v := p.View()
 		if n, err := v.Count(fabric.OwnersCollection); n != 0 || err != nil {
-			t.Errorf("%s still has %d documents about who owns what, %v", p.name, n, err)
+			t.Errorf("%s still has %d ownership records, %v", p.name, n, err)
 		}
 		_ = v.Close()
 	}

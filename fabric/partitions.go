@@ -67,9 +67,9 @@ func CheckpointText(r *Checkpoint) string {
 	return base64.StdEncoding.EncodeToString(codec.AppendCheckpoint(nil, r))
 }
 
-// CheckpointIn decodes the checkpoint in a member of a document. found is false if the member is absent.
-func CheckpointIn(doc value.Value, member string) (r Checkpoint, found bool, err error) {
-	text, _ := doc.Get(member)
+// CheckpointIn decodes the checkpoint in a field of a document. found is false if the field is absent.
+func CheckpointIn(doc value.Value, field string) (r Checkpoint, found bool, err error) {
+	text, _ := doc.Get(field)
 	if text.Str() == "" {
 		return r, false, nil
 	}
@@ -91,7 +91,7 @@ func (ss *Streams) PublishedUpto(origin clock.Origin) (t clock.Time) {
 	ss.fabric.pipeline.betweenGroups(func(c *Core) {
 		t = c.watermark
 		if origin != 0 && origin == c.Self() {
-			t = max(t, c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched)
+			t = max(t, c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched) // this location will commit nothing more at or before Vouched
 		}
 	})
 	return t
@@ -232,13 +232,13 @@ func (s *globalSubscription) needsBatch(stamp clock.Stamp) bool {
 		if !ok {
 			r = s.start
 		}
-		return !r.HasAll(stamp)
+		return !r.IsBatchHandled(stamp)
 	}
-	if len(s.checkpoints) < s.partitions && !s.start.HasAll(stamp) {
+	if len(s.checkpoints) < s.partitions && !s.start.IsBatchHandled(stamp) {
 		return true
 	}
 	for _, r := range s.checkpoints {
-		if !r.HasAll(stamp) {
+		if !r.IsBatchHandled(stamp) {
 			return true
 		}
 	}

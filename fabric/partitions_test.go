@@ -14,13 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestSlicesHaveOneHome has two locations handle a slice one after the other. One that was overtaken changes nothing.
+// TestSlicesHaveOneHome passes a partition (slice) of a global subscription from one owning location (home) to another. Each
+// owner first writes a new term, which fences off the commits of the previous owner.
 func TestSlicesHaveOneHome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
-		if _, err := fra.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
+		if _, err := fra.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := reserved.Ensure(t.Context(), fra.Fabric, reserved.Slices); err != nil {
@@ -28,12 +29,12 @@ func TestSlicesHaveOneHome(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		key := fabric.PartitionKey("one", "0")
-		begin := func(ctx context.Context, p *place) error {
+		beginTerm := func(ctx context.Context, p *testLocation) error {
 			w := fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, key, value.Object(value.Member{Name: "term", Value: value.String(p.name)}))
 			_, err := p.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 			return err
 		}
-		advance := func(p *place, to clock.Time) fabric.Code {
+		advance := func(p *testLocation, to clock.Time) fabric.Code {
 			w := fabric.PartitionWrite{Key: key, Term: p.name, Checkpoint: fabric.Checkpoint{Done: clock.VectorOf(clock.Row{Origin: 1, Time: to})}}
 			_, err := p.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "c", p.name+to.String(), value.Object())},
 				Positions: []fabric.PositionWrite{{Stream: "s", Partition: &w}}})
@@ -42,7 +43,7 @@ func TestSlicesHaveOneHome(t *testing.T) {
 		if code := advance(fra, 1); code != fabric.PartitionMoved {
 			t.Errorf("before it has begun: %q", code)
 		}
-		if err := begin(t.Context(), fra); err != nil {
+		if err := beginTerm(t.Context(), fra); err != nil {
 			t.Fatal(err)
 		}
 		var busy atomic.Bool
@@ -50,7 +51,7 @@ func TestSlicesHaveOneHome(t *testing.T) {
 		fra.Promises().PinHome(fabric.PartitionsCollection, key, 0, busy.Load)
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := begin(short, syd); err == nil {
+		if err := beginTerm(short, syd); err == nil {
 			t.Error("the slice was taken from a location that is busy with it")
 		}
 		if code := advance(fra, 2); code != "" {
@@ -58,7 +59,7 @@ func TestSlicesHaveOneHome(t *testing.T) {
 		}
 		busy.Store(false)
 		fra.Promises().RecheckPins()
-		if err := begin(t.Context(), syd); err != nil {
+		if err := beginTerm(t.Context(), syd); err != nil {
 			t.Fatal(err)
 		}
 		if code := advance(fra, 3); code != fabric.PartitionMoved {
@@ -85,13 +86,13 @@ func TestSlicesHaveOneHome(t *testing.T) {
 	})
 }
 
-// TestSharedMessagesStay deletes messages when their retention is over and every slice has passed them, or after twice that time.
+// Messages are deleted once their retention is over and every partition has consumed them, or after twice the retention.
 func TestSharedMessagesStay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := streaming(t, nil)
+		f := openWithFeatureLevel(t, nil)
 		defer func() { _ = f.Close() }()
-		in, err := f.CreateCollection(t.Context(), stream("s", false), nil)
+		in, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,10 +115,10 @@ func TestSharedMessagesStay(t *testing.T) {
 		}
 		first := publish()
 		publish()
-		left := func() (n int64, skipped uint64) {
+		countRemaining := func() (n int64, skipped uint64) {
 			f.SetStable(f.Seen())
 			f.SetWatermark(clock.TimeOf(time.Now().UnixMilli()))
-			time.Sleep(5 * time.Minute) // upkeep
+			time.Sleep(5 * time.Minute) // lets background maintenance run
 			v := f.View()
 			defer func() { _ = v.Close() }()
 			n, err := v.Count("s")
@@ -130,18 +131,18 @@ func TestSharedMessagesStay(t *testing.T) {
 			return n, skipped
 		}
 		time.Sleep(time.Hour + time.Minute)
-		if n, skipped := left(); n != 2 || skipped != 0 {
+		if n, skipped := countRemaining(); n != 2 || skipped != 0 {
 			t.Errorf("after the retention %d messages are left, %d skipped", n, skipped)
 		}
 		reached := fabric.Checkpoint{Done: clock.VectorOf(clock.Row{Origin: first.Origin, Time: first.Time})}
 		doc := value.Object(value.Member{Name: "term", Value: value.String("t")}, value.Member{Name: "reached", Value: value.String(fabric.CheckpointText(&reached))})
 		commit(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, fabric.PartitionKey("one", fabric.OriginPartition(first.Origin)), doc)}})
-		if n, skipped := left(); n != 1 || skipped != 0 {
+		if n, skipped := countRemaining(); n != 1 || skipped != 0 {
 			t.Errorf("when one of two is handled %d are left, %d skipped", n, skipped)
 		}
 		time.Sleep(time.Hour)
-		commit(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, "other", doc)}}) // ends the rest
-		if n, skipped := left(); n != 0 || skipped != 1 {
+		commit(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, "other", doc)}}) // wakes the idle background maintenance
+		if n, skipped := countRemaining(); n != 0 || skipped != 1 {
 			t.Errorf("after twice the retention %d messages are left, %d skipped", n, skipped)
 		}
 	})

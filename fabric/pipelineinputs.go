@@ -66,8 +66,8 @@ func SplitInputPositions(state []byte) (positions []InputPosition, rest []byte, 
 
 // inputCheckpoint decodes the positions in a field of doc and returns that of one stream. It ignores damaged data, which the pipeline
 // reports and which must not stop retention.
-func inputCheckpoint(doc value.Value, member string, stream *schema.Collection) (Checkpoint, bool) {
-	data, _ := base64.StdEncoding.DecodeString(stringField(doc, member))
+func inputCheckpoint(doc value.Value, field string, stream *schema.Collection) (Checkpoint, bool) {
+	data, _ := base64.StdEncoding.DecodeString(stringField(doc, field))
 	positions, _, _ := SplitInputPositions(data)
 	if i := slices.IndexFunc(positions, func(p InputPosition) bool { return p.StreamID == stream.ID() }); i >= 0 {
 		return positions[i].Checkpoint, true
@@ -108,7 +108,7 @@ func (k *retentionRound) loadPipelines() error {
 	})
 }
 
-// runsHere reports whether the list of locations of a pipeline allows this one.
+// runsHere reports whether a pipeline's list of locations is empty or includes this location.
 func (k *retentionRound) runsHere(definition value.Value) bool {
 	self, _ := k.core.Members().ByOrigin(k.core.Self())
 	locations := stringField(definition, "locations")

@@ -23,7 +23,7 @@ func (c placementCheck) applies() bool {
 	return c.collection.Placement != nil && !c.collection.Derived
 }
 
-// document checks a write, and returns the whole key of its document.
+// document checks a write of a document, and returns the document's full key, which includes its region.
 func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	if !c.applies() {
 		return key, nil
@@ -54,7 +54,7 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	return key, c.checkLinks(w.Document)
 }
 
-// The removals of an erasure, which also reach documents that no reader sees.
+// The write operations with which an erasure removes documents, including those that are hidden from readers.
 const (
 	Expel        = expel          // removes a document, even if it has expired
 	RemoveOrphan = removeOrphanOp // removes a document that is hidden because its parent is gone

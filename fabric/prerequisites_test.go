@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// claimed gives a fabric and a transaction that runs again after a conflict, and so has right of way over c/a.
-func claimed(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
+// openWithPriorityTx returns a fabric and a transaction that is being retried after a conflict. The retry holds a claim on c/a,
+// which gives it priority over other writers.
+func openWithPriorityTx(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
 	t.Helper()
 	f, err := founded(t.Context(), memory.New(memory.Options{}))
 	if err != nil {
@@ -35,12 +36,11 @@ func claimed(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
 	return f, again
 }
 
-// TestCommitWaitsForWhatItLacks has a commit lack the right of way. It must wait, and then be prepared again: to be sequenced
-// as it was would make it lose.
+// A commit must wait for a transaction with priority, and then be prepared again, because its first preparation would be stale.
 func TestCommitWaitsForWhatItLacks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, older := claimed(t)
+		f, older := openWithPriorityTx(t)
 		defer f.Close()
 		answer := make(chan fabric.Receipt, 1)
 		go func() {
@@ -75,11 +75,11 @@ func TestCommitWaitsForWhatItLacks(t *testing.T) {
 	})
 }
 
-// TestCommitWaitsForClaimsOnlySoLong has an older transaction that does not end.
+// A commit waits at most a second for a transaction with priority that never ends.
 func TestCommitWaitsForClaimsOnlySoLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, older := claimed(t)
+		f, older := openWithPriorityTx(t)
 		defer f.Close()
 		defer func() { _ = older.Rollback() }()
 		began := time.Now()

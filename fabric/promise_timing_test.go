@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// BenchmarkPromises replaces documents of a collection without promises, of a strong one at its home, and of one with a unique key
-// at the location that gives the values out. The disk is in memory.
+// BenchmarkPromises measures the cost of constraints (promises) for upserts: none, single-writer documents, and a unique key.
+// The writer owns all documents and unique values. The disk is in memory.
 func BenchmarkPromises(b *testing.B) {
 	for _, c := range []struct {
 		name string

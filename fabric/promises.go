@@ -5,7 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// Promises enforces what collections declare beyond merging (schema.Promises): strong documents, invariants and bounded counters.
+// Promises enforces the constraints that collections declare (schema.Promises): strong (single-writer) documents, invariants
+// such as unique keys and references, and bounded counters.
 //
 // It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. The methods that take a context,
 // and Declare, HomeLocations and CountHomes, need a running Fabric. The others also work on a Core that the caller drives itself.

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
+// The accessors for constraints (Promises) and streams must use the new Core after the fabric is reopened.
 func TestPromisesAndStreamsWorkOnAReplacedCore(t *testing.T) {
 	t.Parallel()
 	f := open(t, t.TempDir())
@@ -34,7 +35,7 @@ func TestPromisesAndStreamsWorkOnAReplacedCore(t *testing.T) {
 
 func TestUnchangedDocumentKeepsItsConstraints(t *testing.T) {
 	t.Parallel()
-	r := shop(t, 1, "customer->customers")[0]
+	r := newShopReplicas(t, 1, "customer->customers")[0]
 	if err := r.declare("customers", "false", `{"unique":[["email"]]}`); err != nil {
 		t.Fatal(err)
 	}
@@ -44,11 +45,11 @@ func TestUnchangedDocumentKeepsItsConstraints(t *testing.T) {
 	for _, name := range []string{"customers", "indexed"} {
 		holder, taker := put(t, name, "a", `{"email":"x"}`), put(t, name, "b", `{"email":"x"}`)
 		r.must(holder)
-		r.refused(fabric.UniqueViolated, `"a"`, write(t, fabric.Update, name, "a", `{"email":"x"}`), taker)
-		r.refused(fabric.UniqueViolated, `"a"`, taker, holder)
+		r.expectRefusal(fabric.UniqueViolated, `"a"`, write(t, fabric.Update, name, "a", `{"email":"x"}`), taker)
+		r.expectRefusal(fabric.UniqueViolated, `"a"`, taker, holder)
 		r.must(taker, put(t, name, "a", `{"email":"y"}`))
 	}
 	order := put(t, "orders", "o", `{"customer":"a"}`)
 	r.must(order)
-	r.refused(fabric.StillReferenced, "orders/o", order, remove("customers", "a"))
+	r.expectRefusal(fabric.StillReferenced, "orders/o", order, remove("customers", "a"))
 }

@@ -16,7 +16,7 @@ import (
 // It never waits: the caller makes a new pass later for the subjects that are not done.
 // Deleted data stays in the store's files until the store purges them.
 type Purge struct {
-	Done     []string // the subjects of which the pass has left nothing
+	Done     []string // the subjects whose data is completely deleted
 	WaitsFor string   // why one of the remaining subjects is not done
 
 	erasure Erasure
@@ -33,7 +33,7 @@ func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
 // subject's Removals must already be applied here, also to materialized queries. Passes read little until the cut is due.
 func (e Erasure) Purge() *Purge { return &Purge{erasure: e, sweep: sweep{final: true}} }
 
-// Run takes all steps of the pass, and returns when they are durable.
+// Run runs the pass to its end, and returns when its changes are durable.
 func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 	for more := true; more; {
 		err := f.pipeline.exclusive(ctx, func(core *Core, wall int64) (err error) {
@@ -69,7 +69,7 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return more, c.breaks(c.quietly(&s.work))
+	return more, c.breaks(c.quietly(&s.work)) // commits without a log entry; a failure stops all further writes
 }
 
 // begin selects the subjects that are due, and plans the scans for their data.
@@ -104,7 +104,7 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 	if err != nil {
 		return false, err
 	}
-	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) {
+	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) { // stable is the version vector of what all members have applied
 		head, _, err := sequencer.ReadHead(c.db, c.keys)
 		if err != nil {
 			return false, err
@@ -148,7 +148,7 @@ func (p *Purge) runScanRound() error {
 	if len(s.work.Changes) > 0 {
 		c.seq.Record(s.work.Changes) // live and materialized queries read the points again
 		c.upkeep.pointsMoved = true
-		c.upkeep.pointsTurn++
+		c.upkeep.pointsTurn++ // invalidates the planned maintenance of time series
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func decodePurgeMark(data []byte) (m purgeMark, err error) {
 	return m, r.Done()
 }
 
-// Unmarked returns the erasure of those subjects for which no Purge has run yet.
+// Unmarked returns e restricted to the subjects without a valid purgeMark: those for which no Purge has run yet.
 func (e Erasure) Unmarked(v *View) (Erasure, error) {
 	out, records := Erasure{Now: e.Now, Records: e.Records}, subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	for _, subject := range e.Subjects {

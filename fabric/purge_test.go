@@ -17,7 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// purgeRegion is a region of two members, with data of the subjects eu:canary and eu:kept in every form.
+// purgeRegion is a region (geo-partition) with two members, which stores every kind of data for two data subjects (persons):
+// eu:canary and eu:kept. The tests erase eu:canary; the purge is the phase that deletes its remains from a member's logs and
+// store.
 type purgeRegion struct {
 	*testing.T
 	a, b    *replica
@@ -25,9 +27,9 @@ type purgeRegion struct {
 	erasure fabric.Erasure
 }
 
-func newPurgeRegion(t *testing.T, now bool) *purgeRegion {
+func newPurgeRegion(t *testing.T, immediate bool) *purgeRegion {
 	g := &purgeRegion{T: t, a: newReplica(t, "a", 1), b: newReplica(t, "b", 2)}
-	g.all, g.erasure = []*replica{g.a, g.b}, fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}, Now: now}
+	g.all, g.erasure = []*replica{g.a, g.b}, fabric.Erasure{Subjects: []string{region.RecordKey("eu:canary")}, Now: immediate}
 	g.a.region, g.b.region = "eu", "eu"
 	g.a.open()
 	g.a.found()
@@ -45,8 +47,8 @@ func newPurgeRegion(t *testing.T, now bool) *purgeRegion {
 		spec.Type, spec.Model = 2, "DOC"
 		g.a.mustSchema(fabric.CreateCollection(spec, nil))
 	}
-	for round := range 2 { // the points of the first round come to rest
-		g.wait(120_000)
+	for round := range 2 { // the first round's time-series points become stable before the second
+		g.advanceTime(120_000)
 		g.fill(g.a, round)
 		g.fill(g.b, round)
 	}
@@ -54,12 +56,12 @@ func newPurgeRegion(t *testing.T, now bool) *purgeRegion {
 	return g
 }
 
-func (g *purgeRegion) wait(ms int64) {
+func (g *purgeRegion) advanceTime(ms int64) {
 	for _, r := range g.all {
 		r.wall += ms
 		r.renew()
 	}
-	settle(g.all)
+	replicateAndMaintain(g.all)
 }
 
 func (g *purgeRegion) commit(r *replica, t fabric.Transaction) {
@@ -83,13 +85,14 @@ func (g *purgeRegion) fill(r *replica, round int) {
 		put(fabric.Upsert, "_timers", who[:1], `{"value":{"remind":"people/eu:%s"}}`, who)
 		put(fabric.Upsert, "_functionreplies", who[:1], `{"result":"%s@%s","expireAt":%d}`, who, r.name, r.wall/1000+600)
 		g.park(r, who)
-		r.publishKeyed("faults", keyed{payload: "no such order (orders/eu:" + who + ")"})
+		r.publishKeyed("faults", keyedMessage{payload: "no such order (orders/eu:" + who + ")"})
 	}
 	g.commit(r, t)
-	r.publishKeyed("chat", keyed{key: "eu:kept"}, keyed{key: "eu:canary:1", payload: "canary"}, keyed{key: "eu:kept:2"})
-	r.publishKeyed("chat", keyed{key: "eu:canary"})
+	r.publishKeyed("chat", keyedMessage{key: "eu:kept"}, keyedMessage{key: "eu:canary:1", payload: "canary"}, keyedMessage{key: "eu:kept:2"})
+	r.publishKeyed("chat", keyedMessage{key: "eu:canary"})
 }
 
+// park stores copies of a subject's message as a subscription and an MQTT session do for delayed delivery.
 func (g *purgeRegion) park(r *replica, who string) {
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
@@ -101,12 +104,12 @@ func (g *purgeRegion) park(r *replica, who string) {
 	g.commit(r, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.CollectionTable(chat, fabric.SessionTablePrefix+"device"), Changes: delayed}}})
 }
 
-func (g *purgeRegion) close() {
+func (g *purgeRegion) closeSubject() {
 	g.a.must(write(g.T, fabric.Upsert, fabric.SubjectsCollection, g.erasure.Subjects[0], `{"state":"closed"}`))
 	exchange(g.all)
 }
 
-func (g *purgeRegion) remove() {
+func (g *purgeRegion) removeDocuments() {
 	v := g.a.core.NewView(g.a.wall)
 	defer func() { _ = v.Close() }()
 	writes, err := g.erasure.Removals(v, 100)
@@ -117,8 +120,8 @@ func (g *purgeRegion) remove() {
 	exchange(g.all)
 }
 
-// run also checks that no step changes the digest.
-func (g *purgeRegion) run(r *replica, p *fabric.Purge) *fabric.Purge {
+// runPurge steps p until it finishes or has to wait, and checks that no step changes the digest.
+func (g *purgeRegion) runPurge(r *replica, p *fabric.Purge) *fabric.Purge {
 	g.Helper()
 	want := g.b.digest(r.wall).Hash
 	for more := true; more; {
@@ -158,14 +161,14 @@ func (g *purgeRegion) hasMessages() bool {
 
 func (g *purgeRegion) expectWait(what string) {
 	g.Helper()
-	if p := g.run(g.a, g.erasure.Purge()); len(p.Done) > 0 || !strings.Contains(p.WaitsFor, what) {
+	if p := g.runPurge(g.a, g.erasure.Purge()); len(p.Done) > 0 || !strings.Contains(p.WaitsFor, what) {
 		g.Fatalf("the purge has done %v and waits for %q, want a wait for %q", p.Done, p.WaitsFor, what)
 	}
 }
 
 func (g *purgeRegion) expectPurged(r *replica) {
 	g.Helper()
-	if p := g.run(r, g.erasure.Purge()); len(p.Done) != 1 || g.spacesWith(r, "canary") != "" {
+	if p := g.runPurge(r, g.erasure.Purge()); len(p.Done) != 1 || g.spacesWith(r, "canary") != "" {
 		g.Fatalf("the purge at %s waits for %q, and leaves the subject in the spaces %q", r.name, p.WaitsFor, g.spacesWith(r, "canary"))
 	}
 }
@@ -177,14 +180,14 @@ func TestPurgeLeavesNothingOfASubject(t *testing.T) {
 	if got := g.spacesWith(g.a, "canary"); got != "cdlmopqvy" {
 		t.Errorf("before the purge, the subject is in the spaces %q", got)
 	}
-	g.close()
-	g.wait(1)
-	g.remove()
-	if !g.hasMessages() || g.run(g.a, g.erasure.Sweep()) == nil || g.hasMessages() {
-		t.Error("the messages and points do not end with the sweep")
+	g.closeSubject()
+	g.advanceTime(1)
+	g.removeDocuments()
+	if !g.hasMessages() || g.runPurge(g.a, g.erasure.Sweep()) == nil || g.hasMessages() {
+		t.Error("want messages or points before the sweep, and none after it")
 	}
 	g.expectWait("all members")
-	g.wait(1)
+	g.advanceTime(1)
 	for _, r := range g.all {
 		g.expectPurged(r)
 		r.crash()
@@ -194,13 +197,13 @@ func TestPurgeLeavesNothingOfASubject(t *testing.T) {
 		}
 	}
 	g.park(g.a, "canary")
-	g.a.publishKeyed("faults", keyed{key: "eu:canary"})
-	g.b.publishKeyed("faults", keyed{key: "eu:canary"}, keyed{key: "eu:kept"})
+	g.a.publishKeyed("faults", keyedMessage{key: "eu:canary"})
+	g.b.publishKeyed("faults", keyedMessage{key: "eu:canary"}, keyedMessage{key: "eu:kept"})
 	c := newReplica(t, "c", 3)
 	c.region, c.wall, g.all = "eu", g.a.wall, append(g.all, c)
 	g.a.join(c)
 	for _, ms := range []int64{1, 30 * 86_400_000} {
-		g.wait(ms)
+		g.advanceTime(ms)
 		for _, r := range g.all {
 			if r.digest(r.wall).Hash != c.digest(c.wall).Hash || g.spacesWith(r, "canary") != "" {
 				t.Errorf("%s differs, or has the subject again in %q", r.name, g.spacesWith(r, "canary"))
@@ -215,19 +218,19 @@ func TestPurgeLeavesNothingOfASubject(t *testing.T) {
 func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 	t.Parallel()
 	g, day := newPurgeRegion(t, false), fabric.DefaultLimits().History.AgeMs
-	g.close()
-	g.wait(1)
+	g.closeSubject()
+	g.advanceTime(1)
 	g.expectWait("history")
-	g.wait(day)
+	g.advanceTime(day)
 	g.expectWait("a document of people")
-	g.remove()
-	g.wait(1)
+	g.removeDocuments()
+	g.advanceTime(1)
 	g.expectWait("history")
-	g.wait(day - 1000)
+	g.advanceTime(day - 1000)
 	g.a.crash()
 	g.a.must(write(t, fabric.Upsert, "people", "eu:recent", `{}`))
-	g.a.publishKeyed("faults", keyed{payload: `"eu:canary"`})
-	g.wait(1000)
+	g.a.publishKeyed("faults", keyedMessage{payload: `"eu:canary"`})
+	g.advanceTime(1000)
 	g.expectPurged(g.a)
 	if got := g.spacesWith(g.a, "recent"); !strings.Contains(got, "l") || !strings.Contains(got, "o") {
 		t.Errorf("a later write is only in the spaces %q", got)
@@ -248,8 +251,8 @@ func TestNamesAreFoundAsWholeWords(t *testing.T) {
 func TestPurgeMarkOfVersion1IsRead(t *testing.T) {
 	t.Parallel()
 	g := newPurgeRegion(t, false)
-	g.close()
-	g.wait(1)
+	g.closeSubject()
+	g.advanceTime(1)
 	// Version, origin 1 and line 0, final, the time 2100-01-01, order 1.
 	sample := codec.AppendVarint(append(codec.AppendUint32([]byte{1}, 1), 0, 0, 0, 0, 1), 4_102_444_800_000)
 	sample = codec.AppendVector(append(sample, 1), g.a.core.Stable())

@@ -27,8 +27,8 @@ import (
 // It is not safe for concurrent use. Repeating a transaction within IdempotencyWindowMs is harmless.
 type Recommit struct {
 	Fabric *Fabric
-	// Own reports whether a collection belongs to the system.
-	Own func(collection string) bool
+	// IsSystemCollection reports whether a collection belongs to the system.
+	IsSystemCollection func(collection string) bool
 	// Dropped counts the documents, messages and points that were left out because their data subjects have moved or were erased.
 	Dropped int
 	// recommitted holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
@@ -111,7 +111,7 @@ func isTransient(code Code) bool {
 type unsentTransaction struct {
 	stamp          clock.Stamp
 	idempotencyKey string       // derived from the stamp, so that the transaction is recommitted only once
-	seen           clock.Vector // the part of its dependencies that the fabric still has
+	seen           clock.Vector // the version vector of its dependencies, as far as the fabric still has them
 	docs           []*unsentDocument
 	other          []codec.Change // Points, Messages and Truncate
 	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
@@ -156,11 +156,11 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchemaChange(ch):
-			if !r.Own(currentName(r.Fabric.Schema(), ch.Key)) {
+			if !r.IsSystemCollection(currentName(r.Fabric.Schema(), ch.Key)) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
 		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // the writes publish their changes again
-		case !r.Own(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):
+		case !r.IsSystemCollection(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):
 			old.add(ch)
 		}
 	}

@@ -18,14 +18,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ended is a location that was shut out before it could send what it wrote, and a fabric without that.
-type ended struct {
-	t         *testing.T
-	old, home *fabric.Fabric
-	again     fabric.Recommit
+// salvageFixture holds two copies of a fabric: that of a location that was evicted before it replicated its writes, and that of
+// a surviving location, where the tests commit these writes again.
+type salvageFixture struct {
+	t                 *testing.T
+	evicted, survivor *fabric.Fabric
+	recommit          fabric.Recommit
 }
 
-func newEnded(t *testing.T) *ended {
+func newSalvageFixture(t *testing.T) *salvageFixture {
 	db, err := pebble.Open(t.TempDir(), pebble.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -36,17 +37,17 @@ func newEnded(t *testing.T) *ended {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = old.Close() })
-	w := &ended{t: t, old: old, home: open(t, t.TempDir())}
-	w.again = fabric.Recommit{Fabric: w.home, Own: func(name string) bool { return strings.HasPrefix(name, "_") }}
+	w := &salvageFixture{t: t, evicted: old, survivor: open(t, t.TempDir())}
+	w.recommit = fabric.Recommit{Fabric: w.survivor, IsSystemCollection: func(name string) bool { return strings.HasPrefix(name, "_") }}
 	if err := old.Create(t.Context(), member.Change{Kind: member.Create, Origin: 2, Fabric: "test", Name: "old", Address: "a:2"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, change := range []member.Change{{Kind: member.Join, Origin: 2, Name: "old", Address: "a:2"}, {Kind: member.Evict, Origin: 2}, {Kind: member.End, Origin: 2}} {
-		if err := w.home.AppendMember(t.Context(), change); err != nil {
+		if err := w.survivor.AppendMember(t.Context(), change); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.both(func(f *fabric.Fabric) {
+	w.onBoth(func(f *fabric.Fabric) {
 		create(t, f, "c", map[string]value.Value{"n": parse(t, `{"type":"counter"}`)})
 		spec := fabric.CollectionSpec{Name: "points", Type: fabric.DocumentCollection, Series: &series.Declaration{Keys: []string{"of"}, Time: "at", Values: []string{"v"}}}
 		if _, err := f.CreateCollection(t.Context(), spec, nil); err != nil {
@@ -56,10 +57,10 @@ func newEnded(t *testing.T) *ended {
 	return w
 }
 
-func (w *ended) both(do func(f *fabric.Fabric)) { do(w.old); do(w.home) }
+func (w *salvageFixture) onBoth(do func(f *fabric.Fabric)) { do(w.evicted); do(w.survivor) }
 
-// writes reads "insert KEY JSON", "update KEY JSON" and "remove KEY", one a line.
-func (w *ended) writes(text string) (out []fabric.Write) {
+// parseWrites parses one write per line: "insert KEY JSON", "update KEY JSON", "remove KEY" or "point JSON".
+func (w *salvageFixture) parseWrites(text string) (out []fabric.Write) {
 	for line := range strings.Lines(text) {
 		op, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		key, doc, _ := strings.Cut(rest, " ")
@@ -77,23 +78,23 @@ func (w *ended) writes(text string) (out []fabric.Write) {
 	return out
 }
 
-// redo commits again what the old location wrote after a time, and tells what became of each transaction.
-func (w *ended) redo(after clock.Time) (fates []fabric.RecommitOutcome) {
+// recommitAfter commits the evicted location's transactions after the given time at the survivor, and returns their outcomes.
+func (w *salvageFixture) recommitAfter(after clock.Time) (outcomes []fabric.RecommitOutcome) {
 	w.t.Helper()
-	err := w.old.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
-		fate, err := w.again.Entry(context.Background(), stamp, record)
-		fates = append(fates, fate)
+	err := w.evicted.EachUnsent(after, func(stamp clock.Stamp, record []byte) error {
+		outcome, err := w.recommit.Entry(context.Background(), stamp, record)
+		outcomes = append(outcomes, outcome)
 		return err
 	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return fates
+	return outcomes
 }
 
-// lost lists the conflicts of refused transactions.
-func (w *ended) lost() string {
-	records, _, err := w.home.Conflicts(context.Background(), "", "", 1000)
+// conflicts lists the conflicts of refused transactions.
+func (w *salvageFixture) conflicts() string {
+	records, _, err := w.survivor.Conflicts(context.Background(), "", "", 1000)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -109,12 +110,12 @@ func (w *ended) lost() string {
 
 func TestUnsentTransactionsAreCommittedWhereNothingElseHappened(t *testing.T) {
 	t.Parallel()
-	const done, listed = fabric.RecommitDone, fabric.RecommitRefused
+	const done, rejected = fabric.RecommitDone, fabric.RecommitRefused
 	for _, c := range []struct {
 		name   string
-		before string   // at both
-		old    []string // transactions at the old location
-		since  string   // written by others
+		before string   // written at both locations
+		old    []string // transactions at the evicted location
+		since  string   // written at the survivor
 		want   []fabric.RecommitOutcome
 		texts  map[string]string
 		lost   []string
@@ -123,44 +124,44 @@ func TestUnsentTransactionsAreCommittedWhereNothingElseHappened(t *testing.T) {
 		{name: "another field was written", before: `insert a {"x":1,"y":1}`, old: []string{`update a {"x":2}`, `update a {"x":3}`}, since: `update a {"y":2}`,
 			want: []fabric.RecommitOutcome{done, done}, texts: map[string]string{"a": `{"x":3,"y":2}`}},
 		{name: "the field was written", before: `insert a {"x":1,"y":1}`, old: []string{`update a {"x":2,"y":2}`}, since: `update a {"x":3}`,
-			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":3,"y":1}`}, lost: []string{`a x 2`, `a y 2`}},
+			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": `{"x":3,"y":1}`}, lost: []string{`a x 2`, `a y 2`}},
 		{name: "the key was taken", old: []string{"insert a {\"x\":1}\ninsert b {\"x\":1}"}, since: `insert a {"x":2}`,
-			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":2}`, "b": ``}, lost: []string{`a  {"x":1}`, `b  {"x":1}`}},
+			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": `{"x":2}`, "b": ``}, lost: []string{`a  {"x":1}`, `b  {"x":1}`}},
 		{name: "a counter", before: `insert a {"n":1}`, old: []string{`update a {"n":4}`}, since: `update a {"n":3}`,
 			want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": `{"n":6}`}},
 		{name: "a removal", before: `insert a {"x":1}`, old: []string{`remove a`}, want: []fabric.RecommitOutcome{done}, texts: map[string]string{"a": ``}},
 		{name: "a removal of what was written", before: `insert a {"x":1}`, old: []string{`remove a`}, since: `update a {"x":2}`,
-			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": `{"x":2}`}, lost: []string{`a  null`}},
+			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": `{"x":2}`}, lost: []string{`a  null`}},
 		{name: "what was removed", before: `insert a {"x":1}`, old: []string{`update a {"x":2}`}, since: `remove a`,
-			want: []fabric.RecommitOutcome{listed}, texts: map[string]string{"a": ``}, lost: []string{`a x 2`}},
+			want: []fabric.RecommitOutcome{rejected}, texts: map[string]string{"a": ``}, lost: []string{`a x 2`}},
 		{name: "what follows a refused one", before: `insert a {"x":1}`, old: []string{"update a {\"x\":2}\ninsert b {}", `update a {"x":3}`, `update b {"z":1}`, `insert c {}`},
-			since: `insert b {"w":1}`, want: []fabric.RecommitOutcome{listed, listed, listed, done}, texts: map[string]string{"a": `{"x":1}`, "b": `{"w":1}`, "c": `{}`},
+			since: `insert b {"w":1}`, want: []fabric.RecommitOutcome{rejected, rejected, rejected, done}, texts: map[string]string{"a": `{"x":1}`, "b": `{"w":1}`, "c": `{}`},
 			lost: []string{`a x 2`, `b  {}`, `a x 3`, `b z 1`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			w := newEnded(t)
+			w := newSalvageFixture(t)
 			if c.before != "" {
-				w.both(func(f *fabric.Fabric) { commit(t, f, w.writes(c.before)...) })
+				w.onBoth(func(f *fabric.Fabric) { commit(t, f, w.parseWrites(c.before)...) })
 			}
-			after := w.old.Seen().At(2)
+			after := w.evicted.Seen().At(2)
 			for _, text := range c.old {
-				commit(t, w.old, w.writes(text)...)
+				commit(t, w.evicted, w.parseWrites(text)...)
 			}
 			if c.since != "" {
-				commit(t, w.home, w.writes(c.since)...)
+				commit(t, w.survivor, w.parseWrites(c.since)...)
 			}
-			for i, fate := range w.redo(after) {
-				if fate != c.want[i] {
-					t.Errorf("transaction %d: %d, want %d", i, fate, c.want[i])
+			for i, outcome := range w.recommitAfter(after) {
+				if outcome != c.want[i] {
+					t.Errorf("transaction %d: %d, want %d", i, outcome, c.want[i])
 				}
 			}
 			for key, want := range c.texts {
-				if got := text(t, w.home, "c", key); got != want {
+				if got := text(t, w.survivor, "c", key); got != want {
 					t.Errorf("%s is %s, want %s", key, got, want)
 				}
 			}
-			lost := w.lost()
+			lost := w.conflicts()
 			for _, want := range c.lost {
 				if !strings.Contains(lost, want+"\n") {
 					t.Errorf("not among the conflicts: %s", want)
@@ -175,68 +176,68 @@ func TestUnsentTransactionsAreCommittedWhereNothingElseHappened(t *testing.T) {
 
 func TestUnsentTransactionsAreCommittedOnce(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	w.both(func(f *fabric.Fabric) { commit(t, f, w.writes(`insert a {"n":1}`)...) })
-	after := w.old.Seen().At(2)
-	commit(t, w.old, w.writes("update a {\"n\":2}\npoint {\"of\":\"x\",\"at\":1000,\"v\":1}")...)
-	request := fabric.Transaction{Writes: w.writes(`insert b {}`), Idempotency: "request"}
-	w.both(func(f *fabric.Fabric) {
+	w := newSalvageFixture(t)
+	w.onBoth(func(f *fabric.Fabric) { commit(t, f, w.parseWrites(`insert a {"n":1}`)...) })
+	after := w.evicted.Seen().At(2)
+	commit(t, w.evicted, w.parseWrites("update a {\"n\":2}\npoint {\"of\":\"x\",\"at\":1000,\"v\":1}")...)
+	request := fabric.Transaction{Writes: w.parseWrites(`insert b {}`), Idempotency: "request"}
+	w.onBoth(func(f *fabric.Fabric) {
 		if _, err := f.Commit(t.Context(), request); err != nil {
 			t.Fatal(err)
 		}
 	})
 	for range 2 {
-		if fates := w.redo(after); len(fates) != 2 || fates[0] != fabric.RecommitDone || fates[1] != fabric.RecommitSkipped {
-			t.Errorf("the transactions became %d", fates)
+		if outcomes := w.recommitAfter(after); len(outcomes) != 2 || outcomes[0] != fabric.RecommitDone || outcomes[1] != fabric.RecommitSkipped {
+			t.Errorf("the outcomes are %d", outcomes)
 		}
 	}
-	if got := text(t, w.home, "c", "a"); got != `{"n":2}` {
+	if got := text(t, w.survivor, "c", "a"); got != `{"n":2}` {
 		t.Errorf("a is %s, want 2: the counter was changed once", got)
 	}
-	v := w.home.View()
+	v := w.survivor.View()
 	defer func() { _ = v.Close() }()
 	if n, err := v.Count("points"); n != 1 || err != nil {
 		t.Errorf("%d points, %v; want 1", n, err)
 	}
-	if lost := w.lost(); lost != "" {
+	if lost := w.conflicts(); lost != "" {
 		t.Errorf("the conflicts are\n%s", lost)
 	}
 }
 
 func TestUnsentCollectionsAreCreatedAgain(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	after := w.old.Seen().At(2)
-	create(t, w.old, "new", nil)
-	if _, _, err := w.old.CreateIndex(t.Context(), "new", fabric.IndexSpec{Name: "x", Type: "persistent", Fields: []string{"x"}}); err != nil {
+	w := newSalvageFixture(t)
+	after := w.evicted.Seen().At(2)
+	create(t, w.evicted, "new", nil)
+	if _, _, err := w.evicted.CreateIndex(t.Context(), "new", fabric.IndexSpec{Name: "x", Type: "persistent", Fields: []string{"x"}}); err != nil {
 		t.Fatal(err)
 	}
-	commit(t, w.old, fabric.NewWrite(fabric.Insert, "new", "a", parse(t, `{"x":1}`)))
-	if err := w.old.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
+	commit(t, w.evicted, fabric.NewWrite(fabric.Insert, "new", "a", parse(t, `{"x":1}`)))
+	if err := w.evicted.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
 		t.Fatal(err)
 	}
-	if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitRefused}) {
-		t.Errorf("the transactions became %d", fates)
+	if outcomes := w.recommitAfter(after); !slices.Equal(outcomes, []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitDone, fabric.RecommitRefused}) {
+		t.Errorf("the outcomes are %d", outcomes)
 	}
-	if got := text(t, w.home, "new", "a"); got != `{"x":1}` {
+	if got := text(t, w.survivor, "new", "a"); got != `{"x":1}` {
 		t.Errorf("the document is %s", got)
 	}
-	if c, ok := w.home.Collection("new"); !ok || len(c.Indexes) != 1 {
+	if c, ok := w.survivor.Collection("new"); !ok || len(c.Indexes) != 1 {
 		t.Error("the new collection has no index")
 	}
-	if _, ok := w.home.Collection("c"); !ok {
+	if _, ok := w.survivor.Collection("c"); !ok {
 		t.Error("a collection was dropped again, with what others may have written to it")
 	}
 }
 
-// TestHandledMessagesAreNotCommittedAgain has a location acknowledge a message of a global subscription, and be shut out before others hear of
-// it. They deliver the message again, so what came of it stays out.
+// A location acknowledges a message of a global subscription and is evicted before that replicates. The others will redeliver
+// the message, so its effects must not be salvaged.
 func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
+	w := newSalvageFixture(t)
 	key := fabric.PartitionKey("one", "0")
-	w.both(func(f *fabric.Fabric) {
-		if _, err := f.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
+	w.onBoth(func(f *fabric.Fabric) {
+		if _, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := reserved.Ensure(t.Context(), f, reserved.Slices); err != nil {
@@ -244,24 +245,24 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 		}
 	})
 	term := value.Object(value.Member{Name: "term", Value: value.String("old")})
-	begun, err := w.old.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, key, term)}})
+	begun, err := w.evicted.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, key, term)}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, tx := range []fabric.Transaction{
-		{Writes: w.writes(`insert result {"x":1}`), Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf("result")}},
+		{Writes: w.parseWrites(`insert result {"x":1}`), Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf("result")}},
 			Positions: []fabric.PositionWrite{{Stream: "s", Partition: &fabric.PartitionWrite{Key: key, Term: "old", Checkpoint: fabric.Checkpoint{Done: clock.VectorOf(clock.Row{Origin: 2, Time: 1})}}}}},
-		{Writes: w.writes(`insert other {"x":1}`)},
+		{Writes: w.parseWrites(`insert other {"x":1}`)},
 	} {
-		if _, err := w.old.Commit(t.Context(), tx); err != nil {
+		if _, err := w.evicted.Commit(t.Context(), tx); err != nil {
 			t.Fatal(err)
 		}
 	}
-	fates := w.redo(begun.Stamp.Time)
-	if !slices.Contains(fates, fabric.RecommitDone) {
-		t.Errorf("what did not handle messages came to %v", fates)
+	outcomes := w.recommitAfter(begun.Stamp.Time)
+	if !slices.Contains(outcomes, fabric.RecommitDone) {
+		t.Errorf("outcomes %v, want the transaction without acknowledgements to be committed", outcomes)
 	}
-	v := w.home.View()
+	v := w.survivor.View()
 	defer func() { _ = v.Close() }()
 	messages, err := v.Count("s")
 	if err != nil {
@@ -272,28 +273,28 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, other, err := v.Get("c", "other")
-	if messages != 0 || result || !other || err != nil || w.lost() != "" {
-		t.Errorf("%d messages, the result is there: %v, the other document: %v, %v; lost %q", messages, result, other, err, w.lost())
+	if messages != 0 || result || !other || err != nil || w.conflicts() != "" {
+		t.Errorf("%d messages, the result is there: %v, the other document: %v, %v; lost %q", messages, result, other, err, w.conflicts())
 	}
 }
 
 func TestUnsentWritesFollowAMovedCollection(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	w.again.Own = func(string) bool { return false }
-	after := w.old.Seen().At(2)
-	commit(t, w.old, w.writes(`insert a {"x":1}`)...)
-	commit(t, w.old, w.writes(`insert b {"x":1}`)...)
-	commit(t, w.home, w.writes(`insert b {"x":2}`)...)
-	if _, err := w.home.MoveCollections(t.Context(), func(_ *fabric.View, c *fabric.Collection) (bool, error) { return c.Name == "c", nil }); err != nil {
+	w := newSalvageFixture(t)
+	w.recommit.IsSystemCollection = func(string) bool { return false }
+	after := w.evicted.Seen().At(2)
+	commit(t, w.evicted, w.parseWrites(`insert a {"x":1}`)...)
+	commit(t, w.evicted, w.parseWrites(`insert b {"x":1}`)...)
+	commit(t, w.survivor, w.parseWrites(`insert b {"x":2}`)...)
+	if _, err := w.survivor.MoveCollections(t.Context(), func(_ *fabric.View, c *fabric.Collection) (bool, error) { return c.Name == "c", nil }); err != nil {
 		t.Fatal(err)
 	}
-	create(t, w.home, "c", nil)
-	w.redo(after)
-	if moved, other := text(t, w.home, "_moved_c", "a"), text(t, w.home, "c", "a"); moved != `{"x":1}` || other != "" {
+	create(t, w.survivor, "c", nil)
+	w.recommitAfter(after)
+	if moved, other := text(t, w.survivor, "_moved_c", "a"), text(t, w.survivor, "c", "a"); moved != `{"x":1}` || other != "" {
 		t.Errorf("the moved collection has %q, the one that took its name %q", moved, other)
 	}
-	if records, _, err := w.home.Conflicts(t.Context(), "", "", 10); err != nil || len(records) != 1 || records[0].Collection != "_moved_c" {
+	if records, _, err := w.survivor.Conflicts(t.Context(), "", "", 10); err != nil || len(records) != 1 || records[0].Collection != "_moved_c" {
 		t.Errorf("conflicts %+v, %v, want one of the moved collection", records, err)
 	}
 }
@@ -301,22 +302,22 @@ func TestUnsentWritesFollowAMovedCollection(t *testing.T) {
 func TestUnsentWritesStayOutOfALocalCollection(t *testing.T) {
 	t.Parallel()
 	for name, write := range map[string]string{"c": `insert a {"x":1}`, "points": `point {"of":"x","at":1000,"v":1}`} {
-		w := newEnded(t)
-		after := w.old.Seen().At(2)
-		commit(t, w.old, w.writes(write)...)
+		w := newSalvageFixture(t)
+		after := w.evicted.Seen().At(2)
+		commit(t, w.evicted, w.parseWrites(write)...)
 		// The move gives both collections one name, as a concurrent creation at another location would.
 		spec := fabric.CollectionSpec{Name: "here", Type: fabric.DocumentCollection, Local: true, Extra: map[string]string{schema.ExtraMovedTo: name}}
-		if err := w.home.SchemaUpdate(t.Context(), fabric.CreateCollection(spec, nil)); err != nil {
+		if err := w.survivor.SchemaUpdate(t.Context(), fabric.CreateCollection(spec, nil)); err != nil {
 			t.Fatal(err)
 		}
-		if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitRefused}) || w.lost() == "" {
-			t.Errorf("%s: outcomes %v, conflicts %q, want a refusal", name, fates, w.lost())
+		if outcomes := w.recommitAfter(after); !slices.Equal(outcomes, []fabric.RecommitOutcome{fabric.RecommitRefused}) || w.conflicts() == "" {
+			t.Errorf("%s: outcomes %v, conflicts %q, want a refusal", name, outcomes, w.conflicts())
 		}
 	}
 }
 
 // move renames a collection to _moved_NAME.
-func (w *ended) move(f *fabric.Fabric, name string) {
+func (w *salvageFixture) move(f *fabric.Fabric, name string) {
 	w.t.Helper()
 	if _, err := f.MoveCollections(w.t.Context(), func(_ *fabric.View, c *fabric.Collection) (bool, error) { return c.Name == name, nil }); err != nil {
 		w.t.Fatal(err)
@@ -326,19 +327,19 @@ func (w *ended) move(f *fabric.Fabric, name string) {
 func TestUnsentIndexesFollowAMovedCollection(t *testing.T) {
 	t.Parallel()
 	for _, system := range []string{"", "c"} { // the system may have taken the old name
-		w := newEnded(t)
-		w.again.Own = func(name string) bool { return name == system }
-		after := w.old.Seen().At(2)
-		if _, _, err := w.old.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "x", Type: "persistent", Fields: []string{"x"}}); err != nil {
+		w := newSalvageFixture(t)
+		w.recommit.IsSystemCollection = func(name string) bool { return name == system }
+		after := w.evicted.Seen().At(2)
+		if _, _, err := w.evicted.CreateIndex(t.Context(), "c", fabric.IndexSpec{Name: "x", Type: "persistent", Fields: []string{"x"}}); err != nil {
 			t.Fatal(err)
 		}
-		w.both(func(f *fabric.Fabric) { w.move(f, "c") })
-		create(t, w.home, "c", nil)
-		w.redo(after)
-		moved, _ := w.home.Collection("_moved_c")
-		other, _ := w.home.Collection("c")
-		if len(moved.Indexes) != 1 || len(other.Indexes) != 0 || w.lost() != "" {
-			t.Errorf("system name %q: the moved collection has %d indexes, the other %d; conflicts %q", system, len(moved.Indexes), len(other.Indexes), w.lost())
+		w.onBoth(func(f *fabric.Fabric) { w.move(f, "c") })
+		create(t, w.survivor, "c", nil)
+		w.recommitAfter(after)
+		moved, _ := w.survivor.Collection("_moved_c")
+		other, _ := w.survivor.Collection("c")
+		if len(moved.Indexes) != 1 || len(other.Indexes) != 0 || w.conflicts() != "" {
+			t.Errorf("system name %q: the moved collection has %d indexes, the other %d; conflicts %q", system, len(moved.Indexes), len(other.Indexes), w.conflicts())
 		}
 	}
 }
@@ -357,26 +358,26 @@ func (c beforeCommit) Value(key any) any {
 func TestUnsentWritesNoticeANameTakenAfterThePlan(t *testing.T) {
 	t.Parallel()
 	for _, want := range []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitRefused} {
-		w := newEnded(t)
-		after := w.old.Seen().At(2)
-		commit(t, w.old, w.writes(`insert a {"x":1}`)...)
+		w := newSalvageFixture(t)
+		after := w.evicted.Seen().At(2)
+		commit(t, w.evicted, w.parseWrites(`insert a {"x":1}`)...)
 		ctx := beforeCommit{t.Context(), sync.OnceFunc(func() {
 			if want == fabric.RecommitDone {
-				w.move(w.home, "c")
-			} else if err := w.home.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
+				w.move(w.survivor, "c")
+			} else if err := w.survivor.SchemaUpdate(t.Context(), fabric.DropCollection("c")); err != nil {
 				t.Error(err)
 			}
-			create(t, w.home, "c", nil)
+			create(t, w.survivor, "c", nil)
 		})}
 		var got fabric.RecommitOutcome
-		err := w.old.EachUnsent(after, func(stamp clock.Stamp, record []byte) (err error) {
-			got, err = w.again.Entry(ctx, stamp, record)
+		err := w.evicted.EachUnsent(after, func(stamp clock.Stamp, record []byte) (err error) {
+			got, err = w.recommit.Entry(ctx, stamp, record)
 			return err
 		})
-		if other := text(t, w.home, "c", "a"); got != want || err != nil || other != "" {
+		if other := text(t, w.survivor, "c", "a"); got != want || err != nil || other != "" {
 			t.Errorf("outcome %d, %v, want %d; the collection that took the name has %q", got, err, want, other)
 		}
-		if want == fabric.RecommitDone && text(t, w.home, "_moved_c", "a") != `{"x":1}` {
+		if want == fabric.RecommitDone && text(t, w.survivor, "_moved_c", "a") != `{"x":1}` {
 			t.Error("the moved collection lacks the document")
 		}
 	}

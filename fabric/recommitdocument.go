@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentReplay is a document that an unsent transaction wrote: its current state, and its state after the transaction.
+// documentReplay is a document that an unreplicated transaction wrote (see Recommit): its current state, and its state if the
+// transaction is applied again.
 type documentReplay struct {
 	*unsentDocument
 	collection *schema.Collection // nil when it does not exist
@@ -125,7 +126,7 @@ func (d *documentReplay) write() ([]Write, error) {
 	case d.rev == "":
 		w.Op = Insert
 		if d.collection.GeneratesKeys { // this key was generated
-			w.admitted = true
+			w.admitted = true // skips the validation that refuses a given key, so the schema is checked below
 			if d.collection.Validator == nil {
 				break
 			}
@@ -150,7 +151,7 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 			m.conflict(records[i])
 		}
 		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()
-		return core.quietly(&m.out)
+		return core.quietly(&m.out) // commits without a log entry
 	})
 	if err != nil {
 		return err

@@ -93,7 +93,7 @@ func (t *unsentTransaction) checkReads(v *View) (guards []Write, refusal string,
 		if err != nil {
 			return nil, "", err
 		}
-		guard, digest := Write{Op: expect, Collection: coll.Name, Key: r.key}, int64(0)
+		guard, digest := Write{Op: expect, Collection: coll.Name, Key: r.key}, int64(0) // expect checks the revision, and writes nothing
 		if found {
 			guard.IfRev, digest = d.Rev(), contentDigest(d.Text)
 		}

@@ -52,7 +52,7 @@ func splitSchemaKey(key string) (name, generation string) {
 	return key[:max(at, 0)], key[at+1:]
 }
 
-// currentName returns the name of the collection that a schema document describes. After a move it differs from the name in the key.
+// currentName returns the name of the collection that a schema document describes. After a rename it differs from the name in the key.
 func currentName(s *schema.Schema, key string) string {
 	id, _ := schema.IdentityOf(schema.Replicated, key)
 	return s.NameOf(id.Name, id.Generation)

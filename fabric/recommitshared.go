@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A shared commit holds independent writes of a bulk request (bulk.go), so Recommit must not refuse all because of one. The log record
-// says so in its unreplicated part, as a change of the document _owners/shared.
+// A shared commit holds independent writes of a bulk request (bulk.go). When Recommit replays one that was never replicated, it
+// must not refuse all writes because of one. The log record is therefore marked in its local part, by a change of the document
+// _owners/shared.
 const sharedKey = "shared"
 
 func markShared(p *Prepared) {

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WritesSubjectRecord reports whether a log entry is a step in moving or erasing a data subject (a person). It is never recommitted: the
-// remaining members take the step again, and may decide otherwise.
+// WritesSubjectRecord reports whether a log entry is a step in moving or erasing a data subject (a person). Recommit never
+// replays such an entry: the remaining members repeat the step, and may reach a different result.
 func WritesSubjectRecord(changes []codec.Change) bool {
 	return slices.ContainsFunc(changes, func(ch codec.Change) bool { return ch.Collection == SubjectsCollection })
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location checks references at each commit and refuses what would violate one in its own state. Violations by concurrent
-// commits at different locations are repaired during the merge (visibility.go).
+// A reference is a foreign key from a child document to its parent. A location checks references at each commit, and refuses a
+// write that would violate one in its own state. Violations by concurrent commits at different locations are repaired during
+// the merge (visibility.go).
 
 // groupLinks holds the references of the open group commit, which the stored indexes do not show yet.
 type groupLinks struct {
@@ -41,7 +42,7 @@ const maxCountedReferences = 100
 // enforceReferences checks the references of the changed documents and adds the consequences: a removed document that references kept
 // visible disappears with the last of them, and orphans (documents hidden because their parent is gone) reappear with their parent.
 func (p *Prepared) enforceReferences(c *Core) error {
-	if !p.linked {
+	if !p.linked { // the transaction writes no collection that has references
 		return nil
 	}
 	v := newVisibility(c, func(dkey []byte) ([]byte, error) { return c.get(p, dkey) },
@@ -51,7 +52,7 @@ func (p *Prepared) enforceReferences(c *Core) error {
 			v.add(d, nil)
 		}
 	}
-	for _, n := range v.open {
+	for _, n := range v.open { // the documents whose visibility must be recomputed
 		var err error
 		if n.exists {
 			err = v.checkParents(n)
@@ -66,7 +67,7 @@ func (p *Prepared) enforceReferences(c *Core) error {
 		return err
 	}
 	for _, n := range v.open {
-		if n.written || n.shown == n.stored {
+		if n.written || n.shown == n.stored { // shown is the new visibility, and stored the old one
 			continue
 		}
 		n.flipVisibility()
@@ -254,7 +255,7 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 // hidden must have reached all members, or a reference that retains it could still arrive. If a removal hides the children (the
 // child rule), those orphans must be gone, because the tombstone names the location that removes them.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
-	stable := c.pub.foldable(d.collection)
+	stable := c.pub.foldable(d.collection) // the version vector of what all members have applied
 	if !doc.Stable(stable) {
 		return false, nil
 	}

@@ -21,7 +21,7 @@ type Report struct {
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
 	AwaitsWatermark bool             // expired messages keep the fabric from being idle
 	Refusal         string           // why writes are refused; empty if they are not
-	Unmarked        string           // the error of Fabric.Unmarked as text
+	Unmarked        string           // the error of Fabric.Unmarked as text: why commits cannot record their dependency on the system fabric
 }
 
 // mirroredGate is the name under which a replica records why the running fabric refuses writes.
@@ -37,7 +37,7 @@ func ReportOf(f *Fabric) (r Report) {
 		}
 	})
 	r.Counters.Unmarked, r.Arrivals = f.marks.missed.Load(), f.Arrivals()
-	if err := f.pipeline.gate.admits(); err != nil {
+	if err := f.pipeline.gate.admits(); err != nil { // the gate holds the reasons for which writes are refused
 		r.Refusal = err.Error()
 	}
 	if err := f.Unmarked(); err != nil {
@@ -88,7 +88,7 @@ func (fl *follower) adoptReport(c *Core) {
 	fl.pendingReport = nil
 	c.watermark = max(c.watermark, r.Watermark)
 	c.pub.stable, c.pub.watermark = c.pub.stable.Max(r.Stable), c.watermark
-	c.show()
+	c.show() // publishes c.pub to readers
 }
 
 // replace overwrites the counts with those of the running fabric.

@@ -37,7 +37,7 @@ func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	defer f.pipeline.changed.fire()
 	for timeout := membershipRoundTimeout; f.Core() == core; {
 		round, cancel := context.WithTimeout(ctx, timeout)
-		silent, err := f.cfg.Fresh(round)
+		silent, err := f.cfg.Fresh(round) // asks all members for their progress; silent lists those that it still waits for
 		cancel()
 		others := len(core.state.Load().members.Counted()) - 1
 		if err == nil || others < 1 || errors.Is(err, context.DeadlineExceeded) && len(silent) < others {
@@ -105,7 +105,7 @@ func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 
 // checkNotRejected returns an error once other members have rejected this location's membership.
 func (p *commitPipeline) checkNotRejected() error {
-	if p.gate.shown.Load() == nil {
+	if p.gate.shown.Load() == nil { // the fabric has no reason to refuse writes
 		return nil
 	}
 	p.gate.mu.Lock()

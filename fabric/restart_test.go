@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// TestMembershipIsConfirmedOverASlowLink restarts a home whose only other member takes 1.5 s to answer.
+// After a restart, the owner of single-writer documents must confirm that it is still a member. That must work when the only
+// other member takes 1.5 s to answer.
 func TestMembershipIsConfirmedOverASlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -29,7 +30,7 @@ func TestMembershipIsConfirmedOverASlowLink(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		promises := strong(schema.HomeDocument)
+		promises := strongPromises(schema.HomeDocument)
 		promises.Owner = 1
 		created := f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: "fra", Address: "fra:1"})
 		joined := f.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: f.Core().Members().NextOrigin(), Name: "syd", Address: "syd:1"})

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// position reads the position of one reader.
-func position(t testing.TB, v *fabric.View, stream, name string) (found fabric.Position) {
+// readPosition returns the stored position (consumer offset) of a stream's reader.
+func readPosition(t testing.TB, v *fabric.View, stream, name string) (found fabric.Position) {
 	t.Helper()
 	in, _ := v.Collection(stream)
 	if err := v.Positions(in, func(p fabric.Position) bool {
@@ -32,7 +32,8 @@ func (r *replica) publish(stream string, payloads ...string) {
 	r.sync()
 }
 
-func (r *replica) pass(stream, name string, number uint64, data []byte) {
+// storePosition records that the named reader has consumed all batches below number. Nil data deletes the position.
+func (r *replica) storePosition(stream, name string, number uint64, data []byte) {
 	r.t.Helper()
 	if _, err := r.try(fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: stream, Name: name, Passed: number, Data: data}}}); err != nil {
 		r.t.Fatal(err)
@@ -41,7 +42,7 @@ func (r *replica) pass(stream, name string, number uint64, data []byte) {
 	r.sync()
 }
 
-// TestMessagesWaitForReaders lets time pass over a stream with two readers, of which one has stopped.
+// A stalled reader delays the deletion of messages up to twice the retention. After that they count as skipped.
 func TestMessagesWaitForReaders(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{false, true} {
@@ -51,9 +52,9 @@ func TestMessagesWaitForReaders(t *testing.T) {
 		r.publish("s", "a", "b")
 		r.publish("s", "c")
 		r.publish("s", "d", "e", "f")
-		r.pass("s", "fast", 4, []byte("f"))
-		r.pass("s", "slow", 2, []byte("s"))
-		after := func(age time.Duration, want ...string) *fabric.View {
+		r.storePosition("s", "fast", 4, []byte("f"))
+		r.storePosition("s", "slow", 2, []byte("s"))
+		expectAfter := func(age time.Duration, want ...string) *fabric.View {
 			t.Helper()
 			r.wall = wallBase + age.Milliseconds()
 			r.renew()
@@ -61,7 +62,7 @@ func TestMessagesWaitForReaders(t *testing.T) {
 			r.upkeep()
 			v := r.core.NewView(r.wall)
 			t.Cleanup(func() { _ = v.Close() })
-			if got := shown(t, v, "s", 0); !slices.Equal(got, want) {
+			if got := readStream(t, v, "s", 0); !slices.Equal(got, want) {
 				t.Fatalf("after %s there are %q, want %q", age, got, want)
 			}
 			if n, err := v.Count("s"); n != int64(len(want)) || err != nil {
@@ -69,27 +70,27 @@ func TestMessagesWaitForReaders(t *testing.T) {
 			}
 			return v
 		}
-		after(59*time.Minute, "1:a", "1:b", "2:c", "3:d", "3:e", "3:f")
-		after(70*time.Minute, "2:c", "3:d", "3:e", "3:f")
-		after(119*time.Minute, "2:c", "3:d", "3:e", "3:f")
-		v := after(130 * time.Minute)
-		if fast, slow := position(t, v, "s", "fast"), position(t, v, "s", "slow"); fast.Skipped != 0 || slow.Skipped != 4 || string(slow.Data) != "s" {
+		expectAfter(59*time.Minute, "1:a", "1:b", "2:c", "3:d", "3:e", "3:f")
+		expectAfter(70*time.Minute, "2:c", "3:d", "3:e", "3:f")
+		expectAfter(119*time.Minute, "2:c", "3:d", "3:e", "3:f")
+		v := expectAfter(130 * time.Minute)
+		if fast, slow := readPosition(t, v, "s", "fast"), readPosition(t, v, "s", "slow"); fast.Skipped != 0 || slow.Skipped != 4 || string(slow.Data) != "s" {
 			t.Errorf("skipped: %+v, %+v", fast, slow)
 		}
 		r.crash()
 		r.publish("s", "g")
-		after(131*time.Minute, "4:g")
-		r.pass("s", "slow", 0, nil)
-		v = after(3*time.Hour+20*time.Minute, "4:g")
-		if slow := position(t, v, "s", "slow"); slow.Name != "" {
+		expectAfter(131*time.Minute, "4:g")
+		r.storePosition("s", "slow", 0, nil)
+		v = expectAfter(3*time.Hour+20*time.Minute, "4:g")
+		if slow := readPosition(t, v, "s", "slow"); slow.Name != "" {
 			t.Errorf("a removed position is %+v", slow)
 		}
-		r.pass("s", "fast", 5, []byte("f"))
-		after(3*time.Hour + 21*time.Minute)
+		r.storePosition("s", "fast", 5, []byte("f"))
+		expectAfter(3*time.Hour + 21*time.Minute)
 	}
 }
 
-// TestNumbersAreNotUsedAgain removes the last batch of a stream, but not the one before it, and starts the location again.
+// Batch numbers are not reused after a truncation removes only the highest-numbered batch and the location restarts.
 func TestNumbersAreNotUsedAgain(t *testing.T) {
 	t.Parallel()
 	a, b, c := newReplica(t, "a", 1), newReplica(t, "b", 2), newReplica(t, "c", 3)
@@ -112,7 +113,7 @@ func TestNumbersAreNotUsedAgain(t *testing.T) {
 		if _, next, err := v.Bounds(in); next != 3 || err != nil {
 			t.Errorf("%s, the next batch is %d, %v, want 3", what, next, err)
 		}
-		if got := shown(t, v, "s", 0); !slices.Equal(got, want) {
+		if got := readStream(t, v, "s", 0); !slices.Equal(got, want) {
 			t.Errorf("%s, there are %q, want %q", what, got, want)
 		}
 	}
@@ -125,12 +126,12 @@ func TestNumbersAreNotUsedAgain(t *testing.T) {
 	a.publish("s", "new")
 	v := a.core.NewView(a.wall)
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "s", 3); !slices.Equal(got, []string{"3:new"}) {
-		t.Errorf("who has passed two batches gets %q", got)
+	if got := readStream(t, v, "s", 3); !slices.Equal(got, []string{"3:new"}) {
+		t.Errorf("a reader that has consumed two batches gets %q", got)
 	}
 }
 
-// TestPositionsStayAtTheirLocation copies a fabric to a new location, and over the state of an old one.
+// Reader positions are local: a snapshot neither carries them to a new location nor deletes those of an existing one.
 func TestPositionsStayAtTheirLocation(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -138,10 +139,10 @@ func TestPositionsStayAtTheirLocation(t *testing.T) {
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{}}, nil))
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{}}, nil))
 	a.publish("s", "one")
-	a.pass("s", "reader", 2, []byte("of a"))
+	a.storePosition("s", "reader", 2, []byte("of a"))
 	a.join(b)
 	v := b.core.NewView(b.wall)
-	if got, p := shown(t, v, "s", 0), position(t, v, "s", "reader"); !slices.Equal(got, []string{"1:one"}) || p.Name != "" {
+	if got, p := readStream(t, v, "s", 0), readPosition(t, v, "s", "reader"); !slices.Equal(got, []string{"1:one"}) || p.Name != "" {
 		t.Errorf("the copy has %q and the position %+v", got, p)
 	}
 	if _, there := v.Collection("own"); there {
@@ -151,23 +152,23 @@ func TestPositionsStayAtTheirLocation(t *testing.T) {
 
 	b.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{}}, nil))
 	b.publish("own", "mine")
-	b.pass("own", "reader", 2, []byte("local"))
-	b.pass("s", "reader", 2, []byte("of b"))
+	b.storePosition("own", "reader", 2, []byte("local"))
+	b.storePosition("s", "reader", 2, []byte("of b"))
 	a.publish("s", "two")
 	exchange([]*replica{a, b})
-	b.take(a)
+	b.take(a) // installs a snapshot of a
 	v = b.core.NewView(b.wall)
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "s", 0); !slices.Equal(got, []string{"1:one", "2:two"}) {
+	if got := readStream(t, v, "s", 0); !slices.Equal(got, []string{"1:one", "2:two"}) {
 		t.Errorf("after a copy over it, b has %q", got)
 	}
-	if got := shown(t, v, "own", 0); !slices.Equal(got, []string{"1:mine"}) {
+	if got := readStream(t, v, "own", 0); !slices.Equal(got, []string{"1:mine"}) {
 		t.Errorf("after a copy over it, the local stream has %q", got)
 	}
-	if p := position(t, v, "s", "reader"); string(p.Data) != "of b" || p.Passed != 0 {
+	if p := readPosition(t, v, "s", "reader"); string(p.Data) != "of b" || p.Passed != 0 {
 		t.Errorf("the position is %+v", p)
 	}
-	if p := position(t, v, "own", "reader"); string(p.Data) != "local" || p.Passed != 2 {
+	if p := readPosition(t, v, "own", "reader"); string(p.Data) != "local" || p.Passed != 2 {
 		t.Errorf("the position in the local stream is %+v", p)
 	}
 	if err := b.schema(fabric.DropCollection("own")); err != nil {
@@ -176,12 +177,12 @@ func TestPositionsStayAtTheirLocation(t *testing.T) {
 	b.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{}}, nil))
 	again := b.core.NewView(b.wall)
 	defer func() { _ = again.Close() }()
-	if got, p := shown(t, again, "own", 0), position(t, again, "own", "reader"); len(got) > 0 || p.Name != "" {
+	if got, p := readStream(t, again, "own", 0), readPosition(t, again, "own", "reader"); len(got) > 0 || p.Name != "" {
 		t.Errorf("made anew, the stream has %q and the position %+v", got, p)
 	}
 }
 
-// TestACopySkipsNothing lets time pass after a copy over a location, whose readers had passed everything or nothing.
+// After a snapshot is installed, expired messages count as skipped for a new reader, but not for one that had consumed them.
 func TestACopySkipsNothing(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -189,10 +190,10 @@ func TestACopySkipsNothing(t *testing.T) {
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 	a.publish("s", "one", "two")
 	a.join(b)
-	b.pass("s", "done", 2, []byte("d"))
+	b.storePosition("s", "done", 2, []byte("d"))
 	exchange([]*replica{a, b})
 	b.take(a)
-	b.pass("s", "new", 0, []byte("n"))
+	b.storePosition("s", "new", 0, []byte("n"))
 	for _, r := range []*replica{a, b} {
 		r.wall += 3 * time.Hour.Milliseconds()
 		r.renew()
@@ -202,10 +203,10 @@ func TestACopySkipsNothing(t *testing.T) {
 	b.upkeep()
 	v := b.core.NewView(b.wall)
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "s", 0); len(got) > 0 {
+	if got := readStream(t, v, "s", 0); len(got) > 0 {
 		t.Errorf("after three hours there are %q", got)
 	}
-	if done, fresh := position(t, v, "s", "done"), position(t, v, "s", "new"); done.Skipped != 0 || fresh.Skipped != 2 {
+	if done, fresh := readPosition(t, v, "s", "done"), readPosition(t, v, "s", "new"); done.Skipped != 0 || fresh.Skipped != 2 {
 		t.Errorf("skipped: %+v, %+v", done, fresh)
 	}
 }
@@ -220,7 +221,7 @@ func TestSecondTruncationRestartsTheSweep(t *testing.T) {
 	a.wall += 1000
 	a.renew()
 	a.publish("s", "late")
-	for range 600 { // more than one round deletes
+	for range 600 { // more batches than one maintenance round deletes
 		b.publish("s", "early")
 	}
 	b.do(func() error { _, err := b.core.Truncate("s", b.wall); return err })

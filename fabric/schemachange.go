@@ -29,7 +29,7 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 			case err != nil || coll == nil:
 				return err
 			case dropped:
-				b.Record(coll)
+				b.Record(coll) // remembers only the name and generation
 			default:
 				b.Add(coll)
 			}
@@ -159,7 +159,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 		}
 		c.endCollection(before, &ended)
 	}
-	if err := c.quietly(&ended); err != nil {
+	if err := c.quietly(&ended); err != nil { // commits without a log entry
 		return nil, err
 	}
 	for i, document := range written {

@@ -12,8 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestChangedSchemaIsTheOneOfTheDocuments makes random changes of a schema. After each, the schema in memory must be the one that
-// all schema documents give when they are read anew.
+// After each random schema change, the incrementally updated schema must equal one that is rebuilt from the schema documents.
 func TestChangedSchemaIsTheOneOfTheDocuments(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
@@ -25,12 +24,12 @@ func TestChangedSchemaIsTheOneOfTheDocuments(t *testing.T) {
 				t.Fatal(err)
 			}
 			wall := int64(1_800_000_000_000)
-			found(t, c, wall)
-			made := 0
+			createFabric(t, c, wall)
+			committed := 0
 			for range 120 {
 				wall++
 				if commitChange(t, c, randomChange(random), wall) {
-					made++
+					committed++
 				}
 				if random.IntN(4) == 0 {
 					inGroup(t, c, wall, func() error { _, err := c.Upkeep(wall); return err })
@@ -39,18 +38,18 @@ func TestChangedSchemaIsTheOneOfTheDocuments(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got, want := shape(c.schema), shape(fresh); !reflect.DeepEqual(got, want) {
-					t.Fatalf("after %d changes the schema is\n%v\nthe documents say\n%v", made, got, want)
+				if got, want := describeSchema(c.schema), describeSchema(fresh); !reflect.DeepEqual(got, want) {
+					t.Fatalf("after %d changes the schema is\n%v\nthe documents say\n%v", committed, got, want)
 				}
 			}
-			if made < 40 {
-				t.Errorf("only %d changes were possible", made)
+			if committed < 40 {
+				t.Errorf("only %d changes were possible", committed)
 			}
 		})
 	}
 }
 
-func found(t *testing.T, c *Core, wall int64) {
+func createFabric(t *testing.T, c *Core, wall int64) {
 	t.Helper()
 	c.Renew()
 	inGroup(t, c, wall, func() error { return nil })
@@ -60,6 +59,7 @@ func found(t *testing.T, c *Core, wall int64) {
 	})
 }
 
+// inGroup runs do inside one group commit, and marks the group durable.
 func inGroup(t *testing.T, c *Core, wall int64, do func() error) {
 	t.Helper()
 	c.Begin()
@@ -75,8 +75,8 @@ func inGroup(t *testing.T, c *Core, wall int64, do func() error) {
 	}
 }
 
-// commitChange says whether the change was possible.
-func commitChange(t *testing.T, c *Core, change SchemaChange, wall int64) (made bool) {
+// commitChange commits a schema change, and returns false if it was refused.
+func commitChange(t *testing.T, c *Core, change SchemaChange, wall int64) (committed bool) {
 	t.Helper()
 	p, err := c.PrepareSchema(change, wall)
 	if CodeOf(err) != "" {
@@ -89,7 +89,7 @@ func commitChange(t *testing.T, c *Core, change SchemaChange, wall int64) (made 
 	return true
 }
 
-// randomChange creates, declares and drops a few names over and over, so that references find their ends and lose them.
+// randomChange creates, alters or drops one of a few collections, so that the targets of references keep appearing and disappearing.
 func randomChange(random *rand.Rand) SchemaChange {
 	name := func() string { return string(rune('a' + random.IntN(6))) }
 	in := name()
@@ -110,8 +110,8 @@ func randomChange(random *rand.Rand) SchemaChange {
 	return SetProperties(in, Properties{Declaration: &Declaration{Invariants: &invariants, By: 1, Number: random.Uint64()>>12 | 1, Kinds: []string{schema.Referring}}})
 }
 
-// shape tells what a schema says, without pointers.
-func shape(s *schema.Schema) (out []string) {
+// describeSchema formats a schema for comparison, without pointers.
+func describeSchema(s *schema.Schema) (out []string) {
 	keys := func(list []*schema.ForeignKey) (out []string) {
 		for _, f := range list {
 			out = append(out, fmt.Sprintf("%s %d>%d %v %d %v", f.Field, f.From.Number, f.To.Number, f.HideChild, f.Since, *f.Index))

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// TestCollectionCreatedAtTheSameTime: of two callers who create one collection, the slower one hears that it exists, also when the faster one
-// commits between its look at the schema and its write.
+// When two callers create the same collection, the slower gets CollectionExists, even if the faster commits between the slower
+// one's schema read and its write.
 func TestCollectionCreatedAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	f := inMemory(t, fabric.Limits{})
@@ -21,6 +21,6 @@ func TestCollectionCreatedAtTheSameTime(t *testing.T) {
 		return change(s)
 	})
 	if fabric.CodeOf(err) != fabric.CollectionExists {
-		t.Fatalf("the slower caller hears %v (%s)", err, fabric.CodeOf(err))
+		t.Fatalf("the slower caller gets %v (%s)", err, fabric.CodeOf(err))
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// withSchema is an option that holds a schema.
+// withSchema returns the collection options that declare a JSON Schema.
 func withSchema(t testing.TB, text string) map[string]string {
 	t.Helper()
 	schema, err := fabric.ParseSchema(parse(t, text))
@@ -19,7 +19,7 @@ func withSchema(t testing.TB, text string) map[string]string {
 	return map[string]string{"schema": schema}
 }
 
-// What another location accepted is taken, regardless of the schema that this one has by then.
+// A write is validated only at the location that accepts it. Other locations apply it regardless of their current schema.
 func TestSchemasAreJudgedWhereTheWriteIs(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
@@ -39,7 +39,7 @@ func TestSchemasAreJudgedWhereTheWriteIs(t *testing.T) {
 	}
 }
 
-// A schema that this version cannot read is not passed over.
+// A schema that this version cannot parse blocks writes instead of being ignored.
 func TestUnreadableSchemaRefusesWrites(t *testing.T) {
 	t.Parallel()
 	a := newReplica(t, "a", 1)
@@ -53,17 +53,17 @@ func TestUnreadableSchemaRefusesWrites(t *testing.T) {
 	a.must(write)
 }
 
-// Declarations that look as if they held for many fields say what to write instead.
+// CRDT declarations with wildcards or array indexes in their paths are refused with a suggested path.
 func TestWildcardDeclarations(t *testing.T) {
 	t.Parallel()
 	a := newReplica(t, "a", 1)
 	a.found()
-	counter, made := parse(t, `{"type":"counter"}`), 0
+	counter, count := parse(t, `{"type":"counter"}`), 0
 	for path, want := range map[string]string{
 		"lines[*].qty": "lines.apple.qty", "a.lines[0]": "a.lines.apple", "lines.*.qty": "lines.apple.qty", "`*`": "apple", "a.[*]": "a.apple", "size[cm]": "", "a*b": "",
 	} {
-		made++
-		err := a.schema(fabric.CreateCollection(fabric.CollectionSpec{Name: fmt.Sprint("c", made), Type: fabric.DocumentCollection}, map[string]value.Value{path: counter}))
+		count++
+		err := a.schema(fabric.CreateCollection(fabric.CollectionSpec{Name: fmt.Sprint("c", count), Type: fabric.DocumentCollection}, map[string]value.Value{path: counter}))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}

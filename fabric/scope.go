@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// SubjectsCollection has the records of a region's data subjects (persons) that are moving, have moved or were erased.
+// SubjectsCollection holds the records of a region's data subjects (persons) that are moving, have moved or were erased.
 const SubjectsCollection = "_system.subjects"
 
 // The failures that concern regions.

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// openScope opens a region, or a parent, with the placed collection c and subjects in each state.
+// openScope opens a scope: the named region (geo-partition), or the parent fabric if name is empty. It has the collection c,
+// whose field f chooses a row's region, and three data subjects (persons): one moving, one moved and one erased.
 func openScope(t *testing.T, name string) *fabric.Fabric {
 	t.Helper()
 	check := func(_ any, err error) {

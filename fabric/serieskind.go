@@ -32,12 +32,12 @@ func (seriesKind) declare(spec *CollectionSpec) error {
 func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 	switch f {
 	case ofSchema:
-		return failure(SchemaInvalid, "%s is a time series: its declaration says what points are like, and it has no schema besides", coll.Name).in(coll.Name, "")
+		return failure(SchemaInvalid, "%s is a time series: its declaration defines the fields of its points, so it cannot have a schema", coll.Name).in(coll.Name, "")
 	case ofDeclarations:
-		return failure(BadArgument, "the fields of a time series cannot be declared: of two points with one series and time the later one holds").in(coll.Name, "")
+		return failure(BadArgument, "the fields of a time series cannot be declared: if two points have the same series and time, the later write wins").in(coll.Name, "")
 	case ofIndexes:
 		return failure(BadArgument, "%s is a time series: its points are found by series and time, and have no other indexes", coll.Name).in(coll.Name, "")
-	case ofPromises:
+	case capConstraints:
 		return failure(BadArgument, "a time series has no strong documents and no invariants: its points never conflict").in(coll.Name, "")
 	case ofTruncation:
 		return failure(BadArgument, "%s is a time series, which cannot be truncated within a transaction", coll.Name).in(coll.Name, "")
@@ -57,7 +57,7 @@ func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w
 	if err := (placementCheck{c, p, collection}).point(w.Document); err != nil {
 		return err
 	}
-	g := c.gathering(p, collection)
+	g := c.gathering(p, collection) // the transaction's buffer of points for this collection
 	if bad := g.AddDocument(position, w.Document); bad != nil {
 		return invalidPoint(collection, bad)
 	}
@@ -83,7 +83,7 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 	}
 	data := g.Encode()
 	if t.Bytes()+len(data) > t.limit {
-		return TxWritten{}, failure(TooLarge, "the transaction takes more than the %d bytes that it may", t.limit)
+		return TxWritten{}, failure(TooLarge, "the transaction exceeds its limit of %d bytes", t.limit)
 	}
 	key, _ := points.ArrivalKey(t.core.keys, collection.Number, table.Layout, t.pending, len(t.points))
 	t.reader.Set(key, data)
@@ -104,7 +104,7 @@ func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp cloc
 	if c.upkeep.pointsMoved {
 		return failure(Failed, "points of this group were just merged: try again")
 	}
-	c.upkeep.pointsTurn++
+	c.upkeep.pointsTurn++ // invalidates the planned maintenance of time series
 	layouts, err := points.Layouts(c.db, c.keys, collection.Number)
 	if err != nil {
 		return err

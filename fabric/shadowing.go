@@ -38,7 +38,7 @@ func isUnlisted(ch *changelog.Change) bool { return ch.Type == changelog.Drop &&
 // checkListed fails if a transaction has uncovered documents that the reader of the feed would miss.
 func (f *Feed) checkListed(t *changelog.Transaction) error {
 	for i := range t.Changes {
-		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) {
+		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) { // wants applies the feed's filter
 			return failure(HistoryGone, "a dropped local collection has uncovered a replicated one of its name, which is too large for a feed: "+
 				"read the collections again, then follow from now")
 		}

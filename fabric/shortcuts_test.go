@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A row of a session's version vector is in transit if its entry is not applied yet but can still arrive.
 func TestRowInTransitIsNeitherAppliedNorLost(t *testing.T) {
 	t.Parallel()
 	r, other := newReplica(t, "a", 1), newReplica(t, "b", 2)

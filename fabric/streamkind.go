@@ -96,8 +96,8 @@ func (ss *Streams) Alter(ctx context.Context, name string, change StreamChange) 
 }
 
 func (streamKind) checkSupports(coll *CollectionSpec, f capability) error {
-	what := map[capability]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", ofPromises: "strong documents or invariants",
-		ofReferrers: "references to its messages", ofTruncation: "a truncation within a transaction", ofEvents: "events: it has them itself"}[f]
+	what := map[capability]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", capConstraints: "strong documents or invariants",
+		capReferrers: "references to its messages", ofTruncation: "a truncation within a transaction", ofEvents: "change events"}[f]
 	return failure(BadArgument, "%s is a stream: it holds messages, not documents, and cannot have %s", coll.Name, what).in(coll.Name, "")
 }
 
@@ -131,13 +131,14 @@ func (streamKind) each(v *View, coll *schema.Collection, _ string, reverse bool,
 	})
 }
 
-// count returns the number of messages. It scans them while upkeep is still deleting truncated ones, which the stored count includes.
+// count returns the number of messages. It scans them while background maintenance (upkeep) is still deleting truncated ones,
+// which the stored count includes.
 func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error) {
 	r, err := v.stream(coll)
 	if err != nil {
 		return 0, err
 	}
-	if h, err := r.Head(r.Reader); err != nil || !h.Swept.Less(r.truncated) {
+	if h, err := r.Head(r.Reader); err != nil || !h.Swept.Less(r.truncated) { // Swept is the last truncation whose messages are all deleted
 		if err != nil {
 			return 0, err
 		}
@@ -306,11 +307,11 @@ func (k *retentionRound) run() (more bool, err error) {
 	k.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	sweeping, from := head.Swept.Less(k.truncated), head.First
 	switch {
-	case head.Since != k.coll.Stream.Compact:
+	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
 		return true, k.resetCompaction(head)
 	case sweeping:
 		from = max(from, c.streams.pass.truncationCursors[k.coll.Number])
-	case head.Since != 0:
+	case head.Since != 0: // the stream is compacted
 		return k.compact(head)
 	}
 	if err := k.computeCutoff(from); err != nil {
@@ -383,7 +384,7 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 	c, now := k.core, k.core.watermark.Millis()
 	if k.coll.Local {
 		now = k.wallMs
-	} else if k.coll.Stream.Compact == 0 && !c.distrusted {
+	} else if k.coll.Stream.Compact == 0 && !c.distrusted { // distrusted: the wall clock may be wrong
 		now = max(now, k.wallMs-maxWatermarkLagMs)
 	}
 	k.cutoffMs, k.firstNeeded = now-k.retentionMs, math.MaxUint64
@@ -398,7 +399,7 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 		return err
 	}
 	if k.coll.Stream.Compact != 0 {
-		if known, err := c.ruleStable(k.coll); !known || err != nil {
+		if known, err := c.ruleStable(k.coll); !known || err != nil { // whether every location knows the stream's declaration
 			k.cutoffMs = math.MinInt64
 			return err
 		}

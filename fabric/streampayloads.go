@@ -29,7 +29,7 @@ func learnStrippable(f *Fabric) {
 			return nil
 		}
 		known := sequencer.Put{Key: core.keys.State(layout.StateStrippable), Value: []byte{}}
-		if core.quietly(&sequencer.Prepared{Quiet: true, Snapshot: core.seq.Number(), Puts: []sequencer.Put{known}}) == nil {
+		if core.quietly(&sequencer.Prepared{Quiet: true, Snapshot: core.seq.Number(), Puts: []sequencer.Put{known}}) == nil { // commits without a log entry
 			core.streams.strippable.Store(true)
 		}
 		return nil
@@ -64,7 +64,7 @@ func (m *merging) stripped(ch *codec.Change) error {
 		return err
 	}
 	if payload.Kind == codec.Cells {
-		return errors.New("the cells of the entry have left the log of its sender")
+		return errors.New("the sender has already stripped the entry's state table changes from its log")
 	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {

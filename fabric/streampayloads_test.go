@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// held is how many bytes a replica has in a key space of the fabric.
-func (r *replica) held(space []byte) (bytes int) {
+// bytesInSpace returns the size of a replica's keys and values under a key prefix.
+func (r *replica) bytesInSpace(space []byte) (bytes int) {
 	r.t.Helper()
 	it, err := r.db.Scan(space, layout.End(space))
 	if err != nil {
@@ -30,17 +30,17 @@ func (r *replica) held(space []byte) (bytes int) {
 	return bytes
 }
 
-// logBytes is how much a replica has in its own log.
-func (r *replica) logBytes() int { return r.held(layout.NewKeys(3).LogSpace(r.self)) }
+// logBytes returns the size of a replica's own log.
+func (r *replica) logBytes() int { return r.bytesInSpace(layout.NewKeys(3).LogSpace(r.self)) }
 
-// apart has three replicas with a stream that keeps messages for an hour. The last one, which has a reader, is away while the first
-// publishes; 70 minutes later the others have nothing to keep.
-func apart(t *testing.T, mixed bool) (a, b, away *replica) {
+// publishDuringOutage sets up three replicas and a stream with a retention of one hour. Replica a publishes while away, which
+// has a reader, is disconnected. Then 70 minutes pass at a and b, so the messages have expired there.
+func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica) {
 	t.Helper()
 	a, b, away = newReplica(t, "a", 1), newReplica(t, "b", 2), newReplica(t, "away", 3)
 	all := []*replica{a, b, away}
 	for _, r := range all {
-		r.mixed = mixed
+		r.mixed = mixedVersions
 		r.open()
 	}
 	a.found()
@@ -49,7 +49,7 @@ func apart(t *testing.T, mixed bool) (a, b, away *replica) {
 	a.join(b, away)
 	agree(all)
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
-	away.pass("s", "reader", 1, []byte("r"))
+	away.storePosition("s", "reader", 1, []byte("r"))
 	large := strings.Repeat("m", 50_000)
 	a.publish("s", large, large)
 	a.publish("own", large)
@@ -68,12 +68,12 @@ func apart(t *testing.T, mixed bool) (a, b, away *replica) {
 	return a, b, away
 }
 
-// TestPayloadsLeaveWhileALocationIsAway: expired messages leave stream and log at once, a digest does not tell who has them still, and the
-// location that was away gets everything else.
+// Expired messages are deleted from stream and log without waiting for a disconnected location. Digests do not depend on
+// whether they are deleted yet, and the returning location receives all other data.
 func TestPayloadsLeaveWhileALocationIsAway(t *testing.T) {
 	t.Parallel()
-	a, b, away := apart(t, false)
-	same := func(when string, at clock.Time, all ...*replica) {
+	a, b, away := publishDuringOutage(t, false)
+	expectSameDigest := func(when string, at clock.Time, all ...*replica) {
 		t.Helper()
 		var first fabric.Digest
 		for i, r := range all {
@@ -96,18 +96,18 @@ func TestPayloadsLeaveWhileALocationIsAway(t *testing.T) {
 		t.Errorf("the log had %d bytes and has %d", before, after)
 	}
 	v := a.core.NewView(a.wall)
-	if left := append(shown(t, v, "s", 0), shown(t, v, "own", 0)...); len(left) > 0 {
+	if left := append(readStream(t, v, "s", 0), readStream(t, v, "own", 0)...); len(left) > 0 {
 		t.Errorf("%d messages are left after their time", len(left))
 	}
 	_ = v.Close()
-	same("with messages at one location only", a.core.Watermark(), a, b)
+	expectSameDigest("with messages at one location only", a.core.Watermark(), a, b)
 	b.upkeep()
-	same("with messages at none", a.core.Watermark(), a, b)
+	expectSameDigest("with messages at none", a.core.Watermark(), a, b)
 	a.crash()
 
 	late := newReplica(t, "late", 4)
 	a.join(late)
-	same("after a copy", a.core.Watermark(), a, late)
+	expectSameDigest("after a copy", a.core.Watermark(), a, late)
 
 	away.wall = a.wall
 	away.renew()
@@ -117,17 +117,17 @@ func TestPayloadsLeaveWhileALocationIsAway(t *testing.T) {
 		t.Errorf("the document that came with messages is %q", got)
 	}
 	v = away.core.NewView(away.wall)
-	if got, p := shown(t, v, "s", 0), position(t, v, "s", "reader"); len(got) > 0 || p.Skipped != 3 || p.Passed != 1 {
+	if got, p := readStream(t, v, "s", 0), readPosition(t, v, "s", "reader"); len(got) > 0 || p.Skipped != 3 || p.Passed != 1 {
 		t.Errorf("the location that was away has %d messages, and its reader the position %+v", len(got), p)
 	}
 	_ = v.Close()
-	same("after all", a.core.Watermark(), all...)
-	same("for the present time", clock.TimeOf(a.wall+1), all...)
+	expectSameDigest("after all", a.core.Watermark(), all...)
+	expectSameDigest("for the present time", clock.TimeOf(a.wall+1), all...)
 	away.publish("s", "next")
 	exchange(all)
 	for _, r := range all {
 		v := r.core.NewView(r.wall)
-		if got := shown(t, v, "s", 0); len(got) != 1 || !strings.HasSuffix(got[0], ":next") {
+		if got := readStream(t, v, "s", 0); len(got) != 1 || !strings.HasSuffix(got[0], ":next") {
 			t.Errorf("%s has %q", r.name, got)
 		}
 		_ = v.Close()
@@ -137,16 +137,16 @@ func TestPayloadsLeaveWhileALocationIsAway(t *testing.T) {
 	pass(all, time.Minute.Milliseconds())
 	agree(all)
 	for _, r := range all {
-		if left := r.held(layout.NewKeys(3).Space(nil, layout.Messages)); left > 200 {
+		if left := r.bytesInSpace(layout.NewKeys(3).Space(nil, layout.Messages)); left > 200 {
 			t.Errorf("in the end, the streams of %s take %d bytes", r.name, left)
 		}
 	}
 }
 
-// TestEarlierVersionsGetWholeEntries has the same location away, and does not know whether it could read an entry without messages.
+// Replicated messages stay in the log while a disconnected location may run a version that cannot read entries without them.
 func TestEarlierVersionsGetWholeEntries(t *testing.T) {
 	t.Parallel()
-	a, b, away := apart(t, true)
+	a, b, away := publishDuringOutage(t, true)
 	before := a.logBytes()
 	a.upkeep()
 	if after := a.logBytes(); after < 150_000 || after > before-40_000 {
@@ -157,23 +157,23 @@ func TestEarlierVersionsGetWholeEntries(t *testing.T) {
 	exchange([]*replica{a, b, away})
 	v := away.core.NewView(away.wall)
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "s", 0); len(got) != 3 {
+	if got := readStream(t, v, "s", 0); len(got) != 3 {
 		t.Errorf("the location that was away has %d messages", len(got))
 	}
 }
 
-// TestStrippableForGood: a fabric remembers that all members can read strippable entries, whoever is away later.
+// Once all members support strippable log entries, whose expired messages can be removed, the fabric requires that feature level permanently.
 func TestStrippableForGood(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var level atomic.Uint32
 		level.Store(feature.Streams)
-		f := streaming(t, level.Load)
+		f := openWithFeatureLevel(t, level.Load)
 		defer func() { _ = f.Close() }()
-		if _, err := f.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
+		if _, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
-		needed := func() (out []uint32) {
+		joinLevels := func() (out []uint32) {
 			for _, n := range []uint32{0, feature.Streams} {
 				level.Store(n)
 				out = append(out, f.JoinLevel())
@@ -181,18 +181,18 @@ func TestStrippableForGood(t *testing.T) {
 			return out
 		}
 		time.Sleep(time.Minute)
-		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Streams}) {
+		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Streams}) {
 			t.Errorf("with an earlier version, the levels needed are %v", got)
 		}
 		level.Store(feature.Strippable)
-		time.Sleep(15 * time.Minute) // it rests
-		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
+		time.Sleep(15 * time.Minute) // idle background maintenance runs rarely
+		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
 			t.Errorf("after all were upgraded, the levels needed are %v", got)
 		}
 		if err := f.SchemaUpdate(t.Context(), fabric.DropCollection("s")); err != nil {
 			t.Fatal(err)
 		}
-		if got := needed(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
+		if got := joinLevels(); !slices.Equal(got, []uint32{feature.Strippable, feature.Strippable}) {
 			t.Errorf("without streams, the levels needed are %v: an earlier version could join, and not read those that are created later", got)
 		}
 	})

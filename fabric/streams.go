@@ -39,7 +39,7 @@ type Streams struct {
 
 	tails   map[uint32]messages.Tail // the ends of the streams that were published to since the start
 	arrived []uint32                 // streams that the open group commit has published to or dropped
-	cleaned bool                     // upkeep has deleted batches in the open group
+	cleaned bool                     // background maintenance has deleted batches in the open group
 	pass    streamPass
 	expiry  expiryScan
 }
@@ -50,11 +50,11 @@ func (c *Core) Streams() *Streams { return &c.streams }
 // Streams returns the streams of the current core.
 func (f *Fabric) Streams() *Streams { return &f.Core().streams }
 
-// load reads whether log entries are strippable. They always are unless mixed says that members may run earlier versions.
-func (ss *Streams) load(c *Core, mixed bool) error {
+// load reads whether log entries are strippable. They always are, unless mixedVersions says that members may run earlier versions.
+func (ss *Streams) load(c *Core, mixedVersions bool) error {
 	ss.core, ss.tails = c, map[uint32]messages.Tail{}
 	_, known, err := c.db.Get(c.keys.State(layout.StateStrippable))
-	ss.strippable.Store(known || !mixed)
+	ss.strippable.Store(known || !mixedVersions)
 	return err
 }
 
@@ -87,7 +87,7 @@ type PositionWrite struct {
 	Data   []byte // nil removes the position
 	// Partition, if set, makes this the position of a partition of a global subscription, which all locations share.
 	Partition *PartitionWrite
-	// Cells are committed with the position, after those of the Transaction.
+	// Cells are writes to state tables. They are committed with the position, after those of the Transaction.
 	Cells []CellsWrite
 }
 
@@ -95,7 +95,7 @@ type PositionWrite struct {
 type Position struct {
 	Name    string
 	Passed  uint64 // 0 when the numbers of batches have changed since it was stored: find the batch by its stamp (View.BatchOf)
-	Skipped uint64 // messages deleted before the reader passed them: see retentionRound.deletable and merging.stripped
+	Skipped uint64 // messages deleted before the reader passed them: see retentionRound.deletable and streampayloads.go
 	Data    []byte
 }
 
@@ -151,7 +151,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		return err
 	}
 	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
-	if p.certain = t.Certain || unlogged; p.certain {
+	if p.certain = t.Certain || unlogged; p.certain { // certain: the caller learns the outcome even after its deadline
 		p.lasting = true // a position is acknowledged only when it is durable
 	}
 	for i := range t.Positions {
@@ -164,7 +164,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		}
 	}
 	if len(p.Body)+len(p.Local) == 0 && unlogged {
-		p.Quiet, p.Unseen = true, true
+		p.Quiet, p.Unseen = true, true // no log entry, and nothing that a query reads changes
 	}
 	return nil
 }
@@ -295,7 +295,7 @@ func (m *merging) messages(ch *codec.Change) error {
 		return err
 	}
 	done()
-	m.undone = append(m.undone, func() {
+	m.undone = append(m.undone, func() { // the undo action, in case the entry fails
 		if c.streams.tails[coll.Number] = before; !known {
 			delete(c.streams.tails, coll.Number)
 		}
@@ -439,7 +439,7 @@ func (ss *Streams) DurableEnd(ctx context.Context, v *View, stream *Collection) 
 	if known {
 		return end, nil
 	}
-	return math.MaxUint64, ss.fabric.Settle(ctx, v.number)
+	return math.MaxUint64, ss.fabric.Settle(ctx, v.number) // waits until all of v is durable
 }
 
 // Watch returns a channel that is closed when more messages of a stream are durable, the stream is dropped, or the

@@ -20,7 +20,7 @@ func batchOf(payloads ...string) []byte {
 	return b
 }
 
-// payloads are those of a batch.
+// payloads decodes the payloads of a batch.
 func payloads(t testing.TB, batch []byte) (out []string) {
 	t.Helper()
 	r, m := codec.ReadMessages(batch), codec.Message{}
@@ -33,8 +33,8 @@ func payloads(t testing.TB, batch []byte) (out []string) {
 	return out
 }
 
-// shown reads all messages of a stream, as number:payload.
-func shown(t testing.TB, v *fabric.View, stream string, from uint64) (out []string) {
+// readStream returns a stream's messages from the given batch number on, each as number:payload.
+func readStream(t testing.TB, v *fabric.View, stream string, from uint64) (out []string) {
 	t.Helper()
 	in, ok := v.Collection(stream)
 	if !ok {
@@ -91,13 +91,13 @@ func TestPublishingAndReading(t *testing.T) {
 	}
 	v := f.View()
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "events", 0); !slices.Equal(got, []string{"1:one", "1:two", "2:three"}) {
+	if got := readStream(t, v, "events", 0); !slices.Equal(got, []string{"1:one", "1:two", "2:three"}) {
 		t.Errorf("events has %q", got)
 	}
-	if got := shown(t, v, "events", 2); !slices.Equal(got, []string{"2:three"}) {
+	if got := readStream(t, v, "events", 2); !slices.Equal(got, []string{"2:three"}) {
 		t.Errorf("from the second batch, events has %q", got)
 	}
-	if got := shown(t, v, "here", 0); !slices.Equal(got, []string{"1:x"}) {
+	if got := readStream(t, v, "here", 0); !slices.Equal(got, []string{"1:x"}) {
 		t.Errorf("here has %q", got)
 	}
 	if first, next, err := v.Bounds(events); first != 1 || next != 3 || err != nil {
@@ -145,8 +145,8 @@ func TestWhatAStreamRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %s", name, err, c.want)
 		}
 	}
-	var made fabric.Index
-	if err := f.SchemaUpdate(t.Context(), fabric.CreateIndex("s", fabric.IndexSpec{Type: "persistent", Fields: []string{"a"}}, &made)); fabric.CodeOf(err) != fabric.BadArgument {
+	var created fabric.Index
+	if err := f.SchemaUpdate(t.Context(), fabric.CreateIndex("s", fabric.IndexSpec{Type: "persistent", Fields: []string{"a"}}, &created)); fabric.CodeOf(err) != fabric.BadArgument {
 		t.Errorf("an index: %v", err)
 	}
 	if _, _, err := f.Get(t.Context(), "s", "a"); fabric.CodeOf(err) != fabric.BadArgument {

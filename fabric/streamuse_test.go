@@ -14,10 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// streaming opens a fabric of one member in memory.
-func streaming(t *testing.T, lowest func() uint32) *fabric.Fabric {
+// openWithFeatureLevel opens a single-member fabric in memory. lowestLevel, which may be nil, reports the lowest feature level
+// (cluster version) among the members.
+func openWithFeatureLevel(t *testing.T, lowestLevel func() uint32) *fabric.Fabric {
 	t.Helper()
-	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowest})
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, Feature: lowestLevel})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,27 +28,27 @@ func streaming(t *testing.T, lowest func() uint32) *fabric.Fabric {
 	return f
 }
 
-func stream(name string, local bool) fabric.CollectionSpec {
+func streamSpec(name string, local bool) fabric.CollectionSpec {
 	return fabric.CollectionSpec{Name: name, Type: 2, Local: local, Stream: &fabric.StreamSpec{Retention: time.Hour}}
 }
 
-// TestStreamsWaitForOldVersions creates streams while a member runs a program that does not know them.
+// A replicated stream cannot be created while a member runs a version without streams.
 func TestStreamsWaitForOldVersions(t *testing.T) {
 	t.Parallel()
 	level := uint32(feature.Streams - 1)
-	f := streaming(t, func() uint32 { return level })
+	f := openWithFeatureLevel(t, func() uint32 { return level })
 	defer func() { _ = f.Close() }()
-	if _, err := f.CreateCollection(t.Context(), stream("all", false), nil); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); fabric.CodeOf(err) != fabric.UpgradeNeeded {
 		t.Errorf("beside an older program: %v", err)
 	}
-	if _, err := f.CreateCollection(t.Context(), stream("own", true), nil); err != nil {
+	if _, err := f.CreateCollection(t.Context(), streamSpec("own", true), nil); err != nil {
 		t.Errorf("a local stream: %v", err)
 	}
 	if needed := f.JoinLevel(); needed != 0 {
 		t.Errorf("with a local stream, level %d is needed to join", needed)
 	}
 	level++
-	if _, err := f.CreateCollection(t.Context(), stream("all", false), nil); err != nil {
+	if _, err := f.CreateCollection(t.Context(), streamSpec("all", false), nil); err != nil {
 		t.Errorf("when all know streams: %v", err)
 	}
 	if needed := f.JoinLevel(); needed != feature.Streams {
@@ -55,22 +56,22 @@ func TestStreamsWaitForOldVersions(t *testing.T) {
 	}
 }
 
-// TestFollowersWake waits for messages of a stream that is dropped, and of one whose fabric is closed.
+// A stream's watchers wake up when the stream is dropped or the fabric is closed.
 func TestFollowersWake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := streaming(t, nil)
-		var waits []<-chan struct{}
+		f := openWithFeatureLevel(t, nil)
+		var watches []<-chan struct{}
 		for _, name := range []string{"dropped", "kept"} {
-			in, err := f.CreateCollection(t.Context(), stream(name, false), nil)
+			in, err := f.CreateCollection(t.Context(), streamSpec(name, false), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			waits = append(waits, f.Streams().Watch(in))
+			watches = append(watches, f.Streams().Watch(in))
 		}
 		woken := func() (out []bool) {
 			synctest.Wait()
-			for _, ch := range waits {
+			for _, ch := range watches {
 				select {
 				case <-ch:
 					out = append(out, true)
@@ -98,7 +99,7 @@ func TestFollowersWake(t *testing.T) {
 	})
 }
 
-// TestReadersGetWhatIsDurable has one batch on disk while the next one, which views show already, is on its way there.
+// DurableEnd excludes batches that read snapshots already show but that are not synced yet.
 func TestReadersGetWhatIsDurable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -108,7 +109,7 @@ func TestReadersGetWhatIsDurable(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = f.Close() }()
-		in, err := f.CreateCollection(t.Context(), stream("s", true), nil)
+		in, err := f.CreateCollection(t.Context(), streamSpec("s", true), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,14 +166,14 @@ func TestReadersGetWhatIsDurable(t *testing.T) {
 	})
 }
 
-// TestOldMessagesEndARest has a fabric that nobody uses vouch for the time again when messages are to go.
+// An idle fabric becomes active when messages of a compacted stream expire, because deleting them needs the watermark to advance.
 func TestOldMessagesEndARest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := streaming(t, nil)
+		f := openWithFeatureLevel(t, nil)
 		defer func() { _ = f.Close() }()
-		spec := stream("s", false)
-		spec.Stream.Compact = fabric.CompactAll // or they do not wait for it
+		spec := streamSpec("s", false)
+		spec.Stream.Compact = fabric.CompactAll // without compaction, deletion does not wait for the watermark
 		in, err := f.CreateCollection(t.Context(), spec, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -182,11 +183,11 @@ func TestOldMessagesEndARest(t *testing.T) {
 		}
 		time.Sleep(50 * time.Minute)
 		if !f.IdleAlone() {
-			t.Error("the fabric does not rest while its message is young")
+			t.Error("the fabric is not idle while its message is within the retention")
 		}
 		time.Sleep(15 * time.Minute)
 		if f.IdleAlone() {
-			t.Error("the fabric rests while a message is to go")
+			t.Error("the fabric is idle while an expired message awaits deletion")
 		}
 		f.SetStable(f.Seen())
 		f.SetWatermark(clock.TimeOf(time.Now().UnixMilli()))
@@ -197,18 +198,18 @@ func TestOldMessagesEndARest(t *testing.T) {
 			t.Errorf("the stream has %d to %d, %v", first, next, err)
 		}
 		if !f.IdleAlone() {
-			t.Error("the fabric does not rest when all is done")
+			t.Error("the fabric is not idle after the deletion")
 		}
 	})
 }
 
-// TestMessagesGoDuringARest has a fabric that nobody uses delete its messages, though nobody vouches for the time.
+// An idle fabric deletes the expired messages of an uncompacted stream, although its watermark stands still.
 func TestMessagesGoDuringARest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := streaming(t, nil)
+		f := openWithFeatureLevel(t, nil)
 		defer func() { _ = f.Close() }()
-		in, err := f.CreateCollection(t.Context(), stream("s", false), nil)
+		in, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,7 +222,7 @@ func TestMessagesGoDuringARest(t *testing.T) {
 		}{{50 * time.Minute, 1}, {25 * time.Minute, 2}} {
 			time.Sleep(step.after)
 			if !f.IdleAlone() {
-				t.Error("the fabric does not rest")
+				t.Error("the fabric is not idle")
 			}
 			v := f.View()
 			if first, next, err := v.Bounds(in); first != step.first || next != 2 || err != nil {
@@ -232,27 +233,27 @@ func TestMessagesGoDuringARest(t *testing.T) {
 	})
 }
 
-// TestUnsentMessagesArePublishedAgain has what only an ended incarnation had published.
+// Salvage publishes the unreplicated messages of an evicted location exactly once.
 func TestUnsentMessagesArePublishedAgain(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	w.both(func(f *fabric.Fabric) {
-		if _, err := f.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
+	w := newSalvageFixture(t)
+	w.onBoth(func(f *fabric.Fabric) {
+		if _, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
 	})
-	after := w.old.Seen().At(2)
-	if _, err := w.old.Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf("a", "b")}}}); err != nil {
+	after := w.evicted.Seen().At(2)
+	if _, err := w.evicted.Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf("a", "b")}}}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if fates := w.redo(after); !slices.Equal(fates, []fabric.RecommitOutcome{fabric.RecommitDone}) {
-			t.Errorf("the transaction became %v", fates)
+		if outcomes := w.recommitAfter(after); !slices.Equal(outcomes, []fabric.RecommitOutcome{fabric.RecommitDone}) {
+			t.Errorf("the outcome is %v", outcomes)
 		}
 	}
-	v := w.home.View()
+	v := w.survivor.View()
 	defer func() { _ = v.Close() }()
-	if got := shown(t, v, "s", 0); !slices.Equal(got, []string{"1:a", "1:b"}) {
+	if got := readStream(t, v, "s", 0); !slices.Equal(got, []string{"1:a", "1:b"}) {
 		t.Errorf("the stream has %q", got)
 	}
 }

@@ -13,29 +13,29 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// published is what one transaction did to the stream.
-type published struct {
+// streamCommit records one transaction on the stream: a publication or a truncation.
+type streamCommit struct {
 	stamp    clock.Stamp
 	messages []string // producer:number
 	truncate bool
 }
 
-// streamWorld is replicas that publish to one stream, and everything that was ever published. Each replica is a producer that
-// numbers its messages.
+// streamWorld is a randomized model test: it holds replicas that publish to one stream, and a record of all their commits. Each
+// replica is a producer that numbers its messages.
 type streamWorld struct {
-	t         *testing.T
-	rng       *rand.Rand
-	all       []*replica
-	acts      []published
-	sent      map[*replica]int
-	numbers   map[*replica]map[clock.Stamp]uint64 // that batches had here before
-	positions map[*replica]uint64                 // of the one reader here: what it has passed
-	retention int64
-	checked   int
+	t            *testing.T
+	rng          *rand.Rand
+	all          []*replica
+	commits      []streamCommit
+	sent         map[*replica]int
+	batchNumbers map[*replica]map[clock.Stamp]uint64 // as observed earlier at each replica
+	positions    map[*replica]uint64                 // the offset of each replica's only reader
+	retention    int64
+	checked      int
 }
 
 func newStreamWorld(t *testing.T, seed uint64, n int, retention time.Duration) *streamWorld {
-	w := &streamWorld{t: t, rng: rand.New(rand.NewPCG(seed, 11)), sent: map[*replica]int{}, numbers: map[*replica]map[clock.Stamp]uint64{},
+	w := &streamWorld{t: t, rng: rand.New(rand.NewPCG(seed, 11)), sent: map[*replica]int{}, batchNumbers: map[*replica]map[clock.Stamp]uint64{},
 		positions: map[*replica]uint64{}, retention: retention.Milliseconds()}
 	for i := range n {
 		w.all = append(w.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
@@ -45,16 +45,16 @@ func newStreamWorld(t *testing.T, seed uint64, n int, retention time.Duration) *
 	first.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: retention}}, nil))
 	first.join(w.all[1:]...)
 	for _, r := range w.all {
-		w.numbers[r] = map[clock.Stamp]uint64{}
+		w.batchNumbers[r] = map[clock.Stamp]uint64{}
 		r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own" + r.name, Type: 2, Local: true, Stream: &fabric.StreamSpec{Retention: retention}}, nil))
 	}
 	return w
 }
 
-// publish commits some transactions in one group.
+// publish commits up to three transactions in one group commit, and syncs it if durable is set.
 func (w *streamWorld) publish(r *replica, durable bool) {
 	for range 1 + w.rng.IntN(3) {
-		a := published{}
+		a := streamCommit{}
 		for range 1 + w.rng.IntN(4) {
 			w.sent[r]++
 			a.messages = append(a.messages, fmt.Sprintf("%s:%06d", r.name, w.sent[r]))
@@ -65,7 +65,7 @@ func (w *streamWorld) publish(r *replica, durable bool) {
 			w.t.Fatal(err)
 		}
 		a.stamp = receipt.Stamp
-		w.acts = append(w.acts, a)
+		w.commits = append(w.commits, a)
 	}
 	r.seal()
 	if durable {
@@ -76,7 +76,7 @@ func (w *streamWorld) publish(r *replica, durable bool) {
 func (w *streamWorld) crash(r *replica) {
 	r.crash()
 	v := r.core.Progress(r.wall).Vector
-	w.acts = slices.DeleteFunc(w.acts, func(a published) bool { return a.stamp.Origin == r.self && !v.Covers(a.stamp) })
+	w.commits = slices.DeleteFunc(w.commits, func(a streamCommit) bool { return a.stamp.Origin == r.self && !v.Covers(a.stamp) })
 }
 
 func (w *streamWorld) step() {
@@ -96,7 +96,7 @@ func (w *streamWorld) step() {
 		r.do(func() error {
 			stamp, err := r.core.Truncate("s", r.wall)
 			if err == nil {
-				w.acts = append(w.acts, published{stamp: stamp, truncate: true})
+				w.commits = append(w.commits, streamCommit{stamp: stamp, truncate: true})
 			}
 			return err
 		})
@@ -106,22 +106,22 @@ func (w *streamWorld) step() {
 	case n < 83:
 		w.crash(r)
 	case n < 86:
-		w.retake(r)
+		w.reinstallSnapshot(r)
 	case n < 91:
-		w.pass(r)
+		w.advanceReader(r)
 	case n < 93: // never shorter than at first, which check relies on
 		now := int64(0)
 		for _, r := range w.all {
 			now = max(now, r.wall)
 		}
-		r.keep("s", time.Duration(w.retention*(1+2*w.rng.Int64N(2)))*time.Millisecond, now)
+		r.setRetention("s", time.Duration(w.retention*(1+2*w.rng.Int64N(2)))*time.Millisecond, now)
 	default:
 		w.check(r)
 	}
 }
 
-// pass moves the reader of a replica.
-func (w *streamWorld) pass(r *replica) {
+// advanceReader moves a replica's reader close to the end of the stream.
+func (w *streamWorld) advanceReader(r *replica) {
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
 	in, _ := v.Collection("s")
@@ -137,8 +137,8 @@ func (w *streamWorld) pass(r *replica) {
 	r.sync()
 }
 
-// retake replaces a replica's state by a snapshot of another one that has all that it has.
-func (w *streamWorld) retake(r *replica) {
+// reinstallSnapshot replaces r's state with the snapshot of a random replica, if that replica has all of r's entries.
+func (w *streamWorld) reinstallSnapshot(r *replica) {
 	from := w.all[w.rng.IntN(len(w.all))]
 	if from == r {
 		return
@@ -147,26 +147,26 @@ func (w *streamWorld) retake(r *replica) {
 	if from.core.Progress(from.wall).Vector.Dominates(r.core.Progress(r.wall).Vector) {
 		r.take(from)
 		r.sync()
-		w.numbers[r] = map[clock.Stamp]uint64{}
+		w.batchNumbers[r] = map[clock.Stamp]uint64{}
 		if _, ok := w.positions[r]; ok {
 			w.positions[r] = 0
 		}
 	}
 }
 
-// check compares what a replica shows of the stream with what it has seen.
+// check compares a replica's stream with the commits that its version vector covers.
 func (w *streamWorld) check(r *replica) {
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
 	seen := r.core.Progress(r.wall).Vector
-	var cut clock.Stamp
+	var truncatedAt clock.Stamp
 	want := map[clock.Stamp][]string{}
-	for _, a := range w.acts {
+	for _, a := range w.commits {
 		if !seen.Covers(a.stamp) {
 			continue
 		}
-		if a.truncate && cut.Less(a.stamp) {
-			cut = a.stamp
+		if a.truncate && truncatedAt.Less(a.stamp) {
+			truncatedAt = a.stamp
 		}
 		if want[a.stamp] = a.messages; a.truncate {
 			delete(want, a.stamp)
@@ -174,16 +174,16 @@ func (w *streamWorld) check(r *replica) {
 	}
 	in, _ := v.Collection("s")
 	last, highest := map[string]string{}, uint64(0)
-	for _, n := range w.numbers[r] {
+	for _, n := range w.batchNumbers[r] {
 		highest = max(highest, n)
 	}
 	count := int64(0)
 	err := v.Batches(in, 0, func(b fabric.Batch) bool {
 		got := payloads(w.t, b.Data)
-		if !slices.Equal(got, want[b.Stamp]) || b.Stamp.Less(cut) {
+		if !slices.Equal(got, want[b.Stamp]) || b.Stamp.Less(truncatedAt) {
 			w.t.Errorf("%s shows %q of %s, want %q", r.name, got, b.Stamp, want[b.Stamp])
 		}
-		delete(want, b.Stamp) // a second time it is wrong
+		delete(want, b.Stamp) // so that a duplicate fails the comparison
 		for _, m := range got {
 			producer, _, _ := strings.Cut(m, ":")
 			if m <= last[producer] {
@@ -192,10 +192,10 @@ func (w *streamWorld) check(r *replica) {
 			last[producer] = m
 			count++
 		}
-		if n, known := w.numbers[r][b.Stamp]; known && n != b.Number || !known && b.Number <= highest {
+		if n, known := w.batchNumbers[r][b.Stamp]; known && n != b.Number || !known && b.Number <= highest {
 			w.t.Errorf("%s: %s has number %d, it had %d; the highest was %d", r.name, b.Stamp, b.Number, n, highest)
 		}
-		w.numbers[r][b.Stamp] = b.Number
+		w.batchNumbers[r][b.Stamp] = b.Number
 		return true
 	})
 	if err != nil {
@@ -204,10 +204,10 @@ func (w *streamWorld) check(r *replica) {
 	if n, err := v.Count("s"); n != count || err != nil {
 		w.t.Errorf("%s counts %d messages, %v; it shows %d", r.name, n, err, count)
 	}
-	passed, reads := w.positions[r]
+	passed, hasReader := w.positions[r]
 	for stamp, messages := range want {
-		age, number := r.wall-stamp.Time.Millis(), w.numbers[r][stamp]
-		if !stamp.Less(cut) && (age < w.retention || reads && age < 2*w.retention && number >= passed && number > 0) {
+		age, number := r.wall-stamp.Time.Millis(), w.batchNumbers[r][stamp]
+		if !stamp.Less(truncatedAt) && (age < w.retention || hasReader && age < 2*w.retention && number >= passed && number > 0) {
 			w.t.Errorf("%s lacks %q of %s, which is %d ms old and had number %d; the reader has passed %d", r.name, messages, stamp, age, number, passed)
 		}
 	}
@@ -236,7 +236,7 @@ func (w *streamWorld) finish() {
 			}
 		}
 	}
-	// When all is over, nothing is left but what says how far numbers have come.
+	// Long after the retention, no message is left; only the batch numbering remains.
 	for range 3 {
 		for _, r := range w.all {
 			r.wall = at + 12*w.retention
@@ -252,7 +252,7 @@ func (w *streamWorld) finish() {
 		w.check(r)
 		v := r.core.NewView(r.wall)
 		for _, name := range []string{"s", "own" + r.name} {
-			if left := shown(w.t, v, name, 0); len(left) > 0 {
+			if left := readStream(w.t, v, name, 0); len(left) > 0 {
 				w.t.Errorf("%s: in the end, %s still has %q", r.name, name, left)
 			}
 		}
@@ -262,8 +262,7 @@ func (w *streamWorld) finish() {
 	}
 }
 
-// TestLongerRetention: one replica has deleted messages when their retention is made longer, another has not. Both still agree on what is
-// compared.
+// Digests must still agree if the retention is extended after only one of two replicas has deleted the expired messages.
 func TestLongerRetention(t *testing.T) {
 	t.Parallel()
 	w := newStreamWorld(t, 1, 2, 40*time.Second)
@@ -281,7 +280,7 @@ func TestLongerRetention(t *testing.T) {
 	if counts := [2]int64{clean.count("s"), behind.count("s")}; counts[0] != 0 || counts[1] == 0 {
 		t.Fatalf("the replicas have %d messages, want none at the first", counts)
 	}
-	clean.keep("s", time.Hour, clean.wall)
+	clean.setRetention("s", time.Hour, clean.wall)
 	exchange(w.all)
 	w.publish(behind, true)
 	exchange(w.all)
@@ -291,7 +290,7 @@ func TestLongerRetention(t *testing.T) {
 	}
 }
 
-// TestMessagesConverge has each published message once at every location, in the order of its producer, until its time is over.
+// Every location has each message exactly once and in its producer's order, until the message expires.
 func TestMessagesConverge(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 30) {

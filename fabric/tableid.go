@@ -16,7 +16,7 @@ type TableID struct {
 	owner tableOwner
 }
 
-// tableOwner is what a table belongs to. An owner that is gone never returns.
+// tableOwner is the object to which a table belongs, such as a subscription. A deleted owner never comes back.
 type tableOwner struct {
 	kind byte
 	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a Core

@@ -20,9 +20,9 @@ type tableReader struct {
 
 // Reader returns a reader of a table for one goroutine. It is valid until the view is closed. What it reads is not part of a transaction's read set.
 func (ts *Tables) Reader(v *View, id TableID) state.Reader {
-	r := &tableReader{store: v.own, space: id.cellSpace(ts.core.keys)}
+	r := &tableReader{store: v.own, space: id.cellSpace(ts.core.keys)} // the view's own store snapshot
 	if v.common != nil {
-		r.store = v.common.Snapshot
+		r.store = v.common.Snapshot // or the one that it shares with other views
 	}
 	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() {
 		r.err = id.owner.goneError()

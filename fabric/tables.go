@@ -96,7 +96,7 @@ func (ts *Tables) Open(v *View, id TableID) (*state.Table, error) {
 
 // Bytes returns the size of a table as its writer committed it last, or 0 if it was never written.
 func (ts *Tables) Bytes(v *View, id TableID) (int64, error) {
-	data, found, err := v.Ground().Unnoted.Get(id.recordKey(ts.core.keys))
+	data, found, err := v.Ground().Unnoted.Get(id.recordKey(ts.core.keys)) // Unnoted reads stay out of a transaction's read set
 	if err != nil || !found {
 		return 0, err
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// cellsOf makes a write from cells of the form "key=value", or "key" for a deletion. The size that it states is their number.
+// cellsOf builds a write to a state table, the key-value state of a stream consumer. Each cell (entry) is "key=value", or "key"
+// for a deletion. The number of cells serves as the table's size in bytes.
 func cellsOf(id fabric.TableID, cells ...string) fabric.CellsWrite {
 	w := fabric.CellsWrite{Table: id, Changes: state.Changes{Bytes: int64(len(cells))}}
 	for _, text := range cells {
@@ -44,8 +45,9 @@ func wantCells(t testing.TB, core *fabric.Core, id fabric.TableID, want string) 
 	}
 }
 
-// subscribing returns the writes that declare the subscription "one" and claim its partition, and a table of it.
-func subscribing(coll *fabric.Collection) ([]fabric.Write, fabric.TableID) {
+// subscriptionWrites returns the writes that declare the subscription "one" and take ownership of its partition under the term
+// "t". It also returns the id of the partition's state table.
+func subscriptionWrites(coll *fabric.Collection) ([]fabric.Write, fabric.TableID) {
 	key := fabric.SubscriptionKey(coll, "sub")
 	return []fabric.Write{
 		fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, key, value.Object().With("id", value.String("one"))),
@@ -53,35 +55,36 @@ func subscribing(coll *fabric.Collection) ([]fabric.Write, fabric.TableID) {
 	}, fabric.SubscriptionTable(key, "one", "0")
 }
 
+// stepWith returns one processing step: a transaction that stores the partition's position together with changes of its state.
 func stepWith(cells ...fabric.CellsWrite) fabric.Transaction {
 	return fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "s", Cells: cells, Partition: &fabric.PartitionWrite{Key: fabric.PartitionKey("one", "0"), Term: "t"}}}}
 }
 
-// subscribed is two replicas with a global subscription, whose partition a owns.
-type subscribed struct {
+// subscriptionFixture holds two replicas that share a subscription. Replica a owns its partition.
+type subscriptionFixture struct {
 	a, b   *replica
 	stream *fabric.Collection
 	key    string
 	table  fabric.TableID
 }
 
-func newSubscribed(t testing.TB) *subscribed {
-	s := &subscribed{a: newReplica(t, "a", 1), b: newReplica(t, "b", 2)}
+func newSubscriptionFixture(t testing.TB) *subscriptionFixture {
+	s := &subscriptionFixture{a: newReplica(t, "a", 1), b: newReplica(t, "b", 2)}
 	s.a.found()
-	s.a.mustSchema(fabric.CreateCollection(stream("s", false), nil))
+	s.a.mustSchema(fabric.CreateCollection(streamSpec("s", false), nil))
 	s.a.mustSchema(fabric.CreateCollection(fabric.PartitionsSpec(1), nil))
 	v := s.a.core.NewView(0)
 	defer func() { _ = v.Close() }()
 	s.stream, _ = v.Collection("s")
-	writes, table := subscribing(s.stream)
+	writes, table := subscriptionWrites(s.stream)
 	s.key, s.table = writes[0].Key, table
 	s.a.must(writes...)
 	s.a.join(s.b)
 	return s
 }
 
-// settle makes all entries stable, and lets upkeep look at the tables.
-func (s *subscribed) settle() {
+// converge replicates all entries, marks them stable, and runs background maintenance.
+func (s *subscriptionFixture) converge() {
 	s.a.wall, s.b.wall = s.a.wall+2000, s.b.wall+2000
 	agree([]*replica{s.a, s.b})
 }
@@ -97,12 +100,12 @@ func (r *replica) wantCommit(t fabric.Transaction, want fabric.Code) {
 
 func TestCellsReplicateWithTheirPartition(t *testing.T) {
 	t.Parallel()
-	s, local := newSubscribed(t), fabric.LocalTable("mine")
+	s, local := newSubscriptionFixture(t), fabric.LocalTable("mine")
 	s.a.wantCommit(stepWith(cellsOf(s.table, "a=1", "b=2", "c=3", "d=4", "e="), cellsOf(local, "x=1")), "")
 	second := cellsOf(s.table, "a", "c=5")
 	second.Changes.Ranges = []state.Range{{From: []byte("b"), To: []byte("d")}}
 	s.a.wantCommit(stepWith(second), "")
-	s.settle()
+	s.converge()
 
 	refused := stepWith(cellsOf(s.table, "z=1"), cellsOf(local, "z=1"))
 	s.b.wantCommit(refused, fabric.PartitionMoved)
@@ -128,11 +131,11 @@ func TestCellsReplicateWithTheirPartition(t *testing.T) {
 
 func TestSnapshotsCarryOnlyReplicatedCells(t *testing.T) {
 	t.Parallel()
-	s := newSubscribed(t)
+	s := newSubscriptionFixture(t)
 	local, scratch := fabric.PositionTable(s.stream, "reader"), s.b.core.Streams().Tables().NewScratch()
 	s.a.wantCommit(stepWith(cellsOf(s.table, "old=1"), cellsOf(local, "a=1")), "")
 	s.b.wantCommit(fabric.Transaction{Cells: []fabric.CellsWrite{cellsOf(local, "b=1"), cellsOf(scratch, "b=2")}}, "")
-	s.settle()
+	s.converge()
 	wantCells(t, s.b.core, scratch, "b=2")
 	s.a.wantCommit(stepWith(cellsOf(s.table, "new=1", "old")), "")
 	if _, err := fabric.DestroyReplicated(s.b.db, 3); err != nil { // as a restore does
@@ -141,7 +144,7 @@ func TestSnapshotsCarryOnlyReplicatedCells(t *testing.T) {
 	s.b.open()
 	s.b.upkeep()
 	s.b.take(s.a)
-	s.settle()
+	s.converge()
 	wantCells(t, s.b.core, s.table, "new=1")
 	wantCells(t, s.b.core, local, "b=1")
 	s.b.wantCommit(fabric.Transaction{Cells: []fabric.CellsWrite{{Table: scratch}}}, fabric.Closed)
@@ -155,7 +158,7 @@ func TestSnapshotsCarryOnlyReplicatedCells(t *testing.T) {
 	}
 }
 
-// TestSnapshotChunkSample installs a chunk of version 2. It also fixes the keys that cells have in the store.
+// TestSnapshotChunkSample installs a chunk of format version 2. It also pins the storage keys of cells.
 func TestSnapshotChunkSample(t *testing.T) {
 	t.Parallel()
 	chunk, _ := hex.DecodeString("000102027363001174727308643a313a63335669036f6e653001020f767246b7870ddafaae558086ab906b0176")
@@ -180,7 +183,7 @@ func TestSnapshotChunkSample(t *testing.T) {
 func TestCellsLeaveTheLogWhenStable(t *testing.T) {
 	t.Parallel()
 	const size = 100_000
-	s := newSubscribed(t)
+	s := newSubscriptionFixture(t)
 	s.a.limits.History = fabric.HistoryLimits{AgeMs: 1 << 40, Bytes: size}
 	s.a.crash()
 	start, log := s.a.promised.At(1), layout.NewKeys(3).LogSpace(1)
@@ -189,14 +192,14 @@ func TestCellsLeaveTheLogWhenStable(t *testing.T) {
 	}
 	s.a.crash()
 	s.a.learn([]*replica{s.a, s.b})
-	if s.a.upkeep(); s.a.held(log) < 3*size {
+	if s.a.upkeep(); s.a.bytesInSpace(log) < 3*size {
 		t.Fatal("cells that a member lacks have left the log")
 	}
 	s.a.wall += 10_000
-	s.settle()
+	s.converge()
 	for _, r := range []*replica{s.a, s.b} {
-		if r.held(log) > size/10 || r.core.Counters().Trimmed > 0 {
-			t.Errorf("%s keeps %d bytes of log, and has trimmed its history %d times", r.name, r.held(log), r.core.Counters().Trimmed)
+		if r.bytesInSpace(log) > size/10 || r.core.Counters().Trimmed > 0 {
+			t.Errorf("%s keeps %d bytes of log, and has trimmed its history %d times", r.name, r.bytesInSpace(log), r.core.Counters().Trimmed)
 		}
 		if _, _, err := r.core.ReadLog(1, start, size); !errors.Is(err, fabric.ErrTrimmed) {
 			t.Errorf("%s sends entries without their cells: %v", r.name, err)
@@ -204,27 +207,27 @@ func TestCellsLeaveTheLogWhenStable(t *testing.T) {
 	}
 	s.a.crash()
 	s.a.wantCommit(stepWith(cellsOf(s.table, "k=1")), "")
-	s.settle()
+	s.converge()
 	wantCells(t, s.b.core, s.table, "k=1")
 }
 
 func TestTablesGoWithTheirSubscription(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*subscribed){
-		"removed": func(s *subscribed) {
+	for name, end := range map[string]func(*subscriptionFixture){
+		"removed": func(s *subscriptionFixture) {
 			s.a.must(fabric.NewWrite(fabric.Remove, fabric.PartitionsCollection, s.key, value.Null()))
 		},
-		"moved": func(s *subscribed) {
+		"moved": func(s *subscriptionFixture) {
 			s.a.must(write(t, fabric.Update, fabric.PartitionsCollection, s.key, `{"id":"two"}`))
 		},
-		"stream dropped beside a step": func(s *subscribed) {
+		"stream dropped beside a step": func(s *subscriptionFixture) {
 			s.b.mustSchema(fabric.DropCollection("s"))
 			s.a.wantCommit(stepWith(cellsOf(s.table, "k=1"), cellsOf(fabric.CollectionTable(s.stream, "x"), "k=1"), cellsOf(fabric.PositionTable(s.stream, "x"), "k=1")), "")
 		},
 	} {
-		s := newSubscribed(t)
+		s := newSubscriptionFixture(t)
 		writes := []fabric.CellsWrite{cellsOf(s.table, "k=1")}
-		for i := range 300 { // more than one round of upkeep looks at
+		for i := range 300 { // more tables than one maintenance round visits
 			writes = append(writes, cellsOf(fabric.LocalSubscriptionTable(s.key, "one", fmt.Sprint(i)), "k=1"))
 		}
 		s.a.wantCommit(stepWith(writes...), "")
@@ -233,16 +236,16 @@ func TestTablesGoWithTheirSubscription(t *testing.T) {
 		exchange(all)
 		s.a.wantCommit(stepWith(fabric.CellsWrite{Table: s.table}), fabric.PartitionMoved)
 		s.b.upkeep()
-		wantCells(t, s.b.core, s.table, "k=1") // the end is not known to be stable
+		wantCells(t, s.b.core, s.table, "k=1") // b does not know yet that all members have seen the subscription end
 		s.a.learn(all)
 		s.a.upkeep()
 		wantCells(t, s.a.core, s.table, "")
 		if s.a.digest(s.a.wall).Hash != s.b.digest(s.a.wall).Hash {
 			t.Errorf("%s: the digest depends on upkeep", name)
 		}
-		s.settle()
+		s.converge()
 		for _, r := range all {
-			if n := r.held(layout.NewKeys(3).Space(nil, layout.Cells)) + r.held(layout.NewKeys(3).Space(nil, layout.Tables)); n > 0 {
+			if n := r.bytesInSpace(layout.NewKeys(3).Space(nil, layout.Cells)) + r.bytesInSpace(layout.NewKeys(3).Space(nil, layout.Tables)); n > 0 {
 				t.Errorf("%s: %s keeps %d bytes", name, r.name, n)
 			}
 		}
@@ -251,7 +254,7 @@ func TestTablesGoWithTheirSubscription(t *testing.T) {
 
 func TestLocalTablesAreListedAndDropped(t *testing.T) {
 	t.Parallel()
-	s := newSubscribed(t)
+	s := newSubscriptionFixture(t)
 	ofReader, logged := fabric.PositionTable(s.stream, "reader"), s.a.logBytes()
 	position := fabric.PositionWrite{Stream: "s", Name: "reader", Data: []byte("p"), Cells: []fabric.CellsWrite{cellsOf(ofReader, "k=1")}}
 	for _, name := range []string{"p1", "p2", "p3", "q"} {
@@ -261,7 +264,7 @@ func TestLocalTablesAreListedAndDropped(t *testing.T) {
 	replaced := cellsOf(fabric.LocalTable("p1"), "n=1")
 	replaced.Drop = true
 	s.a.wantCommit(fabric.Transaction{Cells: []fabric.CellsWrite{replaced, {Table: fabric.LocalTable("p2"), Drop: true}}}, "")
-	s.a.pass("s", "reader", 0, nil)
+	s.a.storePosition("s", "reader", 0, nil)
 	wantCells(t, s.a.core, ofReader, "")
 	wantCells(t, s.a.core, replaced.Table, "n=1")
 	v := s.a.core.NewView(0)
@@ -276,7 +279,7 @@ func TestLocalTablesAreListedAndDropped(t *testing.T) {
 // TestBadCellsOfAnotherLocationChangeNothing puts valid cells before a change that must be refused.
 func TestBadCellsOfAnotherLocationChangeNothing(t *testing.T) {
 	t.Parallel()
-	s := newSubscribed(t)
+	s := newSubscriptionFixture(t)
 	p, err := s.a.core.Prepare(stepWith(cellsOf(s.table, "k=1")), s.a.wall)
 	if err != nil {
 		t.Fatal(err)

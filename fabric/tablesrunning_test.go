@@ -30,29 +30,29 @@ func noError(t testing.TB, err error) {
 	}
 }
 
-func pebbleFor(t testing.TB, dir string, o pebble.Options) *pebble.DB {
+func openPebble(t testing.TB, dir string, o pebble.Options) *pebble.DB {
 	db, err := pebble.Open(dir, o)
 	noError(t, err)
 	t.Cleanup(func() { noError(t, db.Close()) }) // it fails if an iterator is left open
 	return db
 }
 
-// runOn opens the fabric of a store, or creates one. The caller closes it.
-func runOn(t testing.TB, db kv.DB, lowest func() uint32) *fabric.Fabric {
-	f, err := fabric.Open(fabric.Config{Name: "f", DB: db, Env: env.Real(), Options: fabric.Options{Number: 3}, Feature: lowest})
+// openOrCreateFabric opens the fabric of a store, or creates one. The caller closes it.
+func openOrCreateFabric(t testing.TB, db kv.DB, lowestLevel func() uint32) *fabric.Fabric {
+	f, err := fabric.Open(fabric.Config{Name: "f", DB: db, Env: env.Real(), Options: fabric.Options{Number: 3}, Feature: lowestLevel})
 	noError(t, err)
 	noError(t, f.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
 	return f
 }
 
 func prepareSubscriptions(t testing.TB, f *fabric.Fabric) {
-	_, err := f.CreateCollection(t.Context(), stream("s", false), nil)
+	_, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
 	noError(t, errors.Join(err, reserved.Ensure(t.Context(), f, reserved.Slices)))
 }
 
 func subscribeAt(t testing.TB, f *fabric.Fabric) fabric.TableID {
 	coll, _ := f.Collection("s")
-	writes, id := subscribing(coll)
+	writes, id := subscriptionWrites(coll)
 	commitAt(t, f, fabric.Transaction{Writes: writes})
 	return id
 }
@@ -64,13 +64,15 @@ func commitAt(t testing.TB, f *fabric.Fabric, tx fabric.Transaction) clock.Stamp
 	return receipt.Stamp
 }
 
+// Cells, the entries of a stream consumer's state table, can be replicated only once all members support them. The fabric
+// remembers that across restarts.
 func TestCellsWaitForAllMembersOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var lowest atomic.Uint32
 		lowest.Store(feature.Cells - 1)
 		db := memory.New(memory.Options{})
-		f := runOn(t, db, lowest.Load)
+		f := openOrCreateFabric(t, db, lowest.Load)
 		prepareSubscriptions(t, f)
 		step := stepWith(cellsOf(subscribeAt(t, f), "k=1"))
 		commitAt(t, f, stepWith(cellsOf(fabric.LocalTable("x"), "k=1")))
@@ -82,8 +84,8 @@ func TestCellsWaitForAllMembersOnce(t *testing.T) {
 		time.Sleep(time.Hour)
 		noError(t, f.Close())
 
-		lowest.Store(0) // no member is heard after the restart
-		f = runOn(t, db, lowest.Load)
+		lowest.Store(0) // the members' levels are unknown after the restart
+		f = openOrCreateFabric(t, db, lowest.Load)
 		defer func() { _ = f.Close() }()
 		if commitAt(t, f, step); f.JoinLevel() != feature.Cells {
 			t.Errorf("joining needs level %d", f.JoinLevel())
@@ -93,7 +95,7 @@ func TestCellsWaitForAllMembersOnce(t *testing.T) {
 
 func TestCellsInInteractiveTransactions(t *testing.T) {
 	t.Parallel()
-	f, local := runOn(t, memory.New(memory.Options{}), nil), fabric.LocalTable("x")
+	f, local := openOrCreateFabric(t, memory.New(memory.Options{}), nil), fabric.LocalTable("x")
 	defer func() { _ = f.Close() }()
 	prepareSubscriptions(t, f)
 	shared, tables := subscribeAt(t, f), f.Streams().Tables()
@@ -115,16 +117,17 @@ func TestCellsInInteractiveTransactions(t *testing.T) {
 	wantCells(t, f.Core(), shared, "k=2")
 }
 
-// A step that only fires timers leaves its position as it is. Its rows must not be salvaged, since the heir fires the timers again.
+// A processing step that only fires timers does not move its position. Its rows must still not be salvaged after an eviction,
+// because the partition's next owner fires the timers again.
 func TestStepsWithCellsAreNotSalvaged(t *testing.T) {
 	t.Parallel()
-	w := newEnded(t)
-	w.both(func(f *fabric.Fabric) { prepareSubscriptions(t, f) })
-	step := stepWith(cellsOf(subscribeAt(t, w.old), "timer"))
-	step.Writes = w.writes(`insert result {"x":1}`)
-	last := commitAt(t, w.old, stepWith())
-	commitAt(t, w.old, step)
-	if outcomes := w.redo(last.Time); len(outcomes) != 1 || outcomes[0] != fabric.RecommitSkipped {
+	w := newSalvageFixture(t)
+	w.onBoth(func(f *fabric.Fabric) { prepareSubscriptions(t, f) })
+	step := stepWith(cellsOf(subscribeAt(t, w.evicted), "timer"))
+	step.Writes = w.parseWrites(`insert result {"x":1}`)
+	last := commitAt(t, w.evicted, stepWith())
+	commitAt(t, w.evicted, step)
+	if outcomes := w.recommitAfter(last.Time); len(outcomes) != 1 || outcomes[0] != fabric.RecommitSkipped {
 		t.Errorf("the outcomes are %v", outcomes)
 	}
 }
@@ -156,12 +159,12 @@ func randomReads(r state.Reader, rng *rand.Rand, depth int) string {
 	return fmt.Sprint(text, err)
 }
 
-// TestTableReaderAgreesWithMemory ends with a backup, in which the cells are in sorted files.
+// TestTableReaderAgreesWithMemory compares random reads with an in-memory model. It repeats that on a backup, where the cells are in sorted files.
 func TestTableReaderAgreesWithMemory(t *testing.T) {
 	t.Parallel()
 	options, rng := pebble.Options{FS: disk.Memory()}, rand.New(rand.NewPCG(1, 2))
-	db := pebbleFor(t, "store", options)
-	f := runOn(t, db, nil)
+	db := openPebble(t, "store", options)
+	f := openOrCreateFabric(t, db, nil)
 	defer func() { _ = f.Close() }()
 	prepareSubscriptions(t, f)
 	ids, models := []fabric.TableID{subscribeAt(t, f), fabric.LocalTable("x"), fabric.LocalTable("y")}, make([]state.Memory, 3)
@@ -189,7 +192,7 @@ func TestTableReaderAgreesWithMemory(t *testing.T) {
 		compare(f, step%3)
 	}
 	noError(t, db.Checkpoint("backup"))
-	restored := runOn(t, pebbleFor(t, "backup", options), nil)
+	restored := openOrCreateFabric(t, openPebble(t, "backup", options), nil)
 	defer func() { _ = restored.Close() }()
 	for i := range 30 {
 		compare(restored, i%3)
@@ -207,15 +210,15 @@ func benchmarkCells(rng *rand.Rand) (changes state.Changes) {
 // BenchmarkCellsApplied measures the location that receives steps: decoding, a sync for each step, stripping of the log, and compaction.
 // Use -benchtime 1000x, so that memtables fill.
 func BenchmarkCellsApplied(b *testing.B) {
-	s, rng := newSubscribed(b), rand.New(rand.NewPCG(1, 2))
+	s, rng := newSubscriptionFixture(b), rand.New(rand.NewPCG(1, 2))
 	cache := pebble.NewShared(256<<20, 1000)
 	b.Cleanup(cache.Close)
-	db, snapshot := pebbleFor(b, b.TempDir(), pebble.Options{Shared: cache, MemtableBytes: 64 << 20}), s.a.snapshot("b")
+	db, snapshot := openPebble(b, b.TempDir(), pebble.Options{Shared: cache, MemtableBytes: 64 << 20}), s.a.snapshot("b")
 	chunk, last, err := snapshot.Chunk(0)
 	noError(b, err)
 	_, err = fabric.Install(db, 3, fabric.SnapshotMark{ID: "b"}, chunk, last, snapshot.Vector(), s.b.self)
 	noError(b, err)
-	f := runOn(b, db, nil)
+	f := openOrCreateFabric(b, db, nil)
 	defer func() { _ = f.Close() }()
 	batches, cells, logged, at := make([][]byte, b.N), 0, 0, snapshot.Vector().At(1)
 	for i := range batches {

@@ -24,7 +24,8 @@ type tableSweep struct {
 // upkeep does a bounded round of garbage collection in the open group commit, and reports whether more is waiting.
 func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	c := ts.core
-	// The round reads the store, which must show all that is sequenced. A fabric that awaits a snapshot has local tables, but not yet their owners.
+	// The round reads the store, so it waits while the open group has added or truncated log entries. A fabric that awaits a
+	// snapshot (Self is 0) has local tables, but not yet their owners.
 	if len(c.openLog) > 0 || c.cut || c.Self() == 0 {
 		return false, nil
 	}
@@ -57,7 +58,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		if err != nil {
 			return false, corrupt(queued, err)
 		}
-		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) {
+		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) { // stops at the first entry that some member lacks
 			ts.unstripped = queued
 			break
 		}
@@ -76,7 +77,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		}
 		work.Puts = append(work.Puts, sequencer.Put{Key: key, Value: record, Guard: guard(key)})
 	}
-	return more, c.quietly(&work)
+	return more, c.quietly(&work) // commits without a log entry
 }
 
 // deleteOwnerless examines a bounded number of tables, and deletes those whose owner is permanently removed.

@@ -84,7 +84,7 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 			return err
 		}
 		p.Body, p.Strippable = codec.AppendChange(p.Body, codec.Change{Kind: codec.Cells, Data: data}), true
-		p.Writers, p.ShortLived = append(p.Writers, &tableChange{ts, w.Table, change}), p.ShortLived+len(data)
+		p.Writers, p.ShortLived = append(p.Writers, &tableChange{ts, w.Table, change}), p.ShortLived+len(data) // ShortLived counts the bytes that are later stripped from the log
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (ts *Tables) deletion(id TableID) *tableChange {
 	return &tableChange{ts, id, codec.CellsChange{CellsHead: codec.CellsHead{Ranges: []codec.CellRange{{}}}}}
 }
 
-// merge adds the cells of another location's entry. It applies them even if their owner is gone here; upkeep then deletes them.
+// merge applies the cells of another location's log entry, even if their table's owner is gone here. Background maintenance then deletes them.
 func (ts *Tables) merge(out *sequencer.Prepared, data []byte) error {
 	change, err := codec.DecodeCells(data)
 	if err != nil {
@@ -184,7 +184,8 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 	}
 }
 
-// queueForStripping queues a log entry with cells for stripping. Such an entry also proves that every member has feature.Cells.
+// queueForStripping queues a log entry, so that its cells are removed from the log once every member has it. Such an entry also
+// proves that every member has feature.Cells.
 func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// taggedBatch has one message for each letter, with the letter as its key. The tag of a capital repeats it, and the other messages have none.
+// taggedBatch returns a batch with one message per letter, keyed by that letter. A tag is fixed-size metadata of a message,
+// stored in the batch's producer name. Only capitals get a tag, which repeats the letter.
 func taggedBatch(letters string) []byte {
 	var name, data []byte
 	for i, letter := range strings.Split(letters, "") {
@@ -48,13 +49,13 @@ func TestCompactionKeepsTags(t *testing.T) {
 	w := &compactWorld{t: t, all: []*replica{a}, retention: 60_000}
 	a.found()
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Minute}}, nil))
-	a.compact("s", true)
+	a.setCompaction("s", true)
 	if _, err := a.try(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: taggedBatch("AbAcDe")}}}); err != nil {
 		t.Fatal(err)
 	}
 	a.seal()
 	a.sync()
-	w.settle()
+	w.expireAll()
 	if left := a.keyedMessages("s"); len(left) != 5 {
 		t.Fatalf("compaction has left %+v", left)
 	}

@@ -11,42 +11,42 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// stepping counts the records of documents that readers of snapshots pass.
-type stepping struct {
+// scanCountingDB counts the records with "truncated" in their key that snapshot iterators visit.
+type scanCountingDB struct {
 	kv.DB
-	steps atomic.Int64
+	scanned atomic.Int64
 }
 
-type steppingSnapshot struct {
+type scanCountingSnapshot struct {
 	kv.Snapshot
-	of *stepping
+	db *scanCountingDB
 }
 
-type steppingIterator struct {
+type scanCountingIterator struct {
 	kv.Iterator
-	of *stepping
+	db *scanCountingDB
 }
 
-func (s *stepping) Snapshot() kv.Snapshot { return steppingSnapshot{s.DB.Snapshot(), s} }
+func (s *scanCountingDB) Snapshot() kv.Snapshot { return scanCountingSnapshot{s.DB.Snapshot(), s} }
 
-func (s steppingSnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
+func (s scanCountingSnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
 	it, err := s.Snapshot.Scan(lower, upper)
-	return steppingIterator{it, s.of}, err
+	return scanCountingIterator{it, s.db}, err
 }
 
-func (i steppingIterator) Next() bool {
+func (i scanCountingIterator) Next() bool {
 	more := i.Iterator.Next()
 	if more && strings.Contains(string(i.Key()), "truncated") {
-		i.of.steps.Add(1)
+		i.db.scanned.Add(1)
 	}
 	return more
 }
 
-// TestTruncationGoesOn: a truncation in many transactions does not pass what it has removed each time.
+// Each transaction of a long truncation resumes where the previous one ended, without rescanning removed documents.
 func TestTruncationGoesOn(t *testing.T) {
 	t.Parallel()
 	const documents = 100
-	db := &stepping{DB: memory.New(memory.Options{})}
+	db := &scanCountingDB{DB: memory.New(memory.Options{})}
 	f := openOn(t, db, fabric.Limits{BatchBytes: 2000})
 	if _, err := f.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "docs", Type: 2, Events: true}, nil); err != nil {
 		t.Fatal(err)
@@ -54,11 +54,11 @@ func TestTruncationGoesOn(t *testing.T) {
 	for i := range documents {
 		commit(t, f, write(t, fabric.Insert, "docs", fmt.Sprint("truncated", i), `{"v":"`+strings.Repeat("x", 300)+`"}`))
 	}
-	db.steps.Store(0)
+	db.scanned.Store(0)
 	if err := f.Truncate(t.Context(), "docs"); err != nil {
 		t.Fatal(err)
 	}
-	if n := db.steps.Load(); n < documents || n > 3*documents {
+	if n := db.scanned.Load(); n < documents || n > 3*documents {
 		t.Errorf("the truncation has read %d records, there are %d documents", n, documents)
 	}
 	v := f.View()

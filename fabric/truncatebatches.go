@@ -59,7 +59,7 @@ func (t *truncation) removeAll(ctx context.Context) error {
 func (t *truncation) writeAll(ctx context.Context, op WriteOp, doc value.Value) (written int, err error) {
 	for after := ""; ; {
 		if ctx.Err() != nil {
-			return written, timedOut(ctx, "it was not begun")
+			return written, timedOut(ctx, "the batch was not started")
 		}
 		core := t.pipeline.core.Load()
 		v := core.NewView(t.pipeline.wall())

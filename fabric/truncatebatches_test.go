@@ -29,19 +29,19 @@ func TestLargeCollectionIsTruncatedInBatches(t *testing.T) {
 	}
 }
 
-// TestStoppedTruncationSaysHowFarItCame: the home of the last document is cut off.
+// A truncation that cannot reach the owning location (home) of the last document reports how many it has removed.
 func TestStoppedTruncationSaysHowFarItCame(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		var writes []fabric.Write
 		for i := range 500 {
 			writes = append(writes, write(t, fabric.Insert, "c", fmt.Sprint(i), `{}`))
 		}
 		commit(t, all[0].Fabric, writes...)
-		took(t, all[1], write(t, fabric.Insert, "c", "last", `{}`))
+		timedCommit(t, all[1], write(t, fabric.Insert, "c", "last", `{}`))
 		time.Sleep(time.Second)
-		all[1].cut.Store(true)
+		all[1].partitioned.Store(true)
 		if err := all[0].Truncate(t.Context(), "c"); fabric.CodeOf(err) != fabric.HomeUnreachable || !strings.Contains(err.Error(), "stopped after 500 documents") {
 			t.Error(err)
 		}

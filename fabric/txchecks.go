@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// txChecks is the state of the immediate checks of a transaction.
+// txChecks is the state of a transaction's immediate constraint checks, which run at each write instead of at the commit.
 type txChecks struct {
 	immediate bool
 	only      *Refusals // selects the writes that fail at once; nil for all
@@ -30,7 +30,7 @@ func (t *Tx) CheckEachWrite() { t.checks.immediate = true }
 // The error is RightsUnreachable when a location does not answer.
 func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	s := t.checks.outOfBounds
-	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil {
+	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil { // without Fresh, no other location writes
 		return nil
 	}
 	refused := &Prepared{needs: ownershipNeeds{shortages: []escrowShortage{*s}}}

@@ -75,7 +75,7 @@ func (t *Tx) Confirm(ctx context.Context, turn rows.Turn) error {
 	if err != nil {
 		return err
 	}
-	return t.fabric.Settle(ctx, t.view.Number())
+	return t.fabric.Settle(ctx, t.view.Number()) // waits until what was read is durable
 }
 
 // ConfirmRecent is Confirm for a transaction that continues. It covers the writes that were refused or skipped since the last
@@ -94,7 +94,7 @@ func (t *Tx) ConfirmRecent(ctx context.Context, turn rows.Turn, reads bool) erro
 
 // confirm acquires the homes of the targets and compares their documents with the snapshot. It writes no document.
 func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, reads bool) error {
-	if t.over || len(targets) == 0 && !reads {
+	if t.over || len(targets) == 0 && !reads { // over: the transaction has ended
 		return nil
 	}
 	scanned := targetSet(t.view, targets)
@@ -114,7 +114,7 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		if err == nil && !c.p.Lacks() {
 			err = c.releaseResources()
 		}
-		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned
+		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned // the commit validates the read set, and makes no log entry if it writes nothing
 		return c.p, err
 	})
 	return err

@@ -18,7 +18,7 @@ func (e *txEnding) requireReadHomes(c constraintCheck) error {
 	if !e.tx.options.Strong {
 		return nil
 	}
-	for _, coll := range c.p.schema.WithUpkeep() {
+	for _, coll := range c.p.schema.WithUpkeep() { // this list includes every collection with constraints
 		if !coll.Promises.Strong() || !e.touched(coll) {
 			continue
 		}
@@ -60,8 +60,8 @@ func (e *txEnding) keysRead(coll *schema.Collection) (keys []string, byKey bool)
 	return keys, !e.tx.counted[coll.Number]
 }
 
-// HomeMoved reports whether the single home of a collection reached its current location by an entry that known does not cover.
-// The home may have been there before, but then another location has written in between.
+// HomeMoved reports whether the home of a whole collection was last transferred by a log entry that the version vector known
+// does not cover. The home may have returned to where it was, but then another location has written in between.
 func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, error) {
 	c := ps.core
 	state := c.state.Load()

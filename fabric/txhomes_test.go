@@ -13,24 +13,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rota is a fabric at three places with two strong collections, one doctor in each.
-func rota(t *testing.T) []*place {
+// startWithStrongCollections starts three locations with the strong collections c1 and c2, each with one document. Only one
+// location at a time, the home, may write strong data.
+func startWithStrongCollections(t *testing.T) []*testLocation {
 	t.Helper()
-	all := together(t, strong(schema.HomeCollection), "fra", "syd", "tok")
+	all := startLocations(t, strongPromises(schema.HomeCollection), "fra", "syd", "tok")
 	for _, name := range []string{"c1", "c2"} {
 		promises := schema.Promises{Owner: 1, Home: schema.HomeCollection}
 		spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Extra: map[string]string{schema.ExtraPromises: promises.Text()}}
 		if _, err := all[0].CreateCollection(t.Context(), spec, nil); err != nil {
 			t.Fatal(err)
 		}
-		took(t, all[0], fabric.NewWrite(fabric.Insert, name, "k", parse(t, `{"n":0}`)))
+		timedCommit(t, all[0], fabric.NewWrite(fabric.Insert, name, "k", parse(t, `{"n":0}`)))
 	}
 	time.Sleep(time.Second)
 	return all
 }
 
-// number reads what a transaction sees in a document, by key or among all of the collection.
-func number(t *testing.T, tx *fabric.Tx, collection string, scan bool) (n int) {
+// readNumber reads the field n of a collection's document in tx, by a scan or by key.
+func readNumber(t *testing.T, tx *fabric.Tx, collection string, scan bool) (n int) {
 	t.Helper()
 	found, err := true, error(nil)
 	visit := func(d fabric.Document) bool {
@@ -50,22 +51,22 @@ func number(t *testing.T, tx *fabric.Tx, collection string, scan bool) (n int) {
 	return n
 }
 
-// TestStrongTransactionsSeeEachOther: two places read c1 and c2, and write a number above both, the one to c1, the other to c2.
-// Had neither seen the other, both would write the same number.
+// Strong transactions prevent write skew. Two locations each read c1 and c2, and write the maximum plus one, one to c1 and the
+// other to c2. No number may be written twice.
 func TestStrongTransactionsSeeEachOther(t *testing.T) {
 	t.Parallel()
 	for _, scan := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			all := rota(t)
-			const each = 10
+			all := startWithStrongCollections(t)
+			const perLocation = 10
 			var work sync.WaitGroup
 			var mu sync.Mutex
 			written := map[int]int{}
 			for i, p := range all[1:] {
 				work.Go(func() {
-					for range each {
-						time.Sleep(oneWay / 2)
-						n, err := raise(t, p, fmt.Sprint("c", 1+i), scan)
+					for range perLocation {
+						time.Sleep(oneWayDelay / 2)
+						n, err := writeMaxPlusOne(t, p, fmt.Sprint("c", 1+i), scan)
 						if err != nil {
 							t.Errorf("%s: %v", p.name, err)
 							return
@@ -86,15 +87,15 @@ func TestStrongTransactionsSeeEachOther(t *testing.T) {
 	}
 }
 
-// raise writes one more than there is in both collections, at the level strong, until no other transaction comes between.
-func raise(t *testing.T, p *place, to string, scan bool) (int, error) {
+// writeMaxPlusOne writes max(c1, c2) + 1 to a collection in a strong transaction, and retries on conflicts.
+func writeMaxPlusOne(t *testing.T, p *testLocation, to string, scan bool) (int, error) {
 	t.Helper()
 	tx, err := p.Begin(fabric.TxOptions{Strong: true})
 	for tries := 1; ; tries++ {
 		if err != nil {
 			return 0, err
 		}
-		n := max(number(t, tx, "c1", scan), number(t, tx, "c2", scan)) + 1
+		n := max(readNumber(t, tx, "c1", scan), readNumber(t, tx, "c2", scan)) + 1
 		if _, err := tx.Write(fabric.NewWrite(fabric.Update, to, "k", parse(t, fmt.Sprintf(`{"n":%d}`, n)))); err != nil {
 			return 0, err
 		}
@@ -112,15 +113,15 @@ func raise(t *testing.T, p *place, to string, scan bool) (int, error) {
 	}
 }
 
-// TestStrongTransactionsOwnWhatTheyHaveRead: where each document has a home of its own, those that were read come along. Stretches
-// of documents have no home that could come.
+// With a home per document, a strong transaction also acquires the documents that it has only read. A scan is refused, because
+// a key range has no owner.
 func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
 		for _, key := range []string{"k", "other"} {
-			took(t, fra, fabric.NewWrite(fabric.Insert, "c", key, parse(t, `{"n":0}`)))
+			timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", key, parse(t, `{"n":0}`)))
 		}
 		time.Sleep(time.Second)
 		for _, scan := range []bool{true, false} {
@@ -128,7 +129,7 @@ func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			number(t, tx, "c", scan)
+			readNumber(t, tx, "c", scan)
 			if _, err := tx.Write(fabric.NewWrite(fabric.Insert, "c", "new", parse(t, `{}`))); err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +138,7 @@ func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 				t.Errorf("scan %v: %v", scan, err)
 			}
 		}
-		for key, want := range map[string]*place{"k": syd, "new": syd, "other": fra} {
+		for key, want := range map[string]*testLocation{"k": syd, "new": syd, "other": fra} {
 			if home, err := syd.Promises().Home("c", key); home != want.self || err != nil {
 				t.Errorf("the home of %s is %v, %v, want %s", key, home, err, want.name)
 			}
@@ -145,18 +146,18 @@ func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 	})
 }
 
-// TestMessagesGoWithWhatIsOwnedElsewhere: a transaction publishes, and writes a document whose home has to come first. The others can read its log.
+// A transaction that must first acquire the ownership of a document still publishes its messages once, and they replicate.
 func TestMessagesGoWithWhatIsOwnedElsewhere(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := together(t, strong(schema.HomeDocument), "fra", "syd")
+		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
 		fra, syd := all[0], all[1]
-		if _, err := fra.CreateCollection(t.Context(), stream("s", false), nil); err != nil {
+		if _, err := fra.CreateCollection(t.Context(), streamSpec("s", false), nil); err != nil {
 			t.Fatal(err)
 		}
-		took(t, fra, fabric.NewWrite(fabric.Insert, "c", "k", parse(t, `{"n":0}`)))
+		timedCommit(t, fra, fabric.NewWrite(fabric.Insert, "c", "k", parse(t, `{"n":0}`)))
 		time.Sleep(time.Second)
-		for n, p := range []*place{syd, fra, syd} {
+		for n, p := range []*testLocation{syd, fra, syd} {
 			_, err := p.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Replace, "c", "k", parse(t, fmt.Sprintf(`{"n":%d}`, n+1)))},
 				Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batchOf(fmt.Sprint(n))}}})
 			if err != nil {
@@ -175,25 +176,24 @@ func TestMessagesGoWithWhatIsOwnedElsewhere(t *testing.T) {
 	})
 }
 
-// TestEventsGoWithWhatIsOwnedElsewhere: documents publish their changes, and their homes and unique values have to come first. The others can
-// read the log, and have each change once.
+// A write that must first acquire a document or a unique value still publishes its change event once, and it replicates.
 func TestEventsGoWithWhatIsOwnedElsewhere(t *testing.T) {
 	t.Parallel()
-	for name, promises := range map[string]schema.Promises{"home": strong(schema.HomeDocument), "unique": {Unique: [][]string{{"email"}}}} {
+	for name, promises := range map[string]schema.Promises{"home": strongPromises(schema.HomeDocument), "unique": {Unique: [][]string{{"email"}}}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				all := together(t, promises, "fra", "syd")
+				all := startLocations(t, promises, "fra", "syd")
 				fra, syd := all[0], all[1]
 				if err := fra.SchemaUpdate(t.Context(), fabric.SetProperties("c", fabric.Properties{Events: new(true), WallMs: time.Now().UnixMilli()})); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Second)
-				for n, p := range []*place{fra, syd, fra, syd} {
-					took(t, p, fabric.NewWrite(fabric.Upsert, "c", "k", parse(t, fmt.Sprintf(`{"email":"%d"}`, n%2))))
+				for n, p := range []*testLocation{fra, syd, fra, syd} {
+					timedCommit(t, p, fabric.NewWrite(fabric.Upsert, "c", "k", parse(t, fmt.Sprintf(`{"email":"%d"}`, n%2))))
 					time.Sleep(time.Second)
 				}
-				took(t, fra, fabric.NewWrite(fabric.Remove, "c", "k", value.Value{}))
+				timedCommit(t, fra, fabric.NewWrite(fabric.Remove, "c", "k", value.Value{}))
 				time.Sleep(time.Second)
 				want := []string{`insert k  -> {"email":"0"}`, `update k {"email":"0"} -> {"email":"1"}`, `update k {"email":"1"} -> {"email":"0"}`,
 					`update k {"email":"0"} -> {"email":"1"}`, `remove k {"email":"1"} -> `}

@@ -23,7 +23,7 @@ type publication struct {
 	stream   *schema.Collection
 	messages int
 	data     []byte // without the head of a batch
-	producer []byte // the result of messages.AppendTags, stored as the batch's producer name
+	producer []byte // the messages' tags (per-message metadata), stored as the batch's producer name
 	causes   causeRuns
 }
 
@@ -46,8 +46,8 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	case t.streams.messages+count > t.core.limits.Writes:
 		return failure(TooLarge, "the transaction publishes more than %d messages: publish them in parts", t.core.limits.Writes).in(stream, "")
 	case t.Bytes()+len(batch) > t.limit:
-		return failure(TooLarge, "the transaction takes more than the %d bytes that it may", t.limit)
-	case bytes.Contains(batch, []byte(t.marker)):
+		return failure(TooLarge, "the transaction exceeds its limit of %d bytes", t.limit)
+	case bytes.Contains(batch, []byte(t.marker)): // marker is the placeholder in an uncommitted _rev
 		return failure(BadDocument, "the message holds the _rev of a document that this transaction writes: it is not known before the commit, so it cannot be published").in(stream, "")
 	}
 	to := t.publication(coll)
@@ -59,7 +59,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	to.causes = to.causes.add(to.messages, t.cause)
 	to.messages += count
 	t.streams.messages += count
-	t.kept += len(batch)
+	t.kept += len(batch) // counts against the transaction's size limit
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (t *Tx) CheckWrites() error {
 		if _, err := t.record(d); err != nil { // it finds the counters that leave their bounds
 			return err
 		}
-		if err := checkWrite(t, d, t.present(d)); err != nil {
+		if err := checkWrite(t, d, t.present(d)); err != nil { // present returns the document as it was when the transaction began
 			return err
 		}
 	}

@@ -12,15 +12,15 @@ type Savepoint struct {
 	tx        *Tx
 	changes   overlay.Version
 	documents map[*writing]savedDocument // the earlier state of the documents written since the savepoint
-	added     map[uint32]int64           // Tx.added
+	added     map[uint32]int64           // Tx.added: the change in the number of documents, by collection
 	streams   txStreams
 	points    int // len(Tx.points)
-	kept      int // Tx.kept
+	kept      int // Tx.kept: the bytes of content that the transaction holds
 }
 
 type savedDocument struct {
 	content writing
-	written *inTx
+	written *inTx // the transaction's own view of the document; nil if it had not written it
 }
 
 // Savepoint records the state of a transaction. The caller ends it with Release.
@@ -30,7 +30,7 @@ func (t *Tx) Savepoint() *Savepoint {
 	return t.savepoint
 }
 
-// save keeps a document before its first change. It does nothing without a savepoint.
+// save records the state of a document before its first change. It does nothing without a savepoint.
 func (s *Savepoint) save(d *writing) {
 	if s == nil {
 		return

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// expiringUnique makes a local collection in which one document with the value 1 has just expired, and is still stored.
-func expiringUnique(t *testing.T, r *replica, indexed bool) {
+// storeExpiredDocument creates a local collection whose only document, with u = 1, has just expired but is still stored. If
+// indexed is set, u has a unique index.
+func storeExpiredDocument(t *testing.T, r *replica, indexed bool) {
 	t.Helper()
 	r.found()
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2, Local: true, Expires: true}, nil))
@@ -30,7 +31,8 @@ func expiringUnique(t *testing.T, r *replica, indexed bool) {
 	r.renew()
 }
 
-func (r *replica) holds(key string) {
+// expectUniqueHolder checks that the unique index maps the value 1 to key alone.
+func (r *replica) expectUniqueHolder(key string) {
 	r.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
@@ -44,32 +46,32 @@ func TestTheValueOfWhatHasExpiredIsFree(t *testing.T) {
 	t.Parallel()
 	for _, reported := range []bool{false, true} {
 		r := newReplica(t, "one", 1)
-		expiringUnique(t, r, true)
+		storeExpiredDocument(t, r, true)
 		if reported {
 			r.upkeep()
 		}
 		r.must(write(t, fabric.Insert, "c", "new", `{"u":1}`))
-		r.holds("new")
+		r.expectUniqueHolder("new")
 		if _, err := r.try(fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "c", "third", `{"u":1}`)}}); fabric.CodeOf(err) != fabric.UniqueViolated {
 			t.Fatalf("the value of the new one: %v", err)
 		}
-		for range 3 { // what has expired is deleted, and takes nothing along
+		for range 3 { // deleting the expired document must keep the new one's index entry
 			r.wall += 60_000
 			r.renew()
-			r.alone()
+			r.alone() // marks all writes stable and runs background maintenance
 		}
-		r.holds("new")
+		r.expectUniqueHolder("new")
 		r.must(write(t, fabric.Insert, "c", "old", `{"u":2}`))
-		r.holds("new")
+		r.expectUniqueHolder("new")
 		r.digest(r.wall)
 	}
 }
 
-// TestTheValueOfWhatHasExpiredIsFreeInATransaction takes the value, gives the expired key another one, and looks.
+// One interactive transaction reuses the expired document's unique value, and reinserts its key with another value.
 func TestTheValueOfWhatHasExpiredIsFreeInATransaction(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
-	expiringUnique(t, r, true)
+	storeExpiredDocument(t, r, true)
 	tx := r.core.BeginTx(r.wall, fabric.TxOptions{})
 	for _, w := range []fabric.Write{write(t, fabric.Insert, "c", "new", `{"u":1}`), write(t, fabric.Insert, "c", "old", `{"u":2}`)} {
 		if _, err := tx.Write(w); err != nil {
@@ -87,16 +89,16 @@ func TestTheValueOfWhatHasExpiredIsFreeInATransaction(t *testing.T) {
 	if err := tx.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	r.holds("new")
+	r.expectUniqueHolder("new")
 	r.digest(r.wall)
 }
 
-// TestAUniqueIndexOverWhatHasExpired makes the index while an expired document has the value of a living one.
+// A unique index can be created while an expired document has the same value as a live one.
 func TestAUniqueIndexOverWhatHasExpired(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
-	expiringUnique(t, r, false)
-	r.must(write(t, fabric.Insert, "c", "a-new", `{"u":1}`)) // its key comes first, so that the other one is filled in last
+	storeExpiredDocument(t, r, false)
+	r.must(write(t, fabric.Insert, "c", "a-new", `{"u":1}`)) // sorts first, so the expired document is indexed last
 	spec := fabric.IndexSpec{Name: "u", Type: "persistent", Fields: []string{"u"}, Unique: true, Sparse: true}
 	if err := r.core.CheckUnique("c", spec, r.wall); err != nil {
 		t.Fatal(err)
@@ -104,12 +106,12 @@ func TestAUniqueIndexOverWhatHasExpired(t *testing.T) {
 	var x fabric.Index
 	r.mustSchema(fabric.CreateIndex("c", spec, &x))
 	r.upkeep()
-	r.holds("a-new")
+	r.expectUniqueHolder("a-new")
 	for range 3 {
 		r.wall += 60_000
 		r.renew()
 		r.alone()
 	}
-	r.holds("a-new")
+	r.expectUniqueHolder("a-new")
 	r.digest(r.wall)
 }

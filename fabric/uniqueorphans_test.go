@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// TestUniqueKeysRefuseOrphans: a document that a removal has hidden may come back, when another one has its unique values. So
-// no collection declares both, at once or one after the other.
+// With onConflict child, the concurrent removal of a parent hides its children (orphans). An orphan could reappear after
+// another document has taken its unique values, so a collection cannot combine that rule with unique keys, in either order.
 func TestUniqueKeysRefuseOrphans(t *testing.T) {
 	t.Parallel()
 	const unique, child, parent = `{"unique":[["email"]]}`, `{"reference":{"team":{"collection":"teams","onConflict":"child"}}}`, `{"reference":{"shop":"shops"}}`

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// completeUnits completes the operations on a document so that each schema.Unit (fields that share a constraint) is written whole or not at
-// all. Absent fields are unset explicitly, or a concurrent write of them would show through.
+// completeUnits extends the operations on a document so that each schema.Unit (fields that share a constraint) is written whole
+// or not at all. Absent fields are unset explicitly, or a concurrent write of them would survive the merge.
 func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 	if !d.exists || len(ops) == 0 {
 		return ops

@@ -80,7 +80,7 @@ type overwriteTracer struct {
 // traceOverwritten finds the values that this location's entries after a time overwrote.
 func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change, error) {
 	t := overwriteTracer{map[documentID][]overwrite{}, map[[2]string]bool{}, map[clock.Time][]codec.Change{}}
-	it, err := v.reader.Scan(v.core.keys.OrderRecord(0), v.core.keys.OrderRecord(1<<63))
+	it, err := v.reader.Scan(v.core.keys.OrderRecord(0), v.core.keys.OrderRecord(1<<63)) // the whole changelog
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// unreadableOrphans is a store whose scans of orphans fail.
+// unreadableOrphans is a store that fails scans of the list of orphans: documents whose referenced parent was removed concurrently.
 type unreadableOrphans struct{ kv.DB }
 
 func (db unreadableOrphans) Scan(lower, upper []byte) (kv.Iterator, error) {
@@ -56,7 +56,7 @@ func (db *unreadableOnce) Get(key []byte) ([]byte, bool, error) {
 
 func TestRetentionReportsAnUnreadableDeclaration(t *testing.T) {
 	t.Parallel()
-	a, _, _ := apart(t, false)
+	a, _, _ := publishDuringOutage(t, false)
 	db := &unreadableOnce{DB: a.db}
 	a.wrap = func(kv.DB) kv.DB { return db }
 	a.open()

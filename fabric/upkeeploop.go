@@ -29,7 +29,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if !waitForRound(ctx, f, interval) {
 			return
 		}
-		f.Core().held.Drop()
+		f.Core().held.Drop() // releases the store snapshot that views share
 		if core := f.Core(); core.promises.owners.hasWork(core.state.Load().members) {
 			core.promises.owners.notify()
 		}
@@ -46,7 +46,7 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 	}
 }
 
-// upkeepFailures limits the calls of Options.OnUpkeepError, because a lasting failure recurs in every round.
+// upkeepFailures rate-limits the calls of Options.OnUpkeepError, because a persistent failure recurs in every round.
 type upkeepFailures struct {
 	cfg        *Config
 	quietUntil time.Duration // on the monotonic clock

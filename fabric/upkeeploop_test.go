@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// countingClock counts the timers that are asked for.
+// countingClock counts the timers that are created.
 type countingClock struct {
 	env.Clock
 	timers atomic.Int64
@@ -23,7 +23,7 @@ func (c *countingClock) Timer(d time.Duration) env.Timer {
 	return c.Clock.Timer(d)
 }
 
-// TestRest lets a fabric be for a minute: it hardly wakes, but its upkeep is back as soon as something is committed.
+// TestRest checks that an idle fabric rarely wakes, and that its background maintenance (upkeep) resumes after a commit.
 func TestRest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

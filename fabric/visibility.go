@@ -47,8 +47,8 @@ type visibilityNode struct {
 	parentRuleDone bool           // the parent rule was applied to it
 }
 
-func newVisibility(c *Core, get func([]byte) ([]byte, error), note func(uint64), inOrder bool) *visibility {
-	return &visibility{core: c, get: get, recordRead: note, inOrder: inOrder, nodes: map[string]*visibilityNode{}, referring: map[string][]*visibilityNode{}}
+func newVisibility(c *Core, get func([]byte) ([]byte, error), recordRead func(uint64), inOrder bool) *visibility {
+	return &visibility{core: c, get: get, recordRead: recordRead, inOrder: inOrder, nodes: map[string]*visibilityNode{}, referring: map[string][]*visibilityNode{}}
 }
 
 // add adds a document that was written. doc may be nil if d already holds the new state.
@@ -98,7 +98,7 @@ func (v *visibility) node(coll *schema.Collection, key string) (*visibilityNode,
 		v.recordRead(guard(dkey))
 	}
 	n := &visibilityNode{writing: &writing{collection: coll, key: key, dkey: dkey}}
-	if err := n.before(record); err != nil {
+	if err := n.before(record); err != nil { // loads the stored state; n.stored then says whether it is visible
 		return nil, err
 	}
 	n.shown = n.stored

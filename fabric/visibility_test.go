@@ -12,9 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// These tests remove a parent document while another location adds a reference to it. With "->" the parent stays visible while
+// it is referenced. With "=>" the child becomes an orphan, which is hidden and later removed.
 func TestARemovedDocumentStaysWhileOthersReferToIt(t *testing.T) {
 	t.Parallel()
-	all := shop(t, 3, "customer->customers")
+	all := newShopReplicas(t, 3, "customer->customers")
 	a, b := all[0], all[1]
 	a.must(put(t, "customers", "1", `{"name":"x"}`))
 	exchange(all)
@@ -23,7 +25,7 @@ func TestARemovedDocumentStaysWhileOthersReferToIt(t *testing.T) {
 	if got := a.text("customers", "1"); got != "" {
 		t.Fatalf("removed, and shown before anything refers to it: %s", got)
 	}
-	settle(all)
+	replicateAndMaintain(all)
 	for _, r := range all {
 		if got := r.text("customers", "1"); got != `{"name":"x"}` {
 			t.Errorf("%s shows %q of a customer that an order refers to", r.name, got)
@@ -31,25 +33,25 @@ func TestARemovedDocumentStaysWhileOthersReferToIt(t *testing.T) {
 		r.digest(r.wall)
 		r.crash()
 	}
-	all[2].refused(fabric.StillReferenced, "", remove("customers", "1"))
+	all[2].expectRefusal(fabric.StillReferenced, "", remove("customers", "1"))
 	all[2].must(put(t, "orders", "o", `{"customer":null}`))
 	if got := all[2].text("customers", "1"); got != "" {
 		t.Errorf("the last reference is gone, and the customer is %s", got)
 	}
-	settle(all)
-	settle(all)
+	replicateAndMaintain(all)
+	replicateAndMaintain(all)
 	for _, r := range all {
 		if got := r.text("customers", "1"); got != "" {
 			t.Errorf("%s shows a customer without orders that was removed: %s", r.name, got)
 		}
 		r.digest(r.wall)
 	}
-	b.refused(fabric.ReferenceMissing, "", put(t, "orders", "p", `{"customer":"1"}`))
+	b.expectRefusal(fabric.ReferenceMissing, "", put(t, "orders", "p", `{"customer":"1"}`))
 	b.must(put(t, "customers", "1", `{"name":"new"}`), put(t, "orders", "p", `{"customer":"1"}`))
 }
 
-// settle delivers everything, and lets everybody fold what is stable.
-func settle(all []*replica) {
+// replicateAndMaintain delivers all entries, and lets each replica discard the merge metadata of the writes that all replicas have.
+func replicateAndMaintain(all []*replica) {
 	exchange(all)
 	for _, r := range all {
 		r.renew()
@@ -60,19 +62,19 @@ func settle(all []*replica) {
 	}
 }
 
-// A removed customer that an order held is remembered until no other order can arrive, although all its own stamps are stable.
+// A removed customer that an order kept visible stays stored until no further order can arrive, even if all replicas have the removal.
 func TestWhatWasRetainedIsNotForgottenTooSoon(t *testing.T) {
 	t.Parallel()
-	all := shop(t, 2, "customer->customers")
+	all := newShopReplicas(t, 2, "customer->customers")
 	a, b := all[0], all[1]
-	keep := func() {
+	runMaintenance := func() {
 		for range 2 {
 			a.renew()
 			a.learn(all)
 			a.upkeep()
 		}
 	}
-	shows := func(want string) {
+	expectCustomer := func(want string) {
 		t.Helper()
 		if got := a.text("customers", "1"); got != want {
 			t.Fatalf("the customer is %q, want %q", got, want)
@@ -82,32 +84,32 @@ func TestWhatWasRetainedIsNotForgottenTooSoon(t *testing.T) {
 	exchange(all)
 	a.must(remove("customers", "1"))
 	b.must(put(t, "orders", "first", `{"customer":"1"}`))
-	settle(all)
-	settle(all)
+	replicateAndMaintain(all)
+	replicateAndMaintain(all)
 	b.must(put(t, "orders", "second", `{"customer":"1"}`))
 	a.must(remove("orders", "first"))
-	keep()
-	shows("")
+	runMaintenance()
+	expectCustomer("")
 	exchange(all)
-	shows(`{"name":"x"}`)
-	// Hidden again while another order is on its way: what was here when it was hidden first does not count.
+	expectCustomer(`{"name":"x"}`)
+	// The customer is hidden again while another order is in flight. The wait for late orders must start over.
 	b.must(put(t, "orders", "third", `{"customer":"1"}`))
 	a.must(remove("orders", "second"))
-	keep()
-	shows("")
+	runMaintenance()
+	expectCustomer("")
 	exchange(all)
-	shows(`{"name":"x"}`)
-	// The customer itself is changed where it still shows.
+	expectCustomer(`{"name":"x"}`)
+	// Replica b updates the customer while it is still visible there.
 	a.must(remove("orders", "third"))
 	b.must(fabric.NewWrite(fabric.Update, "customers", "1", parse(t, `{"n":1}`)))
-	keep()
+	runMaintenance()
 	exchange(all)
-	shows(`{"n":1,"name":"x"}`)
+	expectCustomer(`{"n":1,"name":"x"}`)
 	a.must(remove("customers", "1"))
 	purges := a.core.Counters().Purges
-	settle(all)
-	settle(all)
-	settle(all)
+	replicateAndMaintain(all)
+	replicateAndMaintain(all)
+	replicateAndMaintain(all)
 	if a.core.Counters().Purges == purges {
 		t.Error("a removed customer without orders is remembered for ever")
 	}
@@ -115,7 +117,7 @@ func TestWhatWasRetainedIsNotForgottenTooSoon(t *testing.T) {
 
 func TestAnOrphanGoesWithWhatItRefersTo(t *testing.T) {
 	t.Parallel()
-	all := shop(t, 2, "customer=>customers")
+	all := newShopReplicas(t, 2, "customer=>customers")
 	a, b := all[0], all[1]
 	a.must(put(t, "customers", "1", `{"name":"x"}`))
 	exchange(all)
@@ -140,8 +142,8 @@ func TestAnOrphanGoesWithWhatItRefersTo(t *testing.T) {
 	}
 }
 
-// disown removes the orphans that a replica owes.
-func (r *replica) disown() (removed int) {
+// removeOrphans removes the orphans for which this replica is responsible.
+func (r *replica) removeOrphans() (removed int) {
 	r.t.Helper()
 	for more := true; more; {
 		var writes []fabric.Write
@@ -159,24 +161,24 @@ func (r *replica) disown() (removed int) {
 
 func TestOrphansAreRemovedByTheLocationThatMadeThem(t *testing.T) {
 	t.Parallel()
-	all := shop(t, 2, "customer=>customers")
+	all := newShopReplicas(t, 2, "customer=>customers")
 	a, b := all[0], all[1]
 	a.mustSchema(collectionOf("items", "order=>orders"))
 	a.must(put(t, "customers", "1", `{"name":"x"}`))
 	exchange(all)
 	a.must(remove("customers", "1"))
 	b.must(put(t, "orders", "o", `{"customer":"1"}`), put(t, "items", "i", `{"order":"o"}`))
-	settle(all)
-	settle(all)
-	if n := b.disown(); n != 0 {
-		t.Errorf("%d orphans were removed where their customer was not", n)
+	replicateAndMaintain(all)
+	replicateAndMaintain(all)
+	if n := b.removeOrphans(); n != 0 {
+		t.Errorf("%d orphans were removed by the replica that did not remove their customer", n)
 	}
-	if first, second := a.disown(), a.disown(); first != 1 || second != 1 {
+	if first, second := a.removeOrphans(), a.removeOrphans(); first != 1 || second != 1 {
 		t.Errorf("%d and %d orphans were removed, want the order and then its item", first, second)
 	}
-	settle(all)
+	replicateAndMaintain(all)
 	b.must(put(t, "customers", "1", `{"name":"again"}`), put(t, "orders", "p", `{"customer":"1"}`))
-	settle(all)
+	replicateAndMaintain(all)
 	for _, r := range all {
 		if o, i, p := r.text("orders", "o"), r.text("items", "i"), r.text("orders", "p"); o != "" || i != "" || p == "" {
 			t.Errorf("%s shows the orders %q and %q, and the item %q", r.name, o, p, i)
@@ -185,28 +187,28 @@ func TestOrphansAreRemovedByTheLocationThatMadeThem(t *testing.T) {
 	a.must(remove("orders", "p"))
 	a.must(remove("customers", "1"))
 	for range 3 {
-		settle(all)
+		replicateAndMaintain(all)
 	}
 	if n := a.core.Counters().Purges; n != 5 {
 		t.Errorf("%d removed documents are forgotten, want 3 and the customer twice", n)
 	}
 }
 
-// web is random work on collections that refer to one another.
-type web struct {
+// referenceWorkload runs random operations on collections that refer to one another.
+type referenceWorkload struct {
 	*planet
-	collections map[string][]string // with the collections that its fields name
-	dangling    bool                // references may be broken: they are declared late
+	collections   map[string][]string // each collection with the targets of its references
+	allowDangling bool                // references may be broken: they are declared late
 }
 
-func newWeb(t *testing.T, seed uint64, arrow string) *web {
+func newReferenceWorkload(t *testing.T, seed uint64, arrow string) *referenceWorkload {
 	p := &planet{t: t, rng: rand.New(rand.NewPCG(seed, 2))}
 	for i := range 3 {
 		p.all = append(p.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
 	}
 	first := p.all[0]
 	first.found()
-	w := &web{planet: p, collections: map[string][]string{"countries": nil, "people": {"people", "countries"}, "orders": {"people", "countries"}}}
+	w := &referenceWorkload{planet: p, collections: map[string][]string{"countries": nil, "people": {"people", "countries"}, "orders": {"people", "countries"}}}
 	for _, name := range []string{"countries", "people", "orders"} {
 		var references []string
 		for _, to := range w.collections[name] {
@@ -219,25 +221,25 @@ func newWeb(t *testing.T, seed uint64, arrow string) *web {
 	return w
 }
 
-func (w *web) step() {
+func (w *referenceWorkload) step() {
 	r := w.all[w.rng.IntN(len(w.all))]
 	r.wall += int64(w.rng.IntN(300))
 	switch n := w.rng.IntN(100); {
 	case n < 55:
-		r.write(w.some()...)
+		r.write(w.randomWrites()...)
 	case n < 84:
 		if o := w.all[w.rng.IntN(len(w.all))]; r != o {
 			r.pull(o, w.all[w.rng.IntN(len(w.all))].self, 1+w.rng.IntN(20))
 		}
 	case n < 96:
-		if r != w.all[2] { // the last one never folds
+		if r != w.all[2] { // the last replica never discards merge metadata
 			r.learn(w.all)
 		}
 		r.upkeep()
-		r.disown()
+		r.removeOrphans()
 	case n < 97:
 		r.do(func() error {
-			name := [...]string{"countries", "people", "orders"}[w.rng.IntN(3)] // refused where others are seen to refer to one
+			name := [...]string{"countries", "people", "orders"}[w.rng.IntN(3)] // the truncation is refused if the replica sees references to it
 			if _, err := r.core.Truncate(name, r.wall); err != nil && fabric.CodeOf(err) == "" {
 				return err
 			}
@@ -249,8 +251,8 @@ func (w *web) step() {
 	w.check(r)
 }
 
-// some is a transaction of up to three writes.
-func (w *web) some() (out []fabric.Write) {
+// randomWrites returns up to three writes for one transaction.
+func (w *referenceWorkload) randomWrites() (out []fabric.Write) {
 	names := []string{"countries", "people", "orders"}
 	for range 1 + w.rng.IntN(3) {
 		name := names[w.rng.IntN(3)]
@@ -274,7 +276,7 @@ func (w *web) some() (out []fabric.Write) {
 }
 
 // check fails when a replica shows a document that refers to one that it does not show.
-func (w *web) check(r *replica) {
+func (w *referenceWorkload) check(r *replica) {
 	w.t.Helper()
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
@@ -286,7 +288,7 @@ func (w *web) check(r *replica) {
 			}
 			for _, to := range fields {
 				id, _ := doc.Get(to)
-				if id.IsNull() || w.dangling {
+				if id.IsNull() || w.allowDangling {
 					continue
 				}
 				if _, found, err := v.Get(to, strings.TrimPrefix(id.Str(), to+"/")); !found || err != nil {
@@ -306,7 +308,7 @@ func TestReferencesNeverDangle(t *testing.T) {
 		for seed := range testsize.Of[uint64](15, 40) {
 			t.Run(fmt.Sprint(arrow, seed), func(t *testing.T) {
 				t.Parallel()
-				w := newWeb(t, seed, arrow)
+				w := newReferenceWorkload(t, seed, arrow)
 				for range 150 {
 					w.step()
 				}
@@ -319,8 +321,8 @@ func TestReferencesNeverDangle(t *testing.T) {
 	}
 }
 
-// declare changes what a collection declares, at random.
-func (w *web) declare(r *replica) {
+// declareRandomReferences replaces the references of a random collection.
+func (w *referenceWorkload) declareRandomReferences(r *replica) {
 	name := [...]string{"people", "orders"}[w.rng.IntN(2)]
 	arrow := [...]string{"->", "=>"}[w.rng.IntN(2)]
 	var references []string
@@ -329,22 +331,22 @@ func (w *web) declare(r *replica) {
 			references = append(references, to+arrow+to)
 		}
 	}
-	if err := r.schema(fabric.SetProperties(name, fabric.Properties{Extra: declaring(references...)})); err != nil && fabric.CodeOf(err) == "" {
+	if err := r.schema(fabric.SetProperties(name, fabric.Properties{Extra: referenceOptions(references...)})); err != nil && fabric.CodeOf(err) == "" {
 		w.t.Fatal(err)
 	}
 }
 
-// What is declared at several locations at once, over documents that break it, is shown alike at all of them.
+// Replicas converge even if they concurrently declare references that existing documents violate.
 func TestLateDeclarationsConverge(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](20, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			w := newWeb(t, seed, "->")
-			w.dangling = true
+			w := newReferenceWorkload(t, seed, "->")
+			w.allowDangling = true
 			for range 150 {
 				if w.step(); w.rng.IntN(20) == 0 {
-					w.declare(w.all[w.rng.IntN(3)])
+					w.declareRandomReferences(w.all[w.rng.IntN(3)])
 				}
 			}
 			w.finish()
@@ -352,8 +354,8 @@ func TestLateDeclarationsConverge(t *testing.T) {
 	}
 }
 
-// told lists what a feed has to say now.
-func (r *replica) told(since string, collection string) (out []string, token string) {
+// changesSince returns the available changes after a feed token and the next token, or the error code if the feed cannot be opened.
+func (r *replica) changesSince(since string, collection string) (out []string, token string) {
 	r.t.Helper()
 	at, err := fabric.ParseToken(since)
 	if err != nil {
@@ -380,25 +382,25 @@ func (r *replica) told(since string, collection string) (out []string, token str
 
 func TestFeedsTellWhatShows(t *testing.T) {
 	t.Parallel()
-	all := shop(t, 2, "customer->customers")
+	all := newShopReplicas(t, 2, "customer->customers")
 	a, b := all[0], all[1]
 	a.must(put(t, "customers", "1", `{"name":"x"}`))
 	exchange(all)
-	_, token := b.told("now", "")
+	_, token := b.changesSince("now", "")
 	a.must(remove("customers", "1"))
 	b.must(put(t, "orders", "o", `{"customer":"1"}`))
 	exchange(all)
-	told, token := b.told(token, "")
-	if got := fmt.Sprint(told); got != "[write orders/o write customers/1]" {
+	changes, token := b.changesSince(token, "")
+	if got := fmt.Sprint(changes); got != "[write orders/o write customers/1]" {
 		t.Errorf("a customer that is retained: %s", got)
 	}
 	a.must(remove("orders", "o"))
 	exchange(all)
-	told, token = b.told(token, "")
-	if got := fmt.Sprint(told); got != "[remove orders/o remove customers/1]" {
+	changes, token = b.changesSince(token, "")
+	if got := fmt.Sprint(changes); got != "[remove orders/o remove customers/1]" {
 		t.Errorf("the last order goes: %s", got)
 	}
-	if told, _ := a.told(token, ""); fmt.Sprint(told) != "[history-gone]" {
-		t.Errorf("a reader from another location goes on with %s", told)
+	if changes, _ := a.changesSince(token, ""); fmt.Sprint(changes) != "[history-gone]" {
+		t.Errorf("a reader from another location goes on with %s", changes)
 	}
 }

@@ -10,15 +10,16 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// tiled is a shape made of the faces, sides and corners of a small chequered map, each at the doubled place of its middle:
-// faces have two odd coordinates, corners two even ones. So it is known exactly what lies on a boundary.
-type tiled struct {
+// gridShape is a shape made of the faces, edges and vertices of a small grid. Each is identified by twice the coordinates of
+// its center, so a face has two odd coordinates and a vertex two even ones. That gives an exact model of what lies on a
+// boundary.
+type gridShape struct {
 	kind  string
-	rings [][][][2]int // polygons of rings; a line or points are one ring
+	rings [][][][2]int // the rings of each polygon; a line or a point is a single ring
 	tiles map[[2]int]bool
 }
 
-func (f *tiled) add(x0, y0, x1, y1 int) {
+func (f *gridShape) add(x0, y0, x1, y1 int) {
 	for x := min(x0, x1); x <= max(x0, x1); x++ {
 		for y := min(y0, y1); y <= max(y0, y1); y++ {
 			f.tiles[[2]int{x, y}] = true
@@ -26,7 +27,7 @@ func (f *tiled) add(x0, y0, x1, y1 int) {
 	}
 }
 
-// rectangle gives a ring that turns either way, with some of the corners that others may have on its sides.
+// rectangle returns a ring of random orientation. It sometimes adds a vertex along one side, where another shape may have a corner.
 func rectangle(r *rand.Rand, x0, y0, x1, y1 int) [][2]int {
 	ring := [][2]int{{x0, y0}, {x1, y0}, {x1, y1}, {x0, y1}}
 	if r.Intn(2) == 0 {
@@ -39,22 +40,22 @@ func rectangle(r *rand.Rand, x0, y0, x1, y1 int) [][2]int {
 	return ring
 }
 
-func randomTiled(r *rand.Rand) tiled {
-	f := tiled{tiles: map[[2]int]bool{}}
+func randomGridShape(r *rand.Rand) gridShape {
+	f := gridShape{tiles: map[[2]int]bool{}}
 	corner := func() int { return 2 * r.Intn(5) }
 	x, y := corner(), corner()
-	wide, high := 2+2*r.Intn(3), 2+2*r.Intn(3)
+	width, height := 2+2*r.Intn(3), 2+2*r.Intn(3)
 	switch r.Intn(7) {
-	case 0: // a point anywhere, between corners too
+	case 0: // a point, not necessarily on a vertex
 		x, y = r.Intn(14), r.Intn(14)
 		f.kind, f.rings = "Point", [][][][2]int{{{{x, y}}}}
 		f.add(x, y, x, y)
 	case 1:
 		f.kind = "LineString"
-		line := [][2]int{{x, y}, {x + wide, y}, {x + wide, y + high}}[:2+r.Intn(2)]
-		f.add(x, y, x+wide, y)
+		line := [][2]int{{x, y}, {x + width, y}, {x + width, y + height}}[:2+r.Intn(2)]
+		f.add(x, y, x+width, y)
 		if len(line) > 2 {
-			f.add(x+wide, y, x+wide, y+high)
+			f.add(x+width, y, x+width, y+height)
 		}
 		f.rings = [][][][2]int{{line}}
 	case 2: // with a hole
@@ -66,26 +67,26 @@ func randomTiled(r *rand.Rand) tiled {
 				delete(f.tiles, [2]int{i, j})
 			}
 		}
-	case 3: // with a corner turned inwards
+	case 3: // an L shape
 		f.kind = "Polygon"
-		f.add(x, y, x+wide+2, y+2)
-		f.add(x, y, x+2, y+high+2)
-		f.rings = [][][][2]int{{{{x, y}, {x + wide + 2, y}, {x + wide + 2, y + 2}, {x + 2, y + 2}, {x + 2, y + high + 2}, {x, y + high + 2}}}}
-	case 4: // two that share a side, or a part of it
+		f.add(x, y, x+width+2, y+2)
+		f.add(x, y, x+2, y+height+2)
+		f.rings = [][][][2]int{{{{x, y}, {x + width + 2, y}, {x + width + 2, y + 2}, {x + 2, y + 2}, {x + 2, y + height + 2}, {x, y + height + 2}}}}
+	case 4: // two rectangles that share all or part of a side
 		f.kind = "MultiPolygon"
 		down := 2 * r.Intn(2)
-		f.add(x, y, x+wide, y+high)
-		f.add(x+wide, y-down, x+wide+4, y+high)
-		f.rings = [][][][2]int{{rectangle(r, x, y, x+wide, y+high)}, {rectangle(r, x+wide, y-down, x+wide+4, y+high)}}
+		f.add(x, y, x+width, y+height)
+		f.add(x+width, y-down, x+width+4, y+height)
+		f.rings = [][][][2]int{{rectangle(r, x, y, x+width, y+height)}, {rectangle(r, x+width, y-down, x+width+4, y+height)}}
 	default:
 		f.kind = "Polygon"
-		f.add(x, y, x+wide, y+high)
-		f.rings = [][][][2]int{{rectangle(r, x, y, x+wide, y+high)}}
+		f.add(x, y, x+width, y+height)
+		f.rings = [][][][2]int{{rectangle(r, x, y, x+width, y+height)}}
 	}
 	return f
 }
 
-func (f tiled) shape(t *testing.T, at Point) *Shape {
+func (f gridShape) shape(t *testing.T, at Point) *Shape {
 	t.Helper()
 	position := func(p [2]int) string {
 		lon := at.Longitude + float64(p[0])/1e4
@@ -121,7 +122,7 @@ func (f tiled) shape(t *testing.T, at Point) *Shape {
 	return shape(t, geojson(f.kind, "["+strings.Join(polygons, ",")+"]"))
 }
 
-// TestBoundaries compares shapes whose corners and sides lie on each other. What lies on a boundary belongs to the shape.
+// TestBoundaries checks Contains and Intersects on shapes whose vertices and edges coincide. A shape includes its boundary.
 func TestBoundaries(t *testing.T) {
 	t.Parallel()
 	places := append([]Point{{8, 50}, {179.9995, -33}, {-180, 10}, {0, -0.0005}}, patches...)
@@ -130,7 +131,7 @@ func TestBoundaries(t *testing.T) {
 	for seed := range int64(seeds) {
 		r := rand.New(rand.NewSource(seed))
 		at := places[r.Intn(len(places))]
-		f, o := randomTiled(r), randomTiled(r)
+		f, o := randomGridShape(r), randomGridShape(r)
 		contains, intersects := true, false
 		for tile := range o.tiles {
 			contains, intersects = contains && f.tiles[tile], intersects || f.tiles[tile]
@@ -145,7 +146,7 @@ func TestBoundaries(t *testing.T) {
 		if !a.Contains(a) || !a.Equal(a) {
 			t.Fatalf("seed %d at %v: %v does not contain or equal itself", seed, at, f.rings)
 		}
-		found(t, seed, a, b)
+		found(t, seed, a, b) // checks that an index lookup finds related shapes
 		if contains {
 			contained++
 		}
@@ -158,14 +159,14 @@ func TestBoundaries(t *testing.T) {
 	}
 }
 
-// TestAroundTheGlobe has rings that are as wide as the map.
+// TestAroundTheGlobe checks polygons that span all longitudes, or reach from pole to pole.
 func TestAroundTheGlobe(t *testing.T) {
 	t.Parallel()
 	const globe = 4 * 3.141592653589793 * EarthRadius * EarthRadius
 	for _, c := range []struct {
-		name, ring  string
-		in, out     []string
-		share, near float64 // of the globe
+		name, ring       string
+		in, out          []string
+		share, tolerance float64 // fractions of the globe's area
 	}{
 		{"a band", `[[-180,-20],[180,-20],[180,-10],[-180,-10],[-180,-20]]`,
 			[]string{`[100,-15]`, `[0,-15]`, `[180,-15]`, `[-180,-15]`, `[-180,-20]`, `[180,-10]`, `[7.5,-20]`}, []string{`[100,-9]`, `[100,-21]`, `[0,15]`, `[0,90]`, `[0,-90]`}, 0.0842, 0.001},
@@ -179,10 +180,10 @@ func TestAroundTheGlobe(t *testing.T) {
 		{"all", `[[-180,-90],[180,-90],[180,90],[-180,90],[-180,-90]]`, []string{`[0,90]`, `[0,0]`, `[180,0]`, `[-90,5]`, `[0,-90]`}, nil, 1, 1e-9},
 	} {
 		s := shape(t, geojson("Polygon", "["+c.ring+"]"))
-		if got := s.Area() / globe; got < c.share-c.near || got > c.share+c.near {
+		if got := s.Area() / globe; got < c.share-c.tolerance || got > c.share+c.tolerance {
 			t.Errorf("%s is %v of the globe, want %v", c.name, got, c.share)
 		}
-		if got := s.EllipsoidArea() / 510_065_621_724_000; got < c.share-c.near-0.001 || got > c.share+c.near+0.001 {
+		if got := s.EllipsoidArea() / 510_065_621_724_000; got < c.share-c.tolerance-0.001 || got > c.share+c.tolerance+0.001 {
 			t.Errorf("%s is %v of the ellipsoid, want %v", c.name, got, c.share)
 		}
 		for i, list := range [][]string{c.in, c.out} {

@@ -8,7 +8,7 @@ import (
 	"github.com/golang/geo/s2"
 )
 
-// touch is the distance, as a squared chord, within which points and edges count as touching: one centimetre.
+// Points and edges touch if they are within one centimetre. touchAngle is that distance in radians, and touch is its squared chord.
 const (
 	touchAngle = 0.01 / EarthRadius
 	touch      = s1.ChordAngle(touchAngle * touchAngle)
@@ -23,12 +23,13 @@ func onEdge(p s2.Point, e s2.Edge) bool {
 
 func cross(e, f s2.Edge) bool { return s2.CrossingSign(e.V0, e.V1, f.V0, f.V1) == s2.Cross }
 
-// touching reports whether two edges touch. Edges that do not cross are closest at an endpoint.
-func touching(e, f s2.Edge) bool {
+// edgesTouch reports whether two edges touch. Edges that do not cross are closest at an endpoint.
+func edgesTouch(e, f s2.Edge) bool {
 	return cross(e, f) || onEdge(e.V0, f) || onEdge(e.V1, f) || onEdge(f.V0, e) || onEdge(f.V1, e)
 }
 
-// eachCandidate visits the edges of a strip (a list of edges with bounding boxes) that may touch e, whose bounding box is bounds, until visit returns false.
+// eachCandidate visits the edges of t that may touch e, until visit returns false. bounds is the bounding box of e. A strip is
+// a list of edges, with a bounding box for each edge and for each group of groupEdges edges. box.meets tests for overlap.
 func (t *strip) eachCandidate(e s2.Edge, bounds box, visit func(f s2.Edge) bool) bool {
 	const margin = 2 * touchAngle
 	reach, normal := bounds.expanded(), e.V0.PointCross(e.V1).Normalize()
@@ -58,7 +59,7 @@ func (t *strip) meets(o *strip) bool {
 		t, o = o, t
 	}
 	for i, e := range t.edges {
-		if !o.eachCandidate(e, t.boxes[i], func(f s2.Edge) bool { return !touching(e, f) }) {
+		if !o.eachCandidate(e, t.boxes[i], func(f s2.Edge) bool { return !edgesTouch(e, f) }) {
 			return true
 		}
 	}

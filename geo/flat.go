@@ -115,8 +115,8 @@ func (r *reader) densify(ring []Point, where string) ([]s2.Point, error) {
 			}
 		}
 		steps := math.Ceil(math.Abs(to.Longitude - from.Longitude))
-		if r.left -= int(steps) + len(edgeLatitudes); r.left < 0 {
-			return nil, wrong(where, "the shape has more than %d positions, with one to each degree of longitude", maxVertices)
+		if r.left -= int(steps) + len(edgeLatitudes); r.left < 0 { // r.left is the remaining budget of vertices
+			return nil, wrong(where, "the shape has more than %d positions, counting one per degree of longitude", maxVertices)
 		}
 		for k := 1.0; k < steps; k++ {
 			part := k / steps
@@ -162,7 +162,7 @@ func (s *Shape) reindex() {
 		}
 		s.polygons[i] = s2.PolygonFromLoops(loops)
 	}
-	s.near = newStrip(s.polygons)
+	s.near = newStrip(s.polygons) // the edges with their bounding boxes
 }
 
 // hemispheres returns the whole globe as two polygons, because a polygon without edges does not support queries about

@@ -21,7 +21,7 @@ type Rectangle struct {
 func NewRectangle(a, b Point) (Rectangle, error) {
 	for _, p := range []Point{a, b} {
 		if !p.Valid() {
-			return Rectangle{}, outside(p, "")
+			return Rectangle{}, outside(p, "") // the error for coordinates out of range
 		}
 	}
 	r := Rectangle{south: min(a.Latitude, b.Latitude), north: max(a.Latitude, b.Latitude), west: a.Longitude, width: b.Longitude - a.Longitude}
@@ -37,7 +37,7 @@ func NewRectangle(a, b Point) (Rectangle, error) {
 // rectangleSlack is a centimetre in degrees.
 const rectangleSlack = touchAngle * 180 / math.Pi
 
-// Contains reports whether all positions of a shape lie in the rectangle.
+// Contains reports whether all vertices of a shape lie in the rectangle. s.near holds the edges of a line or polygon.
 func (r Rectangle) Contains(s *Shape) bool {
 	switch {
 	case s.kind == KindPoint:
@@ -74,5 +74,5 @@ func (r Rectangle) Intervals(points bool) []Interval {
 	if points {
 		return intervals(cells)
 	}
-	return related(cells)
+	return related(cells) // also covers the ancestors of the cells
 }

@@ -19,7 +19,7 @@ var ErrUnsent = errors.New("mesh: the call was not sent")
 // connIdleTimeout is the minimum idle time before a pooled connection is closed.
 const connIdleTimeout = time.Minute
 
-// connPool holds the connections that CallPooled reuses.
+// connPool holds the connections that CallPooled reuses. Each Transport has one, in its field kept.
 type connPool struct {
 	mu    sync.Mutex
 	conns map[string]*pooledConn // by address
@@ -41,7 +41,7 @@ func (t *Transport) CallPooled(ctx context.Context, to Peer, method string, body
 	}
 	ctx, stop := t.whileOpen(ctx)
 	defer stop()
-	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil {
+	if err := t.travel(ctx, t.cfg.Name, to.Name); err != nil { // emulates the network link to the peer
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	pooled, err := acquireConn(t, to.Address)

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// Pooled calls reuse one connection. ErrUnsent distinguishes a call that was never sent from one that was interrupted.
 func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{})
@@ -44,7 +45,7 @@ func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
 	}
 }
 
-// idleClock reports when the wait for an idle line ends.
+// idleClock closes stopped when the idle timer of a pooled connection is stopped.
 type idleClock struct {
 	env.Clock
 	stopped chan struct{}
@@ -67,7 +68,7 @@ func (t reportingTimer) Stop() bool {
 	return t.Timer.Stop()
 }
 
-// Each call to a location that is gone makes a new line.
+// Each call to an unreachable location creates a new pooled connection, whose goroutine must exit when the call fails.
 func TestFailedKeptCallLeavesNoGoroutine(t *testing.T) {
 	t.Parallel()
 	b := newTransport(t, Config{Name: "b", Handler: newRecorder(t)})
@@ -88,6 +89,6 @@ func TestFailedKeptCallLeavesNoGoroutine(t *testing.T) {
 	select {
 	case <-stopped:
 	case <-ctx.Done():
-		t.Error("the line is closed, and its goroutine still waits")
+		t.Error("the connection is closed, and its goroutine still waits")
 	}
 }

@@ -8,25 +8,24 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Exchange carries the streams between the transports of one process in memory. Hundreds of
-// locations have thousands of streams, and each would otherwise cost TCP, TLS, gRPC and four
-// goroutines at both ends. Delays, cuts, pings and counters work as on other streams, but
-// frames are neither compressed nor ordered by class. Calls still use the network. An
-// Exchange is safe for concurrent use.
+// Exchange carries the streams between the transports of one process in memory. Hundreds of locations have thousands of
+// streams, and each would otherwise cost TCP, TLS, gRPC and four goroutines at both ends. Emulated delays and network
+// partitions, pings and counters work as on other streams, but frames are neither compressed nor prioritized by class. RPCs
+// still use the network. An Exchange is safe for concurrent use.
 type Exchange struct {
 	clock env.Clock
 	wake  chan struct{} // buffered; signals an earlier deadline or Close
 	done  chan struct{}
 
-	mu      sync.Mutex
-	members map[string]*Transport
-	due     duePipes
-	closed  bool
+	mu         sync.Mutex
+	transports map[string]*Transport
+	due        duePipes
+	closed     bool
 }
 
 // NewExchange starts the goroutine that delivers frames. Close stops it.
 func NewExchange(clock env.Clock) *Exchange {
-	e := &Exchange{clock: clock, wake: make(chan struct{}, 1), done: make(chan struct{}), members: map[string]*Transport{}}
+	e := &Exchange{clock: clock, wake: make(chan struct{}, 1), done: make(chan struct{}), transports: map[string]*Transport{}}
 	go e.run()
 	return e
 }
@@ -47,7 +46,7 @@ func (e *Exchange) add(t *Transport) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.members[t.cfg.Name] = t
+	e.transports[t.cfg.Name] = t
 }
 
 func (e *Exchange) remove(t *Transport) {
@@ -56,8 +55,8 @@ func (e *Exchange) remove(t *Transport) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.members[t.cfg.Name] == t {
-		delete(e.members, t.cfg.Name)
+	if e.transports[t.cfg.Name] == t {
+		delete(e.transports, t.cfg.Name)
 	}
 }
 
@@ -68,7 +67,7 @@ func (e *Exchange) find(name string) *Transport {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.members[name]
+	return e.transports[name]
 }
 
 func (e *Exchange) schedule(at time.Duration, p *pipe) {

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// newExchanged is a planet whose streams are pipes. It gives no address by which a stream could come about.
-func newExchanged(t *testing.T, links *Links, names ...string) *planet {
+// newInProcessMesh connects transports through the in-memory pipes of an Exchange. Their peer addresses cannot be dialled, so no stream can use TCP.
+func newInProcessMesh(t *testing.T, links *Links, names ...string) *planet {
 	exchange := NewExchange(env.Real().Clock)
 	t.Cleanup(exchange.Close)
 	p := &planet{t: t, links: links, nodes: map[string]*Transport{}, record: map[string]*recorder{}}
@@ -32,7 +32,7 @@ func TestPipesKeepOrderAndDelay(t *testing.T) {
 	const frames, delay = 500, 20 * time.Millisecond
 	links := NewLinks()
 	_ = links.Set("a", "b", LinkSettings{OneWay: delay, Jitter: delay, LossPercent: 5})
-	p := newExchanged(t, links, "a", "b")
+	p := newInProcessMesh(t, links, "a", "b")
 	p.awaitUp("a", "b")
 	a := p.record["a"]
 	p.send("b", "a", numbered(Entries, 0, 8)) // a sends its first ping before it receives anything
@@ -53,10 +53,11 @@ func TestPipesKeepOrderAndDelay(t *testing.T) {
 	}
 }
 
+// Frames that are in flight when a link is cut are never delivered.
 func TestCutPipesSwallowWhatIsUnderWay(t *testing.T) {
 	t.Parallel()
 	links := NewLinks()
-	p := newExchanged(t, links, "a", "b")
+	p := newInProcessMesh(t, links, "a", "b")
 	for i := range 50 {
 		p.awaitUp("a", "b")
 		_ = links.Set("a", "b", LinkSettings{OneWay: time.Minute})
@@ -79,7 +80,7 @@ func TestCutPipesSwallowWhatIsUnderWay(t *testing.T) {
 func TestPipesAreBoundedAndEndWithATransport(t *testing.T) {
 	t.Parallel()
 	links := NewLinks()
-	p := newExchanged(t, links, "a", "b")
+	p := newInProcessMesh(t, links, "a", "b")
 	p.awaitUp("a", "b")
 	_ = links.Set("a", "b", LinkSettings{OneWay: time.Minute})
 	big := numbered(Entries, 0, maxInFlight/2)
@@ -88,7 +89,7 @@ func TestPipesAreBoundedAndEndWithATransport(t *testing.T) {
 		t.Errorf("beyond the limit: %v", err)
 	}
 	if err := p.nodes["a"].SendBehind("b", Frame{}, 1000); !errors.Is(err, ErrOverflow) {
-		t.Errorf("behind more than was allowed: %v", err)
+		t.Errorf("with more bytes queued than SendBehind allows: %v", err)
 	}
 	closeTransport(t, p.nodes["b"])
 	p.awaitDown("a", "b")

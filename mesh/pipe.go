@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// pipe is one direction of a stream between two transports of an Exchange.
+// pipe is one direction of an in-memory stream between two transports of the same process (see Exchange). Its Emulator adds the
+// configured network delay.
 type pipe struct {
 	from, to  *session
 	open      chan struct{} // closed after the receiver's handler got OnUp
@@ -18,7 +19,7 @@ type pipe struct {
 
 	mu            sync.Mutex
 	link          *Emulator[pipeItem]
-	forward, back LinkSettings // of both directions, when link was last configured
+	forward, back LinkSettings // the settings of both directions when link was last configured
 	bytes         int          // bytes in flight
 	scheduled     bool         // the exchange has scheduled a delivery
 }
@@ -46,7 +47,7 @@ func dialPipe(ctx context.Context, t, other *Transport) error {
 	if err := acceptPipe(other, remote); err != nil {
 		return fmt.Errorf("mesh: connecting to %s: %w", other.cfg.Name, err)
 	}
-	return local.hold()
+	return local.hold() // blocks until the session ends
 }
 
 var errPipeClosed = fmt.Errorf("mesh: the other end closed the stream: %w", io.EOF)
@@ -112,7 +113,7 @@ func (p *pipe) put(item pipeItem, maxBacklog int) error {
 	if p.bytes > maxBacklog || p.bytes > 0 && p.bytes+size > maxInFlight {
 		return ErrOverflow
 	}
-	if forward.Cut {
+	if forward.Cut { // an emulated network partition
 		return ErrNotConnected
 	}
 	if forward != p.forward || back != p.back {
@@ -163,7 +164,7 @@ func (p *pipe) deliver(now time.Duration) {
 	}
 	p.deliverMu.Lock()
 	defer p.deliverMu.Unlock()
-	s.heard.Store(int64(s.t.now()))
+	s.heard.Store(int64(s.t.now())) // records when the peer was last heard from
 	for item, ok := p.take(now); ok && !s.isFailed(); item, ok = p.take(now) {
 		if item.raw == nil {
 			s.t.cfg.Handler.OnFrame(s.info.Name, item.frame)

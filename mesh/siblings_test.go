@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// Siblings are machines of the same location. Their handshake refuses the identity of any other location.
 func TestSiblingsAreOfOneLocation(t *testing.T) {
 	t.Parallel()
 	authority, err := NewKeyAuthority(NewKey())

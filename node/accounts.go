@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// The accounts of a location are its tenants' usage, its audit log and its metrics. The location's leading machine (the owner)
-// keeps them, and the other machines (followers) report to it.
+// This file does the accounting of a location with several machines. "Accounts" are the tenants' usage, the audit log and the
+// metrics. The leader machine (the owner) keeps them, and the other machines (followers) report to it. A Tally is a snapshot of
+// a gateway's counters.
 const (
 	callUsage         = "accounts.usage"  // to the owner
 	callAudit         = "accounts.audit"  // to the owner
@@ -61,7 +62,7 @@ func (t *followerTally) close() {
 // set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
 func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 	if t.closed {
-		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused}
+		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused} // keeps the counters, and zeroes the gauges
 	}
 	t.web.server.AddTally(&http, &t.http)
 	t.web.mqtt.AddTally(mqttTally, t.mqtt)

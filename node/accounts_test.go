@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// awaitText waits until the answer to a GET of root contains all the parts.
+// awaitText polls url as root until the response contains all parts.
 func awaitText(t *testing.T, url string, parts ...string) {
 	t.Helper()
 	eventually(t, url+" shows "+strings.Join(parts, ", "), func() bool {
@@ -21,17 +21,18 @@ func awaitText(t *testing.T, url string, parts ...string) {
 	})
 }
 
-// The two locations share no data, so the owner learns only from reports.
+// In a location with several machines, followers report their metrics, usage and audit entries ("accounts") to the leader (the
+// owner). The two nodes here share no data, so the owner can learn only from those reports.
 func TestOwnerKeepsAccountsOfFollower(t *testing.T) {
 	t.Parallel()
 	a, b := startDev(t, "fra", t.TempDir()), startDev(t, "fra", t.TempDir())
 	defer closeDev(t, a)
 	defer closeDev(t, b)
 	owner, follower := a.Node("fra"), b.Node("fra")
-	leave := node.LinkAccounts(t.Context(), owner, follower)
+	unlink := node.LinkAccounts(t.Context(), owner, follower)
 	post := func(path, body string) {
 		t.Helper()
-		if status := ask(t, follower, http.MethodPost, path, body); status >= http.StatusMultipleChoices {
+		if status := sendAsRoot(t, follower, http.MethodPost, path, body); status >= http.StatusMultipleChoices {
 			t.Fatalf("%s: status %d", path, status)
 		}
 	}
@@ -41,15 +42,15 @@ func TestOwnerKeepsAccountsOfFollower(t *testing.T) {
 		`selvedge_http_operations_total{class="2xx",operation="createCollection"} 1`, `selvedge_tenant_requests_total{class="queries",tenant="demo"} 1`}
 	awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 1`)...)
 	awaitText(t, owner.URL()+"/_fabric/_system/_api/audit", `"relayed"`)
-	leave()
+	unlink()
 	awaitText(t, owner.URL()+"/metrics", append(counters, `selvedge_open{what="cursors"} 0`)...)
 	owner.Measure(func() {})
-	if got := usedBy(t, owner, "demo"); got["queries"] != 1 {
+	if got := usageTotals(t, owner, "demo"); got["queries"] != 1 {
 		t.Errorf("the history of usage has %v", got)
 	}
 }
 
-// send makes a request at a machine.
+// send sends a request to machine i, and returns the status and the body.
 func (g *machineGroup) send(i int, credential, method, path, body string) (int, string) {
 	g.t.Helper()
 	r, err := http.NewRequestWithContext(within(g.t), method, g.machines[i].URL()+path, strings.NewReader(body))
@@ -63,16 +64,17 @@ func (g *machineGroup) send(i int, credential, method, path, body string) (int, 
 	return reply.StatusCode, string(text)
 }
 
+// The owner's metrics, audit log and tenant limits also cover a fabric that runs on a follower.
 func TestAccountsOfDelegatedFabric(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, func(c *node.Config) { c.Limits.Tenant.Streams = 1 })
 	g.start(0)
 	g.start(1)
 	g.createFabric("shop")
-	owner := g.owner(0, 1)
+	owner := g.awaitOwner(0, 1)
 	send := func(method, path, body string) string {
 		t.Helper()
-		status, text := g.send(owner, rootOf, method, path, body)
+		status, text := g.send(owner, rootAuth, method, path, body)
 		if status >= http.StatusMultipleChoices {
 			t.Fatalf("%s %s: %d %s", method, path, status, text)
 		}
@@ -105,7 +107,7 @@ func TestAccountsOfDelegatedFabric(t *testing.T) {
 		return strings.Contains(text, backlog)
 	})
 
-	// The owner passes this client of the delegated fabric on.
+	// The owner forwards this MQTT client to the machine that runs the fabric.
 	device, err := env.Real().Net.Dial(within(t), "tcp", g.configs[owner].HTTP.Listen)
 	g.must(err)
 	defer func() { _ = device.Close() }()
@@ -121,7 +123,7 @@ func TestAccountsOfDelegatedFabric(t *testing.T) {
 		t.Fatalf("CONNACK %v: %v", connack, err)
 	}
 	awaitText(t, url+"/metrics", "selvedge_mqtt_connections 1\n", `selvedge_tenant_requests_total{class="streams",tenant="demo"} 1`)
-	if status, text := g.send(owner, rootOf, "GET", "/_api/mesh/live", ""); status != http.StatusTooManyRequests {
+	if status, text := g.send(owner, rootAuth, "GET", "/_api/mesh/live", ""); status != http.StatusTooManyRequests {
 		t.Errorf("a second stream, at another machine: %d %s", status, text)
 	}
 }

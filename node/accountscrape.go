@@ -56,7 +56,7 @@ func (r scrapeRequest) collect(ctx context.Context, delegate *Node) (all []scrap
 	}
 	c := fabricCollector{delegate, r.Caller, r.AllTenants}
 	for _, id := range r.Fabrics {
-		if h := delegate.fabricByID(id); h != nil && h.remote == nil && ctx.Err() == nil {
+		if h := delegate.fabricByID(id); h != nil && h.remote == nil && ctx.Err() == nil { // the fabric runs on this machine
 			c.collectContents(h, func(s scrapedSeries) { all = append(all, s) })
 		}
 	}

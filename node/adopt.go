@@ -16,10 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// A location that asks to join a fabric may become a member without knowing it: the reply
-// was lost, or it stopped waiting because it was removed from the fabric's list. The
-// registration that it stored before asking therefore stays until it has joined or
-// withdrawn.
+// A location that asks to join a fabric may become a member without knowing it: the reply was lost, or the location stopped
+// waiting because it was removed from the fabric's list. It therefore stores a registration (its local record of the fabric)
+// before it asks, and keeps that record until it has joined or withdrawn.
 
 // adopt joins a fabric that the directory, the replicated list of fabrics and their locations, assigns to this location.
 // A comparison is one round of reconciling the local fabrics with the directory.
@@ -33,9 +32,9 @@ func (c comparison) startJoinOrWithdrawal(ctx context.Context, id string, isJoin
 	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// An earlier adoption may have finished since the caller checked. A fabric that is opened
-	// twice would have two writers. One that is being dropped is still registered, so a join would
-	// reopen it under the membership that has just ended. A later round of reconciliation tries again.
+	// An earlier join may have finished since the caller checked, and a fabric that is opened twice would have two writers. A
+	// fabric that is being dropped is still registered, so a join would reopen it under the membership that has just ended. A later
+	// round of reconciliation tries again.
 	_, dropping := n.dropping.Load(id)
 	if n.adopting[id] != nil || isJoin && (n.hosted[id] != nil || dropping) {
 		cancel()
@@ -52,7 +51,7 @@ func (c comparison) startJoinOrWithdrawal(ctx context.Context, id string, isJoin
 		delete(n.adopting, id)
 		n.mu.Unlock()
 		if err != nil && n.ctx.Err() == nil {
-			n.log.Warn("fabric neither joined nor left yet", "fabric", id, "error", err)
+			n.log.Warn("joining or withdrawing from a fabric has not succeeded yet", "fabric", id, "error", err)
 		}
 	})
 }
@@ -75,12 +74,13 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	n := c.node
 	regs, err := n.registry.fabrics()
 	if err != nil {
-		n.log.Error("what is registered here cannot be read", "error", err)
+		n.log.Error("cannot read the local registry of fabrics", "error", err)
 		return false
 	}
 	done = true
 	for _, reg := range regs {
 		l, exists := c.listings[reg.ID]
+		// reg.Self, this location's replica id in the fabric, is 0 until a join succeeds.
 		if reg.ID == systemID || reg.Self != 0 || l.Locations[n.cfg.Location.Name] || n.fabricByID(reg.ID) != nil {
 			continue
 		}
@@ -94,7 +94,8 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 					return err
 				}
 			}
-			// A fabric of the same id may be created here concurrently. Its creation waits for this withdrawal, which therefore must not block.
+			// A fabric of the same id may be created here concurrently. Its creation holds n.making and waits for this withdrawal, which
+			// therefore must not block.
 			if !n.making.TryLock() {
 				return nil // the next round tries again
 			}
@@ -108,8 +109,8 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	return done
 }
 
-// identityIn returns this location's origin (its member number, new for each join) in a fabric, or the one that it may have been
-// granted without knowing it.
+// identityIn returns this location's origin (its replica id, which is new for each join) in a fabric. If the join is
+// unconfirmed, it returns the id that may have been granted.
 func (n *Node) identityIn(reg registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self

@@ -32,31 +32,31 @@ func (d *slowDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 }
 
 // breakDisk gives a single location a disk that is slow, then full, and then fails.
-func (m *monitored) breakDisk() {
-	t, cfg, fullSign := m.t, m.config("fra"), m.dir+"/full"
-	faulty := disk.NewFault(disk.NewFull(disk.Real(), fullSign))
+func (m *monitoredCluster) breakDisk() {
+	t, cfg, fullMarker := m.t, m.config("fra"), m.dir+"/full"
+	faulty := disk.NewFault(disk.NewFull(disk.Real(), fullMarker))
 	slow := &slowDisk{FS: faulty}
 	m.disk.FS, cfg.Limits.Memtable = slow, 256<<10
 	m.startWith(cfg)
 	makeCollection(t, m.at("fra", "_system"), "c")
-	m.await("a healthy disk", settled)
+	m.await("a healthy disk", isHealthy)
 	m.stallWrites(slow)
-	m.expect("a disk that is too slow", settled, "SelvedgeWriteStalls")
+	m.expect("a disk that is too slow", isHealthy, "SelvedgeWriteStalls")
 
 	m.stop("fra")
-	if err := os.WriteFile(fullSign, nil, 0o600); err != nil {
+	if err := os.WriteFile(fullMarker, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m.disk.usedGiB.Store(100)
 	m.startWith(cfg)
-	m.expect("a full disk", positive("selvedge_read_only"), "SelvedgeReadOnly", "SelvedgeDiskLow")
+	m.expect("a full disk", allPositive("selvedge_read_only"), "SelvedgeReadOnly", "SelvedgeDiskLow")
 	m.stop("fra")
-	if err := os.Remove(fullSign); err != nil {
+	if err := os.Remove(fullMarker); err != nil {
 		t.Fatal(err)
 	}
 	m.disk.usedGiB.Store(0)
 	m.startWith(cfg)
-	m.await("a disk with room", settled)
+	m.await("a disk with room", isHealthy)
 
 	fra := m.nodes["fra"]
 	defer func() {
@@ -64,13 +64,13 @@ func (m *monitored) breakDisk() {
 		_ = fra.Close(within(t)) // it reports the failed disk
 	}()
 	faulty.FailFrom(0, syscall.EIO)
-	caller{t, fra}.wants(503, "", "POST", "/_api/document/c", `{}`)
+	caller{t, fra}.expect(503, "", "POST", "/_api/document/c", `{}`)
 	m.expect("a failed disk", func(s scrape) bool { return s.highest("selvedge_read_only") == 1 && s.highest("selvedge_ready") == 0 }, "SelvedgeReadOnly", "SelvedgeNotReady")
 	m.overflowAudit(fra.Service())
 }
 
 // stallWrites causes one write stall and ends it, because a scrape waits for a stalled commit.
-func (m *monitored) stallWrites(slow *slowDisk) {
+func (m *monitoredCluster) stallWrites(slow *slowDisk) {
 	f, before := m.at("fra", "_system"), m.nodes["fra"].WriteStalls()
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -90,7 +90,7 @@ func (m *monitored) stallWrites(slow *slowDisk) {
 }
 
 // overflowAudit makes more audited requests than the log can queue. They skip HTTP to save time.
-func (m *monitored) overflowAudit(service *api.Service) {
+func (m *monitoredCluster) overflowAudit(service *api.Service) {
 	ctx := within(m.t)
 	for service.AuditFigures().Lost == 0 {
 		r := api.Request{Operation: operation.Find("backUp"), Envelope: &api.Envelope{Authorization: "apikey " + key}, Call: &api.Call{}}
@@ -98,5 +98,5 @@ func (m *monitored) overflowAudit(service *api.Service) {
 			m.t.Fatal(err)
 		}
 	}
-	m.expect("an audit log that cannot be written", positive(`selvedge_audit_entries_total{instance="fra",event="lost"`), "SelvedgeAuditLost")
+	m.expect("an audit log that cannot be written", allPositive(`selvedge_audit_entries_total{instance="fra",event="lost"`), "SelvedgeAuditLost")
 }

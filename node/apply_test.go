@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// applyToDelegated leaves the fabric on the delegate. A delegate cannot write roles, and the owner cannot write a delegated fabric.
+// applyToDelegated applies an application definition to a fabric that runs on a follower (the delegate), and leaves the fabric
+// there. Neither machine can do that unaided: a delegate cannot write roles, and the leader cannot write a delegated fabric.
 func (g *machineGroup) applyToDelegated(name string, delegate int) {
 	g.t.Helper()
 	app := client.Application{Client: g.client(delegate).InFabric(name)}
@@ -25,7 +26,7 @@ func (g *machineGroup) applyToDelegated(name string, delegate int) {
 	})
 	eventually(g.t, "the delegate needs no further apply", func() bool {
 		g.moveFabric(name, delegate)
-		_, text := g.send(delegate, rootOf, "POST", "/_fabric/"+name+"/_api/application/diff", `{"definition":`+definition+`}`)
+		_, text := g.send(delegate, rootAuth, "POST", "/_fabric/"+name+"/_api/application/diff", `{"definition":`+definition+`}`)
 		return strings.Contains(text, `"upToDate"`)
 	})
 }
@@ -64,23 +65,23 @@ func TestApplyAtTwoLocations(t *testing.T) {
 		}
 	}
 	const (
-		with    = `{"collections":{"c":{},"drafts":{"isLocal":true}},"roles":{"r":{"fabric":["read"],"rows":{"drafts":"d.owner == @user"}}}}`
-		without = `{"collections":{"c":{}},"roles":{"r":{"fabric":["read"]}}}`
+		withDrafts    = `{"collections":{"c":{},"drafts":{"isLocal":true}},"roles":{"r":{"fabric":["read"],"rows":{"drafts":"d.owner == @user"}}}}`
+		withoutDrafts = `{"collections":{"c":{}},"roles":{"r":{"fabric":["read"]}}}`
 	)
-	apply("fra", with, "only at fra")
-	apply("syd", with, "only at syd")
-	apply("fra", without, "remove collection drafts")
+	apply("fra", withDrafts, "only at fra")
+	apply("syd", withDrafts, "only at syd")
+	apply("fra", withoutDrafts, "remove collection drafts")
 	fra := caller{t, d.Node("fra")}
-	fra.wants(200, `"drafts":[]`, "GET", "role/r", "") // syd still has its drafts
-	apply("fra", without, "[]")
-	apply("syd", without, "remove collection drafts")
-	apply("fra", without, "[]")
-	fra.wants(200, `"r":{"fabric":["read"]}`, "GET", "application/definition", "")
+	fra.expect(200, `"drafts":[]`, "GET", "role/r", "") // syd still has its drafts
+	apply("fra", withoutDrafts, "[]")
+	apply("syd", withoutDrafts, "remove collection drafts")
+	apply("fra", withoutDrafts, "[]")
+	fra.expect(200, `"r":{"fabric":["read"]}`, "GET", "application/definition", "")
 
 	if err := d.Links().Cut("fra", "syd", false); err != nil {
 		t.Fatal(err)
 	}
 	apply("fra", `{"collections":{"new":{}},"seed":{"new":[{"_key":"a"}]}}`, "no answer from syd")
-	fra.wants(404, "", "GET", "collection/new", "")
-	apply("fra", strings.Replace(without, `{}`, `{"indexes":[{"type":"ttl","fields":["at"]}]}`, 1), "existing documents expire") // syd may have some
+	fra.expect(404, "", "GET", "collection/new", "")
+	apply("fra", strings.Replace(withoutDrafts, `{}`, `{"indexes":[{"type":"ttl","fields":["at"]}]}`, 1), "existing documents expire") // syd may have documents
 }

@@ -45,6 +45,7 @@ func (all *authorityConfigs) parse(v any) error {
 	return nil
 }
 
+// validateAuthorities checks mqtt.authorities. say records a configuration error if its first argument is true.
 func (c Config) validateAuthorities(say sayer) {
 	all := c.MQTT.Authorities
 	say(len(all) > 0 && c.HTTP.TLS.Empty(), "mqtt.authorities: client certificates need TLS: set http.tls")

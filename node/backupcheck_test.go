@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// Forget destroys a fabric's data key, which removes its data even from open snapshots. Such a snapshot must not be backed up.
 func TestSnapshotWithoutAForgottenFabricIsRefused(t *testing.T) {
 	t.Parallel()
 	must := func(err error) {

@@ -64,6 +64,7 @@ func (b *BackupConfig) setDefaults(r Resources, environment []string) {
 	}
 }
 
+// validate checks the backup settings. say records a configuration error if its first argument is true.
 func (b *BackupConfig) validate(say sayer) {
 	o := b.ObjectStore
 	say((o.S3.AccessKey == "") != (o.S3.SecretKey == ""), "backup: access-key and secret-key belong together")

@@ -13,10 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// A continuous backup resumes after a restart only with proof that the store was not written in between. A handoff records where the
-// shipper, which uploads the log of writes, stopped.
-// The proof cannot rely on a writer to invalidate the handoff, because the writer may be an older version. A location of one machine
-// compares the store's files; one of several machines watches their Raft log.
+// A continuous backup resumes after a restart only with proof that the store was not written in between. The shipper uploads
+// the log of writes, and a handoff records where it stopped. The proof cannot rely on writers to invalidate the handoff,
+// because an older version would not do so. A location of one machine therefore compares the store's files, and a location of
+// several machines watches its Raft log.
 
 const (
 	handoffFile     = "SELVEDGE-BACKUP"
@@ -77,7 +77,7 @@ func (f handoffFolder) take(closed storeFingerprint) *backup.Handoff {
 	return &saved.Handoff
 }
 
-// announceHandoff tells the other machines through a batch that leaves the store unchanged.
+// announceHandoff sends the handoff to the other machines through the Raft log, in a batch that leaves the store unchanged.
 func announceHandoff(db kv.DB, h backup.Handoff) error {
 	data, err := json.Marshal(h)
 	if err != nil {

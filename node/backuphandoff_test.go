@@ -13,10 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// handoffSample has version 1 of the format.
+// handoffSample is a stored handoff in format version 1. A handoff marks the end of a backup generation that has all writes of
+// the store, so it is valid only while the store is unchanged.
 const handoffSample = `{"version":1,"generation":7,"segments":2,"untilMs":9,"store":{"format":3,"encrypted":false},"fingerprint":{"newestLog":"000002.log","clean":"{}"}}`
 
-var sampledHandoff = backup.Handoff{Version: 1, Generation: 7, Segments: 2, UntilMs: 9, Store: backup.StoreInfo{Format: 3}}
+var decodedHandoffSample = backup.Handoff{Version: 1, Generation: 7, Segments: 2, UntilMs: 9, Store: backup.StoreInfo{Format: 3}}
 
 func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
 	t.Parallel()
@@ -32,18 +33,18 @@ func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
 		must(err)
 		must(b.closeStore(&store{DB: db, writer: db, folder: f}, h))
 	}
-	if openAndClose(&sampledHandoff); f.take(f.fingerprint()) == nil || f.take(f.fingerprint()) != nil {
-		t.Error("the handoff must count once")
+	if openAndClose(&decodedHandoffSample); f.take(f.fingerprint()) == nil || f.take(f.fingerprint()) != nil {
+		t.Error("the handoff must be usable exactly once")
 	}
-	openAndClose(&sampledHandoff)
+	openAndClose(&decodedHandoffSample)
 	clean := f.fingerprint().Clean
 	openAndClose(nil)
-	must(os.WriteFile(filepath.Join(f.dir, pebble.CleanFile), []byte(clean), 0o600)) // early versions leave it as it was
+	must(os.WriteFile(filepath.Join(f.dir, pebble.CleanFile), []byte(clean), 0o600)) // early versions leave this file unchanged
 	if f.take(f.fingerprint()) != nil {
-		t.Error("the handoff has outlasted another process")
+		t.Error("the handoff is still valid after another process has opened the store")
 	}
 	must(os.WriteFile(filepath.Join(f.dir, handoffFile), []byte(handoffSample), 0o600))
-	if h := f.take(storeFingerprint{"000002.log", "{}"}); h == nil || *h != sampledHandoff {
+	if h := f.take(storeFingerprint{"000002.log", "{}"}); h == nil || *h != decodedHandoffSample {
 		t.Errorf("the sample reads as %v", h)
 	}
 }
@@ -51,15 +52,15 @@ func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
 func TestHandoffEndsWithTheNextWrite(t *testing.T) {
 	t.Parallel()
 	var w handoffWatch
-	holdsAfter := func(batch ...kv.Operation) bool {
+	isValidAfter := func(batch ...kv.Operation) bool {
 		w.observe(slices.Values(batch))
 		return w.current.Load() != nil
 	}
 	level := kv.Operation{Kind: kv.OpSet, Key: levelKey}
-	if !holdsAfter(kv.Operation{Kind: kv.OpSet, Key: handoffKey, Value: []byte(handoffSample)}, kv.Operation{Kind: kv.OpDelete, Key: handoffKey}) || !holdsAfter(level) {
+	if !isValidAfter(kv.Operation{Kind: kv.OpSet, Key: handoffKey, Value: []byte(handoffSample)}, kv.Operation{Kind: kv.OpDelete, Key: handoffKey}) || !isValidAfter(level) {
 		t.Error("the handoff is lost")
 	}
-	if holdsAfter(level, kv.Operation{Kind: kv.OpDelete, Key: numberKey}) {
-		t.Error("the handoff has outlasted a write")
+	if isValidAfter(level, kv.Operation{Kind: kv.OpDelete, Key: numberKey}) {
+		t.Error("the handoff is still valid after a write")
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// backups sends a location's store to object stores.
+// backups sends a location's store to object stores. Its shipper intercepts all writes, and uploads them as a log, along with periodic snapshots.
 type backups struct {
 	cfg        *Config
 	net        env.Net
@@ -120,7 +120,7 @@ func (b *backups) snapshot(ctx context.Context, address string) error {
 	return nil
 }
 
-// flushTimeout fits into the time that a process has to stop, after the handover of its fabrics.
+// flushTimeout limits the final upload. It must fit into the shutdown grace period that remains after the fabrics are handed over.
 const flushTimeout = 1500 * time.Millisecond
 
 // close ships the last writes and closes the store, which must have no writers left.

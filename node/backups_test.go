@@ -26,6 +26,7 @@ func useObjectStore(t testing.TB, cfg *node.Config, handler http.Handler) {
 		S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
 }
 
+// After a planned change of the leading machine, the new backup generation continues the previous one without a gap.
 func TestHandoverLinksTheBackup(t *testing.T) {
 	t.Parallel()
 	var links atomic.Int64
@@ -42,18 +43,18 @@ func TestHandoverLinksTheBackup(t *testing.T) {
 	})
 	g.start(0, 1, 2)
 	eventually(t, "a handover without a gap", func() bool { // a busy machine may miss the last upload
-		g.moveTo((g.owner(0, 1, 2) + 1) % 3)
+		g.makeOwner((g.awaitOwner(0, 1, 2) + 1) % 3)
 		return links.Load() > 0
 	})
 }
 
-// BenchmarkShipping compares the processor time of inserts over HTTP at a location that ships its log and at one that does not. They take
-// turns, so that other load on the machine affects both alike. The times include the clients, and a server that discards the uploads.
+// BenchmarkShipping compares the CPU time of HTTP inserts with and without log shipping. The runs alternate, so that other load
+// on the machine affects both alike. The times include the clients, and a server that discards the uploads.
 func BenchmarkShipping(b *testing.B) {
 	for _, perRequest := range []int{1, 100} {
 		b.Run(fmt.Sprint(perRequest, "-per-request"), func(b *testing.B) {
 			var shipped atomic.Int64
-			sink := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			discardUploads := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method != http.MethodPut {
 					w.WriteHeader(http.StatusForbidden) // no snapshot is made
 				}
@@ -63,7 +64,7 @@ func BenchmarkShipping(b *testing.B) {
 			var plain, shipping, inserts float64
 			for b.Loop() {
 				plain += insertCost(b, nil, perRequest)
-				shipping += insertCost(b, sink, perRequest) + insertCost(b, sink, perRequest)
+				shipping += insertCost(b, discardUploads, perRequest) + insertCost(b, discardUploads, perRequest)
 				plain += insertCost(b, nil, perRequest)
 				inserts += float64(2 * insertWriters * requestsPerWriter * perRequest)
 			}

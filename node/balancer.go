@@ -33,6 +33,7 @@ type loadSample struct {
 	Fabrics   map[string]time.Duration // estimated CPU time of each fabric that runs on the machine, by id
 }
 
+// sampleLoad reads this machine's counters. A hosted is an open fabric; its field remote is nil if this machine runs it.
 func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []*hosted) loadSample {
 	s, requests := loadSample{c.Monotonic(), env.ProcessorTime(), map[string]time.Duration{}}, routes.Load()
 	if m.processorTime != nil {
@@ -40,14 +41,15 @@ func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []
 	}
 	for _, h := range fabrics {
 		if h.remote == nil {
-			commits, applied := h.counted()
+			commits, applied := h.counted() // local commits, and entries applied from other locations
 			s.Fabrics[h.reg.ID] = requests[h.reg.route()] + time.Duration(commits+applied)*commitCost
 		}
 	}
 	return s
 }
 
-// balancer measures the machines, and moves fabrics away from a busy one. It also serves the operator's moves.
+// balancer measures the CPU load of a location's machines, and moves fabrics away from a busy one. It also serves manual moves.
+// It runs on the leader machine (the owner), and the delegator carries out each move.
 type balancer struct {
 	delegator   *delegator
 	previous    map[string]loadSample // by machine; only run uses it
@@ -87,7 +89,7 @@ func (b *balancer) measure() (machines []balance.Machine) {
 		machines = append(machines, m)
 	}
 	add(n.cfg.Machine.Name, usableCores(), n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all()))
-	for name, l := range b.delegator.available() {
+	for name, l := range b.delegator.availableFollowers() {
 		add(name, l.cores, *l.load.Load())
 	}
 	return machines
@@ -98,7 +100,8 @@ func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabr
 	for id, used := range now.Fabrics {
 		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
 			_, postponed := b.notBefore.Load(id)
-			// After a move, linearizable documents are unavailable until another location has confirmed this one's membership.
+			// After a move, linearizable documents are unavailable until another location has confirmed this one's membership. So a fabric
+			// does not move while all its other members are unreachable.
 			unreachable := len(h.runner().Status().Outage.Silent)
 			cutOff := unreachable > 0 && unreachable >= len(h.fabric.Status().Members.Counted())-1
 			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != systemID})
@@ -110,7 +113,7 @@ func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabr
 func (b *balancer) rebalance(machines []balance.Machine) {
 	d, n := b.delegator, b.delegator.node
 	move := balance.Plan(machines)
-	to := d.available()[move.To]
+	to := d.availableFollowers()[move.To]
 	if to == nil && move.To != n.cfg.Machine.Name {
 		return
 	}
@@ -163,7 +166,7 @@ func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, fo
 	}
 	for deadline := n.env.Clock.Monotonic() + moveRetryTimeout; ; {
 		var err error = moveRefusedError("that machine is down, drained or catching up, or runs another version than the owner; see `selvedge machine list`")
-		if to := d.available()[name]; to != nil || name == n.cfg.Machine.Name {
+		if to := d.availableFollowers()[name]; to != nil || name == n.cfg.Machine.Name {
 			err = d.move(routing.Fabric{Tenant: tenant, Name: fabricName}, to, force)
 		}
 		switch {

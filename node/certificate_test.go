@@ -19,14 +19,14 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// writeCertificate puts a certificate that signs itself into DIR/cert.pem and its key into DIR/key.pem.
-func writeCertificate(t *testing.T, dir string, serial int64, ends time.Time) {
+// writeCertificate writes a self-signed certificate to DIR/cert.pem, and its key to DIR/key.pem.
+func writeCertificate(t *testing.T, dir string, serial int64, notAfter time.Time) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "fra"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: ends,
+	template := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: "fra"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: notAfter,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
@@ -43,7 +43,7 @@ func writeCertificate(t *testing.T, dir string, serial int64, ends time.Time) {
 	}
 }
 
-// TestCertificatesAreRenewed replaces the files of a location that serves.
+// TestCertificatesAreRenewed replaces the certificate files of a running location.
 func TestCertificatesAreRenewed(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), testport.Take(t, 2)
@@ -63,7 +63,7 @@ func TestCertificatesAreRenewed(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	shown := func() int64 {
+	servedSerial := func() int64 {
 		conn, err := (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(within(t), "tcp", c.HTTP.Listen)
 		if err != nil {
 			t.Fatal(err)
@@ -75,12 +75,12 @@ func TestCertificatesAreRenewed(t *testing.T) {
 	if !n.Health().Ready || !strings.Contains(reasons, "for clients ends in 4 days") || !strings.Contains(reasons, "for locations ends in 4 days") {
 		t.Errorf("health before: %+v", n.Health())
 	}
-	if got := shown(); got != 1 {
+	if got := servedSerial(); got != 1 {
 		t.Errorf("certificate %d is shown first", got)
 	}
 	writeCertificate(t, dir, 2, time.Now().AddDate(1, 0, 0))
 	n.Renew()
-	if got := shown(); got != 2 {
+	if got := servedSerial(); got != 2 {
 		t.Errorf("certificate %d is shown after the renewal", got)
 	}
 	if h := n.Health(); len(h.Reasons) > 0 {

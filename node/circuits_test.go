@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// materializeTotal creates a grouped join that sums the orders, and the order 1.
+// materializeTotal inserts an order of 1, and creates a materialized query that sums the orders by country. A circuit (an
+// incremental dataflow) keeps it up to date.
 func materializeTotal(t *testing.T, n *node.Node, shop *fabric.Fabric) {
 	t.Helper()
 	makeCollection(t, shop, "orders")
@@ -19,7 +20,7 @@ func materializeTotal(t *testing.T, n *node.Node, shop *fabric.Fabric) {
 	write(t, shop, insert("cities", "Oslo", `{"country":"Norway"}`), orderOf(1))
 	const query = "FOR o IN orders FOR c IN cities FILTER c._key == o.city COLLECT k = c.country AGGREGATE sum = SUM(o.sum) RETURN {_key: k, sum}"
 	eventually(t, "a feature level with materialized queries", func() bool {
-		status, _ := asks(t, n, "apikey "+key, "POST", "/_fabric/shop/_api/collection", `{"name":"totals","materialized":"`+query+`"}`)
+		status, _ := sendRequest(t, n, "apikey "+key, "POST", "/_fabric/shop/_api/collection", `{"name":"totals","materialized":"`+query+`"}`)
 		return status == http.StatusOK
 	})
 }
@@ -28,12 +29,12 @@ func orderOf(sum int) fabric.Write {
 	return insert("orders", fmt.Sprint(sum), fmt.Sprintf(`{"city":"Oslo","sum":%d}`, sum))
 }
 
-// awaitTotal waits until a circuit has computed a total.
+// awaitTotal waits until the materialized query is complete and incremental, and has the given sum.
 func awaitTotal(t *testing.T, n *node.Node, sum int) {
 	t.Helper()
 	eventually(t, fmt.Sprint("the total ", sum), func() bool {
-		_, row := asks(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/document/totals/Norway", "")
-		_, info := asks(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/collection/totals/properties", "")
+		_, row := sendRequest(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/document/totals/Norway", "")
+		_, info := sendRequest(t, n, "apikey "+key, "GET", "/_fabric/shop/_api/collection/totals/properties", "")
 		return strings.Contains(row, fmt.Sprintf(`"sum":%d}`, sum)) && strings.Contains(info, `"incremental":true`) && strings.Contains(info, `"complete":true`)
 	})
 }
@@ -48,7 +49,7 @@ func TestCircuitsAfterARestore(t *testing.T) {
 	write(t, s.at("syd", "shop"), orderOf(2))
 	awaitTotal(t, s.nodes["fra"], 2)
 
-	// The cells of the backup have an order that the other location has removed.
+	// The circuit's state in the backup still includes order 1, whose deletion fra has already applied.
 	s.restoreFrom(backup, "syd", false)
 	write(t, s.at("fra", "shop"), orderOf(4))
 	awaitTotal(t, s.nodes["syd"], 2+4)
@@ -70,18 +71,18 @@ func TestCircuitsAfterAnEviction(t *testing.T) {
 	}
 	fra, syd := d.Node("fra"), d.Node("syd")
 	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
-	home, away := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
-	materializeTotal(t, fra, home)
+	fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+	materializeTotal(t, fra, fraShop)
 	awaitTotal(t, syd, 1)
 	check(d.Links().Cut("fra", "syd", false))
-	write(t, away, orderOf(2))
+	write(t, sydShop, orderOf(2))
 	awaitTotal(t, syd, 1+2)
 	check(fra.Evict(within(t), "demo", "shop", "syd"))
-	eventually(t, "syd is out", func() bool { return len(home.Status().Members.Counted()) == 1 })
-	write(t, home, orderOf(4))
+	eventually(t, "syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
+	write(t, fraShop, orderOf(4))
 	awaitTotal(t, fra, 1+4)
 
-	// The salvaged order counts once at both locations.
+	// When syd rejoins, it commits its unreplicated order again (salvage). The order counts once at both locations.
 	d.Links().HealAll()
 	eventually(t, "the fabric gone from syd", func() bool { _, err := syd.Fabric("demo", "shop"); return err != nil })
 	check(fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false))

@@ -43,6 +43,7 @@ func machineKeys() []ConfigKey {
 
 func (m MachineConfig) address() string { return cmp.Or(m.Advertise, m.Listen) }
 
+// validate checks the machine settings. say records a configuration error if its first argument is true.
 func (m MachineConfig) validate(say sayer) {
 	if m.Name == "" {
 		say(m.address() != "" || len(m.Join) > 0, "machine.name: missing: each machine of a location needs its own")

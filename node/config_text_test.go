@@ -39,6 +39,7 @@ func TestConfigNumbersInYAMLForms(t *testing.T) {
 	}
 }
 
+// A value that YAML would silently alter is refused, and the error does not reveal it.
 func TestConfigRefusesLostText(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

@@ -26,7 +26,7 @@ const (
 // damageWatch finds and reports damage in the store of a location.
 type damageWatch struct{ node *Node }
 
-// report announces a damaged file. Every tenant can read events, so the details stay in the log.
+// report logs a damaged file, and publishes an event (n.note). Every tenant can read events, so the details go only to the log.
 func (w damageWatch) report(damage pebble.Damage) {
 	n := w.node
 	n.log.Error(damageReason, "file", damage.File, "error", damage.Err.Error()) // the error itself would print its stack
@@ -42,8 +42,8 @@ func (w damageWatch) reportDiscarded() {
 			n.note(api.EventError, "corruption", "", "the store has discarded %s; they may have been acknowledged: check the disk", tail)
 			continue
 		}
-		n.log.Warn("the store has discarded an incomplete record, as a crash leaves one", "tail", tail.String())
-		n.note(api.EventWarn, "disk", "", "the store has discarded %s: an incomplete record, as a crash leaves one", tail)
+		n.log.Warn("the store has discarded an incomplete record, which is normal after a crash", "tail", tail.String())
+		n.note(api.EventWarn, "disk", "", "the store has discarded %s: an incomplete record, which is normal after a crash", tail)
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// flipInside inverts four bytes of the newest file that matches a pattern, in place, a quarter before its end.
-func flipInside(t *testing.T, pattern string) {
+// corruptNewestFile inverts four bytes, three quarters into the newest file that matches pattern.
+func corruptNewestFile(t *testing.T, pattern string) {
 	t.Helper()
 	names, err := filepath.Glob(pattern)
 	if err != nil || len(names) == 0 {
@@ -38,7 +38,7 @@ func flipInside(t *testing.T, pattern string) {
 	}
 }
 
-// fillShop writes documents with texts that do not compress, and returns those.
+// fillShop writes documents with incompressible texts, and returns the texts.
 func fillShop(s *served, documents int) (texts []string) {
 	shop := s.at("fra", "shop")
 	makeCollection(s.t, shop, "c")
@@ -51,8 +51,8 @@ func fillShop(s *served, documents int) (texts []string) {
 	return texts
 }
 
-// damageText changes one of some texts in the tables of a data folder, and returns the name of the table. It takes the first that it finds,
-// because compression now and then replaces a part of a random text.
+// damageText flips a bit in the first of texts that it finds in the SSTables of a data folder, and returns the table's name. It
+// needs several candidates, because compression occasionally rewrites part of a random text.
 func damageText(t *testing.T, folder string, texts []string) string {
 	t.Helper()
 	tables, _ := filepath.Glob(filepath.Join(folder, "*.sst"))
@@ -77,7 +77,7 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 	s := newShop(t, "fra")
 	fillShop(s, 200)
 	s.stop("fra")
-	flipInside(t, filepath.Join(s.config("fra").Data, "*.log"))
+	corruptNewestFile(t, filepath.Join(s.config("fra").Data, "*.log"))
 	n, err := node.Start(within(t), s.config("fra"))
 	if err == nil {
 		s.nodes["fra"] = n
@@ -106,7 +106,7 @@ func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
 	s := newShop(t, "fra")
 	texts := fillShop(s, 1000)
 	s.stop("fra")
-	s.start("fra") // this turns the log into a table
+	s.start("fra") // recovery flushes the log to a table
 	s.stop("fra")
 	table := damageText(t, s.config("fra").Data, texts[500:510])
 	data := filepath.Join(t.TempDir(), "data")
@@ -131,12 +131,12 @@ func TestDamagedTableIsReportedAndNotBackedUp(t *testing.T) {
 	if reasons := n.Health().Reasons; len(reasons) != 1 || !strings.Contains(reasons[0], "damaged") {
 		t.Errorf("health says %q", reasons)
 	}
-	if _, text := asks(t, n, rootOf, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_damaged_files 1\n") {
+	if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_damaged_files 1\n") {
 		t.Error("the metrics do not count the damaged file")
 	}
 }
 
-// tearLog leaves a data folder as after a crash during its last write.
+// tearLog makes a data folder look as if the process had crashed during its last write.
 func tearLog(t *testing.T, folder string) {
 	t.Helper()
 	if err := os.Remove(filepath.Join(folder, pebble.CleanFile)); err != nil {
@@ -145,7 +145,7 @@ func tearLog(t *testing.T, folder string) {
 	logs, _ := filepath.Glob(filepath.Join(folder, "*.log"))
 	info, err := os.Stat(slices.Max(logs))
 	if err == nil {
-		err = os.Truncate(slices.Max(logs), info.Size()-14) // the mark of a closed log has 11 bytes
+		err = os.Truncate(slices.Max(logs), info.Size()-14) // the trailer of a closed log has 11 bytes
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func TestDiscardedTailIsReported(t *testing.T) {
 	if !told(n, "disk", "has discarded the last") {
 		t.Errorf("no event reports the discarded record: %v", n.Notable(nil, 100))
 	}
-	if _, text := asks(t, n, rootOf, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_discarded_bytes ") || strings.Contains(text, "\nselvedge_store_discarded_bytes 0\n") {
+	if _, text := sendRequest(t, n, rootAuth, "GET", "/metrics", ""); !strings.Contains(text, "\nselvedge_store_discarded_bytes ") || strings.Contains(text, "\nselvedge_store_discarded_bytes 0\n") {
 		t.Error("the metrics do not count the discarded bytes")
 	}
 }
@@ -172,17 +172,17 @@ func TestMetricsWithSeveralTenants(t *testing.T) {
 	d := startDev(t, "fra", t.TempDir())
 	defer closeDev(t, d)
 	n := d.Node("fra")
-	if code, got := said(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootOf); code != http.StatusCreated {
+	if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"email":"kim@acme.example","passwd":"hay"}`, rootAuth); code != http.StatusCreated {
 		t.Fatalf("%d %v", code, got)
 	}
 	kim := "bearer " + login(t, d, "fra", "kim_acme.example", "hay")
-	for _, made := range [][2]string{{rootOf, "shop"}, {rootOf, "secret"}, {kim, "shop"}} {
-		if code, text := asks(t, n, made[0], "POST", "/_api/database", `{"name":"`+made[1]+`"}`); code >= http.StatusMultipleChoices {
+	for _, creation := range [][2]string{{rootAuth, "shop"}, {rootAuth, "secret"}, {kim, "shop"}} {
+		if code, text := sendRequest(t, n, creation[0], "POST", "/_api/database", `{"name":"`+creation[1]+`"}`); code >= http.StatusMultipleChoices {
 			t.Fatalf("%d %s", code, text)
 		}
 	}
 	series := func(credential string) (out []string) {
-		code, text := asks(t, n, credential, "GET", "/metrics", "")
+		code, text := sendRequest(t, n, credential, "GET", "/metrics", "")
 		if code != http.StatusOK {
 			t.Fatalf("%d %.300s", code, text)
 		}
@@ -195,7 +195,7 @@ func TestMetricsWithSeveralTenants(t *testing.T) {
 		return out
 	}
 	want := []string{`fabric="_system"`, `fabric="_system",tenant="kim_acme.example"`, `fabric="secret"`, `fabric="shop"`, `fabric="shop",tenant="kim_acme.example"`}
-	if got := series(rootOf); !slices.Equal(got, want) {
+	if got := series(rootAuth); !slices.Equal(got, want) {
 		t.Errorf("the operator sees %v, want %v", got, want)
 	}
 	if got, want := series(kim), []string{`fabric="_system"`, `fabric="shop"`}; !slices.Equal(got, want) {

@@ -40,7 +40,7 @@ func newDelegator(owner *Node) *delegator {
 	d.stopping, d.stop = context.WithCancel(context.Background())
 	d.routes = routing.NewTable(routing.Config{Clock: owner.env.Clock, Peers: owner.shared.owned.Machine, Readable: func(f routing.Fabric) bool {
 		h, _ := owner.find(f.Tenant, f.Name)
-		return h != nil && h.fabric.Here()
+		return h != nil && h.fabric.Here() // it is open, and its data is at this location
 	}})
 	return d
 }
@@ -93,8 +93,8 @@ func (d *delegator) add(l *followerLink) {
 	}
 }
 
-// available returns the followers that take fabrics, by name.
-func (d *delegator) available() map[string]*followerLink {
+// availableFollowers returns the followers that accept fabrics, by name.
+func (d *delegator) availableFollowers() map[string]*followerLink {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	links := maps.Clone(d.followers)
@@ -129,7 +129,7 @@ func (d *delegator) close() {
 	d.links.Wait()
 }
 
-// withMoveLock calls move when no other move of the fabric is running. pinned says that the fabric must not leave the owner.
+// withMoveLock calls move when no other move of the fabric is running. h is the open fabric, and pinned says that it must not leave the owner.
 func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned bool) error) error {
 	d.mu.Lock()
 	for d.moving[f] {
@@ -149,7 +149,7 @@ func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned b
 		d.moved.Broadcast()
 		if d.reconcileSkipped {
 			d.reconcileSkipped = false
-			d.node.nudge()
+			d.node.nudge() // triggers a round of reconciliation
 		}
 	}()
 	h, err := d.node.find(f.Tenant, f.Name)

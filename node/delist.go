@@ -21,11 +21,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location leaves a fabric gracefully: it refuses writes, waits until the other members
-// have all that it acknowledged, and then asks the anchor (the member that decides on membership) to end its membership. It does so
-// whenever the fabric's list no longer names it, so concurrent changes of the list lose no
-// data. Only Evict and a forced change of the list end a membership without that handover.
-// The list is part of the directory, the catalogue of fabrics that the system fabric replicates to every location.
+// Each fabric has a listing, which names the locations that should hold it. Listings are in the directory, the catalogue that
+// the system fabric replicates to every location. A location that is no longer listed leaves the fabric gracefully: it refuses
+// writes, waits until the other members have every write that it acknowledged, and then asks the anchor (the membership
+// coordinator) to end its membership. Concurrent changes of the list therefore lose no data. Only Evict and a forced change of
+// the list end a membership without that handover.
 
 const (
 	methodLeave           = "leave"
@@ -41,8 +41,9 @@ type departure struct {
 	sent       atomic.Bool // the other members have all local commits
 }
 
-// gate opens or closes a fabric for writes while this location leaves it.
-func (d *departure) gate(f *fabric.Fabric, e cluster.Gate) {
+// applyWriteGate allows or refuses writes to a fabric, as the leave protocol requests. A gate is a named reason for refusing
+// writes. e.Final means that the handover is complete, and cannot be undone.
+func (d *departure) applyWriteGate(f *fabric.Fabric, e cluster.Gate) {
 	switch {
 	case e.Final:
 		d.sent.Store(true)
@@ -54,8 +55,7 @@ func (d *departure) gate(f *fabric.Fabric, e cluster.Gate) {
 	}
 }
 
-// leaveIfUnlisted starts leaving a fabric whose list does not name this location. It returns
-// true if the location is a member and stays.
+// leaveIfUnlisted starts leaving the open fabric h if its listing does not name this location. It returns true if the location is a member and stays.
 func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	n := h.node
 	if h.departure.inProgress.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
@@ -72,7 +72,7 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 		ctx, cancel := context.WithTimeout(ctx, departTimeout)
 		defer cancel()
 		if err := h.depart(ctx); err != nil {
-			n.log.Info("not out of a fabric yet", "fabric", h.reg.ID, "error", err)
+			n.log.Info("leaving a fabric has not succeeded yet", "fabric", h.reg.ID, "error", err)
 		}
 	})
 	return false
@@ -100,7 +100,7 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	}
 	listed := func() bool {
 		system := n.fabricByID(systemID)
-		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name]
+		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name] // h.lasts ends when the fabric closes
 	}
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
 	n.go_(func(context.Context) {
@@ -205,7 +205,7 @@ func (n *Node) locationsToRemove(listed, wanted map[string]bool, members member.
 // local collections.
 func (h *hosted) tryHandover(ctx context.Context, location string) bool {
 	n := h.node
-	if location != n.cfg.Location.Name && !h.heard()[location] {
+	if location != n.cfg.Location.Name && !h.heard()[location] { // the location is down
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, forcedHandoverTimeout)
@@ -228,19 +228,19 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		}
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
-	if !force && (joined || everywhere(n)[location]) { // a location that awaits its replacement has nothing to hand over
+	if !force && (joined || everywhere(n)[location]) { // everywhere lists the installation's locations; one that awaits its replacement has nothing to hand over
 		err := h.requestLeave(ctx, location, methodLeave)
 		var answer *mesh.CallError
 		if errors.As(err, &answer) && answer.Code == codeLocal {
 			return api.Fail(api.Refused, "%s", answer.Message)
 		}
 		if err != nil {
-			return api.Fail(api.Refused, "location %q stays in fabric %q, as it cannot hand over: %v. %s would be missing at the others; to take it off all the same, say so with force",
+			return api.Fail(api.Refused, "location %q stays in fabric %q, as it cannot hand over: %v. %s would be missing at the others; use force to remove it anyway",
 				location, h.reg.Name, err, h.describeUnsent(location))
 		}
 	}
 	for _, r := range n.regions.regionsOf(h.reg.Tenant, h.reg.Name) {
-		if !joined && r.Locations[location] { // it may be gone or too old, and then never takes itself off
+		if !joined && r.Locations[location] { // a location that is gone, or runs an old version, never removes itself from a region's list
 			if err := n.placement().delist(ctx, r.Listing, location); err != nil {
 				return err
 			}

@@ -20,7 +20,7 @@ const (
 // because its locations learn of each other through relays, which takes seconds.
 func (d *Dev) awaitContact(ctx context.Context) error {
 	nodes, clock := d.Nodes(), d.shared.env.Clock
-	if len(nodes) > d.shared.plans.Mesh() {
+	if len(nodes) > d.shared.plans.Mesh() { // too many locations for a full mesh
 		return nil
 	}
 	deadline := clock.Monotonic() + contactTimeout

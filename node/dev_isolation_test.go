@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A restarted planet first dials the ports of its last run, which another planet with the same location names may have by now.
+// A restarted development cluster (planet) first dials the ports of its last run. By then another cluster with the same
+// location names may be using them.
 func TestDevPlanetsRefuseEachOther(t *testing.T) {
 	t.Parallel()
 	one, other := startDev(t, "fra,syd", ""), startDev(t, "fra,syd", "")

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxDevMachines bounds the machines of all locations together, because each has two stores and sends heartbeats.
+	// maxDevMachines bounds the machines that the development server (Dev) runs in one process, over all its locations
+	// (DevConfig.Places). Each machine has two stores and sends heartbeats.
 	maxDevMachines = 48
 	// devMachineTimeout is longer than the default, because the machines compete for the same processors.
 	devMachineTimeout = 2 * time.Second
@@ -47,7 +48,7 @@ func (c *DevConfig) clientAddress(i, k int) string {
 // storedMachines returns how many machines a location has had in the data folder, and at least 1.
 func (c *DevConfig) storedMachines(location string) int {
 	for k := machine.MaxMachines - 1; k > 0 && c.Data != ""; k-- {
-		// The start reports a folder that cannot be read.
+		// An unreadable folder is reported later, when the machine starts.
 		if found, _ := disk.Exists(disk.Real(), devMachineFolder(c.Data, location, k)); found {
 			return k + 1
 		}
@@ -84,7 +85,8 @@ func (c *DevConfig) resolveMachines() error {
 	return fmt.Errorf("%w: machines %d: %s", ErrConfiguration, c.Machines, problem)
 }
 
-// takeMachinePorts takes two ports for each machine: a numbered one for clients, and any free one for the other machines.
+// takeMachinePorts opens two listeners for each machine, and keeps them in d.taken: a fixed port for clients, and any free port
+// for the other machines.
 func (d *Dev) takeMachinePorts(ctx context.Context, network env.Net) error {
 	for i, p := range d.cfg.Places {
 		for k := range d.cfg.Machines {
@@ -201,7 +203,7 @@ func (d *Dev) Machines() (list []DevMachine) {
 	return list
 }
 
-// devGroup is the machines of one location. They stop together.
+// devGroup holds the machines of one location, which form a Raft group. They stop together.
 type devGroup struct {
 	ctx      context.Context // ends with Close
 	stop     context.CancelFunc

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listingReader decodes listings, the entries for fabrics in the system fabric's directory. It derives what they do not store:
-// the locations of a fabric that lives everywhere, and whether a region was dropped with its parent.
+// listingReader reads the directory, the catalogue of all fabrics that is stored in the system fabric. A listing is the entry
+// of one fabric. The reader derives two things that listings do not store: the locations of a fabric that is replicated
+// everywhere, and whether a region (a child fabric) was dropped with its parent.
 type listingReader struct {
 	system   *fabric.Fabric // nil until it is open
 	parentIn func(map[fabricName]listing.Listing, regional.Ref) listing.Listing
@@ -36,8 +37,8 @@ func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing 
 	})
 }
 
-// eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new one.
-// Like Node.everyOf, it visits nothing until the directory is copied here.
+// eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new listing. It visits
+// nothing until the directory has been copied to this location.
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) {
 	decode := func(d fabric.Document) {
 		if doc, err := d.Value(); err == nil {
@@ -45,7 +46,7 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 		}
 	}
 	key := name.tenant + ":" + name.name
-	if d, found, err := v.Get(fabricsCollection, key); found && err == nil { // as earlier versions wrote it
+	if d, found, err := v.Get(fabricsCollection, key); found && err == nil { // the key format of earlier versions
 		decode(d)
 	}
 	_ = v.Each(fabricsCollection, key+":", false, func(d fabric.Document) bool {
@@ -57,8 +58,8 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 	})
 }
 
-// find returns the entry that Node.listings has for one fabric.
-func (r listingReader) find(f named) (_ listing.Listing, lives bool) {
+// find returns the current listing of a fabric, as Node.listings would. It returns false if the fabric was dropped or replaced.
+func (r listingReader) find(f named) (_ listing.Listing, exists bool) {
 	name := fabricName{f.Tenant, f.Name}
 	if l := r.latestOf(name)[name]; l.ID == f.ID && l.Lives() {
 		return l, true
@@ -66,20 +67,20 @@ func (r listingReader) find(f named) (_ listing.Listing, lives bool) {
 	return listing.Listing{}, false
 }
 
-// resolve picks the latest listing of each name among some documents, which must include the parents of their regions.
+// resolve picks the latest listing of each name among the documents that each visits. If they include a region, they must include its parent too.
 func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
 	out := map[fabricName]listing.Listing{}
 	if r.system == nil {
 		return out
 	}
-	everywhere, planet := map[string]bool{}, r.system.Status().Members.Remaining()
-	for _, m := range planet {
+	everywhere, allMembers := map[string]bool{}, r.system.Status().Members.Remaining()
+	for _, m := range allMembers {
 		everywhere[m.Name] = true
 	}
 	each(func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev, l.Stamp = d.Rev(), d.Stamp
-		l.Resolve(planet)
+		l.Resolve(allMembers)
 		name := fabricName{l.Tenant, l.Name}
 		if l.Name == systemID {
 			if l.Generation() == 0 {

@@ -26,10 +26,10 @@ func (n *Node) beReadOnly() error {
 	}
 	complete := false
 	for _, reg := range fabrics {
-		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored
+		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored // this location has finished joining the system fabric
 	}
 	if !complete {
-		return fmt.Errorf("this location has no complete copy of the planet yet, and there is no room for one: free room, then start it again: %w", reason)
+		return fmt.Errorf("this location has no complete copy of the system fabric yet, and there is no disk space for one: free some space, then start it again: %w", reason)
 	}
 	n.log.Error("the disk is full: the location serves reads, and takes writes again by itself when there is room", "folder", n.cfg.Data, "error", reason)
 	available := int64(0)
@@ -37,7 +37,7 @@ func (n *Node) beReadOnly() error {
 		available = int64(usage.AvailBytes)
 	}
 	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
-	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
+	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20)) // makes all fabrics refuse writes
 	return nil
 }
 
@@ -52,7 +52,7 @@ func requiredFreeBytes(reserve, needed, available int64) int64 {
 	return wanted
 }
 
-// awaitRoom requests a restart if the disk has enough free space again.
+// awaitRoom requests a restart if the disk has enough free space again. It checks once, and does not block.
 func (n *Node) awaitRoom() {
 	usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data)
 	if err == nil && int64(usage.AvailBytes) < max(n.cfg.Limits.DiskReserve, n.roomWanted) || n.db.Room() != nil {

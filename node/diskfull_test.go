@@ -11,19 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// TestDiskFillsWhileJoining: a location whose disk cannot hold the planet does not wait for ever for its copy. It asks to
-// be started again, and then says that there is no room.
+// TestDiskFillsWhileJoining checks that a joining location does not hang when its disk fills up. The first start asks for a
+// restart (ErrReopen), and the second reports that the copy is incomplete.
 func TestDiskFillsWhileJoining(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra", "syd")
 	makeCollection(t, s.at("fra", "_system"), "c")
-	var logged atomic.Int64
+	var logWrites atomic.Int64
 	full := disk.NewFault(disk.Real())
 	full.Plan(func(_ int64, op disk.Op) error {
 		// The first writes are the identity and the registration; the copy follows.
-		if op.Kind == "write" && (!strings.HasSuffix(op.Path, ".log") || logged.Load() < 6) {
+		if op.Kind == "write" && (!strings.HasSuffix(op.Path, ".log") || logWrites.Load() < 6) {
 			if strings.HasSuffix(op.Path, ".log") {
-				logged.Add(1)
+				logWrites.Add(1)
 			}
 			return nil
 		}

@@ -55,7 +55,7 @@ func (e EncryptionConfig) openKeyed(data string, o pebble.Options) (db *pebble.D
 	if o.Keys, err = e.keys(); err != nil {
 		return nil, err
 	}
-	o.Beside, o.Groups = isSalvage, keyGroupOf
+	o.Beside, o.Groups = isSalvage, keyGroupOf // encrypt salvage files too, and give each fabric its own data key
 	db, err = pebble.Open(data, o)
 	return db, adviseOnKey(err)
 }
@@ -103,7 +103,7 @@ func (n *Node) forget(id string, number uint32) {
 func destroyDataKey(db *pebble.DB, log *slog.Logger, id string, number uint32) {
 	prefix := layout.Prefix(number)
 	if err := db.Forget(prefix, layout.End(prefix)); err != nil {
-		log.Warn("the data key of a dropped fabric is still there", "fabric", id, "error", err)
+		log.Warn("cannot destroy the data key of a dropped fabric", "fabric", id, "error", err)
 	}
 }
 
@@ -122,7 +122,7 @@ func forgetDropped(db *pebble.DB, log *slog.Logger) {
 	}
 	regs, err := newRegistry(db).fabrics()
 	if err != nil {
-		log.Error("what is registered here cannot be read", "error", err)
+		log.Error("cannot read the local registry of fabrics", "error", err)
 		return
 	}
 	registered := map[string]bool{}

@@ -20,7 +20,7 @@ import (
 
 const marker = "the-marker-that-nobody-may-read"
 
-func startKeyed(t *testing.T, dir string, e node.EncryptionConfig) (*node.Dev, error) {
+func startWithEncryption(t *testing.T, dir string, e node.EncryptionConfig) (*node.Dev, error) {
 	t.Helper()
 	places, err := node.ParsePlaces("fra,syd")
 	if err != nil {
@@ -30,8 +30,8 @@ func startKeyed(t *testing.T, dir string, e node.EncryptionConfig) (*node.Dev, e
 		Limits: node.DefaultConfig().Limits, Encryption: e})
 }
 
-// leaveMarks writes the marker in every kind of data that a user can write.
-func leaveMarks(t *testing.T, d *node.Dev) {
+// writeMarkers writes the marker in every kind of data that a user can write.
+func writeMarkers(t *testing.T, d *node.Dev) {
 	t.Helper()
 	for _, c := range [][3]string{
 		{"POST", "collection", `{"name": "people"}`},
@@ -61,8 +61,8 @@ func leaveMarks(t *testing.T, d *node.Dev) {
 	eventually(t, "the marks at syd", func() bool { return has(t, at(t, d, "syd", "_system"), "people", marker) })
 }
 
-// legible lists the files below a folder that hold the marker, or a long part of it.
-func legible(t *testing.T, dir string) (out []string) {
+// filesWithMarker lists the files below a folder that hold the marker, or a long part of it.
+func filesWithMarker(t *testing.T, dir string) (out []string) {
 	t.Helper()
 	files := 0
 	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
@@ -81,23 +81,23 @@ func legible(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// TestNothingLegible looks for a marker that was written in every kind of data: with a key it is in no file.
+// TestNothingLegible checks that with encryption no file contains the marker in plaintext, whatever kind of data it was written to.
 func TestNothingLegible(t *testing.T) {
 	t.Parallel()
 	secret := node.EncryptionConfig{Key: node.NewEncryptionKey()}
 	for _, e := range []node.EncryptionConfig{{}, secret} {
 		dir := t.TempDir()
-		d, err := startKeyed(t, filepath.Join(dir, "a"), e)
+		d, err := startWithEncryption(t, filepath.Join(dir, "a"), e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		leaveMarks(t, d)
+		writeMarkers(t, d)
 		backup := filepath.Join(dir, "backup")
 		if err := d.Node("fra").Backup(within(t), backup); err != nil {
 			t.Fatal(err)
 		}
 		closeDev(t, d)
-		found := legible(t, dir)
+		found := filesWithMarker(t, dir)
 		if e == (node.EncryptionConfig{}) {
 			if len(found) == 0 {
 				t.Error("no plain file has the marker: the test sees nothing")
@@ -109,7 +109,7 @@ func TestNothingLegible(t *testing.T) {
 		}
 		restored := filepath.Join(dir, "b", "fra")
 		for _, wrong := range []node.EncryptionConfig{{}, {Key: node.NewEncryptionKey()}} {
-			if _, err := startKeyed(t, filepath.Join(dir, "a"), wrong); !errors.Is(err, node.ErrConfiguration) {
+			if _, err := startWithEncryption(t, filepath.Join(dir, "a"), wrong); !errors.Is(err, node.ErrConfiguration) {
 				t.Errorf("start with a wrong key: %v", err)
 			}
 			if err := node.Restore(within(t), backup, restored, true, wrong); !errors.Is(err, node.ErrConfiguration) {
@@ -125,18 +125,18 @@ func TestNothingLegible(t *testing.T) {
 	}
 }
 
-// TestDropDestroysTheKey drops a fabric whose data is in tables: its data key is gone, those of the others stay.
+// TestDropDestroysTheKey checks that dropping a fabric destroys its data key, and keeps those of other fabrics.
 func TestDropDestroysTheKey(t *testing.T) {
 	t.Parallel()
 	dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	groups := func() int {
+	countFabricKeys := func() int {
 		text, err := os.ReadFile(filepath.Join(dir, "fra", "SELVEDGE-KEYS"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return bytes.Count(text, []byte("fabric "))
 	}
-	d, err := startKeyed(t, dir, e)
+	d, err := startWithEncryption(t, dir, e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,31 +145,31 @@ func TestDropDestroysTheKey(t *testing.T) {
 	}
 	makeCollection(t, at(t, d, "fra", "shop"), "c")
 	closeDev(t, d)
-	if d, err = startKeyed(t, dir, e); err != nil { // its logs go to tables
+	if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables
 		t.Fatal(err)
 	}
 	defer closeDev(t, d)
-	before := groups()
+	before := countFabricKeys()
 	if err := d.Node("fra").DropFabric(within(t), "demo", "shop"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "one key less", func() bool { return groups() == before-1 })
+	eventually(t, "one key less", func() bool { return countFabricKeys() == before-1 })
 	makeCollection(t, at(t, d, "fra", "_system"), "after")
 }
 
-// TestKeyOfStrandedData: a location that stopped while it dropped a fabric destroys the data key after its next start.
+// A location that stopped in the middle of dropping a fabric destroys the leftover data key at its next start.
 func TestKeyOfStrandedData(t *testing.T) {
 	t.Parallel()
 	dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
-	d, err := startKeyed(t, dir, e)
+	d, err := startWithEncryption(t, dir, e)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Node("fra").Strand(77777); err != nil {
+	if err := d.Node("fra").Strand(77777); err != nil { // writes data of a fabric that is not registered
 		t.Fatal(err)
 	}
 	closeDev(t, d)
-	if d, err = startKeyed(t, dir, e); err != nil { // its logs go to tables, with a data key for each fabric
+	if d, err = startWithEncryption(t, dir, e); err != nil { // recovery flushes the logs to tables, with a data key for each fabric
 		t.Fatal(err)
 	}
 	defer closeDev(t, d)

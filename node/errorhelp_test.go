@@ -15,7 +15,7 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra")
 	s.stop("fra")
-	s.start("fra") // this turns the log into a table
+	s.start("fra") // recovery flushes the log to a table
 	s.stop("fra")
 	tables, _ := filepath.Glob(filepath.Join(s.config("fra").Data, "*.sst"))
 	for _, table := range tables {
@@ -37,38 +37,39 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 	}
 }
 
+// During a network partition, errors give fitting advice, and reveal a counter's value only to callers who may see the whole collection.
 func TestErrorsDuringACut(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
-	fra.wants(202, "", "POST", "document/shows", `{"_key":"gala","left":0}`)
-	fra.wants(200, "", "PUT", "functions/book", `{"code":"export default (event, db) => { db.update('shows', 'gala', {left: -1}) }"}`)
-	fra.wants(200, "", "PUT", "role/runner", `{"workers":{"book":["run"]}}`)
-	ticket, _ := fra.wants(201, "", "POST", "ticket", `{"roles":["runner"]}`)
+	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
+	fra.expect(202, "", "POST", "document/shows", `{"_key":"gala","left":0}`)
+	fra.expect(200, "", "PUT", "functions/book", `{"code":"export default (event, db) => { db.update('shows', 'gala', {left: -1}) }"}`)
+	fra.expect(200, "", "PUT", "role/runner", `{"workers":{"book":["run"]}}`)
+	ticket, _ := fra.expect(201, "", "POST", "ticket", `{"roles":["runner"]}`)
 	runner := []string{"Authorization", "bearer " + field(t, ticket, "ticket"), "Selvedge-Deadline", ""}
-	fra.wants(200, "", "PUT", "role/clerk", `{"fabric":["read","write"],"fields":{"shows":{"hide":["cost"]}}}`)
-	clerk, _ := fra.wants(201, "", "POST", "ticket", `{"roles":["clerk"]}`)
+	fra.expect(200, "", "PUT", "role/clerk", `{"fabric":["read","write"],"fields":{"shows":{"hide":["cost"]}}}`)
+	clerk, _ := fra.expect(201, "", "POST", "ticket", `{"roles":["clerk"]}`)
 	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
-	syd.wants(409, "out-of-bounds", "POST", "functions/book/call", "{}")
-	cutOff(t, d)
+	syd.expect(409, "out-of-bounds", "POST", "functions/book/call", "{}")
+	syncAndPartition(t, d)
 
-	text, _ := syd.wants(503, "left is 0", "POST", "functions/book/call", "{}", "Selvedge-Deadline", "")
+	text, _ := syd.expect(503, "left is 0", "POST", "functions/book/call", "{}", "Selvedge-Deadline", "")
 	if strings.Count(text, "shows/gala") != 1 {
 		t.Errorf("root gets %s", text)
 	}
-	text, _ = syd.wants(503, "rights-unreachable", "POST", "functions/book/call", "{}", runner...)
+	text, _ = syd.expect(503, "rights-unreachable", "POST", "functions/book/call", "{}", runner...)
 	if strings.Contains(text, "gala") || strings.Contains(text, "left is") {
 		t.Errorf("a caller who may only run the function gets %s", text)
 	}
-	text, _ = syd.wants(503, "rights-unreachable", "PATCH", "document/shows/gala", `{"left":-1}`, "Authorization", "bearer "+field(t, clerk, "ticket"), "Selvedge-Deadline", "")
+	text, _ = syd.expect(503, "rights-unreachable", "PATCH", "document/shows/gala", `{"left":-1}`, "Authorization", "bearer "+field(t, clerk, "ticket"), "Selvedge-Deadline", "")
 	if strings.Contains(text, "left is") {
-		t.Errorf("a caller who sees a part of the collection gets %s", text)
+		t.Errorf("a caller with hidden fields gets %s", text)
 	}
 
 	id := syd.begin(`{"collections":{"write":["c"]}}`, "Selvedge-Durability", "2")
-	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, id)
+	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, id)
 	for range 2 {
-		text := syd.timesOut(504, "repeat the commit", "PUT", "transaction/"+id, "")
+		text := syd.expectTimeout(504, "repeat the commit", "PUT", "transaction/"+id, "")
 		if strings.Contains(text, "Idempotency-Key") {
 			t.Errorf("the commit gets %s", text)
 		}

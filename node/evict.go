@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
-// Evict ends the membership of a location. A refusal has changed nothing; after a later failure the outcome is unknown (see inDoubt).
+// Evict removes a location from a fabric without its cooperation. Evicting from the system fabric evicts from the whole
+// installation (the planet). If Evict refuses, nothing has changed. After a later failure the outcome is unknown (see inDoubt).
 func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	h, err := n.find(tenant, cmp.Or(name, systemID))
 	if err != nil {
@@ -70,7 +71,9 @@ func everJoined(members member.Table, location string) bool {
 	return slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == location })
 }
 
-// evictor removes locations from one fabric or from the whole installation (the planet).
+// evictor removes locations from one fabric or from the whole installation. It surveys the members, plans one step per fabric,
+// and sends each step to its executor: the location that is, or takes over as, the fabric's membership coordinator (anchor). A
+// listing is a fabric's entry in the catalogue, with its desired locations.
 type evictor struct {
 	node     *Node
 	request  api.Eviction
@@ -84,7 +87,7 @@ type evictionStep struct {
 	fabric listing.Listing
 }
 
-// fabricsInScope returns the fabrics to examine: regions before their parent, and the system fabric last.
+// fabricsInScope returns the fabrics to examine: regions (child fabrics) before their parent, and the system fabric last.
 func (e *evictor) fabricsInScope() (fabrics []listing.Listing) {
 	listings := e.node.listings()
 	for _, id := range slices.Sorted(maps.Keys(listings)) {

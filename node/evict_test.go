@@ -20,6 +20,7 @@ func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
 	}
 }
 
+// A refused eviction or departure names every fabric or collection that blocks it, and leaves the membership unchanged.
 func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
@@ -42,7 +43,7 @@ func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
 	wantFailure(t, syd.Evict(within(t), "demo", "", "fra"), api.Refused, `anchor of fabric "shop", fabric "_system"`, `"solo" lives only at fra`)
 	for _, name := range []string{"shop", "_system"} {
 		wantFailure(t, syd.Evict(within(t), "demo", name, "syd"), api.Refused, "cannot be reached", "shop", name)
-		if !syd.Listed("demo", "shop", "syd") {
+		if !syd.IsListed("demo", "shop", "syd") {
 			t.Fatalf("the refused eviction from %s took syd off the list", name)
 		}
 	}
@@ -54,6 +55,7 @@ func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
 	}
 }
 
+// A location can rejoin a tenant's system fabric in the middle of its eviction from the cluster. It must still end up evicted from that fabric.
 func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
@@ -68,7 +70,7 @@ func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = fra.EvictSlowly(within(t), "syd", func() {
+	err = fra.EvictWithPause(within(t), "syd", func() {
 		eventually(t, "syd joins the tenant again", func() bool {
 			members := tenant.Status().Members
 			_, joined := members.ByName("syd")

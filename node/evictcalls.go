@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// An eviction makes two kinds of calls: a survey, which changes nothing, and orders to the members that evict (executors).
-// The targets are the locations to evict.
+// An eviction removes locations (the targets) from fabrics without their cooperation. It makes two kinds of RPCs. A survey
+// collects membership state, and changes nothing. An order tells a member (the executor) to evict the targets. The anchor of a
+// fabric is the member that coordinates its membership.
 const (
 	methodSurvey      = "eviction-survey"
 	methodOrder       = "eviction-order"
@@ -35,7 +36,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	if len(fabrics) > 1 { // a fabric and its regions
 		request.Fabric = ""
 	}
-	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}}
+	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}} // Planet is the set of all locations
 	own := request.buildReport(n)
 	s.Reports[n.cfg.Location.Name] = own
 	wanted := map[string]bool{}
@@ -130,6 +131,7 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 	return json.Marshal(r.buildReport(n))
 }
 
+// buildReport reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
 func (r *surveyRequest) buildReport(n *Node) eviction.Report {
 	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
 	for _, h := range n.all() {
@@ -180,7 +182,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		unpin := n.delegator.pinID(id)
 		h, err := n.requestedFabric(id)
 		if err == nil {
-			err = h.orGone(o.evictFrom(ctx, h))
+			err = h.orGone(o.evictFrom(ctx, h)) // orGone returns CodeNoFabric if the fabric has left this location meanwhile
 		}
 		unpin()
 		// A target that is off the fabric's list of locations may have left by itself, and then no longer has the fabric.
@@ -192,6 +194,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 	return nil
 }
 
+// evictFrom evicts the targets from one fabric. If the order says so and the anchor is a target, this location first takes over as the anchor.
 func (o *evictionOrder) evictFrom(ctx context.Context, h *hosted) error {
 	n := h.node
 	if o.Fabrics[h.reg.ID] && slices.Contains(o.Targets, anchorOf(h.fabric.Status().Members)) {

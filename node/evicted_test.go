@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestEvictedLocationSalvagesAllItAcknowledged takes a location off a fabric by force while it is cut off and goes on
-// writing. Each write that it has acknowledged is with the others or in a salvage file, up to the last one.
+// TestEvictedLocationSalvagesAllItAcknowledged evicts a location that keeps writing during a network partition. Every write
+// that it acknowledged must be either replicated or saved in a salvage file.
 func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -24,8 +24,8 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	home := at(t, d, "fra", "shop")
-	makeCollection(t, home, "c")
+	fraShop := at(t, d, "fra", "shop")
+	makeCollection(t, fraShop, "c")
 	syd := at(t, d, "syd", "shop")
 	eventually(t, "the collection at syd", func() bool { _, ok := syd.Collection("c"); return ok })
 	if err := d.Links().Cut("fra", "syd", false); err != nil {
@@ -74,7 +74,7 @@ func TestEvictedLocationSalvagesAllItAcknowledged(t *testing.T) {
 		}
 	}
 	for i, key := range acknowledged {
-		if !salvaged[key] && !has(t, home, "c", key) {
+		if !salvaged[key] && !has(t, fraShop, "c", key) {
 			t.Fatalf("%s, number %d of %d that were acknowledged, is lost", key, i, len(acknowledged))
 		}
 	}

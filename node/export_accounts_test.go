@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// LinkAccounts makes one location report to another as a follower does, until leave is called.
-func LinkAccounts(ctx context.Context, owner, follower *Node) (leave func()) {
+// LinkAccounts makes follower report its metrics, usage and audit entries to owner, as the machines of one location do, until unlink is called.
+func LinkAccounts(ctx context.Context, owner, follower *Node) (unlink func()) {
 	a, b := net.Pipe()
 	down, up := rpc.New(ctx, a, owner.env.Clock, time.Hour), rpc.New(ctx, b, owner.env.Clock, time.Hour)
 	collectAccounts(owner, down)

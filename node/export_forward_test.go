@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/listing"
 )
 
-// HoldCopy makes this location join a fabric, once join is called, without hearing anything of it. Deafen lets the copy go on.
+// HoldCopy keeps n from joining a fabric until join is called. After that n drops the fabric's replication traffic, so the
+// initial copy stalls until Deafen(tenant, name, false).
 func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 	id := listing.Key(tenant, name, 1)
 	_, end := n.HoldJoin(tenant, name)
@@ -30,7 +31,7 @@ func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 	}
 }
 
-// CopyAgain makes a location forward as if the fabric were on its way. installed says that the snapshot is in place.
+// CopyAgain makes n forward a fabric's requests as if it were still copying the fabric. Calling installed signals that the snapshot is in place.
 func CopyAgain(n *Node, tenant, name string) (installed func()) {
 	h, err := n.find(tenant, name)
 	if err != nil {

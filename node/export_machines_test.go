@@ -8,11 +8,11 @@ import (
 // StartMachineOn starts a machine with a given clock, network and disk.
 var StartMachineOn = startMachineOn
 
-// PlayLevel makes a machine report the feature level of an earlier version; 0 ends that.
-func (m *MachineConfig) PlayLevel(level uint32) { m.level = level }
+// FakeFeatureLevel makes a machine report the feature level of an earlier version; 0 restores the real one.
+func (m *MachineConfig) FakeFeatureLevel(level uint32) { m.level = level }
 
-// PlayLoad makes a machine report that it uses a share of its cores, and balance more often.
-func (m *MachineConfig) PlayLoad(share float64) {
+// FakeLoad makes a machine report that it uses the given share of its cores, and rebalance more often.
+func (m *MachineConfig) FakeLoad(share float64) {
 	began := time.Now()
 	m.Balance, m.balanceInterval = true, 2*reportInterval
 	m.processorTime = func() time.Duration {
@@ -20,5 +20,5 @@ func (m *MachineConfig) PlayLoad(share float64) {
 	}
 }
 
-// SetQueryBudget keeps a slow test machine from passing short queries on.
+// SetQueryBudget sets how long a query may run locally before it is forwarded. Tests raise it so that slow hardware does not forward short queries.
 func (m *MachineConfig) SetQueryBudget(budget time.Duration) { m.queryBudget = budget }

@@ -9,21 +9,21 @@ import (
 	"github.com/selvedge-db/selvedge/cluster/eviction"
 )
 
-// CreationDelay is how long a first start listens for an existing planet.
+// CreationDelay is how long a first start waits to hear from an existing cluster before it creates one.
 const CreationDelay = localCreationDelay
 
-// ProbeInterval returns how often the location probes the founder now.
+// ProbeInterval returns how often the location currently probes the founder, the location that created the cluster.
 func (n *Node) ProbeInterval() time.Duration {
 	_, interval := n.founder.probeTarget()
 	return interval
 }
 
-// Listed reports whether the list of a fabric names a location.
-func (n *Node) Listed(tenant, name, location string) bool {
+// IsListed reports whether the directory lists location among the locations of a fabric.
+func (n *Node) IsListed(tenant, name, location string) bool {
 	return n.latest()[fabricName{tenant, name}].Locations[location]
 }
 
-// EvictUnchecked evicts as if the anchor had answered the check just before.
+// EvictUnchecked evicts a location without first checking that the fabric's anchor (membership coordinator) is reachable.
 func (n *Node) EvictUnchecked(ctx context.Context, tenant, name, location string) error {
 	h, err := n.find(tenant, name)
 	if err != nil {
@@ -43,8 +43,8 @@ func (n *Node) ReplacePartly(ctx context.Context, locations ...string) error {
 	return e.run(ctx)
 }
 
-// EvictSlowly evicts a location from the planet, and calls pause before the step for the system fabric.
-func (n *Node) EvictSlowly(ctx context.Context, location string, pause func()) error {
+// EvictWithPause evicts a location from all fabrics, and calls pause before the last step, which is for the system fabric.
+func (n *Node) EvictWithPause(ctx context.Context, location string, pause func()) error {
 	e := evictor{node: n, request: api.Eviction{Locations: []string{location}}}
 	if err := e.plan(ctx); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (n *Node) EvictSlowly(ctx context.Context, location string, pause func()) e
 	return e.run(ctx)
 }
 
-// PauseDrop makes a drop of a fabric wait after it has become unreachable, while it is still registered.
+// PauseDrop blocks the drop of a fabric until resume is called, at the point where the fabric is no longer served but still registered.
 func (n *Node) PauseDrop(tenant, name string) (resume func()) {
 	h := n.fabricByID(n.latest()[fabricName{tenant, name}].ID)
 	resumed := make(chan struct{})
@@ -69,7 +69,7 @@ func (n *Node) PauseDrop(tenant, name string) (resume func()) {
 	return sync.OnceFunc(func() { close(resumed) })
 }
 
-// TryAdopt does what reconciliation does for a listed fabric that is not here, and waits for the outcome.
+// TryAdopt joins a fabric that the directory assigns to this location, as reconciliation would, and waits for the outcome.
 func (n *Node) TryAdopt(ctx context.Context, tenant, name string) error {
 	l := n.latest()[fabricName{tenant, name}]
 	comparison{node: n}.adopt(ctx, l)

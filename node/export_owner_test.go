@@ -2,7 +2,7 @@ package node
 
 import "github.com/selvedge-db/selvedge/stream/partition"
 
-// HasConnectedPeer reports whether a shutdown would find a location to hand a fabric's positions to.
+// HasConnectedPeer reports whether a shutdown would find a peer to send the fabric's last subscription positions to.
 func (n *Node) HasConnectedPeer(tenant, name string) bool {
 	h, err := n.find(tenant, name)
 	return err == nil && hasConnectedPeer(h.runner().Status())

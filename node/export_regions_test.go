@@ -1,6 +1,6 @@
 package node
 
-// StoredIdentity returns the identity record as any version reads it.
+// StoredIdentity returns the location's raw identity record, which every version reads.
 func StoredIdentity(n *Node) string {
 	data, _, _ := n.db.Get(identityKey)
 	return string(data)

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// UndoCopy puts a fabric in a stopped location's folder into the state between its admission and the arrival of its data.
+// UndoCopy resets a fabric in a stopped location's folder to the state in which its join was accepted but no data has arrived.
 func UndoCopy(folder, name string) error {
 	db, err := EncryptionConfig{}.openKeyed(folder, pebble.Options{})
 	if err != nil {
@@ -23,7 +23,7 @@ func UndoCopy(folder, name string) error {
 	return errors.Join(err, db.Close())
 }
 
-// Activity reports whether the copy starts runners, as functions and pipelines need, whether it ships a backup, and whether it has a network.
+// Activity reports whether the isolated copy would run functions and pipelines, ship a backup, and use the network.
 func (c *IsolatedCopy) Activity(ctx context.Context) (runs, ships, dials bool) {
 	for _, h := range c.all() {
 		runWhenReady(ctx, h, func(context.Context, compute.Env) { runs = true })

@@ -52,7 +52,7 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 		metrics := newFabricMetrics(c.labelsOf(tenant))
 		for _, h := range fabrics {
 			metrics.collect(to, h)
-			if h.remote != nil && h.remote.delegate != nil {
+			if h.remote != nil && h.remote.delegate != nil { // another machine of the location runs the fabric
 				delegated[h.remote.delegate.conn] = append(delegated[h.remote.delegate.conn], h.reg.ID)
 			} else {
 				c.collectContents(h, func(s scrapedSeries) { to <- s.metric() })
@@ -73,6 +73,8 @@ func (c fabricCollector) labelsOf(tenant string) prometheus.Labels {
 	return prometheus.Labels{"tenant": tenant}
 }
 
+// collect sends the commit and replication counters of the open fabric h, and the replication lag of each member. "folds" are
+// compactions of merge metadata.
 func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, label string) {
 		metric, err := prometheus.NewConstMetric(d, kind, v, h.reg.Name, label)
@@ -106,7 +108,7 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 func (c fabricCollector) collectContents(h *hosted, emit func(scrapedSeries)) {
 	s := fabricScrape{service: c.node.web.service, labels: c.labelsOf(h.reg.Tenant), emit: emit,
 		call: &api.Call{Identity: c.caller, Tenant: h.reg.Tenant, FabricName: h.reg.Name, Fabric: h.fabric}}
-	if !h.fabric.Here() || !c.allTenants && s.service.LoadRights(s.call) != nil {
+	if !h.fabric.Here() || !c.allTenants && s.service.LoadRights(s.call) != nil { // the data is still being copied here, or the caller has no access
 		return
 	}
 	if err := errors.Join(s.collectPipelines(c.node.ctx), s.collectFunctions(c.node.ctx), s.collectSubscriptions()); err != nil {

@@ -16,9 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// A move closes a fabric on one machine and opens it on another, which has its data already. Requests wait in between.
-// The location's leading machine (the owner) directs the move; another machine that runs a fabric is its delegate. On the owner
-// the closed fabric stays registered until the reopened one replaces it, so that it never appears to be missing.
+// A move closes a fabric on one machine of a location and opens it on another, which already has its data. Requests wait in
+// between. The leader machine (the owner) directs the move. A follower that runs a fabric is its delegate, and hosted.remote is
+// set in the owner's instance of that fabric. On the owner the closed fabric stays registered until the reopened one replaces
+// it, so that it never appears to be missing.
 
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
@@ -44,7 +45,7 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 			return nil
 		case !to.acceptsFabrics():
 			return moveRefusedError("the machine takes no fabrics")
-		case d.node.memories.of(h.reg.ID).generationsExhausted():
+		case d.node.memories.forFabric(h.reg.ID).generationsExhausted():
 			return moveRefusedError("it has moved too often since the owner started; drain the owner once")
 		case pinned:
 			return moveRefusedError(locationsChanging)
@@ -70,7 +71,7 @@ func (d *delegator) recall(h *hosted, force bool) error {
 	return d.reopen(h)
 }
 
-// suspend holds the requests of a fabric, and closes it wherever it runs.
+// suspend pauses the requests of a fabric, and closes it on whichever machine runs it.
 func (d *delegator) suspend(h *hosted, force bool) error {
 	n, f := d.node, h.reg.route()
 	if err := drain(d.routes, f, force); err != nil {
@@ -88,7 +89,7 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 	reason := "another fabric is being created or dropped"
 	if n.making.TryLock() { // keeps this location from starting to rejoin the fabric
 		if reason = d.reasonToStayOnOwner(h); reason == "" {
-			h.end()
+			h.end() // cancels the fabric's context
 		}
 		n.making.Unlock()
 	}
@@ -97,15 +98,15 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		return moveRefusedError(reason)
 	}
 	n.copied.Delete(fabricName{f.Tenant, f.Name})
-	h.Demote()
+	h.Demote() // stops its background services
 	return d.restartOnError(h.fabric.Close())
 }
 
 // moveTimeout ends the wait for a follower that answers pings but neither opens nor closes a fabric.
 const moveTimeout = 8 * time.Second
 
-// release asks the delegate to close the fabric. A delegate that fails to answer is disconnected, which ends all its fabrics.
-// released is false if the delegate keeps the fabric because it is busy.
+// release asks the delegate to close the fabric, and returns the in-memory state that moves with it. A delegate that fails to
+// answer is disconnected, and so loses all its fabrics. released is false if the delegate keeps the fabric because it is busy.
 func (r *remoteRunner) release(force bool) (carried *api.Carryover, released bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
@@ -135,7 +136,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	to.grants.Store(reg.Number, remote.grant)
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
-	request := adoptRequest{reg, remote.grant.Token(), n.memories.of(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), n.web.service.TakeCarryover(h.reg.route())}
+	request := adoptRequest{reg, remote.grant.Token(), n.memories.forFabric(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), n.web.service.TakeCarryover(h.reg.route())}
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
 		to.conn.Close()
@@ -144,13 +145,13 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		}
 		return errors.Join(err, d.reopen(h))
 	}
-	h.introduce()
+	h.introduce() // adds the connected peers to h.told
 	h.mu.Lock()
 	for peer := range h.told { // the delegate has missed the peers that connected before it had opened the fabric
 		remote.PeerUp(peer)
 	}
 	h.mu.Unlock()
-	d.finish(h, to.name)
+	d.finishMove(h, to.name)
 	return nil
 }
 
@@ -161,20 +162,21 @@ func (d *delegator) reopen(closed *hosted) error {
 	if err != nil {
 		return d.restartOnError(err)
 	}
+	// Other locations rejected this replica while it was delegated. The owner acts on that now.
 	if r := closed.rejection.Load(); r != nil {
 		h.mustEnd(*r)
 	}
-	d.finish(h, "")
+	d.finishMove(h, "")
 	return nil
 }
 
-// finish completes a move: it routes the waiting requests to the named follower, or to the owner if the name is empty.
-func (d *delegator) finish(h *hosted, follower string) {
+// finishMove completes a move: it routes the waiting requests to the named follower, or to the owner if the name is empty.
+func (d *delegator) finishMove(h *hosted, follower string) {
 	n := d.node
-	n.memories.of(h.reg.ID).replay(h)
+	n.memories.forFabric(h.reg.ID).replay(h) // redelivers the saved messages of peers
 	d.setRoute(h.reg.route(), follower)
 	d.balancer.postpone(h.reg.ID, cooldownAfterMove)
-	n.nudge()
+	n.nudge() // triggers a round of reconciliation
 	name := cmp.Or(follower, n.cfg.Machine.Name)
 	title, tenant := h.titled()
 	n.log.Info("a fabric has moved", "fabric", h.reg.ID, "to", name)
@@ -205,8 +207,9 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	l := n.directory.get(system, n.listings)[h.reg.ID]
 	unsent, _, err := firstUnsent(n.db, h.reg.ID)
 	switch {
-	case !h.holdsAll() || h.copying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
+	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
 		return "it is being copied to this location"
+	// This location is being added or removed, or the directory and the fabric do not agree yet on its creation or its anchor (membership coordinator).
 	case !l.Locations[localName], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
 		h.departure.inProgress.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != localName:
 		return locationsChanging
@@ -225,19 +228,19 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 // listingCache caches the directory until the system fabric changes, because reasonToStayOnOwner reads it for each fabric in each follower's report.
 type listingCache struct {
 	mu       sync.Mutex
-	seen     clock.Vector
+	version  clock.Vector // the system fabric's version vector when listings was read
 	listings map[string]listing.Listing
 }
 
 func (c *listingCache) get(system *hosted, read func() map[string]listing.Listing) map[string]listing.Listing {
-	if system == nil || system.node.routes == nil || !system.fabric.Here() { // on one machine, readers see commits that Seen lacks
+	if system == nil || system.node.routes == nil || !system.fabric.Here() { // no caching on a single machine, where readers see commits before the version vector has them
 		return read()
 	}
 	seen := system.fabric.Seen()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !seen.Equal(c.seen) {
-		c.seen, c.listings = seen, read()
+	if !seen.Equal(c.version) {
+		c.version, c.listings = seen, read()
 	}
 	return c.listings
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// TestFaultsAreRetriedOnceAtTwoLocations retries the same faults at two locations at once, and then at one whose cursor is stale.
+// TestFaultsAreRetriedOnceAtTwoLocations retries a function's faults (dead letters) at two locations concurrently, and then at
+// one whose retry cursor is stale. Each fault must take effect once.
 func TestFaultsAreRetriedOnceAtTwoLocations(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
 	t.Cleanup(func() { closeDev(t, dev) })
 	fra, syd := dev.Node("fra"), dev.Node("syd")
-	// await repeats a request until its answer has a text n times.
+	// await repeats a request until the response contains text exactly n times.
 	await := func(at *node.Node, method, path, body, text string, n int) {
 		t.Helper()
 		eventually(t, path+" has "+text, func() bool {
-			status, got := asks(t, at, "apikey "+key, method, "/_api"+path, body)
+			status, got := sendRequest(t, at, "apikey "+key, method, "/_api"+path, body)
 			return status < 300 && strings.Count(got, text) == n
 		})
 	}
@@ -42,20 +43,20 @@ func TestFaultsAreRetriedOnceAtTwoLocations(t *testing.T) {
 
 	send(fra, "POST", "/streams/in/messages", `[{"value":"handled"}]`)
 	await(fra, "GET", faults, "", `"function":"copy"`, 4)
-	send(fra, "POST", retry, "") // fra becomes the home of the cursor
+	send(fra, "POST", retry, "") // fra becomes the owner of the retry cursor
 	send(fra, "POST", "/streams/in/messages", `[{"value":"handled"}]`)
 	await(fra, "GET", faults, "", `"function":"copy"`, 5)
 	await(syd, "GET", faults, "", `"function":"copy"`, 5)
 	send(fra, "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
 	send(fra, "POST", retry, "")
-	if status, got := asks(t, syd, "apikey "+key, "POST", "/_api"+retry, ""); status < 500 {
+	if status, got := sendRequest(t, syd, "apikey "+key, "POST", "/_api"+retry, ""); status < 500 {
 		t.Errorf("the location without the cursor answers %d %s", status, got)
 	}
 	send(fra, "DELETE", "/mesh/links", "")
 	await(syd, "POST", retry, "", `"retried":0`, 1)
 	send(syd, "POST", "/streams/out/messages", `[{"value":"last"}]`)
 	await(fra, "GET", out, "", `"last"`, 1)
-	if _, got := asks(t, fra, "apikey "+key, "GET", "/_api"+out, ""); strings.Count(got, `"handled"`) != 5 {
+	if _, got := sendRequest(t, fra, "apikey "+key, "GET", "/_api"+out, ""); strings.Count(got, `"handled"`) != 5 {
 		t.Errorf("five faults have given %s", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// A location that joins while the first one is still creating the planet accepts the root key as soon as it has started.
+// A location that joins while the first one is still creating the cluster accepts the root key as soon as it has started.
 func TestJoinDuringTheFirstStart(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 0, "fra", "syd")

@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Fixture is for tests that start many installations in one process. Locations with the same Fixture stretch each mesh key once, load the
-// console once and compile the JavaScript engine once. They also hash passwords at the lowest cost, so it is unfit for production.
+// Fixture is for tests that start many installations in one process. Locations with the same Fixture share the slow parts of
+// startup: key derivation from the mesh key (the installation's shared secret), loading the console and compiling the
+// JavaScript engine. They also hash passwords at the lowest cost, so it is unfit for production.
 //
 // A Fixture lives as long as the process. A nil Fixture shares nothing.
 type Fixture struct {

@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// follower runs the services of a machine that is not the raft leader of its location, while it is connected to that leader (the owner).
-// Its Node has gateways and fabrics, but no transport, and takes no part in membership or backups.
+// follower runs the services of a machine that is not the Raft leader of its location, while it is connected to that leader
+// (the owner). It serves reads from its replica, and runs the fabrics that the owner delegates to it. Its Node has gateways and
+// fabrics, but no transport, and takes no part in membership or backups.
 type follower struct {
 	machine.FollowerConfig
 	node      *Node
@@ -27,7 +28,7 @@ type follower struct {
 	dismissed context.Context // ends when the owner asks this follower to stop, or the connection ends
 	dismiss   context.CancelFunc
 	delivery  sync.WaitGroup        // waits for deliverEvents
-	lastEvent uint64                // the number of the last entry of Node.Notable reported to the owner; only one report runs at a time
+	lastEvent uint64                // the number of the last operator event reported to the owner; only one report runs at a time
 	flush     func(context.Context) // sends the remaining usage and audit entries to the owner
 }
 
@@ -40,9 +41,9 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	n := newNode(cfg, s)
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
 	n.registry = newRegistry(n.db)
-	n.last = func() { closeFunctions(s.functions) }
-	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.await}
-	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.readable, Peers: f.Machine})
+	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
+	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
+	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.ensureReadable, Peers: f.Machine})
 	return f
 }
 
@@ -118,15 +119,15 @@ func (f *follower) catchUp(ctx context.Context) error {
 		return err
 	}
 	f.fabrics.catalogVersion.Store(binary.BigEndian.Uint64(reply))
-	return f.await(commit)
+	return f.awaitApplied(commit)
 }
 
 // maxFollowerLag is how long a follower waits for the shared (Raft) log. Beyond that, the owner serves its clients better.
 const maxFollowerLag = 10 * time.Second
 
-// await waits until a commit is applied here, and ends the follower after maxFollowerLag. The timeout acts from another goroutine,
+// awaitApplied waits until a commit is applied here, and ends the follower after maxFollowerLag. The timeout acts from another goroutine,
 // because a disk that hangs can block the wait beyond its deadline.
-func (f *follower) await(commit replicated.Commit) error {
+func (f *follower) awaitApplied(commit replicated.Commit) error {
 	ctx, cancel := context.WithTimeout(f.Owner.Context(), maxFollowerLag)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { f.fail(errors.New("it is too far behind the shared log; check its disk")) })()
@@ -149,7 +150,8 @@ func (f *follower) queueEvent(body []byte) {
 	}
 }
 
-// deliverEvents outlasts the Node's other work, because a fabric that closes still waits for its peers.
+// deliverEvents passes relayed frames and link changes to the delegated fabrics. It outlasts the Node's other work, because a
+// closing fabric still waits for its peers.
 func (f *follower) deliverEvents() {
 	for {
 		var e meshEvent
@@ -165,16 +167,16 @@ func (f *follower) deliverEvents() {
 		case e.kind == peerDown:
 			h.down(e.peer)
 		case e.kind == roomFrame:
-			h.heardOfRooms(e.peer, e.payload)
+			h.heardOfRooms(e.peer, e.payload) // a frame of the presence channels (rooms)
 		default:
-			h.up(e.peer, true)
+			h.up(e.peer, true) // a frame proves that the peer is up and holds the fabric
 			h.runner().Frame(e.peer, e.payload)
 		}
 	}
 }
 
-// report answers the owner's poll with this machine's fabrics, load and new events. planetLevel is the feature level of the whole
-// installation (the planet): the number for what the versions at all its locations support.
+// report answers the owner's poll with this machine's fabrics, load and new events. planetLevel is the lowest feature level
+// (protocol version) among all locations.
 func (f *follower) report(ctx context.Context, planetLevel uint32) (followerReport, error) {
 	n := f.node
 	select {
@@ -182,7 +184,7 @@ func (f *follower) report(ctx context.Context, planetLevel uint32) (followerRepo
 	case <-ctx.Done():
 		return followerReport{}, ctx.Err()
 	}
-	if refusal := n.guard.trust(); refusal != "" { // the machine follows again if its clock agrees with the owner's
+	if refusal := n.guard.trust(); refusal != "" { // the clock is unreliable; the machine follows again once it agrees with the owner's
 		f.fail(errors.New(refusal))
 	}
 	f.fabrics.planetLevel.Store(planetLevel)
@@ -231,7 +233,7 @@ func (f *follower) Close(ctx context.Context) error {
 	return err
 }
 
-// followerPlanet is a follower's api.Planet. It asks the owner for the state of the links to other locations.
+// followerPlanet is a follower's api.Planet, its view of the whole installation. It asks the owner for the state of the links to other locations.
 type followerPlanet struct {
 	api.Planet
 	owner *rpc.Conn

@@ -14,10 +14,10 @@ import (
 // The calls that a follower makes to the owner.
 const (
 	callAttach    = "attach"     // attachRequest; attachReply
-	callReadIndex = "read-index" // nothing; Node.catalog (8 bytes) and the replicated.Commit that a read must wait for
+	callReadIndex = "read-index" // nothing; the version of the fabric catalog (8 bytes) and the replicated.Commit that a read must wait for
 	callLookUp    = "look-up"    // routing.Fabric; its registration, or null if only the owner can answer for it
 	callApply     = "apply"      // a batch and the fabric's number (4 bytes); its replicated.Commit
-	callMark      = "mark"       // nothing; see fabric.Config.Mark
+	callMark      = "mark"       // nothing; returns when the system fabric's log depends on all applied entries (fabric.Mark)
 	callMeshState = "mesh-state" // routing.Fabric; api.MeshState
 	callSendRooms = "send-rooms" // a meshEvent; a call, because presence rooms must know whether their frame was queued
 	callResign    = "resign"     // nothing; returns when the follower runs no fabric
@@ -57,12 +57,13 @@ type routeChange struct {
 	Machine string
 }
 
+// adoptRequest delegates a fabric to a follower, which then runs it.
 type adoptRequest struct {
 	Registration registration
-	Token        replicated.Token
-	Generation   uint32 // see streamMemory.reserveGeneration
-	WallMs       int64  // the owner's clock; the follower refuses if its own differs too much
-	Carryover    *api.Carryover
+	Token        replicated.Token // the fencing token for the follower's writes
+	Generation   uint32           // see streamMemory.reserveGeneration
+	WallMs       int64            // the owner's clock; the follower refuses if its own differs too much
+	Carryover    *api.Carryover   // the in-memory state that moves with the fabric
 }
 
 type releaseRequest struct {
@@ -70,6 +71,7 @@ type releaseRequest struct {
 	Force bool
 }
 
+// awaitRequest asks a follower to wait until the replication of a fabric meets the condition Want.
 type awaitRequest struct {
 	ID   string
 	Want replication.Want
@@ -86,6 +88,6 @@ type fabricReport struct {
 	Token       replicated.Token
 	Fabric      fabric.Report
 	Replication replication.Status
-	Neighbours  []string // the locations that the fabric needs a link to
-	Rejection   *replication.Rejected
+	Neighbours  []string              // the locations that the fabric needs a link to
+	Rejection   *replication.Rejected // set if other locations have rejected this replica
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// followerFabrics opens and closes the fabrics of a follower: followed (read-only) ones at their first read, and delegated
-// ones, which this machine runs, when the location's leading machine (the owner) says so.
+// followerFabrics opens and closes the fabrics on a follower machine. A followed fabric is a read-only replica, which is opened
+// at its first read; its hosted.remote is set. A delegated fabric is run by this machine, and is opened on the order of the
+// location's leader (the owner).
 type followerFabrics struct {
 	node           *Node
 	owner          *rpc.Conn
@@ -26,7 +27,7 @@ type followerFabrics struct {
 	catchUp        func(context.Context) error   // waits until the store here has caught up with the owner's
 	awaitApplied   func(replicated.Commit) error // waits until the commit is applied here
 	planetLevel    atomic.Uint32                 // the lowest feature level of all locations
-	catalogVersion atomic.Uint64                 // the owner's Node.catalog at the last read index
+	catalogVersion atomic.Uint64                 // the version of the owner's mapping of names to fabrics, as of the last read index
 	confirmedAt    sync.Map                      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
 	tokens         sync.Map                      // the id of a delegated fabric to its replicated.Token
 
@@ -62,6 +63,7 @@ func (f *followerFabrics) delegated(id string) *hosted {
 	return nil
 }
 
+// followSystem opens the system fabric read-only. Marks, the empty log entries that record causal dependencies, are written through the owner.
 func (f *followerFabrics) followSystem(reg registration) error {
 	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
 		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
@@ -98,9 +100,9 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	return h, nil
 }
 
-// readable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. The owner decides
+// ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. The owner decides
 // which fabric a name stands for.
-func (f *followerFabrics) readable(name routing.Fabric) bool {
+func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
 	if !f.parentReadable(name) {
 		return false
 	}
@@ -114,7 +116,7 @@ func (f *followerFabrics) readable(name routing.Fabric) bool {
 		f.confirmedAt.Store(name, version)
 	}
 	h, err := f.node.find(name.Tenant, name.Name)
-	return err == nil && h.fabric.Here()
+	return err == nil && h.fabric.Here() // Here: the fabric's data is at this location
 }
 
 func (f *followerFabrics) follow(reg registration) error {
@@ -176,7 +178,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 				return err
 			}
 		}
-		n.memories.of(reg.ID).generation.Store(r.Generation)
+		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
 		r.Carryover.Restore(n.web.service)
 		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))
 		n.db.delegated.Store(reg.Number, db)

@@ -76,12 +76,13 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 
 func (l *followerLink) readableFabric(_ context.Context, f routing.Fabric) (*registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
-	if h == nil || h.registered.Load().Joining || h.copying() {
+	if h == nil || h.registered.Load().Joining || h.isCopying() {
 		return nil, nil
 	}
 	return h.registered.Load(), nil
 }
 
+// apply commits a batch of a delegated fabric, if the follower still holds the grant (the revocable permission) to write it.
 func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
 	end := len(body) - 4
 	if end < 0 {
@@ -116,8 +117,8 @@ func (l *followerLink) announceRoute(change routeChange) {
 	_ = l.conn.Notify(topicRoute, body) // the next connection gets all routes
 }
 
-// reportInterval is how old the owner's view of a delegated fabric's replication may be. The pause grows by that much for every
-// fabricsPerInterval fabrics, so that the reports of many fabrics cost no more than those of a few.
+// reportInterval is the pause between two polls of a follower. The pause grows by that much for every fabricsPerInterval
+// fabrics, so that polling many fabrics costs no more than polling a few.
 const (
 	reportInterval     = 250 * time.Millisecond
 	fabricsPerInterval = 25
@@ -146,7 +147,7 @@ func (l *followerLink) poll() {
 				continue
 			}
 			r.mirrorInto(h)
-			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
+			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) { // h.lasts ends when the fabric closes
 				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
 				recalls.Go(func() { n.delegator.recallIf(h.reg.route(), func(now *hosted) bool { return now == h }) })
 			}
@@ -160,10 +161,10 @@ func (r *fabricReport) mirrorInto(h *hosted) {
 	h.remote.status.Store(&r.Replication)
 	h.rejection.CompareAndSwap(nil, r.Rejection)
 	if wanted := h.wanted.Load(); wanted == nil || !slices.Equal(*wanted, r.Neighbours) {
-		h.dial(r.Neighbours)
+		h.dial(r.Neighbours) // updates the links that the fabric's replication needs
 	}
 	if _, members := h.fabric.Known(); !members.Same(h.members) {
 		h.members = members
-		h.node.changed.Add(1)
+		h.node.changed.Add(1) // makes reconciliation examine the new membership
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// keepQuerying writes and reads c with queries through each client. None may fail or miss the write before it.
+// keepQuerying keeps inserting into collection c and reading the insert back, with queries through each client. No query may
+// fail or miss the preceding write.
 func keepQuerying(t *testing.T, clients ...*client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -45,30 +46,30 @@ func TestFollowerAnswersShortQueriesItself(t *testing.T) {
 	g := newMachineGroup(t, func(c *node.Config) { c.Machine.SetQueryBudget(900 * time.Millisecond) })
 	g.start(0, 1, 2)
 	g.createFabric("shop")
-	owner := g.owner(0, 1, 2)
+	owner := g.awaitOwner(0, 1, 2)
 	delegate, other := (owner+1)%3, (owner+2)%3
 	g.createCollection(owner)
 	send := func(at int, method, path, body string) string {
 		t.Helper()
-		status, text := g.send(at, rootOf, method, "/_fabric/"+path, body)
+		status, text := g.send(at, rootAuth, method, "/_fabric/"+path, body)
 		if status >= http.StatusMultipleChoices {
 			t.Fatalf("%s %s: %d %s", method, path, status, text)
 		}
 		return text
 	}
-	attempts := 0 // each has a text of its own, so that a stall pauses no later one
-	awaitOwnAnswer := func(at int, fabric string) {
+	attempts := 0 // makes each query text unique, so that one slow run does not get later ones forwarded
+	awaitLocalAnswer := func(at int, fabric string) {
 		t.Helper()
 		eventually(t, "the result does not come from another machine", func() bool {
 			attempts++
-			before := g.replied.Load()
+			before := g.replyBytes.Load()
 			text := send(at, "POST", fabric+"/_api/cursor", fmt.Sprintf(`{"query":"FOR i IN 1..50 RETURN [%d, LENGTH(c), '%s']"}`, attempts, strings.Repeat("x", 2000)))
-			return g.replied.Load()-before < int64(len(text))
+			return g.replyBytes.Load()-before < int64(len(text))
 		})
 	}
-	awaitOwnAnswer(other, "_system")
+	awaitLocalAnswer(other, "_system")
 	g.moveFabric("shop", delegate)
-	awaitOwnAnswer(owner, "shop")
+	awaitLocalAnswer(owner, "shop")
 
 	send(other, "PUT", "shop/_api/query/properties", `{"slowQueryThreshold":0}`)
 	for at := range 3 {
@@ -78,7 +79,7 @@ func TestFollowerAnswersShortQueriesItself(t *testing.T) {
 		t.Errorf("slow queries: %s", slow)
 	}
 	send(other, "PUT", "shop/_api/query/properties", `{"slowQueryThreshold":10}`)
-	awaitOwnAnswer(other, "shop")
+	awaitLocalAnswer(other, "shop")
 
 	defer keepQuerying(t, g.client(other), g.client(other).InFabric("shop"), g.client(delegate).InFabric("shop"))()
 	for _, to := range []int{other, owner, delegate} {

@@ -41,7 +41,7 @@ func (g *machineGroup) moveFabric(name string, to int) {
 	})
 }
 
-// machineOf returns the machine that runs a fabric, or -1.
+// machineOf returns the index of the machine that runs a fabric, or -1. It asks the machine with the index through.
 func (g *machineGroup) machineOf(name string, through int) int {
 	c := g.client(through)
 	defer c.CloseIdle()
@@ -85,16 +85,17 @@ func awaitDocuments(t *testing.T, c *client.Client, want int64) {
 	})
 }
 
+// In a location with several machines, the leader is called the owner. A follower serves up-to-date reads from its own copy.
 func TestFollowerAnswersReadsItself(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, nil)
 	g.start(0, 1)
 	g.createFabric("shop")
-	at := g.owner(0, 1)
+	at := g.awaitOwner(0, 1)
 	owner := g.client(at).InFabric("shop")
-	made, err := g.client(at).CreateKey(within(t), "reader")
+	readerKey, err := g.client(at).CreateKey(within(t), "reader")
 	g.must(err)
-	follower, err := client.New(client.Config{URL: g.client(1 - at).URL(), APIKey: made.Key, Fabric: "shop", Retries: -1, Sessionless: true})
+	follower, err := client.New(client.Config{URL: g.client(1 - at).URL(), APIKey: readerKey.Key, Fabric: "shop", Retries: -1, Sessionless: true})
 	g.must(err)
 	defer follower.CloseIdle()
 	const size = 100_000
@@ -103,13 +104,13 @@ func TestFollowerAnswersReadsItself(t *testing.T) {
 		_, err = follower.Get(within(t), "c", "k", &doc)
 		return err
 	}
-	for range 2 { // the second fabric of that name has another number
+	for range 2 { // the recreated fabric has a different number in the store
 		_, err = owner.Insert(within(t), "c", map[string]any{"_key": "k", "text": strings.Repeat("x", size)}, client.WriteOptions{})
 		g.must(err)
 		eventually(t, "the document does not come from the owner", func() bool {
-			before := g.replied.Load()
+			before := g.replyBytes.Load()
 			g.must(read())
-			return g.replied.Load()-before < size
+			return g.replyBytes.Load()-before < size
 		})
 		for n := range 10 {
 			_, err = owner.Update(within(t), "c", "k", map[string]int{"n": n}, client.WriteOptions{})
@@ -145,7 +146,7 @@ func TestFabricMovesWithoutAFailedRequest(t *testing.T) {
 	t.Parallel()
 	g, other := withOtherLocation(t, 0, 1, 2)
 	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
-	owner := g.owner(0, 1, 2)
+	owner := g.awaitOwner(0, 1, 2)
 	first, second := (owner+1)%3, (owner+2)%3
 	stopOther := keepWriting(t, other)
 	stop := keepWriting(t, shop(0), shop(1), shop(2))
@@ -172,10 +173,12 @@ func TestFabricMovesWithoutAFailedRequest(t *testing.T) {
 	awaitDocuments(t, other, written)
 }
 
+// A delegated fabric is one that runs on a follower. The follower gives it up when the fabric's membership or anchor
+// (membership coordinator) changes.
 func TestDelegatedFabricReturnsForChanges(t *testing.T) {
 	t.Parallel()
 	g, other := withOtherLocation(t, 0, 1)
-	owner := g.owner(0, 1)
+	owner := g.awaitOwner(0, 1)
 	root, shop := g.client(owner), g.client(owner).InFabric("shop")
 	wantRefusal := func(err error, text string) {
 		t.Helper()
@@ -222,26 +225,26 @@ func TestDelegateThatIsCutOffLosesItsFabric(t *testing.T) {
 	g := newMachineGroup(t, nil)
 	g.start(0, 1, 2)
 	g.createFabric("shop")
-	owner := g.owner(0, 1, 2)
-	cut := (owner + 1) % 3
-	atOwner, atCut := g.client(owner).InFabric("shop"), g.client(cut).InFabric("shop")
-	g.moveFabric("shop", cut)
-	written := keepWriting(t, atOwner, atCut)()
-	g.isolated.Store(&g.configs[cut].Machine.Listen)
-	g.wantNoAnswer(atCut)
+	owner := g.awaitOwner(0, 1, 2)
+	isolated := (owner + 1) % 3
+	atOwner, atIsolated := g.client(owner).InFabric("shop"), g.client(isolated).InFabric("shop")
+	g.moveFabric("shop", isolated)
+	written := keepWriting(t, atOwner, atIsolated)()
+	g.isolated.Store(&g.configs[isolated].Machine.Listen)
+	g.wantNoAnswer(atIsolated)
 	eventually(t, "the owner takes the fabric back", func() bool { return g.machineOf("shop", owner) == owner })
 	written += keepWriting(t, atOwner)()
-	g.wantNoAnswer(atCut)
+	g.wantNoAnswer(atIsolated)
 	g.isolated.Store(nil)
-	g.moveFabric("shop", cut)
-	awaitDocuments(t, atCut, written)
+	g.moveFabric("shop", isolated)
+	awaitDocuments(t, atIsolated, written)
 }
 
 func TestBusyMachineGivesAFabricAway(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, nil)
-	g.configs[0].Machine.PlayLoad(0.9)
-	g.configs[1].Machine.PlayLoad(0.1)
+	g.configs[0].Machine.FakeLoad(0.9)
+	g.configs[1].Machine.FakeLoad(0.1)
 	g.start(0, 1)
 	for _, name := range []string{"one", "two"} {
 		g.createFabric(name)
@@ -256,22 +259,22 @@ func TestLocationHasTheLevelOfItsOldestMachine(t *testing.T) {
 	s := newServed(t, 1, "syd")
 	g := newMachineGroup(t, func(c *node.Config) {
 		c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen}
-		c.Machine.PlayLevel(feature.Current - 1)
+		c.Machine.FakeFeatureLevel(feature.Current - 1)
 	})
 	g.start(0, 1, 2)
 	upgrade := func(i int) {
 		g.stop(i)
-		g.configs[i].Machine.PlayLevel(0)
+		g.configs[i].Machine.FakeFeatureLevel(0)
 		g.start(i)
 	}
 	upgrade(2)
-	g.moveTo(2)
+	g.makeOwner(2)
 	upgrade(1)
 	g.createFabric("shop") // its level comes from the new owner
 	awaitLevel := func(want uint32) {
 		eventually(t, fmt.Sprint("the other location sees level ", want), func() bool {
 			f, err := s.nodes["syd"].Fabric("demo", "shop")
-			return err == nil && f.Here() && f.FeatureLevel() == want
+			return err == nil && f.Here() && f.FeatureLevel() == want // Here: syd has finished copying the fabric
 		})
 	}
 	awaitLevel(feature.Current - 1)

@@ -16,14 +16,14 @@ import (
 // While a fabric is being copied to this location, other locations answer its requests; see
 // package forwarding. The system fabric is the exception, because authentication needs it.
 
-// startForwarding is called when a copy of the fabric begins, before replication starts.
+// startForwarding sets up forwarding for the open fabric h. It is called when a copy of the fabric begins, before replication starts.
 func (h *hosted) startForwarding() {
 	n := h.node
 	system := n.fabricByID(systemID)
 	if h.reg.ID == systemID || system == nil {
 		return
 	}
-	defer n.catalog.Add(1)
+	defer n.catalog.Add(1) // makes the other machines of this location look the fabric up again
 	if f := h.forwarder.Load(); f != nil {
 		f.Restart()
 		return
@@ -75,7 +75,7 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 func forwardedHandler(n *Node) forwarding.Holder {
 	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (held, system *fabric.Fabric) {
 		h := n.fabricByID(id)
-		if h == nil || !n.started.Load() || h.copying() {
+		if h == nil || !n.started.Load() || h.isCopying() {
 			return nil, nil
 		}
 		if found, _ := n.find(h.reg.Tenant, h.reg.Name); found != h {
@@ -85,14 +85,14 @@ func forwardedHandler(n *Node) forwarding.Holder {
 	}}
 }
 
-// copying reports whether this location cannot serve the fabric from its own copy yet.
-func (h *hosted) copying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
+// isCopying reports whether this location cannot serve the fabric from its own copy yet.
+func (h *hosted) isCopying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
 
 // maxAnnouncedCopies bounds the fabrics that the directory (in the system fabric) lists as being copied to one location.
 const maxAnnouncedCopies = 64
 
-// copiesUnderWay returns the space-separated ids of the fabrics being copied here, for the
-// directory. Locations in one process ask each other instead.
+// copiesUnderWay returns the space-separated ids of the fabrics being copied here, which this location announces in the
+// directory. It is empty for locations that share a process, because they inspect each other directly.
 func copiesUnderWay(n *Node) string {
 	var ids []string
 	for _, h := range n.all() {
@@ -104,8 +104,8 @@ func copiesUnderWay(n *Node) string {
 	return strings.Join(ids[:min(len(ids), maxAnnouncedCopies)], " ")
 }
 
-// markCopying flags the locations of a fabric that have no complete copy. It prefers the
-// state of a link, because the directory lags by seconds.
+// markCopying flags the locations in list that have no complete copy of a fabric. places holds each location's announcement in
+// the directory. The state of a live link takes precedence, because the directory lags by seconds.
 func markCopying(n *Node, id string, places map[string]place, list []api.Location) []api.Location {
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {
@@ -120,7 +120,7 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 		copying, known := linked[l.Name]
 		if local := n.inProcess(l.Name); local != nil {
 			remote := local.fabricByID(id)
-			copying = remote == nil || remote.copying()
+			copying = remote == nil || remote.isCopying()
 		} else if !known {
 			copying = slices.Contains(strings.Fields(places[l.Name].Copying), id)
 		}

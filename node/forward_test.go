@@ -23,9 +23,9 @@ type caller struct {
 	to *node.Node
 }
 
-// wants sends a request with headers, given as names and values. It checks the status and that the body has a text, and gives the body and
-// the location that has answered.
-func (c caller) wants(status int, has, method, path, body string, headers ...string) (text, from string) {
+// expect sends a request, with headers as name-value pairs, and checks the status and that the body contains wantText. It
+// returns the body and the location that answered.
+func (c caller) expect(status int, wantText, method, path, body string, headers ...string) (text, from string) {
 	c.t.Helper()
 	if !strings.HasPrefix(path, "/") {
 		path = "/_fabric/shop/_api/" + path
@@ -51,23 +51,23 @@ func (c caller) wants(status int, has, method, path, body string, headers ...str
 	}
 	defer func() { _ = reply.Body.Close() }()
 	data, err := io.ReadAll(reply.Body)
-	if err != nil || reply.StatusCode != status || !strings.Contains(string(data), has) {
-		c.t.Fatalf("%s %s: %d %.600s, %v; want %d with %s", method, path, reply.StatusCode, data, err, status, has)
+	if err != nil || reply.StatusCode != status || !strings.Contains(string(data), wantText) {
+		c.t.Fatalf("%s %s: %d %.600s, %v; want %d with %s", method, path, reply.StatusCode, data, err, status, wantText)
 	}
 	return string(data), reply.Header.Get("X-Gdn-Region")
 }
 
-// from is wants for a request that a certain location has to answer.
-func (c caller) from(location string, status int, has, method, path, body string, headers ...string) string {
+// expectFrom is like expect, and also checks which location answered.
+func (c caller) expectFrom(location string, status int, wantText, method, path, body string, headers ...string) string {
 	c.t.Helper()
-	text, from := c.wants(status, has, method, path, body, headers...)
+	text, from := c.expect(status, wantText, method, path, body, headers...)
 	if from != location {
 		c.t.Fatalf("%s %s was answered by %s, want %s", method, path, from, location)
 	}
 	return text
 }
 
-// field reads a text of a JSON object.
+// field returns the value at path in a JSON object, formatted as a string.
 func field(t *testing.T, text string, path ...string) string {
 	t.Helper()
 	var v any
@@ -81,8 +81,9 @@ func field(t *testing.T, text string, path ...string) string {
 	return fmt.Sprint(v)
 }
 
-// newcomer starts a planet whose first locations hold the fabric shop, and adds the last one to the fabric with its copy held back.
-func newcomer(t *testing.T, holders int, names ...string) (*served, caller) {
+// startWithNewcomer starts the named locations, and creates the fabric shop at as many of the first ones as holders says. The
+// last location, the newcomer, then joins the fabric with its initial copy stalled, so it has to forward requests.
+func startWithNewcomer(t *testing.T, holders int, names ...string) (*served, caller) {
 	t.Helper()
 	s := newServed(t, len(names), names...)
 	first, last := s.nodes[names[0]], s.nodes[names[len(names)-1]]
@@ -109,68 +110,68 @@ func newcomer(t *testing.T, holders int, names ...string) (*served, caller) {
 
 func TestNewcomerForwardsUntilItHasTheCopy(t *testing.T) {
 	t.Parallel()
-	s, tok := newcomer(t, 1, "fra", "tok")
-	tok.wants(200, `"readOnly":"","ready":true,"reasons":["a fabric is still being copied`, "GET", "/health/ready", "")
-	tok.from("fra", 200, `"n":1`, "GET", "document/c/old", "")
-	tok.from("fra", 404, "document not found", "GET", "document/c/none", "")
-	keyed := field(t, tok.from("fra", 201, "_key", "POST", "document/c?waitForSync=true", `{"n":2}`, "Idempotency-Key", "once"), "_key")
-	cursor := field(t, tok.from("fra", 201, `"result":[1]`, "POST", "cursor", `{"query":"FOR d IN c SORT d.n RETURN d.n","batchSize":1}`), "id")
-	transaction := field(t, tok.from("fra", 201, "running", "POST", "transaction/begin", `{"collections":{"write":["c"]}}`), "result", "id")
-	tok.from("fra", 200, "/", "PUT", "functions/hello", `{"code":"export default () => 'hello'","public":true}`)
-	tok.from("fra", 200, "hello", "GET", "web/hello", "", "Authorization", "")
-	tok.from("tok", 503, "GET /nearest", "GET", "changes?collection=c", "")
-	tok.from("tok", 503, "bytes cannot be forwarded", "POST", "document/c", strings.Repeat(" ", forwarding.MaxRequest+1))
+	s, tok := startWithNewcomer(t, 1, "fra", "tok")
+	tok.expect(200, `"readOnly":"","ready":true,"reasons":["a fabric is still being copied`, "GET", "/health/ready", "")
+	tok.expectFrom("fra", 200, `"n":1`, "GET", "document/c/old", "")
+	tok.expectFrom("fra", 404, "document not found", "GET", "document/c/none", "")
+	keyed := field(t, tok.expectFrom("fra", 201, "_key", "POST", "document/c?waitForSync=true", `{"n":2}`, "Idempotency-Key", "once"), "_key")
+	cursor := field(t, tok.expectFrom("fra", 201, `"result":[1]`, "POST", "cursor", `{"query":"FOR d IN c SORT d.n RETURN d.n","batchSize":1}`), "id")
+	transaction := field(t, tok.expectFrom("fra", 201, "running", "POST", "transaction/begin", `{"collections":{"write":["c"]}}`), "result", "id")
+	tok.expectFrom("fra", 200, "/", "PUT", "functions/hello", `{"code":"export default () => 'hello'","public":true}`)
+	tok.expectFrom("fra", 200, "hello", "GET", "web/hello", "", "Authorization", "")
+	tok.expectFrom("tok", 503, "GET /nearest", "GET", "changes?collection=c", "")
+	tok.expectFrom("tok", 503, "bytes cannot be forwarded", "POST", "document/c", strings.Repeat(" ", forwarding.MaxRequest+1))
 	big := fmt.Sprintf(`{"query":"FOR i IN 1..%d RETURN @text","bindVars":{"text":%q}}`, forwarding.MaxReply>>16+1, strings.Repeat("x", 1<<16))
-	tok.wants(503, "bytes cannot be forwarded", "POST", "export", big)
+	tok.expect(503, "bytes cannot be forwarded", "POST", "export", big)
 
-	tok.to.Deafen("demo", "shop", false)
+	tok.to.Deafen("demo", "shop", false) // lets the copy proceed
 	same(t, s.at("fra", "shop"), s.at("tok", "shop"))
 	eventually(t, "the copy is complete", func() bool { return len(tok.to.Health().Reasons) == 0 })
-	tok.from("tok", 200, `"n":2`, "GET", "document/c/"+keyed, "")
-	tok.from("tok", 201, "_key", "POST", "document/c?waitForSync=true", `{}`, "Idempotency-Key", "another")
-	tok.from("fra", 201, keyed, "POST", "document/c?waitForSync=true", `{"n":2}`, "Idempotency-Key", "once")
-	tok.from("fra", 200, `"result":[2]`, "PUT", "cursor/"+cursor, "")
-	tok.from("fra", 201, "late", "POST", "document/c?waitForSync=true", `{"_key":"late"}`, "X-Gdn-Trxid", transaction)
-	tok.from("fra", 200, "committed", "PUT", "transaction/"+transaction, "")
-	tok.from("tok", 200, "late", "GET", "document/c/late", "")
+	tok.expectFrom("tok", 200, `"n":2`, "GET", "document/c/"+keyed, "")
+	tok.expectFrom("tok", 201, "_key", "POST", "document/c?waitForSync=true", `{}`, "Idempotency-Key", "another")
+	tok.expectFrom("fra", 201, keyed, "POST", "document/c?waitForSync=true", `{"n":2}`, "Idempotency-Key", "once")
+	tok.expectFrom("fra", 200, `"result":[2]`, "PUT", "cursor/"+cursor, "")
+	tok.expectFrom("fra", 201, "late", "POST", "document/c?waitForSync=true", `{"_key":"late"}`, "X-Gdn-Trxid", transaction)
+	tok.expectFrom("fra", 200, "committed", "PUT", "transaction/"+transaction, "")
+	tok.expectFrom("tok", 200, "late", "GET", "document/c/late", "")
 }
 
 func TestForwardedRequestsHaveTheCallersRights(t *testing.T) {
 	t.Parallel()
-	s, tok := newcomer(t, 1, "fra", "tok")
-	tok.from("tok", 401, "not authorized", "GET", "document/c/old", "", "Authorization", "apikey demo.root.wrong")
-	reader := "apikey " + field(t, tok.from("tok", 201, "key", "POST", "/_api/key", `{"keyid":"reader"}`), "key")
-	tok.from("tok", 200, "ro", "PUT", "/_api/key/reader/database/shop", `{"grant":"ro"}`)
-	tok.from("fra", 200, `"n":1`, "GET", "document/c/old", "", "Authorization", reader)
-	tok.from("fra", 403, "forbidden", "POST", "document/c", `{}`, "Authorization", reader)
+	s, tok := startWithNewcomer(t, 1, "fra", "tok")
+	tok.expectFrom("tok", 401, "not authorized", "GET", "document/c/old", "", "Authorization", "apikey demo.root.wrong")
+	reader := "apikey " + field(t, tok.expectFrom("tok", 201, "key", "POST", "/_api/key", `{"keyid":"reader"}`), "key")
+	tok.expectFrom("tok", 200, "ro", "PUT", "/_api/key/reader/database/shop", `{"grant":"ro"}`)
+	tok.expectFrom("fra", 200, `"n":1`, "GET", "document/c/old", "", "Authorization", reader)
+	tok.expectFrom("fra", 403, "forbidden", "POST", "document/c", `{}`, "Authorization", reader)
 
 	fra := caller{t, s.nodes["fra"]}
-	fra.wants(200, "member", "PUT", "role/member", `{"collections":{"c":["read"]},"rows":{"c":"d.n IN @numbers"},
+	fra.expect(200, "member", "PUT", "role/member", `{"collections":{"c":["read"]},"rows":{"c":"d.n IN @numbers"},
 		"memberships":{"numbers":{"collection":"c","where":{"_key":"@user"},"select":"n"}}}`)
-	member := "bearer " + field(t, fra.from("fra", 201, "ticket", "POST", "ticket", `{"roles":["member"],"attributes":{"user":"old"}}`), "ticket")
+	member := "bearer " + field(t, fra.expectFrom("fra", 201, "ticket", "POST", "ticket", `{"roles":["member"],"attributes":{"user":"old"}}`), "ticket")
 	same(t, s.at("fra", "_system"), s.at("tok", "_system"))
-	tok.from("fra", 200, `"n":1`, "GET", "document/c/old", "", "Authorization", member)
+	tok.expectFrom("fra", 200, `"n":1`, "GET", "document/c/old", "", "Authorization", member)
 
-	fra.wants(200, "seats", "POST", "collection", `{"name":"seats","isLocal":true}`)
-	fra.wants(201, "a", "POST", "document/seats?waitForSync=true", `{"_key":"a"}`)
-	fra.wants(200, "taken", "POST", "collection", `{"name":"taken","materialized":"FOR s IN seats RETURN {seat: s._key}"}`)
-	tok.wants(404, "taken", "POST", "cursor", `{"query":"FOR s IN taken RETURN s"}`)
-	fra.wants(200, "looked", "POST", "collection", `{"name":"looked","materialized":"RETURN {seat: DOCUMENT(CONCAT('se', 'ats/a'))}"}`)
-	tok.wants(404, "looked", "POST", "cursor", `{"query":"FOR s IN looked RETURN s"}`)
-	tok.wants(404, "collection", "GET", "document/seats/a", "")
-	tok.wants(404, "collection", "POST", "document/seats", `{}`)
-	tok.wants(404, "seats", "POST", "cursor", `{"query":"FOR s IN seats RETURN s"}`)
-	tok.wants(201, `"result":[1]`, "POST", "cursor", `{"query":"FOR d IN c RETURN d.n"}`)
-	tok.wants(200, "shared", "POST", "collection", `{"name":"shared"}`)
-	tok.wants(503, "local collection", "POST", "collection", `{"name":"own","isLocal":true}`)
-	tok.wants(503, "local collection", "POST", "streams/own?global=false", "")
+	fra.expect(200, "seats", "POST", "collection", `{"name":"seats","isLocal":true}`)
+	fra.expect(201, "a", "POST", "document/seats?waitForSync=true", `{"_key":"a"}`)
+	fra.expect(200, "taken", "POST", "collection", `{"name":"taken","materialized":"FOR s IN seats RETURN {seat: s._key}"}`)
+	tok.expect(404, "taken", "POST", "cursor", `{"query":"FOR s IN taken RETURN s"}`)
+	fra.expect(200, "looked", "POST", "collection", `{"name":"looked","materialized":"RETURN {seat: DOCUMENT(CONCAT('se', 'ats/a'))}"}`)
+	tok.expect(404, "looked", "POST", "cursor", `{"query":"FOR s IN looked RETURN s"}`)
+	tok.expect(404, "collection", "GET", "document/seats/a", "")
+	tok.expect(404, "collection", "POST", "document/seats", `{}`)
+	tok.expect(404, "seats", "POST", "cursor", `{"query":"FOR s IN seats RETURN s"}`)
+	tok.expect(201, `"result":[1]`, "POST", "cursor", `{"query":"FOR d IN c RETURN d.n"}`)
+	tok.expect(200, "shared", "POST", "collection", `{"name":"shared"}`)
+	tok.expect(503, "local collection", "POST", "collection", `{"name":"own","isLocal":true}`)
+	tok.expect(503, "local collection", "POST", "streams/own?global=false", "")
 }
 
 func TestForwardingGoesOnToTheNextHolder(t *testing.T) {
 	t.Parallel()
-	s, tok := newcomer(t, 2, "fra", "syd", "tok")
-	_, first := tok.wants(201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
-	cursor := field(t, tok.from(first, 201, "id", "POST", "cursor", `{"query":"FOR d IN c RETURN 1","batchSize":1}`), "id")
+	s, tok := startWithNewcomer(t, 2, "fra", "syd", "tok")
+	_, first := tok.expect(201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
+	cursor := field(t, tok.expectFrom(first, 201, "id", "POST", "cursor", `{"query":"FOR d IN c RETURN 1","batchSize":1}`), "id")
 	same(t, s.at("fra", "shop"), s.at("syd", "shop"))
 	c, err := client.New(client.Config{URL: tok.to.URL(), APIKey: key, Fabric: "shop"})
 	if err != nil {
@@ -183,36 +184,37 @@ func TestForwardingGoesOnToTheNextHolder(t *testing.T) {
 	})
 	s.stop(first)
 	second := map[string]string{"fra": "syd", "syd": "fra"}[first]
-	tok.from(second, 200, "new", "GET", "document/c/new", "")
-	tok.from(second, 201, "next", "POST", "document/c?waitForSync=true", `{"_key":"next"}`)
-	tok.wants(503, "is at "+first, "PUT", "cursor/"+cursor, "")
+	tok.expectFrom(second, 200, "new", "GET", "document/c/new", "")
+	tok.expectFrom(second, 201, "next", "POST", "document/c?waitForSync=true", `{"_key":"next"}`)
+	tok.expect(503, "is at "+first, "PUT", "cursor/"+cursor, "")
 	s.stop(second)
-	tok.wants(503, "being copied", "GET", "document/c/new", "")
-	tok.wants(503, "still being copied", "GET", "/health/ready", "")
+	tok.expect(503, "being copied", "GET", "document/c/new", "")
+	tok.expect(503, "still being copied", "GET", "/health/ready", "")
 }
 
-// The fabric _system of another tenant is at every location, so a newcomer copies it without being put on a list.
+// A tenant's fabric _system is at every location, so a newcomer copies it without being added to its list of locations.
 func TestSystemFabricOfATenantIsForwarded(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "tok")
 	fra, tok := caller{t, s.nodes["fra"]}, caller{t, s.nodes["tok"]}
 	join := node.HoldCopy(tok.to, "acme", "_system")
-	fra.wants(201, "acme", "POST", "/_api/tenant", `{"name":"acme","email":"root@acme.example","passwd":"a long password"}`)
+	fra.expect(201, "acme", "POST", "/_api/tenant", `{"name":"acme","email":"root@acme.example","passwd":"a long password"}`)
 	const acme = "/_tenant/acme/_fabric/_system/_api/"
-	fra.wants(200, "orders", "POST", acme+"collection", `{"name":"orders"}`)
+	fra.expect(200, "orders", "POST", acme+"collection", `{"name":"orders"}`)
 	eventually(t, "the tenant at tok", func() bool { code, _, _ := page(t, tok.to.URL()+"/_api/tenant/acme", key); return code == 200 })
 	if err := join(within(t)); err != nil {
 		t.Fatal(err)
 	}
-	tok.from("fra", 200, "orders", "GET", acme+"collection/orders", "")
+	tok.expectFrom("fra", 200, "orders", "GET", acme+"collection/orders", "")
 
-	// What cannot be forwarded waits for this fabric until its deadline.
-	tok.from("tok", 503, "still on the way", "GET", acme+"conflicts", "", "Selvedge-Deadline", "100ms")
+	// A request that cannot be forwarded waits for the copy until its deadline.
+	tok.expectFrom("tok", 503, "still on the way", "GET", acme+"conflicts", "", "Selvedge-Deadline", "100ms")
 	tok.to.Deafen("acme", "_system", false)
-	tok.from("tok", 200, "", "GET", acme+"conflicts", "")
+	tok.expectFrom("tok", 200, "", "GET", acme+"conflicts", "")
 }
 
-// The snapshot is older than a forwarded write, and nothing else arrives.
+// Reads see forwarded writes even after the switch from forwarding to the local copy. Here the installed snapshot predates such
+// a write, and replication is blocked.
 func TestOwnWritesAreReadAcrossTheSwitch(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "tok")
@@ -224,24 +226,24 @@ func TestOwnWritesAreReadAcrossTheSwitch(t *testing.T) {
 	tok := caller{t, s.nodes["tok"]}
 	tok.to.Deafen("demo", "shop", true)
 	installed := node.CopyAgain(tok.to, "demo", "shop")
-	tok.from("fra", 201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
+	tok.expectFrom("fra", 201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
 	installed()
-	tok.from("fra", 200, "new", "GET", "document/c/new", "")
+	tok.expectFrom("fra", 200, "new", "GET", "document/c/new", "")
 	node.CopyAgain(tok.to, "demo", "shop")() // as after a rejoin
-	tok.from("fra", 200, "new", "GET", "document/c/new", "")
+	tok.expectFrom("fra", 200, "new", "GET", "document/c/new", "")
 
 	s.stop("fra")
-	tok.from("tok", 404, "document not found", "GET", "document/c/new", "", "Selvedge-Consistency", "eventual")
-	tok.from("tok", 504, "fra", "GET", "document/c/new", "", "Selvedge-Deadline", "100ms")
+	tok.expectFrom("tok", 404, "document not found", "GET", "document/c/new", "", "Selvedge-Consistency", "eventual")
+	tok.expectFrom("tok", 504, "fra", "GET", "document/c/new", "", "Selvedge-Deadline", "100ms")
 	tok.to.Deafen("demo", "shop", false)
 	s.start("fra")
-	tok.from("tok", 200, "new", "GET", "document/c/new", "")
+	tok.expectFrom("tok", 200, "new", "GET", "document/c/new", "")
 }
 
-// The locations that are asked hold the fabric, lack it, and copy it.
+// The order is the same at a location that holds the fabric (fra), lacks it (syd) or is copying it (tok).
 func TestNearestListsANewcomerLast(t *testing.T) {
 	t.Parallel()
-	s, tok := newcomer(t, 1, "fra", "syd", "tok")
+	s, tok := startWithNewcomer(t, 1, "fra", "syd", "tok")
 	awaitOrder := func(want string) {
 		t.Helper()
 		for name, n := range s.nodes {
@@ -265,8 +267,8 @@ func TestNearestListsANewcomerLast(t *testing.T) {
 		t.Fatalf("the client has not chosen fra: %v", err)
 	}
 	defer c.CloseIdle()
-	tok.wants(200, `"copying":true`, "GET", "mesh", "")
-	tok.wants(200, `"joining":["tok"]`, "GET", "mesh", "")
+	tok.expect(200, `"copying":true`, "GET", "mesh", "")
+	tok.expect(200, `"joining":["tok"]`, "GET", "mesh", "")
 	tok.to.Deafen("demo", "shop", false)
 	awaitOrder("complete")
 }

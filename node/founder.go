@@ -18,7 +18,8 @@ import (
 
 const (
 	methodProbe = "probe" // the body is the name of the location that the caller expects
-	// creationDelay is how long a first start listens for an existing planet. It spans a probe that times out, a pause and a distant handshake.
+	// creationDelay is how long a first start listens for an existing installation (planet). It covers one probe timeout, a pause
+	// and a handshake with a distant peer.
 	creationDelay = 5 * time.Second
 	probeInterval = time.Second
 	// A founder that only its own machine can reach starts sooner, so one member probes it more often.
@@ -33,23 +34,23 @@ const (
 // If a peer treats the founder as a member before the founder has admitted anyone, a planet exists already.
 type founderCheck struct {
 	node     *Node
-	contacts chan string   // names a member of an existing planet
+	contacts chan string   // receives the name of a peer that belongs to an existing installation
 	linkDown chan struct{} // wakes probe
-	hasPeers atomic.Bool   // the planet here has had other members, so contacts are expected
-	fenced   atomic.Bool   // the planet here is a duplicate
+	hasPeers atomic.Bool   // the local installation has had other members, so contacts are expected
+	fenced   atomic.Bool   // the local installation is a duplicate, and refuses writes
 }
 
 func newFounderCheck(n *Node) *founderCheck {
 	return &founderCheck{node: n, contacts: make(chan string, 1), linkDown: make(chan struct{}, 1)}
 }
 
-// expectsPeers reports whether the planet here has ever had another member.
+// expectsPeers reports whether the local installation has ever had another member.
 func (c *founderCheck) expectsPeers() bool {
 	if c.hasPeers.Load() {
 		return true
 	}
 	system := c.node.fabricByID(systemID)
-	// The table is empty while this location joins.
+	// The member table is empty while this location joins.
 	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.registered.Load().Joining {
 		return false
 	}
@@ -96,7 +97,7 @@ func isLocalAddress(address string) bool {
 	return host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
-// contact notes that a peer treats this location as a member of its planet, and reports whether both can be in the same planet.
+// contact records that a peer treats this location as a member of its installation. It returns false if the two cannot belong to the same one.
 func (c *founderCheck) contact(peer string) (expected bool) {
 	if c.expectsPeers() {
 		return true
@@ -118,7 +119,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if id.KnownTo == "" {
+	if id.KnownTo == "" { // no earlier start was contacted by an existing installation
 		if strings.HasSuffix(n.cfg.Mesh.Listen, ":0") {
 			return nil // no member can know a port that was just chosen
 		}
@@ -136,7 +137,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 			return ctx.Err()
 		case id.KnownTo = <-c.contacts:
 		}
-		// A supervisor restarts the process, and the next start may hear nobody.
+		// Persist the evidence: a supervisor will restart the process, and no peer may reach it during the next start.
 		if err := n.registry.setIdentity(id); err != nil {
 			return err
 		}
@@ -183,7 +184,7 @@ func (c *founderCheck) fence(peer string) {
 		"stop it, run `selvedge location replace` at another location, and start it with an empty data folder and mesh.join"
 	n.log.Error(text, "peer", peer)
 	c.fenced.Store(true)
-	n.guard.refuse("join", text)
+	n.guard.refuse("join", text) // refuses writes
 	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked))
 }
 
@@ -199,7 +200,7 @@ func (c *founderCheck) wake() {
 func (c *founderCheck) probe(ctx context.Context) {
 	n := c.node
 	for env.Sleep(ctx, n.env.Clock, localProbeInterval) == nil {
-		pause := standingEvery
+		pause := standingEvery // the normal interval of membership checks
 		if founder, interval := c.probeTarget(); interval > 0 {
 			call, cancel := context.WithTimeout(ctx, standingTimeout)
 			_, err := n.transport.Call(call, founder.Address, methodProbe, []byte(founder.Name))
@@ -241,7 +242,7 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 	if !known || !needsProbe || founder.Name == n.cfg.Location.Name {
 		return target, 0
 	}
-	up, remaining := system.heard(), members.Remaining()
+	up, remaining := system.heard(), members.Remaining() // up maps member names to liveness
 	i := slices.IndexFunc(remaining, func(m member.Member) bool {
 		return m.Name == n.cfg.Location.Name || m.Name != founder.Name && up[m.Name]
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// listeningClock never ends the delay before a planet is created, so that a slow machine cannot miss the probe.
+// listeningClock stretches the time for which a first start listens for an existing cluster (planet), so that a slow machine
+// cannot miss a member's probe.
 type listeningClock struct{ env.Clock }
 
 func (c listeningClock) Timer(d time.Duration) env.Timer {
@@ -24,6 +25,7 @@ func (c listeningClock) Timer(d time.Duration) env.Timer {
 	return c.Clock.Timer(d)
 }
 
+// The founder is the location that is configured to create the cluster. After losing its disk it must not create a second one.
 func TestFounderOnAnEmptyDiskCreatesNoPlanet(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
@@ -52,6 +54,7 @@ func TestFounderOnAnEmptyDiskCreatesNoPlanet(t *testing.T) {
 	makeCollection(t, s.at("fra", "_system"), "c")
 }
 
+// A location that has created a cluster and then hears from an existing one turns read-only, until it is restored from a backup.
 func TestSecondPlanetIsFenced(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra")
@@ -93,6 +96,7 @@ func TestSecondPlanetIsFenced(t *testing.T) {
 	put(t, s.at("fra", "shop"), "c", "restored", 2)
 }
 
+// A marker file or an expired Mesh.CreateUntil prevents the creation of a second cluster, even if no member is running to object.
 func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 0, "fra", "syd")
@@ -102,9 +106,9 @@ func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
 		s.nodes["fra"], err = node.StartOn(within(t), cfg, env.Real())
 		return err
 	}
-	marked := func() bool { _, err := os.Stat(cfg.Mesh.Marker); return err == nil }
-	if err := start(); err != nil || marked() {
-		t.Fatalf("a single location: %v, marked: %t", err, marked())
+	hasMarker := func() bool { _, err := os.Stat(cfg.Mesh.Marker); return err == nil }
+	if err := start(); err != nil || hasMarker() {
+		t.Fatalf("a single location: %v, marked: %t", err, hasMarker())
 	}
 	s.stop("fra")
 	cfg.Mesh.CreateUntil = "2000-01-01"
@@ -112,7 +116,7 @@ func TestSettingsPreventASecondPlanetWithoutAnyMember(t *testing.T) {
 		t.Fatalf("a restart with data: %v", err)
 	}
 	s.start("syd")
-	eventually(t, "the marker", marked)
+	eventually(t, "the marker", hasMarker)
 	s.stop("syd")
 	s.stop("fra")
 	cfg.Data = t.TempDir()

@@ -7,16 +7,17 @@ import (
 	"testing"
 )
 
-// TestWaitingMessageHoldsUpOnlyItsKey cuts off the home of a document that one message of a function writes.
+// TestWaitingMessageHoldsUpOnlyItsKey partitions away the location that owns a document which a function writes for some
+// messages. Messages with other keys must still be handled.
 func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 	t.Parallel()
 	s := newStorm(t, "fra", "syd")
 	atFra, atSyd := caller{t, s.dev.Node("fra")}, caller{t, s.dev.Node("syd")}
-	atSyd.wants(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
-	atSyd.wants(202, "", "POST", "/_api/document/lamps", `{"_key":"far"}`)
-	atFra.wants(200, "", "POST", "/_api/collection", `{"name":"log"}`)
-	atFra.wants(202, "", "POST", "/_api/document/log", `{"_key":"all","seen":""}`)
-	atFra.wants(202, "", "POST", "/_api/streams/in", "")
+	atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
+	atSyd.expect(202, "", "POST", "/_api/document/lamps", `{"_key":"far"}`)
+	atFra.expect(200, "", "POST", "/_api/collection", `{"name":"log"}`)
+	atFra.expect(202, "", "POST", "/_api/document/log", `{"_key":"all","seen":""}`)
+	atFra.expect(202, "", "POST", "/_api/streams/in", "")
 	code, err := json.Marshal(`export default (event, db) => {
   if (event.value.endsWith('!')) db.update('lamps', 'far', {by: event.value})
   db.update('log', 'all', {seen: db.get('log', 'all').seen + event.value + ' '})
@@ -24,15 +25,15 @@ func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	atFra.wants(200, "", "PUT", "/_api/functions/switch", `{"stream":"in","attempts":1,"code":`+string(code)+`}`)
+	atFra.expect(200, "", "PUT", "/_api/functions/switch", `{"stream":"in","attempts":1,"code":`+string(code)+`}`)
 	publish := func(values ...string) {
 		t.Helper()
 		for i, v := range values {
 			values[i] = fmt.Sprintf(`{"key":%q,"value":%q}`, v[:1], v)
 		}
-		atFra.wants(202, "", "POST", "/_api/streams/in/messages", "["+strings.Join(values, ",")+"]")
+		atFra.expect(202, "", "POST", "/_api/streams/in/messages", "["+strings.Join(values, ",")+"]")
 	}
-	handled := func(want string) {
+	awaitHandled := func(want string) {
 		t.Helper()
 		eventually(t, "the function has handled "+want, func() bool {
 			doc, found, err := s.at("fra").Get(t.Context(), "log", "all")
@@ -40,8 +41,8 @@ func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 		})
 	}
 	publish("b0")
-	handled("b0")
-	eventually(t, "the promise is active at fra", func() bool {
+	awaitHandled("b0")
+	eventually(t, "the constraint is active at fra", func() bool {
 		in, ok := s.at("fra").Collection("lamps")
 		return ok && in.States()[0].Active
 	})
@@ -49,9 +50,9 @@ func TestWaitingMessageHoldsUpOnlyItsKey(t *testing.T) {
 
 	s.cut("fra", "syd", false)
 	publish("a1!", "b1", "a2", "c1!", "b2")
-	handled("b0 b1 b2")
+	awaitHandled("b0 b1 b2")
 	publish("a3", "b3")
-	handled("b0 b1 b2 b3")
+	awaitHandled("b0 b1 b2 b3")
 	s.links.HealAll()
 	eventually(t, "all messages are handled", func() bool {
 		doc, _, err := s.at("fra").Get(t.Context(), "log", "all")

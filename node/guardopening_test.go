@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// A location that starts may hear its first clock while it opens a fabric.
+// A starting location refuses writes (the "hold") until it has seen a peer's clock. If the hold ends while a fabric is being
+// opened, that fabric must accept writes too.
 func TestHoldThatEndsWhileAFabricOpens(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
@@ -33,7 +34,7 @@ func TestHoldThatEndsWhileAFabricOpens(t *testing.T) {
 
 	n.guard.hold()
 	h, err = n.host(*h.registered.Load(), false, nil, func(h *hosted) error {
-		h.owner.mu.Lock() // holds up Promote, which comes after the gate is closed and before the fabric is listed
+		h.owner.mu.Lock() // blocks Promote, which runs after writes are disabled and before the fabric is listed
 		go func() {
 			defer h.owner.mu.Unlock()
 			for h.fabric.WritesRefused() == nil {

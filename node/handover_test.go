@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// TestShutdownSendsTheLastPositions stops a location right after an acknowledgement that is not stored yet.
+// TestShutdownSendsTheLastPositions stops a location right after an acknowledgement that is not stored yet. The subscription's
+// new position must still reach the peer.
 func TestShutdownSendsTheLastPositions(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
@@ -20,8 +21,8 @@ func TestShutdownSendsTheLastPositions(t *testing.T) {
 	}
 	s := newStorm(t, "fra", "ams")
 	fra := caller{t, s.dev.Node("fra")}
-	fra.wants(202, "", "POST", "/_api/streams/in", "")
-	fra.wants(200, "", "PUT", "/_api/streams/in/subscriptions/all", `{"type":"shared","scope":"global"}`)
+	fra.expect(202, "", "POST", "/_api/streams/in", "")
+	fra.expect(200, "", "PUT", "/_api/streams/in/subscriptions/all", `{"type":"shared","scope":"global"}`)
 	one := make(chan struct{}, 1)
 	one <- struct{}{}
 	close(one)

@@ -11,13 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// healthSources are the parts of a location that show its health. Every tenant sees these metrics, so they name no fabric.
+// healthSources holds the inputs of a location's health metrics. Every tenant sees these metrics, so they name no fabric.
 type healthSources struct {
 	health   api.Health
-	system   *hosted // nil while the location rejoins
+	system   *hosted // the system fabric; nil while the location rejoins
 	cfg      *Config
 	fs       disk.FS
-	guard    *guard
+	guard    *guard // monitors the clock and the disk
 	registry registry
 }
 
@@ -44,7 +44,7 @@ func (s healthSources) collect(to chan<- prometheus.Metric) {
 	gauge(metricReady, oneIf(s.health.Ready))
 	gauge(metricReadOnly, oneIf(s.health.ReadOnly != ""))
 	if s.system != nil {
-		up := s.system.heard()
+		up := s.system.heard() // liveness by location name
 		for _, name := range memberNames(s.system.fabric.Status().Members) {
 			if name != s.cfg.Location.Name {
 				gauge(metricPeerUp, oneIf(up[name]), name)
@@ -56,7 +56,7 @@ func (s healthSources) collect(to chan<- prometheus.Metric) {
 		gauge(metricDisk, float64(usage.TotalBytes), "total")
 		gauge(metricDisk, float64(s.cfg.Limits.DiskReserve), "reserve")
 	}
-	aheadMs, _ := s.guard.standing()
+	aheadMs, _ := s.guard.standing() // the clock's offset from the median of the known clocks
 	gauge(metricClock, aheadMs/1000)
 	gauge(metricClockLimit, s.cfg.Limits.ClockOffset.Seconds())
 	gauge(metricBackup, float64(s.registry.lastBackup())/1000)
@@ -69,7 +69,7 @@ func oneIf(condition bool) float64 {
 	return 0
 }
 
-// memberNames lists the members whose logs have not ended. A location that has rejoined can be in the table twice, and is listed once.
+// memberNames lists the members whose logs are still being replicated. A location that has rejoined can be in the table twice, and is listed once.
 func memberNames(members member.Table) (names []string) {
 	for _, m := range members.Counted() {
 		names = append(names, m.Name)

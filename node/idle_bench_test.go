@@ -23,8 +23,8 @@ var (
 	idleHeap    = flag.String("idle.heap", "", "file for the heap profile that BenchmarkIdleFabrics takes while the fabrics live")
 )
 
-// BenchmarkIdleFabrics shows what fabrics cost that nobody uses, for each fabric at each location: memory in heap and stacks,
-// goroutines, and processor time in thousandths of a core for all fabrics of a location. Run it with -benchtime 1x.
+// BenchmarkIdleFabrics measures the cost of unused fabrics: heap and stack memory and goroutines per fabric and location, and
+// millicores per location. Run it with -benchtime 1x.
 func BenchmarkIdleFabrics(b *testing.B) {
 	for _, locations := range []string{"fra", "fra,syd"} {
 		b.Run(locations, func(b *testing.B) {
@@ -35,12 +35,12 @@ func BenchmarkIdleFabrics(b *testing.B) {
 	}
 }
 
-const idleAfter = 12 * time.Second // until a fabric counts as idle, and more
+const idleDelay = 12 * time.Second // longer than it takes a fabric to count as idle
 
 func benchmarkIdle(b *testing.B, locations string, fabrics int) {
 	d := startDev(b, locations, b.TempDir())
 	defer closeDev(b, d)
-	before := idling()
+	before := measureIdleUsage()
 	var wg sync.WaitGroup
 	for worker := range 8 {
 		wg.Go(func() {
@@ -53,20 +53,20 @@ func benchmarkIdle(b *testing.B, locations string, fabrics int) {
 	}
 	wg.Wait()
 	awaitFabrics(b, d, fabrics)
-	<-time.After(idleAfter)
+	<-time.After(idleDelay)
 	stop := func() {}
 	if *idleCPU != "" {
-		stop = profile(b, *idleCPU)
+		stop = startCPUProfile(b, *idleCPU)
 	}
-	after := idling()
+	after := measureIdleUsage()
 	stop()
 	if *idleHeap != "" {
-		keepHeap(b, *idleHeap)
+		writeHeapProfile(b, *idleHeap)
 	}
-	each := float64(fabrics * len(d.Nodes()))
-	b.ReportMetric(0, "ns/op") // tells nothing here
-	b.ReportMetric((after.bytes-before.bytes)/each/1024, "KiB/fabric")
-	b.ReportMetric(float64(after.goroutines-before.goroutines)/each, "goroutines/fabric")
+	replicas := float64(fabrics * len(d.Nodes()))
+	b.ReportMetric(0, "ns/op") // meaningless here
+	b.ReportMetric((after.bytes-before.bytes)/replicas/1024, "KiB/fabric")
+	b.ReportMetric(float64(after.goroutines-before.goroutines)/replicas, "goroutines/fabric")
 	b.ReportMetric((after.cores-before.cores)*1000/float64(len(d.Nodes())), "millicores")
 }
 
@@ -87,28 +87,28 @@ func awaitFabrics(b *testing.B, d *node.Dev, fabrics int) {
 	}
 }
 
-type idleFigures struct {
+type idleUsage struct {
 	bytes      float64
 	goroutines int
 	cores      float64
 }
 
-// idling watches the process for a while.
-func idling() idleFigures {
+// measureIdleUsage returns the process's memory and goroutines, and its CPU use over the time that -idle.watch sets.
+func measureIdleUsage() idleUsage {
 	runtime.GC()
 	runtime.GC()
 	read := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	metrics.Read(read)
 	used, began := env.ProcessorTime(), time.Now()
 	<-time.After(*idleWatch)
-	return idleFigures{
+	return idleUsage{
 		bytes:      float64(read[0].Value.Uint64() + read[1].Value.Uint64()),
 		goroutines: runtime.NumGoroutine(),
 		cores:      float64(env.ProcessorTime()-used) / float64(time.Since(began)),
 	}
 }
 
-func profile(b *testing.B, name string) (stop func()) {
+func startCPUProfile(b *testing.B, name string) (stop func()) {
 	f, err := os.Create(name)
 	if err == nil {
 		err = pprof.StartCPUProfile(f)
@@ -124,7 +124,7 @@ func profile(b *testing.B, name string) (stop func()) {
 	}
 }
 
-func keepHeap(b *testing.B, name string) {
+func writeHeapProfile(b *testing.B, name string) {
 	f, err := os.Create(name)
 	if err != nil {
 		b.Fatal(err)

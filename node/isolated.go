@@ -19,8 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// IsolatedCopy is a location that serves one fabric of a backup to its own process. It opens no socket and runs no functions or
-// pipelines, so other locations and the receivers of webhooks never hear of it.
+// IsolatedCopy is a location that serves one fabric of a backup, and is reachable only from within this process. It opens no
+// socket and runs no functions or pipelines, so it never contacts other locations or webhook receivers.
 type IsolatedCopy struct {
 	*Node
 	// HTTP reaches the location. Its requests need no credentials, and have the rights of the tenant's root.
@@ -28,11 +28,12 @@ type IsolatedCopy struct {
 }
 
 // OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
-// A region is named as by region.FabricName, and comes with its parent. The erasures in both r.Erasures and r.Newest apply to it.
+// To restore a region (a geo-partition) together with its parent fabric, pass the name from region.FabricName. The erasures of
+// personal data in both r.Erasures and r.Newest are applied to the copy.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
 	if r.Alone, r.isolated = true, &name; r.Plan != nil {
-		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // what a killed process leaves is unreadable
+		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // a throwaway key: files left by a killed process are unreadable
 		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
 			return nil, err
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// noNetwork is an env.Net that reaches nothing, and that nothing reaches.
+// noNetwork is an env.Net that neither makes nor receives connections.
 type noNetwork struct{}
 
 func (noNetwork) Listen(context.Context, string, string) (net.Listener, error) {

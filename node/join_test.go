@@ -12,12 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// TestJoinAnswerLostWithTheAnchor lets a location join whose anchor ends before the answer arrives: the location gets the
-// identity that was committed for it, and another one of its name does not.
+// TestJoinAnswerLostWithTheAnchor restarts the anchor (the membership coordinator) as if its reply to a join had been lost. A
+// retry with the same nonce gets the identity that was committed; another location of the same name is refused.
 func TestJoinAnswerLostWithTheAnchor(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra")
-	ask := func(nonce string) (reply cluster.JoinReply, err error) {
+	join := func(nonce string) (reply cluster.JoinReply, err error) {
 		body, err := json.Marshal(cluster.JoinRequest{Fabric: "_system", Name: "syd", Address: "127.0.0.1:1", Nonce: nonce})
 		if err == nil {
 			body, err = s.nodes["fra"].Answer(within(t), "syd", cluster.MethodJoin, body)
@@ -27,23 +27,22 @@ func TestJoinAnswerLostWithTheAnchor(t *testing.T) {
 		}
 		return reply, err
 	}
-	first, err := ask("one")
+	first, err := join("one")
 	if err != nil || first.Origin == 0 {
 		t.Fatalf("joining: %+v, %v", first, err)
 	}
 	s.stop("fra")
 	s.start("fra")
-	if again, err := ask("one"); err != nil || again.Origin != first.Origin || again.Join != first.Join {
+	if again, err := join("one"); err != nil || again.Origin != first.Origin || again.Join != first.Join {
 		t.Errorf("asking again: %+v, %v; want %+v", again, err, first)
 	}
 	var refused *mesh.CallError
-	if other, err := ask("two"); !errors.As(err, &refused) || refused.Code != cluster.CodeRefused {
+	if other, err := join("two"); !errors.As(err, &refused) || refused.Code != cluster.CodeRefused {
 		t.Errorf("another location of that name: %+v, %v", other, err)
 	}
 }
 
-// TestJoinWhileTheAnchorDrops asks an anchor that drops the fabric before it answers: what it cannot look up any more is no
-// reason to refuse a location for good.
+// TestJoinWhileTheAnchorDrops drops a fabric while its anchor handles a join. The reply must be CodeNoFabric, not a permanent refusal.
 func TestJoinWhileTheAnchorDrops(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -53,17 +52,17 @@ func TestJoinWhileTheAnchorDrops(t *testing.T) {
 		t.Fatal(err)
 	}
 	at(t, d, "syd", "shop")
-	answer := fra.LetIn("demo", "shop")
+	handleJoin := fra.LetIn("demo", "shop")
 	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
 		t.Fatal(err)
 	}
 	var refused *mesh.CallError
-	if _, err := answer(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one"}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
+	if _, err := handleJoin(within(t), cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "syd", Nonce: "one"}); !errors.As(err, &refused) || refused.Code != cluster.CodeNoFabric {
 		t.Errorf("joining a fabric that was just dropped: %v", err)
 	}
 }
 
-// TestOldVersionsStayOutOfStreams has a location ask to join a fabric with a stream, as an older version does and as this one does.
+// TestOldVersionsStayOutOfStreams checks that an older version cannot join a fabric that has a stream, while the current version can.
 func TestOldVersionsStayOutOfStreams(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -76,7 +75,7 @@ func TestOldVersionsStayOutOfStreams(t *testing.T) {
 	if _, err := at(t, d, "fra", "shop").CreateCollection(within(t), spec, nil); err != nil {
 		t.Fatal(err)
 	}
-	old := cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "old", Nonce: "one", Replaces: 9, Origin: 10} // one that was a member needs no place on the list
+	old := cluster.JoinRequest{Fabric: "demo:shop:g1", Name: "old", Nonce: "one", Replaces: 9, Origin: 10} // a former member need not be on the fabric's list of locations
 	if _, err := fra.LetIn("demo", "shop")(within(t), old); err == nil || !strings.Contains(err.Error(), "upgrade that location first") {
 		t.Errorf("an older version: %v", err)
 	}

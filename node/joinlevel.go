@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// joinLevel returns the feature level (see package feature) that a location needs to join f. offered is the level that it has.
-// Documents are scanned only for the features that it lacks, so the result is exact only where it exceeds offered.
+// joinLevel returns the feature level (cluster version; see package feature) that a location needs to join f. offered is the
+// level of the joining location. Documents are scanned only for features above that level, so the result is exact only if it
+// exceeds offered.
 func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
 	needed := f.JoinLevel()
 	for _, stored := range []struct {

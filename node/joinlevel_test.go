@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// storeFeature stores something in a fabric that may raise the feature level (cluster version) which a joining location needs.
 type storeFeature func(context.Context, *fabric.Fabric) error
 
 func storeCollection(spec fabric.CollectionSpec, crdt map[string]value.Value) storeFeature {
@@ -53,10 +54,10 @@ func storePipeline(text string) storeFeature {
 	}
 }
 
-// askToJoin asks as a former member, which needs no place on the list of the fabric.
-func askToJoin(t *testing.T, letIn func(context.Context, cluster.JoinRequest) ([]byte, error), level uint32) error {
+// askToJoin sends a join request with a feature level. It poses as a former member, which need not be on the fabric's list of locations.
+func askToJoin(t *testing.T, handleJoin func(context.Context, cluster.JoinRequest) ([]byte, error), level uint32) error {
 	t.Helper()
-	_, err := letIn(within(t), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: level})
+	_, err := handleJoin(within(t), cluster.JoinRequest{Name: "old", Nonce: "one", Replaces: 9, Origin: 10, Feature: level})
 	return err
 }
 
@@ -67,7 +68,7 @@ func wantRefusal(t *testing.T, what string, err error, level uint32) {
 	}
 }
 
-// Trees are covered in package cluster, since they need more than 32 members.
+// Package cluster covers feature.Trees, which needs more than 32 members.
 func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra", t.TempDir())

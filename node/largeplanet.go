@@ -15,7 +15,7 @@ import (
 // memory and the cores of one process.
 const (
 	largePingInterval      = 5 * time.Second // replication's heartbeats already prove liveness
-	largeReconcileInterval = 5 * time.Second // between reconciliations while the system fabric changes constantly
+	largeReconcileInterval = 5 * time.Second // applies while the system fabric changes constantly
 	largeMemtableBytes     = 2 << 20
 	largeMemtables         = 2 // flushes wait long for a processor, so every store would fill all its memtables
 	largeRecentKeys        = 4096

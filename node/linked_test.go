@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// cutOff is a location with nothing but a transport, which knows syd and dials nobody: all links are cut.
-func cutOff(t *testing.T) *Node {
+// newIsolatedNode returns a Node that has only a transport. It knows the peer syd, but dials nobody, because all links are cut.
+func newIsolatedNode(t *testing.T) *Node {
 	t.Helper()
 	links := mesh.NewLinks()
 	for _, name := range []string{"syd", "tok"} {
@@ -33,14 +33,14 @@ func cutOff(t *testing.T) *Node {
 	return n
 }
 
-// TestPeerThatComesMeanwhile has a peer become known while the peers before are looked up.
+// TestPeerThatComesMeanwhile adds a peer while the addresses of the known peers are being looked up. The transport must get both.
 func TestPeerThatComesMeanwhile(t *testing.T) {
 	t.Parallel()
-	n := cutOff(t)
-	come := false
+	n := newIsolatedNode(t)
+	added := false
 	n.shared.addresses = func(string) string {
-		if !come {
-			come = true
+		if !added {
+			added = true
 			n.addPeers([]mesh.Peer{{Name: "tok", Address: "127.0.0.1:1"}})
 		}
 		return ""
@@ -51,27 +51,28 @@ func TestPeerThatComesMeanwhile(t *testing.T) {
 	}
 }
 
-// TestReplicationGoesOnWhilePeersAreLookedUp has an address come only when replication has gone on.
+// TestReplicationGoesOnWhilePeersAreLookedUp checks that replication's call of dial does not wait for a slow address lookup.
 func TestReplicationGoesOnWhilePeersAreLookedUp(t *testing.T) {
 	t.Parallel()
-	n, gone := cutOff(t), make(chan struct{})
+	n, dialReturned := newIsolatedNode(t), make(chan struct{})
 	n.shared.addresses = func(string) string {
 		select {
-		case <-gone:
+		case <-dialReturned:
 		case <-time.After(10 * time.Second):
 			t.Error("replication waits for the address")
 		}
 		return ""
 	}
 	(&hosted{node: n}).dial([]string{"syd"})
-	close(gone)
+	close(dialReturned)
 	n.work.Wait()
 	if peers := n.transport.Peers(); len(peers) != 1 {
 		t.Errorf("the transport knows %+v", peers)
 	}
 }
 
-// TestAsksOthersAfterSilence has a location without streams look for somebody who tells it how its incarnation stands.
+// TestAsksOthersAfterSilence checks which peers a disconnected location asks about the state of its own membership. Peers that
+// have failed to answer come last.
 func TestAsksOthersAfterSilence(t *testing.T) {
 	t.Parallel()
 	var peers []mesh.PeerStatus
@@ -79,10 +80,10 @@ func TestAsksOthersAfterSilence(t *testing.T) {
 		peers = append(peers, mesh.PeerStatus{Peer: mesh.Peer{Name: string(rune('a' + i))}, State: state})
 	}
 	for _, c := range []struct {
-		silent map[string]int
-		all    bool
-		most   int
-		want   []string
+		unanswered       map[string]int
+		includeConnected bool
+		maxPeers         int
+		want             []string
 	}{
 		{nil, false, 6, []string{"a", "b", "e", "f"}},
 		{nil, true, 6, []string{"a", "b", "c", "e", "f"}},
@@ -90,8 +91,8 @@ func TestAsksOthersAfterSilence(t *testing.T) {
 		{map[string]int{"a": 1, "b": 1}, false, 2, []string{"e", "f"}},
 		{map[string]int{"a": 1, "b": 1, "e": 2}, false, 2, []string{"f", "a"}},
 	} {
-		if got := toAsk(peers, c.silent, c.all, c.most); !slices.Equal(got, c.want) {
-			t.Errorf("%v silent, at most %d: %v; want %v", c.silent, c.most, got, c.want)
+		if got := toAsk(peers, c.unanswered, c.includeConnected, c.maxPeers); !slices.Equal(got, c.want) {
+			t.Errorf("%v silent, at most %d: %v; want %v", c.unanswered, c.maxPeers, got, c.want)
 		}
 	}
 }

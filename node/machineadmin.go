@@ -15,7 +15,7 @@ import (
 // The "owner" is the machine that leads the location.
 type machineAdmin struct{ members *machine.Membership }
 
-// admin returns nil in a location of one machine.
+// admin returns the gateway's interface for managing machines, or nil in a single-machine location.
 func (o *ownership) admin() web_.Machines {
 	if o == nil {
 		return nil
@@ -83,7 +83,7 @@ func describeMachines(to chan<- *prometheus.Desc) {
 	}
 }
 
-// collectMachines reports nothing in a location of one machine.
+// collectMachines sends the metrics of each machine. It sends none in a single-machine location.
 func (o *ownership) collectMachines(to chan<- prometheus.Metric, location string) {
 	if o == nil {
 		return

@@ -34,7 +34,7 @@ func TestMachineAlerts(t *testing.T) {
 		m.disks[i].FS = m.faults[i]
 	}
 	m.must(m.startMonitored(0))
-	m.each([]int{1, 2}, m.startMonitored)
+	m.inParallel([]int{1, 2}, m.startMonitored)
 	m.createCollection(0)
 	m.expect("all machines are up", "selvedge_machine_up", []float64{1, 1, 1})
 	m.stepClock()
@@ -48,7 +48,7 @@ func TestMachineAlerts(t *testing.T) {
 
 func (m *monitoredMachines) startMonitored(i int) (err error) {
 	e := env.Real()
-	e.Clock = steppedClock{e.Clock, &m.ahead[i]}
+	e.Clock = steppedClock{e.Clock, &m.clockSkewMs[i]}
 	m.machines[i], err = node.StartMachineOn(within(m.t), m.configs[i], e, &m.disks[i])
 	return err
 }
@@ -68,7 +68,7 @@ func (m *monitoredMachines) await(what, metric string, values []float64) (s scra
 				return false
 			}
 		}
-		return s.highest("selvedge_machine_owner") == 1 && settled(s)
+		return s.highest("selvedge_machine_owner") == 1 && isHealthy(s)
 	})
 	delete(s, `selvedge_last_backup_timestamp_seconds{instance="fra",}`) // this location makes no backups
 	return s
@@ -81,9 +81,9 @@ func (m *monitoredMachines) expect(what, metric string, values []float64, alerts
 }
 
 func (m *monitoredMachines) stepClock() {
-	m.ahead[2].Store(hour)
+	m.clockSkewMs[2].Store(hour)
 	m.expect("a clock is wrong", "selvedge_machine_unfit", []float64{0, 0, 1}, "SelvedgeMachineUnfit")
-	m.ahead[2].Store(0)
+	m.clockSkewMs[2].Store(0)
 	m.await("the clock is right again", "selvedge_machine_unfit", []float64{0, 0, 0})
 }
 
@@ -134,7 +134,7 @@ func (m *monitoredMachines) hangOwner() {
 	})
 	owner := m.client(0)
 	go func() { _, _ = owner.Insert(hanging, "c", struct{}{}, client.WriteOptions{}) }()
-	m.owner(1, 2)
+	m.awaitOwner(1, 2)
 	eventually(m.t, "the list of machines gives the cause", func() bool { return m.machines[1].Members().List()[0].Detail == "its disk does not answer" })
 	m.expect("the owner's disk hangs", "selvedge_machine_up", []float64{0, 1, 1}, "SelvedgeMachineDown")
 	release()

@@ -21,14 +21,14 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
-// machineGroup is one location of up to four machines, named a to d.
+// machineGroup is one location of up to four machines, named a to d. Its Raft leader is called the owner.
 type machineGroup struct {
-	t        testing.TB
-	configs  [4]node.Config
-	machines [4]*node.Machine
-	ahead    [4]atomic.Int64        // of each wall clock, in milliseconds
-	replied  atomic.Int64           // bytes that machines have received on connections that they dialled
-	isolated atomic.Pointer[string] // the address of a machine that is cut off from the others
+	t           testing.TB
+	configs     [4]node.Config
+	machines    [4]*node.Machine
+	clockSkewMs [4]atomic.Int64        // how far each machine's wall clock is ahead
+	replyBytes  atomic.Int64           // bytes that machines have received on connections that they dialled
+	isolated    atomic.Pointer[string] // the address of a machine that is cut off from the others
 }
 
 func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
@@ -52,18 +52,18 @@ func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
 	return g
 }
 
-// fullSign is the file whose existence fills the disk of a machine.
-func (g *machineGroup) fullSign(i int) string { return g.configs[i].Data + ".full" }
+// diskFullMarker returns the path of a file whose existence makes the disk of machine i appear full.
+func (g *machineGroup) diskFullMarker(i int) string { return g.configs[i].Data + ".full" }
 
 func (g *machineGroup) tryStart(i int) (err error) {
 	e := env.Real()
-	e.Clock = steppedClock{e.Clock, &g.ahead[i]}
+	e.Clock = steppedClock{e.Clock, &g.clockSkewMs[i]}
 	e.Net = isolatingNet{e.Net, g, g.configs[i].Machine.Listen}
-	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(disk.Real(), g.fullSign(i)))
+	g.machines[i], err = node.StartMachineOn(within(g.t), g.configs[i], e, disk.NewFull(disk.Real(), g.diskFullMarker(i)))
 	return err
 }
 
-func (g *machineGroup) each(machines []int, do func(int) error) {
+func (g *machineGroup) inParallel(machines []int, do func(int) error) {
 	g.t.Helper()
 	var work sync.WaitGroup
 	var errs [4]error
@@ -76,12 +76,12 @@ func (g *machineGroup) each(machines []int, do func(int) error) {
 
 func (g *machineGroup) start(machines ...int) {
 	g.t.Helper()
-	g.each(machines, g.tryStart)
+	g.inParallel(machines, g.tryStart)
 }
 
 func (g *machineGroup) stop(machines ...int) {
 	g.t.Helper()
-	g.each(machines, func(i int) error {
+	g.inParallel(machines, func(i int) error {
 		m := g.machines[i]
 		if g.machines[i] = nil; m == nil {
 			return nil
@@ -97,7 +97,7 @@ func (g *machineGroup) must(err error) {
 	}
 }
 
-// state is what a machine says of itself.
+// state returns the state that machine i reports for itself, or "" if it is stopped.
 func (g *machineGroup) state(i int) string {
 	if g.machines[i] == nil {
 		return ""
@@ -109,8 +109,8 @@ func (g *machineGroup) state(i int) string {
 	return ""
 }
 
-// owner waits until one of some machines serves the location.
-func (g *machineGroup) owner(among ...int) int {
+// awaitOwner waits until one of the given machines is the owner and is ready, and returns its index.
+func (g *machineGroup) awaitOwner(among ...int) int {
 	g.t.Helper()
 	at := -1
 	eventually(g.t, "a machine owns the location", func() bool {
@@ -120,23 +120,23 @@ func (g *machineGroup) owner(among ...int) int {
 	return among[at]
 }
 
-// moveTo makes one of the first three machines the owner, so that its copy answers.
-func (g *machineGroup) moveTo(i int) {
+// makeOwner makes machine i, one of the first three, the owner, so that requests are served from its copy.
+func (g *machineGroup) makeOwner(i int) {
 	g.t.Helper()
 	eventually(g.t, "the next owner is ready", func() bool { return g.ready(i) })
 	others := []int{(i + 1) % 3, (i + 2) % 3}
 	for _, other := range others {
 		eventually(g.t, "a machine is drained", func() bool {
-			return g.machines[g.owner(0, 1, 2)].Members().Drain(within(g.t), g.configs[other].Machine.Name) == nil
+			return g.machines[g.awaitOwner(0, 1, 2)].Members().Drain(within(g.t), g.configs[other].Machine.Name) == nil
 		})
 	}
-	members := g.machines[g.owner(i)].Members()
+	members := g.machines[g.awaitOwner(i)].Members()
 	for _, other := range others {
 		g.must(members.Add(within(g.t), g.configs[other].Machine.Name))
 	}
 }
 
-// client repeats no request, and sends no session token that could hide a stale read.
+// client returns a client of machine i. It retries no request, and sends no session token that could hide a stale read.
 func (g *machineGroup) client(i int) *client.Client {
 	c, err := client.New(client.Config{URL: "http://" + g.configs[i].HTTP.Listen, APIKey: key, Retries: -1, Sessionless: true})
 	g.must(err)
@@ -211,7 +211,7 @@ type isolatingConn struct {
 
 func (c isolatingConn) Read(into []byte) (int, error) {
 	n, err := c.Conn.Read(into)
-	c.net.group.replied.Add(int64(n))
+	c.net.group.replyBytes.Add(int64(n))
 	return n, err
 }
 

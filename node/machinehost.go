@@ -52,7 +52,7 @@ func (h *machineHost) storeOptions(onFailure func(error)) pebble.Options {
 
 // OpenStore implements machine.Host.
 func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
-	h.handoff.current.Store(nil) // a copy from another machine may follow, which Intercept does not see
+	h.handoff.current.Store(nil) // the store may be replaced by another machine's copy, which bypasses Intercept
 	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
 	if err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 	if found && id.Location != h.cfg.Location.Name {
 		err = fmt.Errorf("data folder %s belongs to location %q, not %q", h.cfg.Data, id.Location, h.cfg.Location.Name)
 	}
-	if upgrading, _ := db.Upgrading(); upgrading { // a file marks this, which other machines would not get
-		err = fmt.Errorf("%w: data folder %s is of an earlier version: start it once without machine.name", ErrConfiguration, h.cfg.Data)
+	if upgrading, _ := db.Upgrading(); upgrading { // the upgrade is marked by a file, which is not replicated
+		err = fmt.Errorf("%w: data folder %s was written by an earlier version: start it once without machine.name", ErrConfiguration, h.cfg.Data)
 	}
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -105,7 +105,7 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 	for encrypted, _ := db.Encryption(); encrypted && env.Sleep(ctx, clock, dropCheckInterval) == nil; {
 		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.keyDeletionMu.TryLock() {
 			checked = numbers
-			forgetDropped(db, h.log)
+			forgetDropped(db, h.log) // destroys the keys of dropped fabrics
 			h.keyDeletionMu.Unlock()
 		}
 	}
@@ -164,6 +164,7 @@ type stoppable interface {
 	Close(context.Context) error
 }
 
+// ownedLocation adapts the Node on the leading machine to machine.Location.
 type ownedLocation struct {
 	stoppable
 	gateway   *web_.Server
@@ -177,5 +178,5 @@ func (l ownedLocation) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
 // Gateway implements machine.Location.
 func (l ownedLocation) Gateway() *web_.Server { return l.gateway }
 
-// ClockTrusted implements machine.Location.
+// ClockTrusted implements machine.Location. The guard returns its reason for distrusting the clock, if any.
 func (l ownedLocation) ClockTrusted() bool { return l.guard.trust() == "" }

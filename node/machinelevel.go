@@ -12,15 +12,16 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// A feature level numbers what a version understands. Any machine may become the leader, so a location reports the lowest level of
-// its machines. The level is stored and never falls, because other locations may have begun to use its features.
+// A feature level is a cluster version: it identifies the features that a binary supports. Any machine may become the leader,
+// so a location reports the lowest level of its machines. The level is stored and never falls, because other locations may have
+// begun to use its features.
 
-// firstMachineLevel is the level of the first version that had machines, which did not store one.
+// firstMachineLevel is the level of the first version that supported several machines per location. That version did not store its level.
 const firstMachineLevel = feature.Cells
 
 func (m MachineConfig) featureLevel() uint32 { return cmp.Or(m.level, feature.Current) }
 
-// lowestLevel returns the minimum over all machines. One that has not answered counts with the location's current level.
+// lowestLevel returns the minimum level of all machines. A machine that has not reported is assumed to have the location's current level.
 func (o *ownership) lowestLevel() uint32 {
 	lowest := uint32(feature.Current)
 	for _, s := range o.Machine.Members().List() {

@@ -82,7 +82,7 @@ func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ 
 // URL is the address for clients.
 func (m *Machine) URL() string { return m.url }
 
-// Close hands the location over if the machine owns it, and stops.
+// Close transfers leadership if this machine is the leader, and stops the machine.
 func (m *Machine) Close(ctx context.Context) error {
 	defer m.release()
 	return m.Machine.Close(ctx)

@@ -30,20 +30,20 @@ func TestMachinesGrowAndShrinkALocation(t *testing.T) {
 	const secret = "a text that no file may show"
 	encryption := node.EncryptionConfig{Key: node.NewEncryptionKey()}
 	g := newMachineGroup(t, func(c *node.Config) { c.Encryption, c.RootPassword = encryption, "configured" })
-	alone := g.configs[0]
-	alone.Machine = node.MachineConfig{}
-	single, err := node.Start(within(t), alone)
+	singleConfig := g.configs[0]
+	singleConfig.Machine = node.MachineConfig{}
+	single, err := node.Start(within(t), singleConfig)
 	g.must(err)
 	g.createCollection(0)
 	g.insert(0, secret)
 	g.must(single.Close(within(t)))
 
-	g.configs[3].Data = alone.Data
+	g.configs[3].Data = singleConfig.Data
 	wantMisconfigured(t, g.tryStart(3), "has data of its own")
 	g.start(0, 1, 2)
 	g.insert(1, secret+strings.Repeat(".", 1<<20))
 	g.must(g.client(1).SetPassword(within(t), "root", "changed"))
-	g.moveTo(2)
+	g.makeOwner(2)
 	g.wantCount(0, 2)
 	_, err = g.client(0).Login(within(t), "demo", "root", "changed")
 	g.must(err)
@@ -66,19 +66,19 @@ func TestMachinesGrowAndShrinkALocation(t *testing.T) {
 	g.stop(1)
 	g.insert(2, "alone")
 	g.stop(2)
-	g.must(filepath.WalkDir(filepath.Dir(alone.Data), func(file string, _ fs.DirEntry, err error) error {
+	g.must(filepath.WalkDir(filepath.Dir(singleConfig.Data), func(file string, _ fs.DirEntry, err error) error {
 		if data, _ := os.ReadFile(file); bytes.Contains(data, []byte(secret)) {
 			t.Errorf("%s is not encrypted", file)
 		}
 		return err
 	}))
 
-	_, err = node.Start(within(t), alone)
+	_, err = node.Start(within(t), singleConfig)
 	wantMisconfigured(t, err, "belongs to a location of several machines")
-	alone.Data = t.TempDir()
+	singleConfig.Data = t.TempDir()
 	g.must(os.MkdirAll(filepath.Join(g.configs[2].Data, "spool"), 0o700))
-	g.must(node.Restore(within(t), g.configs[2].Data, alone.Data, true, encryption))
-	single, err = node.Start(within(t), alone)
+	g.must(node.Restore(within(t), g.configs[2].Data, singleConfig.Data, true, encryption))
+	single, err = node.Start(within(t), singleConfig)
 	g.must(err)
 	defer single.Close(within(t))
 	g.wantCount(0, 4)
@@ -90,8 +90,8 @@ func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 	g.start(0, 1, 2)
 	g.createCollection(1)
 	var written atomic.Int64
-	// during writes through some machines for as long as a change takes.
-	during := func(change func(), through ...int) {
+	// writeDuring keeps writing through the given machines while change runs.
+	writeDuring := func(change func(), through ...int) {
 		changing, changed := context.WithCancel(t.Context())
 		var writers sync.WaitGroup
 		defer writers.Wait()
@@ -111,8 +111,8 @@ func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 		change()
 	}
 	for i := range 3 {
-		during(func() { g.moveTo(i) }, 0, 1, 2)
-		during(func() { g.stop(i); g.start(i) }, (i+1)%3, (i+2)%3)
+		writeDuring(func() { g.makeOwner(i) }, 0, 1, 2)
+		writeDuring(func() { g.stop(i); g.start(i) }, (i+1)%3, (i+2)%3)
 	}
 	g.wantCount(0, max(written.Load(), 1))
 }
@@ -122,38 +122,39 @@ func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
 	g := newMachineGroup(t, nil)
 	g.start(0, 1, 2)
 	g.createCollection(0)
-	old := g.owner(0, 1, 2)
+	old := g.awaitOwner(0, 1, 2)
 	others := []int{(old + 1) % 3, (old + 2) % 3}
 	g.isolated.Store(&g.configs[old].Machine.Listen)
-	<-time.After(300 * time.Millisecond) // the lease has run out, long before raft notices the cut
+	<-time.After(300 * time.Millisecond) // the leader's lease has expired, long before Raft notices the partition
 	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if g.client(old).Ready(short) == nil { // a read could also be held up by a commit that the cut has caught
+	if g.client(old).Ready(short) == nil { // not a read, which could also block on a commit that the partition has stalled
 		t.Error("an owner answers without a lease")
 	}
 	if _, err := g.client(old).Insert(within(t), "c", struct{}{}, client.WriteOptions{}); err == nil {
 		t.Fatal("a minority has acknowledged a write")
 	}
-	g.insert(g.owner(others...), "by the majority")
+	g.insert(g.awaitOwner(others...), "by the majority")
 	if g.wantNoAnswer(g.client(old)); g.ready(old) {
 		t.Error("the machine that is cut off is ready")
 	}
 	g.isolated.Store(nil)
-	g.moveTo(old)
+	g.makeOwner(old)
 	g.wantCount(old, 1)
 }
 
+// Leadership moves to the machine whose clock is right. When the location leaves the cluster, all of its machines stop.
 func TestMachinesAvoidWrongClocksAndLeaveTogether(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "syd")
 	g := newMachineGroup(t, func(c *node.Config) { c.Mesh.Create, c.Mesh.Join = false, []string{s.config("syd").Mesh.Listen} })
 	g.start(0, 1, 2)
-	old := g.owner(0, 1, 2)
+	old := g.awaitOwner(0, 1, 2)
 	wrong, right := (old+1)%3, (old+2)%3
-	g.ahead[wrong].Store(time.Hour.Milliseconds())
+	g.clockSkewMs[wrong].Store(time.Hour.Milliseconds())
 	eventually(t, "the follower notices its clock", func() bool { return g.machines[old].Members().List()[wrong].Detail == "its clock is wrong" })
-	g.ahead[old].Store(time.Hour.Milliseconds())
-	g.createCollection(g.owner(right))
+	g.clockSkewMs[old].Store(time.Hour.Milliseconds())
+	g.createCollection(g.awaitOwner(right))
 
 	eventually(t, "the location leaves", func() bool { return g.client(wrong).Leave(within(t)) == nil || len(g.machines[right].Failed()) > 0 })
 	for i, m := range g.machines[:3] {
@@ -188,7 +189,7 @@ func TestMachineRecoversFromItsDisk(t *testing.T) {
 	g.start(0, 1, 2)
 	g.createCollection(0)
 	data := g.configs[0].Data
-	setAside := func(want int) {
+	awaitQuarantined := func(want int) {
 		eventually(t, "the damaged files are set aside", func() bool {
 			folders, _ := os.ReadDir(filepath.Join(data, machine.DamagedFolder))
 			return len(folders) == want
@@ -201,20 +202,20 @@ func TestMachineRecoversFromItsDisk(t *testing.T) {
 		},
 		func() {
 			g.start(0)
-			g.moveTo(0)
-			g.must(os.WriteFile(g.fullSign(0), nil, 0o600))
-			g.wantCount(g.owner(1, 2), 2)
-			g.must(os.Remove(g.fullSign(0)))
+			g.makeOwner(0)
+			g.must(os.WriteFile(g.diskFullMarker(0), nil, 0o600))
+			g.wantCount(g.awaitOwner(1, 2), 2)
+			g.must(os.Remove(g.diskFullMarker(0)))
 		},
 		func() {
 			flipBits(t, filepath.Join(data, "*.sst"))
 			g.start(0)
-			setAside(1)
+			awaitQuarantined(1)
 		},
 		func() {
 			flipBits(t, filepath.Join(data, machine.LogFolder, "MANIFEST-*"))
 			g.start(0)
-			setAside(2)
+			awaitQuarantined(2)
 		},
 		func() {
 			g.configs[0].Machine.Listen = g.configs[3].Machine.Listen
@@ -223,9 +224,9 @@ func TestMachineRecoversFromItsDisk(t *testing.T) {
 	} {
 		t.Log("fault", i)
 		g.stop(0)
-		g.insert(g.owner(1, 2), "while it is away")
+		g.insert(g.awaitOwner(1, 2), "while it is away")
 		fault()
-		g.moveTo(0)
+		g.makeOwner(0)
 		g.wantCount(0, int64(i+1))
 	}
 }

@@ -115,7 +115,7 @@ func (m *meter) run(ctx context.Context) {
 	for before := m.read(); env.Sleep(ctx, m.node.env.Clock, figures.Interval) == nil; {
 		before = m.record(before)
 		m.node.web.service.MeasureTenants()
-		m.node.usage.take()
+		m.node.usage.take() // samples the usage of each tenant
 	}
 }
 
@@ -126,7 +126,7 @@ func (m *meter) record(before *counterSample) *counterSample {
 		values[i] = f.compute(now, before)
 	}
 	if err := m.recorder.Add(m.node.env.Clock.WallMs(), values); err != nil {
-		m.node.log.Debug("figures are not kept", "error", err) // a failing store reports itself
+		m.node.log.Debug("the metric history was not stored", "error", err) // a failing store reports itself
 	}
 	return now
 }
@@ -163,5 +163,5 @@ func (n *Node) History(tenant, span string) (api.History, error) {
 		}
 		return out, nil
 	}
-	return api.History{}, api.Fail(api.BadParameter, "span: one of minutes, hour, day and month is wanted, not %q", span)
+	return api.History{}, api.Fail(api.BadParameter, "span: want minutes, hour, day or month, not %q", span)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// largest gives the largest value that a location knows of each of its figures.
-func largest(t *testing.T, n *node.Node, span string) map[string]float64 {
+// peakMetrics returns the maximum of each metric in a location's history over span.
+func peakMetrics(t *testing.T, n *node.Node, span string) map[string]float64 {
 	t.Helper()
 	h, err := n.History("", span)
 	if err != nil {
@@ -27,6 +27,7 @@ func largest(t *testing.T, n *node.Node, span string) map[string]float64 {
 	return out
 }
 
+// The history of a location's metrics survives a restart.
 func TestFiguresOutliveARestart(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
@@ -43,7 +44,7 @@ func TestFiguresOutliveARestart(t *testing.T) {
 	d = startDev(t, "fra", folder)
 	defer closeDev(t, d)
 	for _, span := range []string{"minutes", "hour", "day", "month"} {
-		got := largest(t, d.Node("fra"), span)
+		got := peakMetrics(t, d.Node("fra"), span)
 		for _, name := range []string{"commits", "refused", "p99Ms", "memoryBytes", "cores"} {
 			if got[name] <= 0 {
 				t.Errorf("%s: %s is %v", span, name, got[name])

@@ -17,13 +17,13 @@ import (
 type fallbackNet struct {
 	env.Net
 	clock      env.Clock
-	alternates sync.Map // an address to the []string of its location's other addresses
+	alternates sync.Map // maps an address to the other addresses ([]string) of its location
 }
 
 // fallbackDelay is how long an address may be silent before the next one is tried in parallel.
 const fallbackDelay = 500 * time.Millisecond
 
-// updateAlternates records the machine addresses in a location's directory entry.
+// updateAlternates caches the machine addresses from p, a location's entry in the directory of all locations.
 func (f *fallbackNet) updateAlternates(p place) {
 	if p.Machines == "" {
 		f.alternates.Delete(p.Address)

@@ -19,15 +19,15 @@ import (
 // Each other location has one mesh connection (a "stream") to this one, and the leading machine (the owner) holds it.
 // The owner relays the frames of delegated fabrics: those that run on another machine, their delegate.
 
-// meshStreams is what a fabric needs of the transport.
+// meshStreams is the part of the transport that a fabric uses.
 type meshStreams interface {
-	Start() uint64
+	Start() uint64 // the random number that identifies this start of the location
 	Peers() []mesh.PeerStatus
 	Send(peer string, f mesh.Frame) error
 	SendBehind(peer string, f mesh.Frame, waiting int) error
 }
 
-// replicator is what a location needs of the replication of a fabric, which may run on another machine.
+// replicator is the location's interface to the replication of a fabric, which may run on another machine.
 type replicator interface {
 	Status() replication.Status
 	Await(context.Context, replication.Want) error
@@ -47,7 +47,8 @@ const (
 	peerDown
 )
 
-// meshEvent is encoded as kind, class, peer, a zero byte, fabric, a zero byte and payload.
+// meshEvent is a frame or a change of peer state that is relayed between machines. It is encoded as kind, class, peer, a zero
+// byte, fabric, a zero byte and payload.
 type meshEvent struct {
 	kind         meshEventKind
 	class        mesh.Class
@@ -59,7 +60,7 @@ func (e meshEvent) encode() []byte {
 	return slices.Concat([]byte{byte(e.kind), byte(e.class)}, []byte(e.peer), []byte{0}, []byte(e.fabric), []byte{0}, e.payload)
 }
 
-// decodeMeshEvent returns an event of no fabric if the data is malformed.
+// decodeMeshEvent returns the zero event, which matches no fabric, if the data is malformed.
 func decodeMeshEvent(data []byte) meshEvent {
 	parts := bytes.SplitN(data[min(2, len(data)):], []byte{0}, 3)
 	if len(parts) < 3 {
@@ -89,7 +90,7 @@ func (e meshEvent) sendOn(conn *rpc.Conn) error {
 	return conn.Notify(topicMesh, e.encode())
 }
 
-// relayedStreams is the transport of a follower.
+// relayedStreams is the transport of a follower machine. It sends all frames through the owner.
 type relayedStreams struct {
 	owner *rpc.Conn
 	start uint64
@@ -112,7 +113,7 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 	return err
 }
 
-// remoteRunner stands for the replication of a fabric that runs on another machine. On the owner it forwards calls to that
+// remoteRunner is a proxy for the replication of a fabric that runs on another machine. On the owner it forwards calls to that
 // machine. On a follower it is a placeholder, and delegate is nil.
 type remoteRunner struct {
 	fabric   string

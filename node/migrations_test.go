@@ -15,9 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// applyCounting applies a migration that adds 1 to each counter, a document per batch, and fails at the key failAt. It returns the
+// applyIncrementMigration applies a migration that adds 1 to each counter, a document per batch, and fails at the key failAt. It returns the
 // status, code and message of the last reply.
-func applyCounting(t *testing.T, n *node.Node, failAt string) string {
+func applyIncrementMigration(t *testing.T, n *node.Node, failAt string) string {
 	t.Helper()
 	query := "FOR d IN c FILTER d._key > @after AND @limit > 0 SORT d._key LIMIT 1 UPDATE d WITH {n: d._key == '" + failAt + "' ? FAIL(d._key) : d.n + 1} IN c RETURN d._key"
 	for token := ""; ; {
@@ -44,6 +44,7 @@ func applyCounting(t *testing.T, n *node.Node, failAt string) string {
 	}
 }
 
+// A migration changes each document exactly once, despite network partitions and the eviction of the location that ran it.
 func TestMigrationRunsOnceThroughCutsAndAnEviction(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -58,45 +59,45 @@ func TestMigrationRunsOnceThroughCutsAndAnEviction(t *testing.T) {
 	apply := func(n *node.Node, failAt, want string) {
 		t.Helper()
 		eventually(t, want, func() bool {
-			got := applyCounting(t, n, failAt)
+			got := applyIncrementMigration(t, n, failAt)
 			t.Log(got)
 			return strings.Contains(got, want)
 		})
 	}
 	wantCounters := func(n *node.Node, want string) {
 		t.Helper()
-		caller{t, n}.wants(201, want, "POST", "cursor", `{"query":"FOR d IN c SORT d._key RETURN d.n"}`)
+		caller{t, n}.expect(201, want, "POST", "cursor", `{"query":"FOR d IN c SORT d._key RETURN d.n"}`)
 	}
 	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
-	home, away := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
-	caller{t, fra}.wants(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
-	check(away.Await(within(t), home.Seen()))
+	fraShop, sydShop := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+	caller{t, fra}.expect(200, "", "POST", "collection", `{"name":"c","crdt":{"n":{"type":"counter"}}}`)
+	check(sydShop.Await(within(t), fraShop.Seen())) // waits until syd has caught up with fra
 
-	eventually(t, "the feature level", func() bool { return home.Require(within(t), feature.Applications) == nil })
+	eventually(t, "the feature level", func() bool { return fraShop.Require(within(t), feature.Applications) == nil })
 	machine := env.Real()
-	lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: home, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
+	lock, _, err := applylock.Acquire(within(t), applylock.Request{Fabric: fraShop, Clock: machine.Clock, Rand: machine.Rand, User: "ada", Location: "fra"})
 	check(err)
 	apply(syd, "", "ada is applying at fra")
 	lock.Close()
-	check(away.Await(within(t), home.Seen()))
+	check(sydShop.Await(within(t), fraShop.Seen()))
 
 	// The migration must not begin without the documents that only syd has.
 	check(d.Links().Cut("fra", "syd", false))
-	caller{t, syd}.wants(201, "", "POST", "cursor", `{"query":"FOR k IN ['a', 'b', 'c', 'd'] INSERT {_key: k, n: 0} INTO c"}`)
+	caller{t, syd}.expect(201, "", "POST", "cursor", `{"query":"FOR k IN ['a', 'b', 'c', 'd'] INSERT {_key: k, n: 0} INTO c"}`)
 	apply(fra, "", "there is no answer from syd")
 	d.Links().HealAll()
 	apply(fra, "b", "001, batch 2")
 	apply(syd, "c", "001, batch 3")
-	check(home.Await(within(t), away.Seen()))
+	check(fraShop.Await(within(t), sydShop.Seen()))
 
-	// Only the home of the lock can continue.
+	// Only the location that owns the apply lock can continue.
 	check(d.Links().Cut("fra", "syd", false))
 	apply(fra, "", "503 home-unreachable")
 	apply(syd, "", "200 ")
 	wantCounters(syd, "[1,1,1,1]")
 	wantCounters(fra, "[1,1,0,0]")
 
-	// The anchor repeats the lost batches, and those that syd brings back do not count again.
+	// After the eviction, fra repeats the lost batches. Those that syd commits again when it rejoins (salvage) are refused.
 	check(fra.Evict(within(t), "demo", "shop", "syd"))
 	apply(fra, "", "200 ")
 	d.Links().HealAll()

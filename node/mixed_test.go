@@ -15,8 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestFabricThatLostItsNameIsSalvaged gives a fabric of the released version a rival: one of its name that another location
-// made while versions were mixed. The rival has the name, and what was written in the older fabric is salvaged.
+// TestFabricThatLostItsNameIsSalvaged starts with a fabric that the released version created, and adds a rival of the same
+// name, as another location could during a rolling upgrade. The rival wins the name, and the older fabric's writes are saved to
+// a salvage file.
 func TestFabricThatLostItsNameIsSalvaged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

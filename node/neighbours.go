@@ -61,11 +61,11 @@ const linkGracePerMember = time.Second / 4
 
 // linkGrace delays the closing of unplanned links after a membership change.
 type linkGrace struct {
-	mu      sync.Mutex
-	members member.Table
-	changed time.Duration // monotonic
-	surplus bool          // links are waiting to be closed
-	asked   []mesh.Peer   // the peers last given to the transport
+	mu         sync.Mutex
+	members    member.Table
+	changed    time.Duration // monotonic
+	hasSurplus bool          // links are waiting to be closed
+	asked      []mesh.Peer   // the peers last given to the transport
 }
 
 // expired records the current members and reports whether unwanted links may be closed.
@@ -75,8 +75,8 @@ func (l *linkGrace) expired(members member.Table, now time.Duration) bool {
 	if !members.Same(l.members) {
 		l.members, l.changed = members, now
 	}
-	l.surplus = now-l.changed < l.period()
-	return !l.surplus
+	l.hasSurplus = now-l.changed < l.period()
+	return !l.hasSurplus
 }
 
 // setDialled records the peers given to the transport.
@@ -99,7 +99,7 @@ func (l *linkGrace) shouldKeep(p mesh.PeerStatus) bool {
 func (l *linkGrace) due(now time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.surplus && now-l.changed >= l.period()
+	return l.hasSurplus && now-l.changed >= l.period()
 }
 
 func (l *linkGrace) period() time.Duration {
@@ -144,7 +144,7 @@ func wantedLinks(n *Node) map[string]bool {
 		}
 	}
 	n.mu.Lock()
-	extra := slices.Collect(maps.Keys(n.extra))
+	extra := slices.Collect(maps.Keys(n.extra)) // peers known from outside the directory
 	n.mu.Unlock()
 	v := system.fabric.View()
 	defer func() { _ = v.Close() }()
@@ -174,8 +174,8 @@ func (d *peerUpdates) begin() bool {
 	return !d.requested
 }
 
-// more reports whether another update was requested during the last one.
-func (d *peerUpdates) more() bool {
+// nextPending reports whether another update was requested during the last one.
+func (d *peerUpdates) nextPending() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.busy, d.requested = d.requested, false
@@ -185,7 +185,7 @@ func (d *peerUpdates) more() bool {
 // introducePeers gives the transport the locations that this one wants streams to, or leaves
 // that to a goroutine that is already doing so.
 func (n *Node) introducePeers() {
-	for pending := n.peerUpdates.begin(); pending; pending = n.peerUpdates.more() {
+	for pending := n.peerUpdates.begin(); pending; pending = n.peerUpdates.nextPending() {
 		updateTransportPeers(n)
 	}
 }
@@ -227,7 +227,8 @@ func peerNames(n *Node) map[string]bool {
 	return out
 }
 
-// heard reports, by name, which members are up: those with a stream to this location, and those whose claims are relayed.
+// heard returns the liveness of members by name. A member is up if it has a connection to this location, or if one of its
+// progress reports was relayed recently.
 func (h *hosted) heard() map[string]bool {
 	out := map[string]bool{}
 	for _, p := range h.node.streams.Peers() {

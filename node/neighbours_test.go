@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// startSparse starts a planet whose locations have few links each, as those of planets with very many have.
+// startSparse starts a cluster in which each location links to only a few others, as in a cluster that is too large for a full mesh.
 func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 	t.Helper()
 	places, err := node.ParsePlaces(fmt.Sprint(locations))
@@ -30,8 +30,7 @@ func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 	return d
 }
 
-// TestFewLinks has locations that mostly have no stream to each other: what one writes comes to all, after a restart, too, and when one that
-// passes it on is gone.
+// TestPlanetOfFewLinks checks that every write reaches every location although many pairs have no direct link, both before and after a restart.
 func TestPlanetOfFewLinks(t *testing.T) {
 	t.Parallel()
 	const locations = 8
@@ -42,7 +41,7 @@ func TestPlanetOfFewLinks(t *testing.T) {
 	for _, n := range d.Nodes() {
 		names = append(names, n.Local().Name)
 	}
-	everywhere := func(round string) {
+	checkReplication := func(round string) {
 		t.Helper()
 		for _, name := range names {
 			doc := value.Object(value.Member{Name: "at", Value: value.String(name)})
@@ -65,7 +64,7 @@ func TestPlanetOfFewLinks(t *testing.T) {
 		f := at(t, d, name, "_system")
 		eventually(t, "the collection at "+name, func() bool { _, _, err := f.Get(within(t), "things", "none"); return err == nil })
 	}
-	everywhere("1")
+	checkReplication("1")
 	eventually(t, "few links", func() bool {
 		links := 0
 		for _, n := range d.Nodes() {
@@ -85,10 +84,10 @@ func TestPlanetOfFewLinks(t *testing.T) {
 	}
 	closeDev(t, d)
 	d = startSparse(t, locations, dir)
-	everywhere("2")
+	checkReplication("2")
 }
 
-// TestRoomOverFewLinks has guests of a room at all locations see each other.
+// TestRoomOverFewLinks checks that the guests of a room (presence channel) see each other across all locations.
 func TestRoomOverFewLinks(t *testing.T) {
 	t.Parallel()
 	d := startSparse(t, 6, t.TempDir())
@@ -104,13 +103,13 @@ func TestRoomOverFewLinks(t *testing.T) {
 	}
 }
 
-// TestLinksThatOthersWantStay has a location with a guest, which has a stream to one that does not ask for it.
+// TestLinksThatOthersWantStay checks that a location which replans its links keeps one that only its peer needs, here for a room.
 func TestLinksThatOthersWantStay(t *testing.T) {
 	t.Parallel()
 	d := startSparse(t, 6, t.TempDir())
 	defer closeDev(t, d)
 	host, other := d.Nodes()[0], (*node.Node)(nil)
-	eventually(t, "one without a link to "+host.Local().Name, func() bool {
+	eventually(t, "a location without a link to "+host.Local().Name, func() bool {
 		i := slices.IndexFunc(d.Nodes()[1:], func(n *node.Node) bool { return !n.Replan(host.Local().Name) })
 		if i >= 0 {
 			other = d.Nodes()[i+1]
@@ -126,7 +125,7 @@ func TestLinksThatOthersWantStay(t *testing.T) {
 	}
 }
 
-// TestLocationJoinsWhenAllStartAgain has the anchor start at the same time as one that it is to let in.
+// TestLocationJoinsWhenAllStartAgain restarts the anchor (membership coordinator) at the same time as a new location asks it to join.
 func TestLocationJoinsWhenAllStartAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -141,7 +140,7 @@ func TestLocationJoinsWhenAllStartAgain(t *testing.T) {
 	closeDev(t, d)
 }
 
-// TestUpgradedSinceItJoined has a location that was let in under an earlier version.
+// TestUpgradedSinceItJoined checks that a member's current feature level counts, not the lower one that it had when it joined.
 func TestUpgradedSinceItJoined(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", "")

@@ -10,18 +10,18 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// withoutDeadline sends a request that sets no deadline, and checks the status and a text of the reply.
-func withoutDeadline(t *testing.T, to *node.Node, status int, has, method, path, body string) {
+// expectWithoutDeadline sends a request that sets no deadline, and checks the status and that the reply contains wantText.
+func expectWithoutDeadline(t *testing.T, to *node.Node, status int, wantText, method, path, body string) {
 	t.Helper()
-	// On a busy machine the default deadline can pass. A refusal for an outage has another text, and is not repeated.
+	// Retry if the default deadline expires, as it can on a busy machine. A refusal due to an outage has a different message, and is not retried.
 	var code int
 	var text string
 	eventually(t, "an answer in time to "+method+" "+path, func() bool {
 		code, text = sendWithoutDeadline(t, to, method, path, body)
 		return status >= 300 || !strings.Contains(text, "did not answer in time") && !strings.Contains(text, "the deadline passed")
 	})
-	if code != status || !strings.Contains(text, has) {
-		t.Errorf("%s %s: %d %.600s; want %d with %s", method, path, code, text, status, has)
+	if code != status || !strings.Contains(text, wantText) {
+		t.Errorf("%s %s: %d %.600s; want %d with %s", method, path, code, text, status, wantText)
 	}
 }
 
@@ -44,23 +44,24 @@ func sendWithoutDeadline(t *testing.T, to *node.Node, method, path, body string)
 	return reply.StatusCode, string(data)
 }
 
-// TestKnownOutageEndsTheWait tells a refusal from a timeout by its message. fabric.TestFailFast measures the time.
+// TestKnownOutageEndsTheWait checks that a request fails fast if it needs a location that is known to be unreachable. It
+// distinguishes that from a timeout by the message; fabric.TestFailFast measures the time.
 func TestKnownOutageEndsTheWait(t *testing.T) {
 	t.Parallel()
 	s := newStorm(t, "fra", "syd", "tok")
 	fra, syd := s.dev.Node("fra"), s.dev.Node("syd")
 	atSyd, atFra := caller{t, syd}, caller{t, fra}
-	atSyd.wants(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
-	atSyd.wants(200, "", "POST", "/_api/collection", `{"name":"users","invariants":{"unique":[["email"]]}}`)
-	atSyd.wants(202, "", "POST", "/_api/document/lamps", `[{"_key":"a"},{"_key":"b"}]`)
-	eventually(t, "active promises at fra", func() bool {
+	atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
+	atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"users","invariants":{"unique":[["email"]]}}`)
+	atSyd.expect(202, "", "POST", "/_api/document/lamps", `[{"_key":"a"},{"_key":"b"}]`)
+	eventually(t, "active constraints at fra", func() bool {
 		return !slices.ContainsFunc([]string{"lamps", "users"}, func(name string) bool {
 			in, ok := s.at("fra").Collection(name)
 			return !ok || !in.States()[0].Active
 		})
 	})
 	same(t, s.fabrics...)
-	outage := func(unreachable, silent int) {
+	awaitOutage := func(unreachable, silent int) {
 		t.Helper()
 		eventually(t, "the outage is known", func() bool {
 			o := fra.Replication("demo", "_system").Outage
@@ -69,21 +70,21 @@ func TestKnownOutageEndsTheWait(t *testing.T) {
 	}
 
 	s.cut("fra", "syd", false)
-	outage(0, 1)
-	withoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/a", `{"on":true}`) // tok relays
-	withoutDeadline(t, fra, 504, "syd may have written to it and is unreachable", "GET", "document/lamps/b", "")
+	awaitOutage(0, 1)
+	expectWithoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/a", `{"on":true}`) // tok relays
+	expectWithoutDeadline(t, fra, 504, "syd may have written to it and is unreachable", "GET", "document/lamps/b", "")
 
 	s.cut("tok", "syd", false)
-	outage(1, 1)
-	withoutDeadline(t, fra, 503, "syd, which is unreachable", "PATCH", "document/lamps/b", `{"on":true}`)
-	withoutDeadline(t, fra, 503, "syd, which is unreachable", "POST", "cursor", `{"query":"INSERT {email: 'a'} INTO users"}`)
-	withoutDeadline(t, fra, 200, `"on":true`, "GET", "document/lamps/a", "")
-	atFra.wants(503, "did not answer in time", "PATCH", "/_api/document/lamps/b", `{"on":true}`, "Selvedge-Deadline", "700ms")
+	awaitOutage(1, 1)
+	expectWithoutDeadline(t, fra, 503, "syd, which is unreachable", "PATCH", "document/lamps/b", `{"on":true}`)
+	expectWithoutDeadline(t, fra, 503, "syd, which is unreachable", "POST", "cursor", `{"query":"INSERT {email: 'a'} INTO users"}`)
+	expectWithoutDeadline(t, fra, 200, `"on":true`, "GET", "document/lamps/a", "")
+	atFra.expect(503, "did not answer in time", "PATCH", "/_api/document/lamps/b", `{"on":true}`, "Selvedge-Deadline", "700ms")
 
 	s.links.HealAll()
-	outage(0, 0)
-	withoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/b", `{"on":true}`)
+	awaitOutage(0, 0)
+	expectWithoutDeadline(t, fra, 202, "", "PATCH", "document/lamps/b", `{"on":true}`)
 	if home, err := s.at("fra").Promises().Home("lamps", "b"); err != nil || home != s.at("fra").Status().Self {
-		t.Errorf("the home is %v, %v", home, err)
+		t.Errorf("the document's owning location is %v, %v", home, err)
 	}
 }

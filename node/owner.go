@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// ownerService starts one kind of background work for a fabric. stop returns when that work has ended.
+// ownerService starts one kind of background work for h, a fabric that is open at this location. stop returns when that work has ended.
 type ownerService func(h *hosted) (stop func())
 
 // ownerServices lists all background work of a fabric's owner, the machine that runs it at this location. A service may use those before it.
@@ -82,7 +82,7 @@ func startDelivery(h *hosted) (stop func()) {
 	}
 }
 
-// recordDeadLetterSources runs once, as soon as the fabric takes writes.
+// recordDeadLetterSources records which streams feed each dead-letter stream. It runs once, as soon as the fabric accepts writes.
 func recordDeadLetterSources(ctx context.Context, e compute.Env) {
 	record := func(ctx context.Context) error { return partition.RecordDeadLetterSources(ctx, e.Fabric) }
 	compute.Retry(ctx, e.Clock, backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}, record, func(err error) {
@@ -106,7 +106,7 @@ func startTriggers(h *hosted) (stop func()) {
 	return h.startRunner(functions.Of(h.node.web.service).Run)
 }
 
-// startPipelines also starts the outbox of a region, which functions use too.
+// startPipelines starts the stream processing jobs. In a region (a geo-partition) it also starts the outbox, which functions use too.
 func startPipelines(h *hosted) (stop func()) {
 	service := h.node.web.service
 	return h.startRunner(func(ctx context.Context, e compute.Env) {
@@ -121,11 +121,11 @@ func startPipelines(h *hosted) (stop func()) {
 
 func startPresence(h *hosted) (stop func()) {
 	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendRoomFrame)
-	rooms.OnShared = h.node.nudge
+	rooms.OnShared = h.node.nudge // triggers a reconciliation
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rooms.Store(rooms)
-	h.reachRooms()
+	h.reachRooms() // tells the presence rooms which peers are reachable
 	return rooms.Close
 }
 
@@ -184,7 +184,7 @@ func awaitReplicated(ctx context.Context, r *replication.Runner, entries clock.V
 	}
 }
 
-// hasConnectedPeer reports whether another member can take the entries of this location now.
+// hasConnectedPeer reports whether another member can currently receive this location's log entries.
 func hasConnectedPeer(s replication.Status) bool {
 	return s.Rejected == 0 && slices.ContainsFunc(s.Peers, func(p replication.PeerStatus) bool { return p.Connected && !p.Joining && p.Refused == 0 })
 }

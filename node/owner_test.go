@@ -65,7 +65,8 @@ func labelledStacks(t *testing.T) []string {
 	})
 }
 
-// TestDemoteAndPromoteUnderLoad interrupts a function and a pipeline 100 times while messages arrive.
+// TestDemoteAndPromoteUnderLoad stops (Demote) and restarts (Promote) a fabric's background services 100 times while messages
+// arrive. A function and a pipeline must handle each message once, and no goroutine may leak.
 func TestDemoteAndPromoteUnderLoad(t *testing.T) {
 	t.Parallel()
 	const rounds, messagesPerRound = 100, 6
@@ -73,12 +74,12 @@ func TestDemoteAndPromoteUnderLoad(t *testing.T) {
 	fra, f := caller{t, s.dev.Node("fra")}, s.at("fra")
 	outputs := []string{"by-function", "by-pipeline"}
 	for _, name := range append(outputs, "in") {
-		fra.wants(202, "", "POST", "/_api/streams/"+name, "")
+		fra.expect(202, "", "POST", "/_api/streams/"+name, "")
 	}
-	fra.wants(200, "", "PUT", "/_api/functions/copy", `{"stream":"in","attempts":1,"code":"export default (event, db) => { db.publish('by-function', event.value) }"}`)
-	fra.wants(200, "", "PUT", "/_api/pipelines/pipe", fmt.Sprintf(`{"text":%q}`,
+	fra.expect(200, "", "PUT", "/_api/functions/copy", `{"stream":"in","attempts":1,"code":"export default (event, db) => { db.publish('by-function', event.value) }"}`)
+	fra.expect(200, "", "PUT", "/_api/pipelines/pipe", fmt.Sprintf(`{"text":%q}`,
 		`CREATE STREAM s (n LONG) WITH (stream = 'in'); CREATE STREAM o (n LONG) WITH (stream = 'by-pipeline'); INSERT INTO o SELECT n FROM s;`))
-	fra.wants(200, "", "POST", "/_api/collection", `{"name":"view","materialized":"FOR d IN c RETURN d"}`)
+	fra.expect(200, "", "POST", "/_api/collection", `{"name":"view","materialized":"FOR d IN c RETURN d"}`)
 	owner, err := s.dev.Node("fra").Owner("demo", "_system")
 	if err != nil {
 		t.Fatal(err)

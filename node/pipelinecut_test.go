@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPipelineRowsWaitForTheirDecidingLocation runs pipelines at syd while it is cut off from fra, where their documents change. No row is judged by
-// the stale copy: each waits, and is written or refused once the link is back.
+// TestPipelineRowsWaitForTheirDecidingLocation runs pipelines at syd during a network partition from fra, where their documents
+// change. No row is checked against the stale copy: each waits, and is written or refused once the link is back.
 func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
@@ -18,7 +18,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	fra, syd := dev.Node("fra"), dev.Node("syd")
 	send := func(n *node.Node, method, path, body string) string {
 		t.Helper()
-		status, text := asks(t, n, "apikey "+key, method, "/_api"+path, body)
+		status, text := sendRequest(t, n, "apikey "+key, method, "/_api"+path, body)
 		if status >= 300 {
 			t.Fatalf("%s %s: %d %s", method, path, status, text)
 		}
@@ -27,14 +27,14 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	await := func(path, part string) {
 		t.Helper()
 		eventually(t, path+" has "+part, func() bool {
-			_, text := asks(t, syd, "apikey "+key, "GET", "/_api"+path, "")
+			_, text := sendRequest(t, syd, "apikey "+key, "GET", "/_api"+path, "")
 			return strings.Contains(text, part)
 		})
 	}
 	const add = `UPDATE t SET v = t.v + by ON t._key == k SELECT k, v AS by FROM s;`
 	cases := map[string]struct {
-		promise, statement, rows, want string
-		faults                         int
+		constraint, statement, rows, want string
+		faults                            int
 	}{
 		"users":    {`"invariants":{"unique":[["v"]]}`, `INSERT INTO t SELECT k AS _key, v FROM s;`, `[{"value":{"k":"b","v":10}},{"value":{"k":"c","v":11}}]`, `["a10","c11"]`, 1},
 		"shows":    {`"crdt":{"v":{"type":"counter","min":0}}`, add, `[{"value":{"k":"a","v":-3}},{"value":{"k":"a","v":-30}}]`, `["a7"]`, 1},
@@ -42,11 +42,11 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 		"wallets":  {`"strong":true`, add, `[{"value":{"k":"a","v":1}},{"value":{"k":"a","v":2}}]`, `["a13"]`, 0},
 	}
 	for name, c := range cases {
-		send(fra, "POST", "/collection", `{"name":"`+name+`",`+c.promise+`}`)
+		send(fra, "POST", "/collection", `{"name":"`+name+`",`+c.constraint+`}`)
 	}
 	for name, c := range cases {
 		eventually(t, name+" takes writes", func() bool {
-			status, _ := asks(t, fra, "apikey "+key, "POST", "/_api/document/"+name, `{"_key":"a","v":0}`)
+			status, _ := sendRequest(t, fra, "apikey "+key, "POST", "/_api/document/"+name, `{"_key":"a","v":0}`)
 			return status < 300
 		})
 		await("/document/"+name+"/a", `"v":0`)
@@ -84,7 +84,7 @@ func TestResumeDuringACutKeepsTheOtherDeployment(t *testing.T) {
 	t.Cleanup(func() { closeDev(t, dev) })
 	send := func(at, method, path, body string) value.Value {
 		t.Helper()
-		status, text := asks(t, dev.Node(at), "apikey "+key, method, "/_api"+path, body)
+		status, text := sendRequest(t, dev.Node(at), "apikey "+key, method, "/_api"+path, body)
 		if status >= 300 && method != "GET" {
 			t.Fatalf("%s %s: %d %s", method, path, status, text)
 		}

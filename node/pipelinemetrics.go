@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
+// collectPipelines sends the metrics of the fabric's pipelines (stream processing jobs), if the caller may list them.
 func (s fabricScrape) collectPipelines(ctx context.Context) error {
 	if !s.call.Rights.AllowsOperation("listPipelines") {
 		return nil

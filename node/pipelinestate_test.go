@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestHeirOfAPipelineSlice evicts a location whose slice has a total of 3 and a backlog of one message.
+// TestHeirOfAPipelineSlice evicts a location whose pipeline partition (slice) has counted 3 messages and has one more in its
+// backlog. The next owner continues from replicated state, but starts again if the state was local.
 func TestHeirOfAPipelineSlice(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra", "syd")
@@ -17,22 +18,22 @@ func TestHeirOfAPipelineSlice(t *testing.T) {
 	}
 	status := func(name string) string { return s.shopRequest("fra", "GET", "/pipelines/"+name, "").String() }
 	deploy("syd", "true")
-	s.sell("syd", 1, 2, 3)
-	s.awaitMessages("syd", "lost", counts(3)...)
-	s.awaitMessages("syd", "kept", counts(3)...)
+	s.publishSales("syd", 1, 2, 3)
+	s.awaitMessages("syd", "lost", runningCounts(3)...)
+	s.awaitMessages("syd", "kept", runningCounts(3)...)
 	deploy("syd", "false")
 	s.stop("syd") // so the pipelines have ended before the next message
 	s.start("syd")
 	s.at("syd", "shop")
-	s.sell("syd", 4)
+	s.publishSales("syd", 4)
 	s.awaitMessages("fra", "sales", `{"sum":1}`, `{"sum":2}`, `{"sum":3}`, `{"sum":4}`)
 	s.stop("syd")
 	deploy("fra", "true")
-	if code, reply := asks(t, s.nodes["fra"], "apikey "+key, "DELETE", "/_api/mesh/locations/syd", ""); code >= 300 {
+	if code, reply := sendRequest(t, s.nodes["fra"], "apikey "+key, "DELETE", "/_api/mesh/locations/syd", ""); code >= 300 {
 		t.Fatalf("evicting syd: %d %s", code, reply)
 	}
-	s.awaitMessages("fra", "kept", counts(4)...)
-	s.awaitMessages("fra", "lost", append(counts(3), counts(1)...)...)
+	s.awaitMessages("fra", "kept", runningCounts(4)...)
+	s.awaitMessages("fra", "lost", append(runningCounts(3), runningCounts(1)...)...)
 	if kept, lost := status("kept"), status("lost"); strings.Contains(kept, `"stateLost":true`) || !strings.Contains(lost, `"stateLost":true`) || !strings.Contains(lost, `"events":4`) {
 		t.Errorf("the pipelines report\n%s\n%s", kept, lost)
 	}

@@ -25,10 +25,11 @@ const (
 	fabricJoinTimeout = 10 * time.Second
 )
 
-// placement keeps each fabric's list of locations (listing.Listing) consistent with the locations that the installation (the planet) has.
+// placement keeps each fabric's list of locations (listing.Listing) consistent with the membership of the whole installation
+// (the planet). A fabric that "lives everywhere" is held by all locations, including those that join later.
 type placement struct {
 	node   *Node
-	system *hosted
+	system *hosted // the system fabric, which stores the listings; its members are all locations
 }
 
 func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
@@ -38,7 +39,7 @@ func (p placement) choose(ctx context.Context, l *listing.Listing, names []strin
 	planet := everywhere(p.node)
 	l.Everywhere = api.IsEverywhere(names)
 	if l.Everywhere && feature.Require(ctx, p.node.env.Clock, systemID, p.system.feature, everywhereLevel) != nil {
-		return api.Fail(api.Refused, "fabric %q cannot be declared to live everywhere: a location runs an older version, or has not been heard since this one started; "+
+		return api.Fail(api.Refused, "fabric %q cannot be declared to live everywhere: a location runs an older version, or has not been heard from since this one started; "+
 			"upgrade and start all locations, or name the locations", l.Name)
 	}
 	if l.Everywhere || len(names) == 0 {
@@ -70,7 +71,8 @@ func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error
 	if err := p.node.writeListing(ctx, l, l.Placement(), true); err != nil {
 		return err
 	}
-	// A location can take itself off the list only once it has the list. The caller's next step deals with unreachable ones.
+	// Wait briefly for the new list to reach all locations, because a location needs it to remove itself. The caller's next step
+	// handles unreachable locations.
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = p.system.runner().Await(ctx, replication.Want{Held: p.system.fabric.Seen(), Copies: replication.Everywhere})
@@ -107,7 +109,8 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 	if len(evictedMembers(status.Members, status.Self, before.Members)) == 0 {
 		return true
 	}
-	// The member may be a replacement whose join of the planet has not arrived here. The planet's anchor has that join.
+	// The member may be a replacement whose join has not been replicated here yet. So first catch up with the anchor of the system
+	// fabric, which has every join.
 	anchor := before.Members.Anchor()
 	waiting, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
@@ -155,7 +158,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	}
 }
 
-// dropLost drops a fabric that is listed here and that no location holds, and reports whether the fabric was lost in this way.
+// dropLost drops a fabric that lists this location but of which no location has a copy. It reports whether that was the case.
 func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
 	n := p.node
 	l := n.latest()[fabricName{tenant, name}]

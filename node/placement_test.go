@@ -32,6 +32,7 @@ func (s *served) createFabrics(fabrics map[string][]string) {
 	s.converge("_system", s.names...)
 }
 
+// converge waits until the locations have identical copies of a fabric.
 func (s *served) converge(name string, locations ...string) {
 	s.t.Helper()
 	var replicas []*fabric.Fabric
@@ -41,7 +42,7 @@ func (s *served) converge(name string, locations ...string) {
 	same(s.t, replicas...)
 }
 
-// retry repeats a request until it succeeds. A busy machine delays both surveys and the news that a location has stopped.
+// retry repeats a request until it succeeds. On a busy machine, locations are slow to answer each other and to notice that one has stopped.
 func (s *served) retry(what string, request func() error) {
 	s.t.Helper()
 	var err error
@@ -53,7 +54,8 @@ func (s *served) retry(what string, request func() error) {
 	eventually(s.t, what, func() bool { err = request(); return err == nil })
 }
 
-// wantOutcomes waits until an eviction answers with the given FABRIC=OUTCOME/NEWANCHOR.
+// wantOutcomes repeats an eviction until its result is want, a list of FABRIC=OUTCOME/NEWANCHOR. The anchor is the location
+// that coordinates a fabric's membership.
 func (s *served) wantOutcomes(at string, e api.Eviction, want string) {
 	s.t.Helper()
 	s.retry(want, func() error {
@@ -76,7 +78,7 @@ func (s *served) awaitMembers(at, tenant, name string, want ...string) {
 	})
 }
 
-// startEmpty starts a location that has lost its disk, with mesh.join.
+// startEmpty wipes a location's data folder and starts it, with mesh.join set to the location named by through.
 func (s *served) startEmpty(name, through string) {
 	s.t.Helper()
 	cfg := s.config(name)
@@ -101,13 +103,13 @@ func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
 	for _, name := range s.names {
 		s.awaitMembers(name, "other", "_system", s.names...)
 	}
-	caller{t, s.nodes["fra"]}.wants(200, "", "POST", "collection", `{"name":"accounts","strong":true}`)
+	caller{t, s.nodes["fra"]}.expect(200, "", "POST", "collection", `{"name":"accounts","strong":true}`)
 	s.shopRequest("fra", "POST", "/document/accounts", `{"_key":"ana"}`)
 	s.converge("shop", s.names...)
-	caller{t, syd}.wants(403, "is running", "POST", "/_api/mesh/evictions", `{"locations":["fra"],"replace":true}`)
-	caller{t, syd}.wants(404, "mars", "POST", "/_api/mesh/evictions", `{"locations":["mars"],"replace":true}`)
-	caller{t, syd}.wants(403, "all fabrics", "POST", "mesh/evictions", `{"locations":["tok"]}`)
-	caller{t, syd}.wants(400, "dryrun", "POST", "/_api/mesh/evictions", `{"locations":["tok"],"dryrun":true}`)
+	caller{t, syd}.expect(403, "is running", "POST", "/_api/mesh/evictions", `{"locations":["fra"],"replace":true}`)
+	caller{t, syd}.expect(404, "mars", "POST", "/_api/mesh/evictions", `{"locations":["mars"],"replace":true}`)
+	caller{t, syd}.expect(403, "all fabrics", "POST", "mesh/evictions", `{"locations":["tok"]}`)
+	caller{t, syd}.expect(400, "dryrun", "POST", "/_api/mesh/evictions", `{"locations":["tok"],"dryrun":true}`)
 
 	s.stop("fra")
 	eventually(t, "only syd probes often", func() bool { return syd.ProbeInterval() == 40*time.Millisecond && tok.ProbeInterval() == time.Second })
@@ -133,13 +135,13 @@ func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
 		s.converge(name, "fra", "tok")
 	}
 	s.awaitMembers("fra", "other", "_system", s.names...)
-	eventually(t, "a write to a document whose home was lost", func() bool {
-		status, _ := asks(t, s.nodes["fra"], "apikey "+key, "PATCH", "/_fabric/shop/_api/document/accounts/ana", `{"n":1}`)
+	eventually(t, "a write to a document whose owning location was lost", func() bool {
+		status, _ := sendRequest(t, s.nodes["fra"], "apikey "+key, "PATCH", "/_fabric/shop/_api/document/accounts/ana", `{"n":1}`)
 		return status < 300
 	})
-	caller{t, s.nodes["fra"]}.wants(404, "", "DELETE", "/_api/database/without", "")
-	caller{t, s.nodes["fra"]}.wants(200, "", "DELETE", "/_api/database/solo", "")
-	caller{t, s.nodes["fra"]}.wants(201, "", "POST", "/_api/database", `{"name":"solo","options":{"dcList":"fra"}}`)
+	caller{t, s.nodes["fra"]}.expect(404, "", "DELETE", "/_api/database/without", "")
+	caller{t, s.nodes["fra"]}.expect(200, "", "DELETE", "/_api/database/solo", "")
+	caller{t, s.nodes["fra"]}.expect(201, "", "POST", "/_api/database", `{"name":"solo","options":{"dcList":"fra"}}`)
 	put(t, s.at("fra", "shop"), "c", "last", 3)
 }
 
@@ -157,11 +159,12 @@ func TestTwoLostLocations(t *testing.T) {
 	// Neither is replaced after all.
 	s.wantOutcomes("fra", api.Eviction{Locations: []string{"tok"}}, "a=evicted b=evicted both=lost")
 	wantFailure(t, fra.Evict(within(t), "demo", "", "tok"), api.LocationNotFound)
-	if err := fra.SetFabricLocations(within(t), "demo", "a", []string{"fra"}, false); err != nil || fra.Listed("demo", "a", "syd") {
+	if err := fra.SetFabricLocations(within(t), "demo", "a", []string{"fra"}, false); err != nil || fra.IsListed("demo", "a", "syd") {
 		t.Errorf("syd stays listed: %v", err)
 	}
 }
 
+// An eviction also covers fabrics that the requesting location does not hold.
 func TestEvictionCoversFabricsElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 3, "fra", "syd", "tok")
@@ -175,18 +178,19 @@ func TestEvictionCoversFabricsElsewhere(t *testing.T) {
 	s.awaitMembers("syd", "demo", "anchored", "syd")
 }
 
+// A fabric whose list of locations is "*" extends to every location that joins later.
 func TestFabricLivesEverywhere(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra", "syd", "tok")
 	fra := s.nodes["fra"]
 	root := caller{t, fra}
-	place := func(locations ...string) {
+	setLocations := func(locations ...string) {
 		t.Helper()
 		s.retry("the new list", func() error { return fra.SetFabricLocations(within(t), "demo", "shop", locations, false) })
 	}
-	root.wants(400, "alone", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*,fra"}}`)
-	root.wants(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*"}}`)
-	root.wants(200, `"everywhere":true`, "GET", "database/current", "")
+	root.expect(400, "alone", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*,fra"}}`)
+	root.expect(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"*"}}`)
+	root.expect(200, `"everywhere":true`, "GET", "database/current", "")
 	if _, err := fra.Answer(within(t), "old", cluster.MethodJoin, []byte(`{"fabric":"_system","name":"old","feature":21}`)); err == nil || !strings.Contains(err.Error(), "all locations") {
 		t.Errorf("an older version joins: %v", err)
 	}
@@ -196,9 +200,9 @@ func TestFabricLivesEverywhere(t *testing.T) {
 	s.retry("syd leaves", func() error { return syd.Leave(within(t), "demo", "shop", false) })
 	eventually(t, "syd is an exception", func() bool {
 		_, err := syd.Fabric("demo", "shop")
-		return err != nil && !fra.Listed("demo", "shop", "syd")
+		return err != nil && !fra.IsListed("demo", "shop", "syd")
 	})
-	place("*")
+	setLocations("*")
 	s.converge("shop", "fra", "syd")
 
 	s.stop("syd")
@@ -206,16 +210,16 @@ func TestFabricLivesEverywhere(t *testing.T) {
 	s.startEmpty("syd", "fra")
 	s.converge("shop", "fra", "syd")
 
-	place("fra")
+	setLocations("fra")
 	s.awaitMembers("fra", "demo", "shop", "fra")
-	if s.start("tok").Listed("demo", "shop", "tok") {
-		t.Error("a new location gets a fabric that has a list again")
+	if s.start("tok").IsListed("demo", "shop", "tok") {
+		t.Error("a new location gets a fabric that is back to an explicit list of locations")
 	}
 
-	place("*")
-	root.wants(200, "", "DELETE", "/_api/database/shop", "")
-	root.wants(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"fra"}}`)
-	if fra.Listed("demo", "shop", "tok") {
+	setLocations("*")
+	root.expect(200, "", "DELETE", "/_api/database/shop", "")
+	root.expect(201, "", "POST", "/_api/database", `{"name":"shop","options":{"dcList":"fra"}}`)
+	if fra.IsListed("demo", "shop", "tok") {
 		t.Error("a new fabric inherits the locations of a dropped one")
 	}
 }

@@ -62,8 +62,8 @@ func newRuleTest(t *testing.T) *ruleTest {
 	return &ruleTest{rules: rules}
 }
 
-// extrapolate returns one value a minute, in the notation of promtool, for a state that lasts: counters
-// keep their rate, entries that wait grow older, and other gauges keep their value.
+// extrapolate returns one value per minute, in promtool's notation, assuming that the observed state persists: counters keep
+// their rate, lags grow with time, and other gauges keep their value.
 func extrapolate(metric string, before, after float64) string {
 	var step float64
 	switch {

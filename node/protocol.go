@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// stepFunc is the Next method of a membership protocol of package cluster, such as a join or an eviction.
+// stepFunc is the Next method of a membership protocol of package cluster, such as a join or an eviction. A protocol is a state
+// machine: it takes the outcome of its last effect and returns the next effect to perform.
 type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
 // run drives a protocol to its end. do performs the effects that need a fabric.
@@ -38,7 +39,7 @@ func (n *Node) run(ctx context.Context, next stepFunc, do func(context.Context, 
 	}
 }
 
-// run runs a protocol of the fabric.
+// run drives a membership protocol of this fabric to completion.
 func (h *hosted) run(ctx context.Context, next stepFunc) ([]byte, error) {
 	return h.node.run(ctx, next, h.performEffect)
 }
@@ -55,21 +56,22 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 	case cluster.Remember:
 		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
 	case cluster.Gate:
-		h.departure.gate(h.fabric, e)
+		h.departure.applyWriteGate(h.fabric, e) // blocks or allows writes while this location leaves
 	}
 	return nil
 }
 
+// appendMember commits a membership change, and logs any change of the anchor, the member that coordinates membership.
 func (h *hosted) appendMember(ctx context.Context, e cluster.Append) error {
 	n := h.node
 	if e.Cause != nil {
-		n.log.Warn("taking over as anchor on an operator's word", "fabric", h.reg.ID, "because", e.Cause)
+		n.log.Warn("taking over as anchor at an operator's request", "fabric", h.reg.ID, "because", e.Cause)
 	}
 	err := h.fabric.AppendMember(ctx, e.Change)
 	if err == nil && e.Change.Kind == member.Anchor {
 		m, _ := h.fabric.Status().Members.ByOrigin(e.Change.Origin)
 		n.log.Info("the anchor moves", "fabric", h.reg.ID, "to", m.Name)
-		n.nudge()
+		n.nudge() // triggers a reconciliation
 	}
 	return err
 }
@@ -176,7 +178,7 @@ func (v fabricView) LaggingMember() string {
 	return v.runner().Status().Lacking(status.Members, status.Vector.At(status.Self))
 }
 
-// End implements cluster.Fabric.
+// End implements cluster.Fabric. It returns the time of this location's last log entry.
 func (v fabricView) End() clock.Time { return v.fabric.Seen().At(v.fabric.Status().Self) }
 
 // WritesRefused implements cluster.Fabric.

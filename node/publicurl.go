@@ -28,7 +28,8 @@ func (c HTTPConfig) servedHosts() []string {
 
 var siteDomainName = regexp.MustCompile(`^([a-z0-9-]+\.)*[a-z][a-z0-9-]*$`)
 
-// validateSiteDomain keeps the location's own hosts out of the domain, because a tenant's static site there could set their cookies.
+// validateSiteDomain keeps the location's own hosts out of the domain, because a tenant's static site there could set their
+// cookies. say records a problem if its first argument is true.
 func (c HTTPConfig) validateSiteDomain(say sayer) {
 	if c.SiteDomain == "" {
 		return

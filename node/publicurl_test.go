@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// The container image's fallback URL switches to https when TLS is configured. An explicit URL is left alone.
 func TestURLOfTheImageFollowsTheCertificates(t *testing.T) {
 	t.Parallel()
 	const fallback = "http://localhost:8400"

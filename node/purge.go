@@ -25,7 +25,8 @@ const (
 	viewsTimeout         = 10 * time.Second // limits one wait for materialized queries
 )
 
-// regionPurger physically removes erased or moved persons (closed data subjects) from this location's copy of a region; see cluster/subject.
+// regionPurger physically removes the data of erased or moved persons ("closed data subjects") from this location's copy of a
+// region, a geo-partition of a fabric. See cluster/subject.
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
@@ -35,8 +36,9 @@ type regionPurger struct {
 	files    filePurger
 }
 
-// purge removes closed data subjects from all files of the location, and returns those that are gone. It runs on the
-// machine that runs the region, once all members have removed the documents. waitsFor says what delays the rest, without user data.
+// purge removes closed data subjects from all files of the location, and returns those that it has finished. It runs on the
+// machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
+// subjects, and contains no user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
@@ -59,7 +61,8 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	return pass.Done, pass.WaitsFor, nil
 }
 
-// removeDerived commits all that must precede the first fabric.Purge of a subject.
+// removeDerived removes the subjects' auxiliary data, and waits for materialized queries to catch up. Both must precede the
+// first fabric.Purge of a subject.
 func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
@@ -105,7 +108,7 @@ func prefixRange(prefix []byte) pebble.Range {
 	return pebble.Range{Lower: prefix, Upper: layout.End(prefix)}
 }
 
-// rangesOf returns all keys that can hold data of a fabric.
+// rangesOf returns all key ranges that can hold data of a fabric.
 func rangesOf(id string, number uint32) []pebble.Range {
 	return []pebble.Range{prefixRange(layout.Prefix(number)), prefixRange(unsentPrefix(id))}
 }
@@ -223,7 +226,7 @@ func (p filePurger) markDeparted(number uint32) error {
 	return newRegistry(p.db).apply(batch)
 }
 
-// purgeDeparted retries on the leading machine until the regions that have left are in no file.
+// purgeDeparted runs on the leading machine, and retries until no file holds data of a region that has left this location.
 func (p filePurger) purgeDeparted(ctx context.Context) {
 	for attempt := 1; ; attempt++ {
 		departed, err := p.run(ctx, machine.PurgeRequest{})

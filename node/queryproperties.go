@@ -16,7 +16,7 @@ const (
 	topicQueryProperties   = "queries.properties"     // to a follower
 )
 
-// publishQueryProperties keeps a follower informed until its connection ends. Call it before the connection starts.
+// publishQueryProperties sends each change of the settings to a follower until its connection ends. Call it before the connection starts.
 func publishQueryProperties(p *offload.Properties, follower *rpc.Conn) {
 	rpc.HandleJSON(follower, callSetQueryProperties, func(_ context.Context, c offload.Change) (any, error) { return nil, p.Set(c) })
 	context.AfterFunc(follower.Context(), p.Watch(func(c offload.Change) {

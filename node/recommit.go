@@ -39,7 +39,7 @@ func unsentPrefix(id string) []byte {
 // saveUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
 // so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
-	if h.departure.sent.Load() {
+	if h.departure.sent.Load() { // after a graceful leave, the other members have everything
 		return
 	}
 	status := h.fabric.Status()
@@ -67,8 +67,8 @@ func (h *hosted) saveUnsent(after clock.Time) {
 func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
-	n, ctx := h.node, h.lasts
-	recommit := fabric.Recommit{Fabric: h.fabric, Own: skipsRecommit}
+	n, ctx := h.node, h.lasts // h.lasts is cancelled when the fabric is closed here
+	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
@@ -98,7 +98,7 @@ func (h *hosted) commitAgain() {
 			continue
 		}
 		if text := err.Error(); text != lastError && ctx.Err() == nil {
-			n.log.Info("waiting to commit again what this location had written before", "fabric", h.reg.ID, "for", text)
+			n.log.Info("waiting to recommit this location's unreplicated transactions", "fabric", h.reg.ID, "for", text)
 			lastError = text
 		}
 		_ = env.Sleep(ctx, n.env.Clock, recommitRetryInterval)
@@ -107,7 +107,7 @@ func (h *hosted) commitAgain() {
 
 // recommitEntry handles one transaction. ended is false if its incarnation is still the current one.
 func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, key, value []byte) (outcome fabric.RecommitOutcome, ended bool, err error) {
-	stamp, joined, record, err := decodeUnsent(key, value)
+	stamp, joinTime, record, err := decodeUnsent(key, value)
 	if err != nil {
 		return outcome, true, err
 	}
@@ -118,9 +118,9 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 	switch incarnation, known := status.Members.ByOrigin(stamp.Origin); {
 	case status.Self == 0 || h.rejoining.Load():
 		return outcome, true, errors.New("the fabric is being copied to this location")
-	case stamp.Origin == status.Self && incarnation.Incarnation == joined:
+	case stamp.Origin == status.Self && incarnation.Incarnation == joinTime:
 		return outcome, false, nil
-	case !known || incarnation.Incarnation != joined:
+	case !known || incarnation.Incarnation != joinTime:
 		return fabric.RecommitSkipped, true, nil // the fabric was dropped and recreated under the same name
 	}
 	if err := h.fabric.WritesRefused(); err != nil {
@@ -132,7 +132,7 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 	return outcome, true, err
 }
 
-func decodeUnsent(key, value []byte) (stamp clock.Stamp, joined clock.Time, record []byte, err error) {
+func decodeUnsent(key, value []byte) (stamp clock.Stamp, joinTime clock.Time, record []byte, err error) {
 	if len(key) < 12 || len(value) < 8 {
 		return stamp, 0, nil, fmt.Errorf("unsent transaction %x: %w", key, kv.ErrCorrupt)
 	}
@@ -160,7 +160,7 @@ func firstUnsent(db kv.DB, id string) (key, value []byte, err error) {
 func (h *hosted) reportRecommitted(count map[fabric.RecommitOutcome]int, err error) {
 	n := h.node
 	if err != nil {
-		n.log.Error("what this location had written before cannot be read: write it again from the salvage file", "fabric", h.reg.ID, "error", err)
+		n.log.Error("this location's unreplicated transactions cannot be read: write them again from the salvage file", "fabric", h.reg.ID, "error", err)
 	}
 	committed, refused := count[fabric.RecommitDone], count[fabric.RecommitRefused]
 	if committed+refused == 0 {

@@ -14,23 +14,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestEvictedLocationCommitsAgainWhatItHadWritten evicts a location while it is cut off and writes. When it has the fabric again,
-// its transactions are at all locations; the one that clashes with a unique value is among the conflicts, whole.
+// TestEvictedLocationCommitsAgainWhatItHadWritten evicts a location that has written during a network partition. After it
+// rejoins, its transactions reach all locations, except one that violates a unique constraint. That one appears whole in the
+// list of conflicts.
 func TestEvictedLocationCommitsAgainWhatItHadWritten(t *testing.T) {
 	t.Parallel()
-	commitsAgain(t, func(d *node.Dev) { d.Links().HealAll() })
+	checkRecommitAfterEviction(t, func(d *node.Dev) { d.Links().HealAll() })
 }
 
-// TestEvictedLocationWithAnOldDirectoryWaits has the location join again before it learns that it is off the fabric's list.
+// TestEvictedLocationWithAnOldDirectoryWaits lets the location rejoin before it learns that it was removed from the fabric's
+// list of locations. It must refuse writes meanwhile.
 func TestEvictedLocationWithAnOldDirectoryWaits(t *testing.T) {
 	t.Parallel()
-	commitsAgain(t, func(d *node.Dev) {
+	checkRecommitAfterEviction(t, func(d *node.Dev) {
 		syd := d.Node("syd")
 		f, err := syd.Fabric("demo", "shop")
 		if err != nil {
 			t.Fatal(err)
 		}
-		syd.Deafen("demo", "_system", true)
+		syd.Deafen("demo", "_system", true) // drops updates of the directory
 		d.Links().HealAll()
 		eventually(t, "syd has the fabric again and refuses writes", func() bool {
 			err := f.WritesRefused()
@@ -40,17 +42,17 @@ func TestEvictedLocationWithAnOldDirectoryWaits(t *testing.T) {
 	})
 }
 
-// commitsAgain evicts syd while it is cut off and writes, calls heal, and puts syd on the list again.
-func commitsAgain(t *testing.T, heal func(*node.Dev)) {
+// checkRecommitAfterEviction evicts syd after it has written during a partition, calls heal, adds syd to the fabric again, and checks its writes.
+func checkRecommitAfterEviction(t *testing.T, heal func(*node.Dev)) {
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
 	fra := d.Node("fra")
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	home, syd := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
+	fraShop, syd := at(t, d, "fra", "shop"), at(t, d, "syd", "shop")
 	makeCollection(t, syd, "c")
-	promises, err := schema.ParseInvariants(parsed(`{"unique":[["email"]]}`))
+	promises, err := schema.ParseInvariants(mustParse(`{"unique":[["email"]]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,20 +62,20 @@ func commitsAgain(t *testing.T, heal func(*node.Dev)) {
 		t.Fatal(err)
 	}
 	write(t, syd, insert("c", "both", `{"a":1,"b":1}`))
-	eventually(t, "all of it at fra", func() bool { return has(t, home, "c", "both") })
+	eventually(t, "all of it at fra", func() bool { return has(t, fraShop, "c", "both") })
 
 	if err := d.Links().Cut("fra", "syd", false); err != nil {
 		t.Fatal(err)
 	}
 	write(t, syd, insert("c", "one", `{}`), insert("c", "two", `{}`))
-	write(t, syd, fabric.NewWrite(fabric.Update, "c", "both", parsed(`{"a":2}`)))
+	write(t, syd, fabric.NewWrite(fabric.Update, "c", "both", mustParse(`{"a":2}`)))
 	write(t, syd, insert("users", "sydney", `{"email":"x@example.org"}`), insert("c", "with-it", `{}`))
 	if err := fra.Evict(within(t), "demo", "shop", "syd"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "syd is out", func() bool { return len(home.Status().Members.Counted()) == 1 })
-	write(t, home, fabric.NewWrite(fabric.Update, "c", "both", parsed(`{"b":2}`)))
-	write(t, home, insert("users", "frankfurt", `{"email":"x@example.org"}`))
+	eventually(t, "syd is out", func() bool { return len(fraShop.Status().Members.Counted()) == 1 })
+	write(t, fraShop, fabric.NewWrite(fabric.Update, "c", "both", mustParse(`{"b":2}`)))
+	write(t, fraShop, insert("users", "frankfurt", `{"email":"x@example.org"}`))
 	heal(d)
 	eventually(t, "the fabric gone from syd", func() bool { _, err := d.Node("syd").Fabric("demo", "shop"); return err != nil })
 	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
@@ -81,9 +83,9 @@ func commitsAgain(t *testing.T, heal func(*node.Dev)) {
 	}
 
 	syd = at(t, d, "syd", "shop")
-	for _, f := range []*fabric.Fabric{home, syd} {
+	for _, f := range []*fabric.Fabric{fraShop, syd} {
 		eventually(t, "what syd had written", func() bool { return has(t, f, "c", "one") && has(t, f, "c", "two") })
-		eventually(t, "both changes of one document", func() bool { return text(t, f, "c", "both") == `{"a":2,"b":2}` })
+		eventually(t, "both changes of one document", func() bool { return documentText(t, f, "c", "both") == `{"a":2,"b":2}` })
 	}
 	var lost []string
 	eventually(t, "the refused transaction among the conflicts", func() bool {
@@ -102,23 +104,23 @@ func commitsAgain(t *testing.T, heal func(*node.Dev)) {
 	if got, want := strings.Join(lost, ", "), `users/sydney {"email":"x@example.org"}, c/with-it {}`; got != want {
 		t.Errorf("among the conflicts: %s; want %s", got, want)
 	}
-	if has(t, home, "c", "with-it") || has(t, syd, "users", "sydney") {
+	if has(t, fraShop, "c", "with-it") || has(t, syd, "users", "sydney") {
 		t.Error("a part of the refused transaction was committed")
 	}
-	restore(t, d.Node("syd").URL()+"/_fabric/shop/_api/why/c/with-it")
-	eventually(t, "the restored document at fra", func() bool { return has(t, home, "c", "with-it") })
+	restoreLostWrite(t, d.Node("syd").URL()+"/_fabric/shop/_api/why/c/with-it")
+	eventually(t, "the restored document at fra", func() bool { return has(t, fraShop, "c", "with-it") })
 }
 
-// restore writes again what the first lost write of a document wrote.
-func restore(t *testing.T, why string) {
+// restoreLostWrite restores the first lost write that a document's /why route reports.
+func restoreLostWrite(t *testing.T, whyURL string) {
 	t.Helper()
-	_, _, answer := page(t, why, key)
-	lost, _ := parsed(answer).Get("lost")
+	_, _, answer := page(t, whyURL, key)
+	lost, _ := mustParse(answer).Get("lost")
 	if len(lost.Items()) == 0 {
 		t.Fatalf("no lost write in %s", answer)
 	}
 	token, _ := lost.Items()[0].Get("restore")
-	r, err := http.NewRequestWithContext(within(t), http.MethodPost, why, strings.NewReader(fmt.Sprintf(`{"restore":%q}`, token.Str())))
+	r, err := http.NewRequestWithContext(within(t), http.MethodPost, whyURL, strings.NewReader(fmt.Sprintf(`{"restore":%q}`, token.Str())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +135,7 @@ func restore(t *testing.T, why string) {
 	}
 }
 
-// TestLocationEvictedFromThePlanetCommitsAgain ends the process between the eviction and the return.
+// TestLocationEvictedFromThePlanetCommitsAgain evicts a location from the whole cluster, and restarts the process before it rejoins.
 func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -153,7 +155,7 @@ func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
 	}
 	eventually(t, "syd is out", func() bool { return len(fra.Status().Members.Counted()) == 2 })
 	d.Links().HealAll()
-	eventually(t, "syd stops, as it is to join again", func() bool { return d.Node("syd") == nil })
+	eventually(t, "syd stops in order to rejoin", func() bool { return d.Node("syd") == nil })
 	closeDev(t, d)
 
 	d = startDev(t, "fra,syd,tok", dir)
@@ -164,7 +166,7 @@ func TestLocationEvictedFromThePlanetCommitsAgain(t *testing.T) {
 	}
 }
 
-func parsed(text string) value.Value {
+func mustParse(text string) value.Value {
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
 		panic(err)
@@ -173,7 +175,7 @@ func parsed(text string) value.Value {
 }
 
 func insert(collection, key, text string) fabric.Write {
-	return fabric.NewWrite(fabric.Insert, collection, key, parsed(text))
+	return fabric.NewWrite(fabric.Insert, collection, key, mustParse(text))
 }
 
 func write(t *testing.T, f *fabric.Fabric, writes ...fabric.Write) {
@@ -183,7 +185,7 @@ func write(t *testing.T, f *fabric.Fabric, writes ...fabric.Write) {
 	}
 }
 
-func text(t *testing.T, f *fabric.Fabric, collection, key string) string {
+func documentText(t *testing.T, f *fabric.Fabric, collection, key string) string {
 	t.Helper()
 	doc, _, err := f.Get(context.Background(), collection, key)
 	if err != nil {

@@ -12,41 +12,41 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// TestFabricIsNotJudgedByAnOlderDirectory creates a fabric, and lets a location join one, between the moment in which a
-// location looks at the directory and the one in which it acts on what it saw.
+// Reconciliation compares a location's fabrics with the directory, which lists where each fabric belongs. A fabric that is
+// created or joined between reading the directory and acting on it must not be removed.
 func TestFabricIsNotJudgedByAnOlderDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startDev(t, "fra,syd", dir)
 	defer closeDev(t, d)
 	fra, syd := d.Node("fra"), d.Node("syd")
-	act := fra.Compare()
+	finishRound := fra.Compare()
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
 		t.Fatal(err)
 	}
 	shop := at(t, d, "fra", "shop")
 	makeCollection(t, shop, "c")
 	put(t, shop, "c", "first", 1)
-	act()
+	finishRound()
 	if f, err := fra.Fabric("demo", "shop"); err != nil || !has(t, f, "c", "first") {
 		t.Fatalf("the new fabric is gone: %v", err)
 	}
 
-	act = syd.Compare()
+	finishRound = syd.Compare()
 	if err := fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra", "syd"}, false); err != nil {
 		t.Fatal(err)
 	}
-	here := at(t, d, "syd", "shop")
-	before := here.Status().Self
-	act()
-	put(t, here, "c", "second", 2)
-	if f := at(t, d, "syd", "shop"); f != here || f.Status().Self != before {
+	sydShop := at(t, d, "syd", "shop")
+	before := sydShop.Status().Self
+	finishRound()
+	put(t, sydShop, "c", "second", 2)
+	if f := at(t, d, "syd", "shop"); f != sydShop || f.Status().Self != before {
 		t.Error("syd has left the fabric that it had just joined")
 	}
 }
 
-// TestPutBackOnTheListWhileLeaving has a location ask to be out of a fabric whose list names it again by the time that it
-// is: it comes back as a new incarnation, and stays.
+// TestPutBackOnTheListWhileLeaving ends a location's membership while the directory lists it for the fabric. It must rejoin
+// with a new replica id (incarnation), and stay.
 func TestPutBackOnTheListWhileLeaving(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -75,17 +75,17 @@ func TestPutBackOnTheListWhileLeaving(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestNoMemberWithoutTheFabric takes a location off a fabric's list that has asked to join, and lost the answer.
+// TestNoMemberWithoutTheFabric delists a location whose join was committed, but which lost the reply. It must not remain a member.
 func TestNoMemberWithoutTheFabric(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
 	fra, syd := d.Node("fra"), d.Node("syd")
-	ask, end := syd.HoldJoin("demo", "shop")
+	sendJoin, release := syd.HoldJoin("demo", "shop")
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := ask(within(t)); err != nil {
+	if err := sendJoin(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	members := func() int { return len(at(t, d, "fra", "shop").Status().Members.Counted()) }
@@ -98,7 +98,7 @@ func TestNoMemberWithoutTheFabric(t *testing.T) {
 	if err := at(t, d, "syd", "_system").Await(within(t), at(t, d, "fra", "_system").Seen()); err != nil {
 		t.Fatal(err)
 	}
-	end()
+	release()
 	eventually(t, "fra is the only member", func() bool { return members() == 1 })
 	if _, err := syd.Fabric("demo", "shop"); err == nil {
 		t.Error("syd has the fabric")
@@ -110,8 +110,8 @@ func TestNoMemberWithoutTheFabric(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestDroppedWhileJoiningAgain drops a fabric that a location is joining again: that ends, and the next fabric of that name
-// comes there.
+// TestDroppedWhileJoiningAgain drops a fabric that a location is rejoining. The rejoin fails, and a new fabric of the same name
+// still reaches that location.
 func TestDroppedWhileJoiningAgain(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -120,15 +120,15 @@ func TestDroppedWhileJoiningAgain(t *testing.T) {
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
-	here := at(t, d, "syd", "shop")
-	syd.Deafen("demo", "_system", true)
+	sydShop := at(t, d, "syd", "shop")
+	syd.Deafen("demo", "_system", true) // drops updates of the directory
 	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
 		t.Fatal(err)
 	}
-	over := syd.Replace("demo", "shop") // the anchor does not have the fabric any more
-	eventually(t, "syd asks to join again", func() bool { return !here.Here() })
+	rejoinDone := syd.Replace("demo", "shop")                                       // starts a rejoin, but fra no longer has the fabric
+	eventually(t, "syd asks to join again", func() bool { return !sydShop.Here() }) // Here is false while the data is being copied
 	syd.Deafen("demo", "_system", false)
-	if err := ends(t, "joining what was dropped", over); err == nil {
+	if err := ends(t, "joining what was dropped", rejoinDone); err == nil {
 		t.Error("syd has joined a fabric that was dropped")
 	}
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
@@ -138,7 +138,7 @@ func TestDroppedWhileJoiningAgain(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainUnnoticed drops a fabric and creates it again before a location has heard of either.
+// TestCreatedAgainUnnoticed drops and recreates a fabric before another location has learned of either change.
 func TestCreatedAgainUnnoticed(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -148,7 +148,7 @@ func TestCreatedAgainUnnoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	makeCollection(t, at(t, d, "syd", "shop"), "old")
-	eventually(t, "syd knows all who created the fabric", func() bool { return !syd.Founding("demo", "shop") })
+	eventually(t, "syd has ruled out concurrent creations of the fabric", func() bool { return !syd.Founding("demo", "shop") })
 	syd.Deafen("demo", "_system", true)
 	if err := fra.DropFabric(within(t), "demo", "shop"); err != nil {
 		t.Fatal(err)
@@ -163,14 +163,14 @@ func TestCreatedAgainUnnoticed(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		_, there := f.Collection("new")
-		return there
+		_, exists := f.Collection("new")
+		return exists
 	})
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainAfterALeave has a location leave a fabric that is dropped and created again where nobody has heard of that:
-// the new fabric lives at all locations.
+// TestCreatedAgainAfterALeave drops and recreates a fabric at fra, whose directory does not yet show that syd has left it. The
+// new fabric must be at both locations.
 func TestCreatedAgainAfterALeave(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -197,15 +197,15 @@ func TestCreatedAgainAfterALeave(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		_, there := f.Collection("new")
-		return there
+		_, exists := f.Collection("new")
+		return exists
 	})
 	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainWhileBeingCopied drops a fabric and creates it again while a location still waits for the data of the first
-// one, to which an anchor has let it in that did not create it.
+// TestCreatedAgainWhileBeingCopied drops and recreates a fabric while syd still waits for a copy of the old one. The anchor
+// (membership coordinator) that admitted syd is not the fabric's creator.
 func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd,tok", t.TempDir())
@@ -215,7 +215,7 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	at(t, d, "tok", "shop")
-	here := at(t, d, "syd", "shop")
+	sydShop := at(t, d, "syd", "shop")
 	if err := moveAnchorVia(t, fra, "shop", "tok"); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 		return strings.Contains(string(entry.Text), `"anchor":"tok"`)
 	})
 	syd.Deafen("demo", "shop", true)
-	if err := ends(t, "joining again", syd.Replace("demo", "shop")); err != nil || here.Here() {
+	if err := ends(t, "joining again", syd.Replace("demo", "shop")); err != nil || sydShop.Here() {
 		t.Fatalf("syd does not wait for a copy: %v", err)
 	}
 	syd.Deafen("demo", "_system", true)
@@ -240,8 +240,7 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
 }
 
-// TestAdoptedOnce has a location decide to join a fabric that has come meanwhile: it stays as it is. Opened twice it would have two
-// writers.
+// TestAdoptedOnce checks that a stale decision to join has no effect if the fabric has arrived meanwhile. Opening it twice would give it two writers.
 func TestAdoptedOnce(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -255,7 +254,7 @@ func TestAdoptedOnce(t *testing.T) {
 	}
 }
 
-// TestCrashAfterTheLastOfTheData: a fabric whose data came whole is ready after a restart, though nothing had noted that.
+// A fabric whose copy was complete is ready after a restart, even if the location crashed before it recorded the completion.
 func TestCrashAfterTheLastOfTheData(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
@@ -271,10 +270,10 @@ func TestCrashAfterTheLastOfTheData(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// hesitant is a store in which others get their turn between what somebody reads and what he writes next.
-type hesitant struct{ kv.DB }
+// yieldingDB yields the processor after each Get, to provoke races between a read and the following write.
+type yieldingDB struct{ kv.DB }
 
-func (h hesitant) Get(key []byte) ([]byte, bool, error) {
+func (h yieldingDB) Get(key []byte) ([]byte, bool, error) {
 	value, found, err := h.DB.Get(key)
 	for range 1000 {
 		runtime.Gosched()
@@ -282,11 +281,11 @@ func (h hesitant) Get(key []byte) ([]byte, bool, error) {
 	return value, found, err
 }
 
-// TestNumbersOfFabrics registers many fabrics at once. Two with one number would have one place in the store: one takes the data
-// of the other for its own, and replaces it or never gets ready.
+// TestNumbersOfFabrics allocates many fabric numbers concurrently. Two fabrics with the same number would share a key prefix,
+// so one would overwrite the other's data or never become ready.
 func TestNumbersOfFabrics(t *testing.T) {
 	t.Parallel()
-	next, seen := node.Numbers(hesitant{memory.New(memory.Options{})}), sync.Map{}
+	next, seen := node.Numbers(yieldingDB{memory.New(memory.Options{})}), sync.Map{}
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {
@@ -299,7 +298,7 @@ func TestNumbersOfFabrics(t *testing.T) {
 	all.Wait()
 }
 
-// TestMixedUpFabrics starts a location in whose store two fabrics have one number: both are there again, each with its own data.
+// TestMixedUpFabrics restarts a location in whose store two fabrics have the same number. Both must recover, each with its own data.
 func TestMixedUpFabrics(t *testing.T) {
 	t.Parallel()
 	dir, names := t.TempDir(), []string{"books", "shop"}

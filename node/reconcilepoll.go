@@ -26,16 +26,16 @@ const (
 
 // reconcileInputs identifies the state that a reconciliation read. Equal inputs give the same result.
 type reconcileInputs struct {
-	directory clock.Vector // the applied vector of the system fabric
-	fabrics   uint64       // see Node.changed
+	directory clock.Vector // the version vector of the system fabric
+	fabrics   uint64       // counts the changes of local fabrics; see Node.changed
 }
 
-func currentReconcileInputs(n *Node) (j reconcileInputs) {
-	j.fabrics = n.changed.Load()
+func currentReconcileInputs(n *Node) (inputs reconcileInputs) {
+	inputs.fabrics = n.changed.Load()
 	if system := n.fabricByID(systemID); system != nil {
-		j.directory = system.fabric.Seen()
+		inputs.directory = system.fabric.Seen()
 	}
-	return j
+	return inputs
 }
 
 func (j reconcileInputs) same(other reconcileInputs) bool {

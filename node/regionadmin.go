@@ -23,7 +23,7 @@ import (
 
 // These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
 const (
-	methodCreateRegion = "admin.create" // at the location that the client has asked
+	methodCreateRegion = "admin.create" // at the location that received the client's request
 	methodClaimRegion  = "admin.claim"  // at the parent's anchor, the location that decides on its membership
 	methodFoundRegion  = "admin.found"  // at the first member
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
@@ -75,7 +75,7 @@ func (c regionChange) callNearest(ctx context.Context, method string, locations 
 		return err
 	}
 	call := regionCall{regioncall.Request{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: c.ref.Region, Method: method, From: n.cfg.Location.Name, Body: body}, n}
-	_, planet := system.Known()
+	_, planet := system.Known() // the member table of the whole installation
 	reply, err := call.tryEach(ctx, n.regions.byDistance(planet, locationSet(locations)))
 	if err != nil {
 		return err
@@ -107,8 +107,8 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 	return d.node.routes.Sync(ctx)
 }
 
-// parent returns the listing of the parent, after checking that every requested location holds the parent.
-func (c regionChange) parent() (listing.Listing, error) {
+// checkedParent returns the listing of the parent, after checking that every requested location holds the parent.
+func (c regionChange) checkedParent() (listing.Listing, error) {
 	parent := c.node.regions.parentIn(c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
 	if !parent.Lives() {
 		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
@@ -125,7 +125,7 @@ func (c regionChange) parent() (listing.Listing, error) {
 }
 
 func (c regionChange) create(ctx context.Context) error {
-	parent, err := c.parent()
+	parent, err := c.checkedParent()
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,8 @@ func (c regionChange) create(ctx context.Context) error {
 	return nil
 }
 
-// claim lets only one of several concurrent creations through. Their listings would merge, and rows would reach the locations of both.
+// claim admits only one of several concurrent creations of a region. Otherwise their listings would merge, and rows would reach
+// the locations of both.
 func (c regionChange) claim(ctx context.Context) error {
 	creating := &c.node.regions.creating
 	if _, taken := creating.LoadOrStore(c.ref, true); taken {
@@ -171,7 +172,7 @@ func (c regionChange) awaitJoins(ctx context.Context, locations []string) {
 // createAsFounder creates the region, with this location as its first member.
 func (c regionChange) createAsFounder(ctx context.Context) error {
 	n := c.node
-	parent, err := c.parent()
+	parent, err := c.checkedParent()
 	if err != nil {
 		return err
 	}
@@ -185,6 +186,7 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	return err
 }
 
+// applyTo returns e, the region's rules for access from non-member locations, with the requested changes.
 func (c regionChange) applyTo(e listing.Exposure) listing.Exposure {
 	if c.Outside != nil {
 		e.Outside = *c.Outside
@@ -208,7 +210,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	n, c := d.node, regionChange{change, ref, d.node}
 	r, err := d.find(ref)
 	if err == nil {
-		_, err = c.parent()
+		_, err = c.checkedParent()
 	}
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ const (
 	regionCatchUpTimeout = 2 * time.Second  // limits the wait for entries that the caller has seen; the caller then tries another member
 )
 
-// regionCall is one call on its way through this machine.
+// regionCall is one RPC to a region (a geo-partition of a parent fabric) as it passes through this machine.
 type regionCall struct {
 	regioncall.Request
 	node *Node
@@ -107,7 +107,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 // send calls another location. Its errors omit the addresses of the mesh, because clients read them.
 func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	n := c.node
-	seen, planet := n.regions.system.Load().fabric.Known()
+	seen, planet := n.regions.system.Load().fabric.Known() // the system fabric's version vector and member table
 	m, joined := planet.ByName(location)
 	if !joined {
 		return nil, regioncall.Declined("is not part of the planet")
@@ -116,7 +116,7 @@ func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.System, c.Parent = seen, parent.fabric.Seen()
+	c.System, c.Parent = seen, parent.fabric.Seen() // the version vectors that the receiver must catch up with
 	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
 	defer cancel()
 	reply, err := n.transport.CallPooled(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
@@ -150,6 +150,7 @@ func (c regionCall) relay(ctx context.Context, to *rpc.Conn) ([]byte, error) {
 	return regioncall.DecodeReply(reply)
 }
 
+// inDoubt returns the error for a call that was sent but not answered, and so may have taken effect.
 func (c regionCall) inDoubt(receiver string) error {
 	err := api.Fail(api.RegionUnreachable, "the request for region %q went to %s, which has not answered", c.Region, receiver)
 	err.InDoubt = true
@@ -191,7 +192,8 @@ func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, me
 	return reply, nil
 }
 
-// admit waits until this location has caught up with the calling one. It declines a caller that is not a member of the region's parent.
+// admit waits until this location has a copy of the region's parent, and has caught up with the caller's version vectors. It
+// declines a caller that is not a member of the parent.
 func (c regionCall) admit(ctx context.Context) error {
 	n := c.node
 	if !n.started.Load() {
@@ -246,7 +248,7 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	visit := routing.Visit{Abort: cancel}
-	if n.routes.Enter(&visit, name, routing.Running) == nil {
+	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil {
 		defer visit.Finish(routing.RequestWork)
 		if n.routes.Sync(ctx) != nil {
 			return nil, errRegionMoving

@@ -98,9 +98,9 @@ func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
 		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}
 }
 
-// preventDowngrade marks the store once it has a fabric with regions, even if this location holds none of those regions. It is
-// one step of a reconciliation round, and c is that round's snapshot of the local fabrics and the directory. It returns false
-// if the caller should try again.
+// preventDowngrade marks the store as unusable by versions without regions once it has a fabric with regions, even if this
+// location holds none of them. It is one step of a reconciliation round, and c is that round's snapshot of the local fabrics
+// and the directory. It returns false if the caller should try again.
 func (c comparison) preventDowngrade() (done bool) {
 	n := c.node
 	for _, l := range c.listings {

@@ -35,7 +35,7 @@ type regionDirectory struct {
 	rebuildMu sync.Mutex // held while the catalog is rebuilt
 	handlers  sync.Map   // method to regional.Handler
 	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
-	// absent returns an empty placeholder for a parent that this machine does not have yet. Its Here method reports false: it has no data.
+	// absent returns an empty stand-in for a parent that this machine does not have yet. Its Here method reports false: it has no data.
 	absent func() *fabric.Fabric
 }
 
@@ -130,7 +130,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	_, c.planet = system.fabric.Known()
-	d.fill(c)
+	d.fillCatalog(c)
 	d.cached.Store(c)
 	return c
 }
@@ -143,9 +143,9 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 	return planet.Same(c.planet)
 }
 
-func (d *regionDirectory) fill(c *regionCatalog) {
+func (d *regionDirectory) fillCatalog(c *regionCatalog) {
 	n := d.node
-	latest, places := n.latest(), sync.OnceValue(n.places)
+	latest, places := n.latest(), sync.OnceValue(n.places) // the directory's listings and location records
 	for _, l := range latest {
 		ref := refOf(l.Tenant, l.Name)
 		if ref.Region == "" || !l.Lives() {
@@ -246,7 +246,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 			return nil, api.Fail(api.OutsideRegion, "location %s is not a member of region %q", here, ref.Region)
 		}
 		h := n.fabricByID(r.ID)
-		if isUsableCopy(r.founders, h) && isUsableCopy(r.parentFounders, h.parent.hosted()) {
+		if isUsableCopy(r.founders, h) && isUsableCopy(r.parentFounders, h.parent.resolve()) {
 			return h, nil
 		}
 		if attempt == 0 {

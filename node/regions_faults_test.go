@@ -23,39 +23,41 @@ func TestRegionCallKeepsErrorDetails(t *testing.T) {
 	}
 }
 
+// TestRegionChangesDuringACut creates and changes regions (geo-partitions of a fabric) on both sides of a network partition,
+// and checks how the changes merge.
 func TestRegionChangesDuringACut(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
-	f, doomed := p.fabric(t, "shop", client.Region{Name: "eu", Locations: []string{"fra", "lon"}}), p.fabric(t, "doomed")
+	f, doomed := p.createFabric(t, "shop", client.Region{Name: "eu", Locations: []string{"fra", "lon"}}), p.createFabric(t, "doomed")
 	eventually(t, "lon knows all versions", func() bool { return at(t, p.Dev, "lon", "doomed").FeatureLevel() > 0 })
 	fra, cut := p.Node("fra"), "cut"
 	f.must(fra.SetAnchor(within(t), "demo", "doomed", "lon", false))
-	doomed.settle()
+	doomed.awaitReplication()
 	for _, other := range []string{"fra", "nyc"} {
 		f.must(fra.SetLink(within(t), "lon", other, api.LinkChange{State: &cut}))
 		f.must(fra.SetLink(within(t), other, "lon", api.LinkChange{State: &cut}))
 	}
-	handleWho(fra, "fra")
+	registerWhoMethod(fra, "fra")
 	_, err := f.directory("nyc").Call(within(t), f.ref("eu"), "who", nil)
 	f.must(err)
 	_, err = f.directory("nyc").CallAt(within(t), "lon", f.ref("eu"), "who", nil)
 	f.wantError(err, `no member of region "eu" answers: lon cannot be reached`)
 	_, err = f.regions("lon").Create(within(t), client.Region{Name: "uk", Locations: []string{"lon"}})
 	f.wantError(err, `needs the anchor of fabric "shop"`)
-	f.want(200, "nyc", "PATCH", "/regions/eu", `{"outside":"aggregates","public":["c.a","c.b"]}`)
-	f.want(200, "lon", "PATCH", "/regions/eu", `{"outside":"forward","public":["c.b","c.c"]}`)
+	f.expectStatus(200, "nyc", "PATCH", "/regions/eu", `{"outside":"aggregates","public":["c.a","c.b"]}`)
+	f.expectStatus(200, "lon", "PATCH", "/regions/eu", `{"outside":"forward","public":["c.b","c.c"]}`)
 	f.must(fra.DropFabric(within(t), "demo", "doomed"))
 	f.must(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "doomed"}))
-	doomed.want(201, "lon", "POST", "/regions", `{"name":"uk","locations":["lon"]}`)
+	doomed.expectStatus(201, "lon", "POST", "/regions", `{"name":"uk","locations":["lon"]}`)
 	f.must(fra.HealAll(within(t)))
-	f.settle()
+	f.awaitReplication()
 	if got, err := f.regions("lon").Get(within(t), "eu"); err != nil || got.Outside != "aggregates" || !slices.Equal(got.Public, []string{"c.b"}) {
 		t.Errorf("after concurrent changes: %+v, %v", got, err)
 	}
 	doomed.awaitHolders("uk")
-	doomed.want(404, "fra", "GET", "/regions/uk", "")
+	doomed.expectStatus(404, "fra", "GET", "/regions/uk", "")
 
-	// A location that a concurrent change takes off the parent's list hands over its regions.
+	// A location hands over its regions when a concurrent change removes it from the parent fabric.
 	f.must(fra.Delist(within(t), "demo", "shop", "lon"))
 	f.awaitHolders("eu", "fra")
 }
@@ -76,8 +78,8 @@ func TestRestoreKeepsRegions(t *testing.T) {
 
 func TestRegionsRunOnOtherMachines(t *testing.T) {
 	t.Parallel()
-	g, outsider := withOtherLocation(t, 0, 1)
-	owner := g.owner(0, 1)
+	g, outsider := withOtherLocation(t, 0, 1) // the client talks to syd, which does not store the region eu
+	owner := g.awaitOwner(0, 1)
 	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
 	_, err := outsider.Regions().Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
 	g.must(err)
@@ -88,7 +90,7 @@ func TestRegionsRunOnOtherMachines(t *testing.T) {
 	}{{"shop.eu", 1 - owner}, {"shop", 1 - owner}, {"shop", owner}, {"shop.eu", owner}} {
 		g.moveFabric(move.fabric, move.to)
 		spec := client.CollectionSpec{Name: fmt.Sprint("people", round), Placement: &client.Placement{By: "region"}}
-		if round == 1 { // a delegate has the owner create the shards
+		if round == 1 { // shop now runs on a follower, which asks the leader to create the shards
 			spec.Placement = &client.Placement{ShardBy: "region", Shards: 2}
 		}
 		_, err := shop(owner).CreateCollection(within(t), spec)

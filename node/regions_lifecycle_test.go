@@ -26,7 +26,7 @@ func (f regionFabric) wantError(err error, part string) {
 	}
 }
 
-// awaitHolders waits until exactly these locations are listed for a region and have a copy.
+// awaitHolders waits until exactly these locations have a copy of a region (a geo-partition, stored as a hidden child fabric), and are listed for it.
 func (f regionFabric) awaitHolders(region string, holders ...string) {
 	f.t.Helper()
 	name := f.ref(region).FabricName()
@@ -34,55 +34,56 @@ func (f regionFabric) awaitHolders(region string, holders ...string) {
 		n, wanted := f.planet.Node(location), slices.Contains(holders, location)
 		eventually(f.t, fmt.Sprintf("%s has %s: %t", location, name, wanted), func() bool {
 			_, err := n.Fabric("demo", name)
-			return (err == nil) == wanted && (!wanted || n.Listed("demo", name, location))
+			return (err == nil) == wanted && (!wanted || n.IsListed("demo", name, location))
 		})
 	}
 }
 
 func regionsSettings(t *testing.T, p *regionPlanet) {
-	f := p.fabric(t, "settings")
-	created := f.want(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`).field("result")
+	f := p.createFabric(t, "settings")
+	created := f.expectStatus(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`).field("result")
 	if got, want := created.String(), `{"locations":["fra"],"member":false,"name":"eu","outside":"refuse","public":[],"urls":["`+p.Node("fra").URL()+`"]}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	for body, status := range map[string]int{`{"name":"eu","locations":["lon"]}`: 409, `{"name":"E.U","locations":["lon"]}`: 400, `{"name":"x"}`: 400,
 		`{"name":"x","locations":[]}`: 400, `{"name":"x","locations":["ams"]}`: 404, `{"name":"x","locations":["lon"],"outside":"open"}`: 400,
 		`{"name":"x","locations":["lon"],"public":["status"]}`: 400, `{"name":"x","locations":["lon"],"policy":"forward"}`: 400} {
-		f.want(status, "nyc", "POST", "/regions", body)
+		f.expectStatus(status, "nyc", "POST", "/regions", body)
 	}
-	f.want(200, "nyc", "PATCH", "/regions/eu", `{"public":["people.plan"]}`)
+	f.expectStatus(200, "nyc", "PATCH", "/regions/eu", `{"public":["people.plan"]}`)
 	if got, err := f.regions("nyc").Update(within(t), "eu", client.RegionChange{Outside: "forward"}); err != nil || got.Outside != "forward" || len(got.Public) != 1 {
 		t.Errorf("after two changes: %+v, %v", got, err)
 	}
 	system := regionFabric{t, p, "_system"}
-	if list := system.want(200, "fra", "GET", "/database", "").body; strings.Contains(list, ".eu") {
+	if list := system.expectStatus(200, "fra", "GET", "/database", "").body; strings.Contains(list, ".eu") {
 		t.Errorf("the list of fabrics shows a region: %s", list)
 	}
-	system.want(404, "fra", "DELETE", "/database/settings.eu", "")
-	system.want(404, "fra", "PUT", "/database/locations/settings.eu", `{"locations":["fra","nyc"]}`)
+	system.expectStatus(404, "fra", "DELETE", "/database/settings.eu", "")
+	system.expectStatus(404, "fra", "PUT", "/database/locations/settings.eu", `{"locations":["fra","nyc"]}`)
 	for _, name := range []string{"settings", "settings.eu"} {
 		_, err := p.Node("fra").LetIn("demo", name)(within(t), cluster.JoinRequest{Name: "old", Feature: feature.Regions - 1})
 		f.wantError(err, "has regions")
 	}
 
-	f.want(200, "fra", "POST", "/collection", `{"name":"people","placement":{"here":["eu"]}}`)
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"here":["eu"]}}`)
 	put(t, f.open("fra", "eu"), "people", "eu:ana", 1)
-	if got := f.want(200, "fra", "GET", "/regions", "").field("placements").String(); got != `{"people":{"here":["eu"]}}` {
+	if got := f.expectStatus(200, "fra", "GET", "/regions", "").field("placements").String(); got != `{"people":{"here":["eu"]}}` {
 		t.Errorf("placements: %s", got)
 	}
 	f.wantError(f.regions("fra").Drop(within(t), "eu", false), `collection "people"`)
 	f.must(f.regions("nyc").Drop(within(t), "eu", true))
-	f.want(404, "nyc", "GET", "/regions/eu", "")
-	again := f.want(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
+	f.expectStatus(404, "nyc", "GET", "/regions/eu", "")
+	again := f.expectStatus(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`)
 	if again.field("result.outside").Str() != "refuse" || has(t, f.open("fra", "eu"), "people", "eu:ana") {
 		t.Errorf("a new region has the policy or the rows of a dropped one: %s", again.body)
 	}
-	system.want(200, "nyc", "DELETE", "/database/settings", "")
+	system.expectStatus(200, "nyc", "DELETE", "/database/settings", "")
 	f.awaitHolders("eu")
 }
 
-// handleWho registers a method that says where it ran. With a body, it writes that key.
-func handleWho(n *node.Node, name string) {
+// registerWhoMethod registers the regional RPC method "who", which replies with the location that ran it, the parent fabric,
+// the caller, and whether the caller is outside the region. A non-empty body is inserted as a document key.
+func registerWhoMethod(n *node.Node, name string) {
 	n.Service().Regions.Handle("who", func(ctx context.Context, in regional.Inbound) ([]byte, error) {
 		var err error
 		if len(in.Body) > 0 {
@@ -93,11 +94,11 @@ func handleWho(n *node.Node, name string) {
 }
 
 func regionsCalls(t *testing.T, p *regionPlanet) {
-	f := p.fabric(t, "calls", euAndUS("")...)
+	f := p.createFabric(t, "calls", euAndUS("")...)
 	for _, name := range []string{"fra", "lon", "nyc"} {
-		handleWho(p.Node(name), name)
+		registerWhoMethod(p.Node(name), name)
 	}
-	f.want(200, "nyc", "POST", "/collection", placedByKey) // the calls wait for it
+	f.expectStatus(200, "nyc", "POST", "/collection", placedByKey) // the calls below wait for this collection
 	for i, c := range []struct{ from, at, want string }{{"nyc", "lon", "lon calls nyc true"}, {"lon", "fra", "fra calls lon false"}, {"fra", "", "fra calls fra false"}} {
 		if got, err := f.directory(c.from).CallAt(within(t), c.at, f.ref("eu"), "who", fmt.Appendf(nil, "eu:%d", i)); err != nil || string(got) != c.want {
 			t.Errorf("%+v: %s, %v", c, got, err)
@@ -115,8 +116,8 @@ func regionsCalls(t *testing.T, p *regionPlanet) {
 }
 
 func regionsMembers(t *testing.T, p *regionPlanet) {
-	f, fra := p.fabric(t, "members", client.Region{Name: "us", Locations: []string{"nyc"}}), p.Node("fra")
-	f.want(200, "nyc", "POST", "/collection", placedByKey)
+	f, fra := p.createFabric(t, "members", client.Region{Name: "us", Locations: []string{"nyc"}}), p.Node("fra")
+	f.expectStatus(200, "nyc", "POST", "/collection", placedByKey)
 	put(t, f.open("nyc", "us"), "people", "us:bob", 1)
 	f.wantError(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon"}, true), "last copy")
 	f.wantError(fra.Evict(within(t), "demo", f.name, "nyc"), "last copy")
@@ -129,8 +130,8 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 	f.must(update("lon"))
 	f.awaitHolders("us", "lon")
 	f.must(update("fra", "lon", "nyc"))
-	f.settle()
-	f.wantError(fra.Evict(within(t), "demo", f.name, "lon"), "selvedge region update") // it is the anchor
+	f.awaitReplication()
+	f.wantError(fra.Evict(within(t), "demo", f.name, "lon"), "selvedge region update") // lon is the region's anchor (membership coordinator)
 	f.must(fra.Evict(within(t), "demo", f.name, "nyc"))
 	f.awaitHolders("us", "fra", "lon")
 	f.wantError(update("fra", "nyc"), "does not hold")
@@ -146,7 +147,7 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics
-	f, fra, nyc := p.fabric(t, "shop"), p.Node("fra"), p.Node("nyc")
+	f, fra, nyc := p.createFabric(t, "shop"), p.Node("fra"), p.Node("nyc")
 	former := at(t, p.Dev, "nyc", f.name).Status().Self
 	isClosed := func() bool {
 		_, err := nyc.Fabric("demo", f.name)
@@ -158,14 +159,14 @@ func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
 	eventually(t, "nyc closes the fabric", isClosed)
 	f.must(at(t, p.Dev, "fra", "_system").Await(within(t), at(t, p.Dev, "nyc", "_system").Seen()))
 	f.must(fra.SetFabricLocations(within(t), "demo", f.name, []string{"fra", "lon", "nyc"}, false))
-	eventually(t, "nyc is listed again", func() bool { return nyc.Listed("demo", f.name, "nyc") })
+	eventually(t, "nyc is listed again", func() bool { return nyc.IsListed("demo", f.name, "nyc") })
 	f.must(nyc.TryAdopt(within(t), "demo", f.name))
 	if !isClosed() {
 		t.Fatal("nyc has reopened the copy that it is deleting")
 	}
 	resume()
-	f.settle()
+	f.awaitReplication()
 	if at(t, p.Dev, "nyc", f.name).Status().Self == former {
-		t.Error("nyc has the incarnation that has left")
+		t.Error("nyc still has its old replica id")
 	}
 }

@@ -9,12 +9,12 @@ import (
 
 // regionsOpenAPI checks the routes that need real locations against the OpenAPI document.
 func regionsOpenAPI(t *testing.T, p *regionPlanet) {
-	f := p.fabric(t, "described", euAndUS("forward")...)
-	described, err := conform.New()
+	f := p.createFabric(t, "described", euAndUS("forward")...)
+	checker, err := conform.New()
 	f.must(err)
 	send := func(method, path, body string) {
 		reply := f.send("fra", method, path, body)
-		f.must(described.Check(conform.Exchange{Method: method, URL: "/_fabric/described/_api" + path, Body: []byte(body), Status: reply.status, Answer: []byte(reply.body)}))
+		f.must(checker.Check(conform.Exchange{Method: method, URL: "/_fabric/described/_api" + path, Body: []byte(body), Status: reply.status, Answer: []byte(reply.body)}))
 		if reply.status >= 400 {
 			t.Fatalf("%s %s: %s", method, path, reply.body)
 		}
@@ -29,7 +29,7 @@ func regionsOpenAPI(t *testing.T, p *regionPlanet) {
 	send("POST", "/regions/eu/moves", `{"subject":"eu:ana","to":"us"}`)
 	send("POST", "/regions/eu/erasures", `{"subject":"eu:bob"}`)
 	send("GET", "/regions/eu/erasures", "")
-	for _, operation := range described.Unseen() {
+	for _, operation := range checker.Unseen() {
 		if strings.Contains(operation, " /regions") {
 			t.Errorf("never answered: %s", operation)
 		}

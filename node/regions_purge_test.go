@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// filesWith returns the files of a folder that have a text.
+// filesWith returns the files below folder that contain text.
 func (f regionFabric) filesWith(folder, text string) []canary.Match {
 	f.t.Helper()
 	found, err := canary.Search(folder, text)
@@ -22,21 +22,23 @@ func (f regionFabric) filesWith(folder, text string) []canary.Match {
 	return found
 }
 
+// regionsPurge erases a data subject (one person's rows in a region). Once the erasure's receipt confirms it, no file of any
+// location may contain the subject.
 func regionsPurge(t *testing.T, p *regionPlanet) {
 	const erased, kept = "purged-canary", "unpurged-person"
-	f := p.fabric(t, "purge", euAndUS("refuse")[0])
-	f.want(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
-	f.want(200, "fra", "POST", "/collection", `{"name":"pulse","placement":{"by":"who"},"timeseries":{"time":"at","series":["who"],"values":["v"]}}`)
-	f.want(200, "fra", "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail WITH COUNT INTO n RETURN {m, n}"}`)
-	f.want(200, "fra", "POST", "/collection", `{"name":"beats","materialized":"FOR p IN pulse COLLECT w = p.who WITH COUNT INTO n RETURN {w, n}"}`)
-	f.want(202, "fra", "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
-	f.settle()
-	for _, who := range []string{erased, kept} {
-		f.want(201, "fra", "POST", "/document/people?waitForSync=true", fmt.Sprintf(`{"_key":%q,"region":"eu","mail":%[1]q}`, who), "Idempotency-Key", who)
-		f.want(201, "fra", "POST", "/document/pulse?waitForSync=true", `{"who":"eu:`+who+`","at":1,"v":60}`)
-		f.want(202, "fra", "POST", "/streams/chat/messages", `[{"key":"eu:`+who+`","value":1}]`)
+	f := p.createFabric(t, "purge", euAndUS("refuse")[0])
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"pulse","placement":{"by":"who"},"timeseries":{"time":"at","series":["who"],"values":["v"]}}`)
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"mails","materialized":"FOR p IN people COLLECT m = p.mail WITH COUNT INTO n RETURN {m, n}"}`)
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"beats","materialized":"FOR p IN pulse COLLECT w = p.who WITH COUNT INTO n RETURN {w, n}"}`)
+	f.expectStatus(202, "fra", "POST", "/streams/chat", `{"placement":{"by":"_key"}}`)
+	f.awaitReplication()
+	for _, subject := range []string{erased, kept} {
+		f.expectStatus(201, "fra", "POST", "/document/people?waitForSync=true", fmt.Sprintf(`{"_key":%q,"region":"eu","mail":%[1]q}`, subject), "Idempotency-Key", subject)
+		f.expectStatus(201, "fra", "POST", "/document/pulse?waitForSync=true", `{"who":"eu:`+subject+`","at":1,"v":60}`)
+		f.expectStatus(202, "fra", "POST", "/streams/chat/messages", `[{"key":"eu:`+subject+`","value":1}]`)
 	}
-	f.settle()
+	f.awaitReplication()
 	eventually(t, "the materialized queries have both subjects", func() bool {
 		v := f.open("lon", "eu").View()
 		defer func() { f.must(v.Close()) }()
@@ -60,9 +62,9 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	_, err = client.Subjects{Client: f.client("fra")}.AwaitErasure(within(t), "eu:"+erased, true)
 	f.must(err)
 	if found := f.filesWith(filepath.Dir(lon), erased); len(found) > 0 {
-		t.Errorf("after the receipt, the planet has %v", found)
+		t.Errorf("after the receipt, the data folders have %v", found)
 	}
-	if reply := f.want(200, "lon", "GET", "/streams/chat/messages?after=earliest", "", region.Header, "eu"); len(reply.field("result").Items()) != 1 {
+	if reply := f.expectStatus(200, "lon", "GET", "/streams/chat/messages?after=earliest", "", region.Header, "eu"); len(reply.field("result").Items()) != 1 {
 		t.Errorf("the stream has %s", reply.body)
 	}
 
@@ -95,7 +97,8 @@ func TestEveryMachineIsPurgedBeforeTheReceipt(t *testing.T) {
 	}
 }
 
-// BenchmarkErasureReceipt erases one subject, without waiting for the history, in a region of one member and random documents of 1 KiB.
+// BenchmarkErasureReceipt measures the erasure of one data subject, without waiting for the log's retention. The region has one
+// location, and random documents of 1 KiB.
 func BenchmarkErasureReceipt(b *testing.B) {
 	for _, mib := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("%dMiB", mib), func(b *testing.B) {

@@ -10,31 +10,33 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// queryShop has a global catalogue, two orders in eu and one in us.
+// queryShop is a fabric with a global product catalogue and orders that are partitioned by region: two in eu and one in us.
 type queryShop struct{ regionFabric }
 
+// newQueryShop creates and fills the fabric. outside is the regions' policy for requests at locations that do not store them.
 func newQueryShop(t *testing.T, p *regionPlanet, name, outside string) queryShop {
-	f := queryShop{p.fabric(t, name, euAndUS(outside, "orders.product")...)}
-	f.want(200, "fra", "POST", "/collection", `{"name":"products"}`)
-	f.want(200, "fra", "POST", "/collection", `{"name":"orders","placement":{"by":"customer"}}`)
-	f.rows("fra", `INSERT {_key: 'tea', price: 3, last: 'orders/eu:ana:1'} INTO products`, `[]`)
-	f.settle()
-	f.rows("fra", `FOR n IN 1..2 FOR p IN products INSERT {customer: 'eu:ana', product: p._key, n} INTO orders`, `[]`)
-	f.rows("nyc", `INSERT {_key: '1', customer: 'us:bob', product: 'tea', n: 4} INTO orders RETURN NEW._key`, `["us:bob:1"]`)
-	f.settle()
+	f := queryShop{p.createFabric(t, name, euAndUS(outside, "orders.product")...)}
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"products"}`)
+	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"orders","placement":{"by":"customer"}}`)
+	f.expectRows("fra", `INSERT {_key: 'tea', price: 3, last: 'orders/eu:ana:1'} INTO products`, `[]`)
+	f.awaitReplication()
+	f.expectRows("fra", `FOR n IN 1..2 FOR p IN products INSERT {customer: 'eu:ana', product: p._key, n} INTO orders`, `[]`)
+	f.expectRows("nyc", `INSERT {_key: '1', customer: 'us:bob', product: 'tea', n: 4} INTO orders RETURN NEW._key`, `["us:bob:1"]`)
+	f.awaitReplication()
 	return f
 }
 
-func (f queryShop) rows(location, text, want string, header ...string) {
+func (f queryShop) expectRows(location, text, want string, header ...string) {
 	f.t.Helper()
-	if got := f.want(201, location, "POST", "/cursor", `{"query":"`+text+`"}`, header...).field("result").String(); got != want {
+	if got := f.expectStatus(201, location, "POST", "/cursor", `{"query":"`+text+`"}`, header...).field("result").String(); got != want {
 		f.t.Errorf("%s at %s: %s, want %s", text, location, got, want)
 	}
 }
 
-func (f queryShop) refused(status int, text, words string, header ...string) {
+// expectError runs a query at fra, and checks the status and that the reply contains words.
+func (f queryShop) expectError(status int, text, words string, header ...string) {
 	f.t.Helper()
-	if reply := f.want(status, "fra", "POST", "/cursor", `{"query":"`+text+`"}`, header...); !strings.Contains(reply.body, words) {
+	if reply := f.expectStatus(status, "fra", "POST", "/cursor", `{"query":"`+text+`"}`, header...); !strings.Contains(reply.body, words) {
 		f.t.Errorf("%s: %s, want %q", text, reply.body, words)
 	}
 }
@@ -43,25 +45,25 @@ const revenueQuery = `FOR o IN orders FOR p IN products FILTER p._key == o.produ
 
 func regionsQueries(t *testing.T, p *regionPlanet) {
 	f := newQueryShop(t, p, "queries", "forward")
-	f.rows("lon", revenueQuery, `[21]`, "Selvedge-Consistency", "stable")
-	f.rows("fra", revenueQuery, `[12]`, region.Header, "us")
-	f.rows("fra", `RETURN DOCUMENT('orders/us:bob:1').n`, `[4]`)
-	f.rows("nyc", `FOR o IN orders SORT o.n DESC LIMIT 2 RETURN o.n`, `[4,2]`)
+	f.expectRows("lon", revenueQuery, `[21]`, "Selvedge-Consistency", "stable")
+	f.expectRows("fra", revenueQuery, `[12]`, region.Header, "us")
+	f.expectRows("fra", `RETURN DOCUMENT('orders/us:bob:1').n`, `[4]`)
+	f.expectRows("nyc", `FOR o IN orders SORT o.n DESC LIMIT 2 RETURN o.n`, `[4,2]`)
 
-	f.refused(400, `FOR o IN orders FILTER o.customer == 'us:bob' RETURN DOCUMENT(o.product, 'k')`, "unknown there")
-	f.refused(400, `FOR p IN products RETURN DOCUMENT(p.last)`, region.Header)
-	f.refused(400, `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, region.Header)
-	f.refused(400, `INSERT {} INTO products OPTIONS {ignoreErrors: true}`, "wrong-scope", region.Header, "eu")
-	f.refused(400, `FOR o IN orders RETURN 1`, "strong", "Selvedge-Consistency", "strong")
-	f.refused(404, `INSERT {customer: 'mars:x'} INTO orders`, "mars")
+	f.expectError(400, `FOR o IN orders FILTER o.customer == 'us:bob' RETURN DOCUMENT(o.product, 'k')`, "unknown there")
+	f.expectError(400, `FOR p IN products RETURN DOCUMENT(p.last)`, region.Header)
+	f.expectError(400, `FOR o IN orders RETURN CALL('COLLECTION_COUNT', 'orders')`, region.Header)
+	f.expectError(400, `INSERT {} INTO products OPTIONS {ignoreErrors: true}`, "wrong-scope", region.Header, "eu")
+	f.expectError(400, `FOR o IN orders RETURN 1`, "strong", "Selvedge-Consistency", "strong")
+	f.expectError(404, `INSERT {customer: 'mars:x'} INTO orders`, "mars")
 
-	f.want(200, "fra", "POST", "/restql", `{"query":{"name":"mine","value":"FOR o IN orders FILTER o.customer IN @c SORT o.n RETURN o.n"}}`)
+	f.expectStatus(200, "fra", "POST", "/restql", `{"query":{"name":"mine","value":"FOR o IN orders FILTER o.customer IN @c SORT o.n RETURN o.n"}}`)
 	for customers, want := range map[string]string{`["us:bob"]`: `[4]`, `["us:bob","eu:ana"]`: `[1,2,4]`} {
-		if reply := f.want(201, "fra", "POST", "/restql/execute/mine", `{"bindVars":{"c":`+customers+`}}`); reply.field("result").String() != want {
+		if reply := f.expectStatus(201, "fra", "POST", "/restql/execute/mine", `{"bindVars":{"c":`+customers+`}}`); reply.field("result").String() != want {
 			t.Errorf("the saved query for %s: %s", customers, reply.body)
 		}
 	}
-	if reply := f.want(200, "fra", "POST", "/export", `{"query":"FOR o IN orders RETURN o"}`); strings.Count(reply.body, "tea") != 3 {
+	if reply := f.expectStatus(200, "fra", "POST", "/export", `{"query":"FOR o IN orders RETURN o"}`); strings.Count(reply.body, "tea") != 3 {
 		t.Errorf("export: %s", reply.body)
 	}
 	plan, err := f.client("fra").Explain(within(t), client.Query{Text: revenueQuery})
@@ -77,29 +79,30 @@ func regionsQueries(t *testing.T, p *regionPlanet) {
 		t.Errorf("paged rows: %v", numbers)
 	}
 
-	token := f.want(201, "nyc", "POST", "/cursor", `{"query":"INSERT {customer: 'eu:eva'} INTO orders"}`).header.Get("Selvedge-Session")
+	token := f.expectStatus(201, "nyc", "POST", "/cursor", `{"query":"INSERT {customer: 'eu:eva'} INTO orders"}`).header.Get("Selvedge-Session")
 	for _, location := range []string{"fra", "lon"} {
-		f.rows(location, `RETURN LENGTH(orders)`, `[4]`, "Selvedge-Session", token)
+		f.expectRows(location, `RETURN LENGTH(orders)`, `[4]`, "Selvedge-Session", token)
 	}
 }
 
+// regionsQueryPolicies checks queries on regions that let only aggregates leave their locations.
 func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
 	f := newQueryShop(t, p, "aggregates", "aggregates")
-	f.rows("fra", revenueQuery, `[21]`)
-	f.rows("fra", revenueQuery, `[12]`, region.Header, "us")
-	f.refused(421, `FOR o IN orders RETURN o`, p.Node("nyc").URL(), region.Header, "us")
-	f.refused(421, `FOR o IN orders COLLECT c = o.customer RETURN c`, "region us")
-	f.refused(421, `REMOVE 'us:bob:1' IN orders`, p.Node("nyc").URL())
-	f.refused(400, `INSERT {} INTO products`, "wrong-scope", region.Header, "us")
-	f.refused(400, `FOR o IN orders FILTER ASSERT(o.n < 4, o.customer) COLLECT WITH COUNT INTO n RETURN n`, "the details stay in the region")
+	f.expectRows("fra", revenueQuery, `[21]`)
+	f.expectRows("fra", revenueQuery, `[12]`, region.Header, "us")
+	f.expectError(421, `FOR o IN orders RETURN o`, p.Node("nyc").URL(), region.Header, "us")
+	f.expectError(421, `FOR o IN orders COLLECT c = o.customer RETURN c`, "region us")
+	f.expectError(421, `REMOVE 'us:bob:1' IN orders`, p.Node("nyc").URL())
+	f.expectError(400, `INSERT {} INTO products`, "wrong-scope", region.Header, "us")
+	f.expectError(400, `FOR o IN orders FILTER ASSERT(o.n < 4, o.customer) COLLECT WITH COUNT INTO n RETURN n`, "the details stay in the region")
 
-	f.want(200, "fra", "PUT", "/role/even", `{"collections":{"orders":["read"]},"rows":{"orders":"d.n IN [2, 4]"},"fields":{"orders":{"hide":["customer"]}}}`)
-	ticket := []string{"Authorization", "Bearer " + f.want(201, "fra", "POST", "/ticket", `{"roles":["even"]}`).field("ticket").Str()}
-	f.rows("fra", `FOR o IN orders FILTER o.customer == null COLLECT AGGREGATE s = SUM(o.n) RETURN s`, `[6]`, ticket...)
-	f.refused(404, revenueQuery, "products", ticket...)
+	f.expectStatus(200, "fra", "PUT", "/role/even", `{"collections":{"orders":["read"]},"rows":{"orders":"d.n IN [2, 4]"},"fields":{"orders":{"hide":["customer"]}}}`)
+	ticket := []string{"Authorization", "Bearer " + f.expectStatus(201, "fra", "POST", "/ticket", `{"roles":["even"]}`).field("ticket").Str()}
+	f.expectRows("fra", `FOR o IN orders FILTER o.customer == null COLLECT AGGREGATE s = SUM(o.n) RETURN s`, `[6]`, ticket...)
+	f.expectError(404, revenueQuery, "products", ticket...)
 }
 
-// queryTenantAtFollower asks a follower that has not opened the tenant's fabric _system, which has a region.
+// queryTenantAtFollower runs a query on a follower machine that has not yet opened the tenant's _system fabric, which has a region.
 func queryTenantAtFollower(t *testing.T, g *machineGroup, owner int) {
 	_, err := g.client(owner).CreateTenant(within(t), client.Tenant{Name: "acme", Email: "kim@acme.example"}, "hay stack")
 	g.must(err)
@@ -112,7 +115,7 @@ func queryTenantAtFollower(t *testing.T, g *machineGroup, owner int) {
 		return c
 	}
 	regions := acme(owner).Regions()
-	eventually(t, "the new fabric knows the versions of its members, and takes a region", func() bool {
+	eventually(t, "the new fabric knows the versions of its members, and allows a region to be created", func() bool {
 		_, _ = regions.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}})
 		_, err := regions.Get(within(t), "eu")
 		return err == nil

@@ -18,7 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// routedFabric has the regions eu (fra and lon), which forwards, and us (nyc), which lets only aggregates leave.
+// routedFabric has two regions (geo-partitions). Other locations may forward requests to eu (fra and lon), but may read only
+// aggregates from us (nyc).
 type routedFabric struct{ regionFabric }
 
 // expect checks the status of a request and a part of its reply. The request is "LOCATION METHOD PATH BODY".
@@ -35,35 +36,35 @@ func (f routedFabric) expect(status int, text, request string, header ...string)
 func regionsRouting(t *testing.T, p *regionPlanet) {
 	regions := euAndUS("forward")
 	regions[1].Outside = "aggregates"
-	f := routedFabric{p.fabric(t, "routing", regions...)}
+	f := routedFabric{p.createFabric(t, "routing", regions...)}
 	for _, spec := range []string{`"people","placement":{"by":"region"}`, `"visits","placement":{"here":["us"]}`, `"products"`,
 		`"likes","type":3,"placement":{"by":"_from"}`} {
-		f.want(200, "fra", "POST", "/collection", `{"name":`+spec+`}`)
+		f.expectStatus(200, "fra", "POST", "/collection", `{"name":`+spec+`}`)
 	}
 	f.expect(200, "", `fra POST /kv/carts {"placement":{"by":"_key"}}`)
 	f.expect(200, "", `fra POST /kv/settings`)
 	f.expect(202, "", `fra PUT /kv/settings/value {"_key":"tax","value":19}`)
 	f.expect(202, "", `fra POST /document/products {"_key":"pen","team":"red"}`)
 	f.expect(202, "", `fra POST /graph {"name":"g","edgeDefinitions":[{"collection":"likes","from":["people"],"to":["people","products"]}]}`)
-	f.settle()
-	f.rows()
-	f.refusals()
-	f.graphs()
-	f.transactions()
-	f.rights()
-	f.issuers()
-	f.newMember()
-	f.subjects()
+	f.awaitReplication()
+	f.checkRowRequests()
+	f.checkRefusals()
+	f.checkGraphs()
+	f.checkTransactions()
+	f.checkPermissions()
+	f.checkIssuerTokens()
+	f.checkNewMember()
+	f.checkSubjectStates()
 }
 
-func (f routedFabric) rows() {
-	made := f.expect(202, `"eu:ana"`, `nyc POST /document/people {"_key":"ana","region":"eu","team":"red"}`)
-	if to := made.header.Get("Location"); !strings.Contains(to, "/routing/_api/") {
+func (f routedFabric) checkRowRequests() {
+	inserted := f.expect(202, `"eu:ana"`, `nyc POST /document/people {"_key":"ana","region":"eu","team":"red"}`)
+	if to := inserted.header.Get("Location"); !strings.Contains(to, "/routing/_api/") {
 		f.t.Errorf("Location: %s", to)
 	}
 	for _, location := range []string{"fra", "lon", "nyc"} {
 		for _, route := range []string{"document", "why", "provenance"} {
-			f.expect(200, "", location+" GET /"+route+"/people/eu:ana", "Selvedge-Session", made.header.Get("Selvedge-Session"))
+			f.expect(200, "", location+" GET /"+route+"/people/eu:ana", "Selvedge-Session", inserted.header.Get("Selvedge-Session"))
 		}
 	}
 	f.expect(202, `"us:bob"`, `nyc POST /document?collection=people {"_key":"bob","region":"us"}`)
@@ -87,7 +88,7 @@ func (f routedFabric) rows() {
 	f.expect(202, "", `lon POST /document/late {"region":"eu"}`, "Selvedge-Session", created.header.Get("Selvedge-Session"))
 }
 
-func (f routedFabric) refusals() {
+func (f routedFabric) checkRefusals() {
 	f.expect(421, `"region":"us","urls":["`+f.planet.Node("nyc").URL(), `fra GET /document/people/us:bob`)
 	f.expect(421, "aggregates", `fra POST /document/people {"region":"us"}`)
 	f.expect(421, "cannot be forwarded", `nyc GET /changes?collection=people&region=eu`)
@@ -102,17 +103,17 @@ func (f routedFabric) refusals() {
 		`POST /document/visits {}`, `POST /collection {"name":"x"}`, `POST /document/_graphs {}`, `GET /version`} {
 		f.expect(400, "wrong-scope", "fra "+request, region.Header, "eu")
 	}
-	regionFabric{f.t, f.planet, "routing.eu"}.want(404, "fra", "GET", "/document/people/eu:ana", "")
+	regionFabric{f.t, f.planet, "routing.eu"}.expectStatus(404, "fra", "GET", "/document/people/eu:ana", "")
 
 	// A location that still knows an older policy sends the request, and the member refuses it.
 	reply, err := forwarding.NewRegions(f.directory("fra"), "fra", env.RealClock()).Send(within(f.t), forwarding.Destination{Ref: f.ref("us")},
 		&forwarding.Request{Method: "GET", Target: "/_fabric/routing/_api/document/people/us:bob", Header: http.Header{"Authorization": {"apikey " + key}}})
 	if f.must(err); reply.Status != 421 {
-		f.t.Errorf("the member answers an outsider: %s", reply.Body)
+		f.t.Errorf("the region served a request from a location outside it: %s", reply.Body)
 	}
 }
 
-func (f routedFabric) graphs() {
+func (f routedFabric) checkGraphs() {
 	f.expect(202, "eu:eve", `fra POST /graph/g/vertex/people {"_key":"eve","region":"eu"}`)
 	edge := f.expect(202, "eu:eve:", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"products/pen"}`).field("edge._key").Str()
 	f.expect(400, "region us", `fra POST /graph/g/edge/likes {"_from":"people/eu:eve","_to":"people/us:bob"}`)
@@ -123,28 +124,28 @@ func (f routedFabric) graphs() {
 	f.expect(404, "", `fra GET /graph/g/edge/likes/`+edge)
 }
 
-func (f routedFabric) transactions() {
+func (f routedFabric) checkTransactions() {
 	const batch = `nyc POST /batch/atomic {"operations":[{"op":"update","collection":"people","key":"eu:ana","document":{"n":1}},`
 	f.expect(202, "", batch+`{"op":"kvset","collection":"carts","key":"eu:ana","value":8}]}`)
 	f.expect(400, `region eu and \"people\" in region us`, batch+`{"op":"remove","collection":"people","key":"us:bob"}]}`)
 	f.expect(400, `global collection \"products\"`, batch+`{"op":"insert","collection":"products","document":{}}]}`)
-	f.settle()
+	f.awaitReplication()
 
 	const begin = `nyc POST /transaction/begin {"collections":{"write":"people","read":["products"]}}`
 	f.expect(400, region.Header, begin)
 	f.expect(201, ".us.nyc", `nyc POST /transaction/begin {"collections":{"write":["visits"]}}`)
-	in := []string{"X-Gdn-Trxid", f.expect(201, "", begin, region.Header, "eu").field("result.id").Str()}
-	f.expect(202, "", `nyc PATCH /document/people/eu:ana {"n":2}`, in...)
+	txHeader := []string{"X-Gdn-Trxid", f.expect(201, "", begin, region.Header, "eu").field("result.id").Str()}
+	f.expect(202, "", `nyc PATCH /document/people/eu:ana {"n":2}`, txHeader...)
 	for path, text := range map[string]string{"document/people/eu:ana": `"n":2`, "document/products/pen": "red", "collection/products/count": `"count":1`,
 		"export/products": "red", "kv/settings/value/tax": "19", "kv/settings/keys": "tax", "kv/settings/count": `"count":1`} {
-		f.expect(200, text, "nyc GET /"+path, in...)
+		f.expect(200, text, "nyc GET /"+path, txHeader...)
 	}
-	f.expect(400, "wrong-scope", `nyc POST /document/products {}`, in...)
-	f.expect(400, "region us", `nyc GET /document/people/us:bob`, in...)
-	f.expect(200, "committed", `nyc PUT /transaction/`+in[1])
-	in[1] = f.expect(201, "", `fra POST /transaction/begin`).field("result.id").Str()
-	f.expect(400, "when it begins", `fra GET /document/people/eu:ana`, in...)
-	f.settle()
+	f.expect(400, "wrong-scope", `nyc POST /document/products {}`, txHeader...)
+	f.expect(400, "region us", `nyc GET /document/people/us:bob`, txHeader...)
+	f.expect(200, "committed", `nyc PUT /transaction/`+txHeader[1])
+	txHeader[1] = f.expect(201, "", `fra POST /transaction/begin`).field("result.id").Str()
+	f.expect(400, "when it begins", `fra GET /document/people/eu:ana`, txHeader...)
+	f.awaitReplication()
 
 	script := func(code string) string {
 		return fmt.Sprintf(`nyc POST /transaction {"action":%q}`, "function () { const db = require('@arangodb').db; "+code+" }")
@@ -157,26 +158,26 @@ func (f routedFabric) transactions() {
 	f.expect(200, "", `nyc GET /document/people/us:cy`)
 }
 
-func (f routedFabric) rights() {
+func (f routedFabric) checkPermissions() {
 	const role = `fra PUT /role/mate {"collections":{"people":["read"]},"rows":{"people":"d.team IN @teams"},` +
 		`"memberships":{"teams":{"collection":%q,"where":{"_key":"@user"},"select":"team"}}}`
 	f.expect(400, "placed", fmt.Sprintf(role, "people"))
 	f.expect(200, "", fmt.Sprintf(role, "products"))
-	as := []string{"Authorization", "bearer " + f.expect(201, "", `fra POST /ticket {"roles":["mate"],"attributes":{"user":"pen"}}`).field("ticket").Str()}
-	f.settle()
-	f.expect(200, "", `nyc GET /document/people/eu:ana`, as...)
-	f.expect(404, "document-not-found", `nyc GET /document/people/us:bob`, as...)
-	f.expect(404, "collection-not-found", `fra GET /kv/carts/value/us:bob`, as...)
-	f.expect(403, "", `fra DELETE /document/people/us:bob`, as...)
+	authHeader := []string{"Authorization", "bearer " + f.expect(201, "", `fra POST /ticket {"roles":["mate"],"attributes":{"user":"pen"}}`).field("ticket").Str()}
+	f.awaitReplication()
+	f.expect(200, "", `nyc GET /document/people/eu:ana`, authHeader...)
+	f.expect(404, "document-not-found", `nyc GET /document/people/us:bob`, authHeader...)
+	f.expect(404, "collection-not-found", `fra GET /kv/carts/value/us:bob`, authHeader...)
+	f.expect(403, "", `fra DELETE /document/people/us:bob`, authHeader...)
 	f.expect(200, "", `fra PUT /subject-limits {"streams":1}`)
-	f.expect(201, "", `fra POST /transaction/begin?region=eu`, as...)
-	f.expect(429, "", `fra POST /transaction/begin?region=eu`, as...)
+	f.expect(201, "", `fra POST /transaction/begin?region=eu`, authHeader...)
+	f.expect(429, "", `fra POST /transaction/begin?region=eu`, authHeader...)
 	f.expect(200, "", `fra POST /ticket/revoke {"subject":"pen"}`)
-	f.expect(401, "revoked", `fra GET /document/people/eu:ana`, as...)
+	f.expect(401, "revoked", `fra GET /document/people/eu:ana`, authHeader...)
 	f.expect(401, "", `fra DELETE /document/people/us:bob`, "Authorization", "apikey demo.root.wrong")
 
 	refusals := 0
-	for _, entry := range (regionFabric{f.t, f.planet, "_system"}).want(200, "fra", "GET", "/audit?operation=removeDocument", "").field("result").Items() {
+	for _, entry := range (regionFabric{f.t, f.planet, "_system"}).expectStatus(200, "fra", "GET", "/audit?operation=removeDocument", "").field("result").Items() {
 		if text := string(value.AppendJSON(nil, entry)); strings.Contains(text, `"routing"`) {
 			if refusals++; strings.Contains(text, "us:bob") || strings.Contains(text, "127.0.0.1") {
 				f.t.Errorf("audit entry: %s", text)
@@ -188,21 +189,21 @@ func (f routedFabric) rights() {
 	}
 }
 
-func (f routedFabric) issuers() {
+func (f routedFabric) checkIssuerTokens() {
 	provider := new(issuertest.Provider)
 	server := httptest.NewUnstartedServer(provider)
 	provider.URL = "http://" + server.Listener.Addr().String()
 	server.Start()
 	defer server.Close()
 	f.expect(200, "", `fra PUT /issuers/app {"issuer":"`+provider.URL+`","audience":"shop","roles":["read"]}`)
-	f.settle()
-	as := []string{"Authorization", "bearer " + provider.Token(time.Now(), "kim", nil)}
-	f.expect(200, "", `nyc GET /document/people/eu:ana`, as...)
-	f.expect(403, "", `nyc PATCH /document/people/eu:ana {}`, as...)
+	f.awaitReplication()
+	authHeader := []string{"Authorization", "bearer " + provider.Token(time.Now(), "kim", nil)}
+	f.expect(200, "", `nyc GET /document/people/eu:ana`, authHeader...)
+	f.expect(403, "", `nyc PATCH /document/people/eu:ana {}`, authHeader...)
 }
 
-// newMember reads at a location from the moment at which it is listed, which is before it has the rows.
-func (f routedFabric) newMember() {
+// checkNewMember adds nyc to the region eu. Reads at nyc must succeed from then on, even before it has copied the rows.
+func (f routedFabric) checkNewMember() {
 	f.expect(200, "", `nyc PATCH /regions/eu {"locations":["fra","lon","nyc"]}`)
 	eventually(f.t, "the new member answers", func() bool {
 		reply := f.expect(200, "red", `nyc GET /document/people/eu:ana`, "Selvedge-Deadline", "30s")
@@ -210,8 +211,9 @@ func (f routedFabric) newMember() {
 	})
 }
 
-// subjects writes records that name no work, so that no move or erasure changes them.
-func (f routedFabric) subjects() {
+// checkSubjectStates checks the replies for data subjects (a person and their rows) that are moving, moved or erased. It writes
+// their state records directly and without pending work, so that no background move or erasure changes them.
+func (f routedFabric) checkSubjectStates() {
 	us := f.open("nyc", "us")
 	f.must(reserved.Ensure(within(f.t), us, reserved.Subjects))
 	for subject, record := range map[string]string{"us:moving": `{"state":"moving"}`, "us:moved": `{"state":"closed","to":"eu:new"}`, "us:erased": `{"state":"closed"}`} {
@@ -233,11 +235,12 @@ func (f routedFabric) subjects() {
 	})
 }
 
-// The body chooses the region, and so the machine, after one machine has read it.
+// In a location with several machines, a request must reach the machine that runs its region, even though the region is known
+// only after the receiving machine has read the body.
 func TestRegionalRequestsFindTheirMachine(t *testing.T) {
 	t.Parallel()
 	g, outsider := withOtherLocation(t, 0, 1)
-	owner := g.owner(0, 1)
+	owner := g.awaitOwner(0, 1)
 	shop := g.client(owner).InFabric("shop")
 	eventually(t, "the region is created", func() bool {
 		_, err := client.Regions{Client: shop}.Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
@@ -254,9 +257,9 @@ func TestRegionalRequestsFindTheirMachine(t *testing.T) {
 		g.moveFabric("shop.eu", regionAt)
 		g.moveFabric("shop", 1-regionAt)
 		for _, c := range []*client.Client{shop, g.client(1 - owner).InFabric("shop"), outsider} {
-			made, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
+			inserted, err := c.Insert(within(t), "people", doc, client.WriteOptions{})
 			g.must(err)
-			_, err = c.Get(within(t), "people", made.Key, new(map[string]any))
+			_, err = c.Get(within(t), "people", inserted.Key, new(map[string]any))
 			g.must(err)
 			tx, err := c.InRegion("eu").Begin(within(t), client.TransactionOptions{Write: []string{"people"}})
 			g.must(err)

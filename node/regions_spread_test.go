@@ -36,25 +36,26 @@ func (s *spreadSession) expect(request string, status int, pattern string, heade
 	return reply
 }
 
+// regionsSpread checks requests that the gateway spreads over several regions (scatter-gather), such as bulk writes, counts, imports and exports.
 func regionsSpread(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.fabric(t, "spread", euAndUS("forward")...)}
+	s := &spreadSession{regionFabric: p.createFabric(t, "spread", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"},"events":true}`, 200, "")
 	s.expect(`fra POST /collection {"name":"points","placement":{"by":"site"},"timeseries":{"series":["site"],"time":"at","values":["v"]}}`, 200, "")
 	s.expect(`fra POST /kv/carts {"placement":{"by":"_key"}}`, 200, "")
 	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")
 	s.expect(`fra POST /streams/meters {"placement":{"here":["eu","us"]}}`, 202, "")
 	s.expect(`fra POST /streams/news`, 202, "")
-	s.settle()
-	s.documents()
-	s.files()
-	s.keyValues()
-	s.points()
-	s.streams()
-	s.producerSocket()
-	s.devices()
+	s.awaitReplication()
+	s.checkDocuments()
+	s.checkImportAndExport()
+	s.checkKeyValues()
+	s.checkTimeSeries()
+	s.checkStreams()
+	s.checkProducerSocket()
+	s.checkMQTT()
 }
 
-func (s *spreadSession) documents() {
+func (s *spreadSession) checkDocuments() {
 	const insert = `fra POST /document/people [{"_key":"b","region":"us"},{"region":"mars"},{"_key":"a","region":"eu"},5,{"_key":"b","region":"us"},{"_key":"c","region":"eu"}]`
 	for range 2 {
 		s.expect(insert, 202, `"us:b"*region-not-found*"eu:a"*bad-document*duplicate-key*"eu:c"`, "Idempotency-Key", "once")
@@ -71,7 +72,7 @@ func (s *spreadSession) documents() {
 	s.expect(`fra GET /changes?collection=people`, 400, region.Header)
 }
 
-func (s *spreadSession) files() {
+func (s *spreadSession) checkImportAndExport() {
 	const table = "_key,region\na,eu\nd,us\ne,mars\n"
 	s.expect(`fra POST /import?collection=people&format=csv&onDuplicate=ignore `+table, 201, `"created":1*"errors":1*"ignored":1`)
 	s.expect(`fra POST /import?collection=people&format=csv&onDuplicate=update `+table, 201, `"updated":2`)
@@ -81,13 +82,13 @@ func (s *spreadSession) files() {
 	s.expect(`fra GET /export/people?format=parquet`, 400, "disk")
 	s.expect(`fra GET /export/people?format=csv`, 400, "columns")
 	s.expect(`fra PUT /collection/people/truncate`, 200, "", region.Header, "eu")
-	s.settle()
+	s.awaitReplication()
 	s.expect(`fra GET /collection/people/count`, 200, `"count":2`)
 	s.expect(`fra POST /import?collection=people&overwrite=true {"region":"eu"}`, 201, `"created":1`)
 	s.expect(`nyc GET /collection/people/count`, 200, `"count":1`)
 }
 
-func (s *spreadSession) keyValues() {
+func (s *spreadSession) checkKeyValues() {
 	s.expect(`fra PUT /kv/carts/value [{"_key":"us:b","value":1},{"_key":"eu:a","value":2},{"_key":"us:c"},{"_key":"eu:d","value":3}]`, 202, `us:b*eu:a*value is missing*eu:d`)
 	s.expect(`fra PUT /kv/carts/value {"_key":"us:c"}`, 400, `"result":[{"error":true`)
 	s.expect(`nyc GET /kv/carts/keys`, 200, `["eu:a","eu:d","us:b"]`)
@@ -101,7 +102,7 @@ func (s *spreadSession) keyValues() {
 	s.expect(`lon GET /kv/carts/count`, 200, `"count":0`)
 }
 
-func (s *spreadSession) points() {
+func (s *spreadSession) checkTimeSeries() {
 	s.expect(`fra POST /timeseries/points [{"site":"us","at":[1,2],"v":[1,2]},{"site":"eu:ana","at":[1],"v":[3]}]`, 202, `"points":3`)
 	s.expect(`fra POST /timeseries/points [{"site":"us","at":[3],"v":[1]},{"site":"mars","at":[1],"v":[3]}]`, 404, `"index":1`)
 	s.expect(`nyc POST /document/points [{"site":"eu","at":5,"v":4},{"at":5,"v":4}]`, 202, `_rev*bad-document`)
@@ -110,7 +111,7 @@ func (s *spreadSession) points() {
 	s.expect(`lon GET /export/points?limit=0`, 400, region.Header)
 }
 
-func (s *spreadSession) streams() {
+func (s *spreadSession) checkStreams() {
 	eu := []string{region.Header, "eu"}
 	s.expect(`fra PUT /streams/clicks/subscriptions/s {}`, 400, region.Header)
 	s.expect(`fra PUT /streams/clicks/subscriptions/s {"attempts":1,"deadLetter":"news"}`, 400, "wrong-scope", eu...)
@@ -129,7 +130,7 @@ func (s *spreadSession) streams() {
 	s.expect(`fra GET /streams/meters/messages?after=earliest`, 200, `"result":[]`)
 }
 
-func (s *spreadSession) producerSocket() {
+func (s *spreadSession) checkProducerSocket() {
 	address := s.planet.Node("fra").URL() + "/_ws/ws/v2/producer/persistent/demo/" + s.name + "/clicks"
 	conn, _, err := websocket.Dial(within(s.t), address, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}}})
 	s.must(err)
@@ -147,7 +148,7 @@ func (s *spreadSession) producerSocket() {
 	}
 }
 
-// regionDevice is a client of MQTT 5 with a persistent session.
+// regionDevice is an MQTT 5 client with a persistent session.
 type regionDevice struct {
 	regionFabric
 	conn net.Conn
@@ -156,7 +157,8 @@ type regionDevice struct {
 
 func mqttString(text string) string { return string([]byte{0, byte(len(text))}) + text }
 
-func (f regionFabric) device(location, scope string, accepted bool) regionDevice {
+// connectDevice connects over MQTT to scope, which is FABRIC or FABRIC.REGION. accepted is the expected outcome.
+func (f regionFabric) connectDevice(location, scope string, accepted bool) regionDevice {
 	f.t.Helper()
 	conn, err := env.Real().Net.Dial(within(f.t), "tcp", strings.TrimPrefix(f.planet.Node(location).URL(), "http://"))
 	f.must(err)
@@ -166,7 +168,7 @@ func (f regionFabric) device(location, scope string, accepted bool) regionDevice
 	return d
 }
 
-// exchange sends a packet, and checks the reason code at a position of the answer.
+// exchange sends a packet, and checks that the reason code at offset codeAt of the reply means success if and only if accepted is set.
 func (d regionDevice) exchange(kind byte, body string, codeAt int, accepted bool) {
 	d.t.Helper()
 	_, err := d.conn.Write(append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...))
@@ -200,9 +202,9 @@ func (d regionDevice) subscribe(filter string, accepted bool) {
 	d.exchange(0x82, "\x00\x02\x00"+mqttString(filter)+"\x00", 3, accepted)
 }
 
-func (s *spreadSession) devices() {
-	s.device("fra", "spread.us", false)
-	global, us := s.device("fra", "spread", true), s.device("nyc", "spread.us", true)
+func (s *spreadSession) checkMQTT() {
+	s.connectDevice("fra", "spread.us", false)
+	global, us := s.connectDevice("fra", "spread", true), s.connectDevice("nyc", "spread.us", true)
 	global.subscribe("clicks/#", false)
 	global.publishRetained("clicks/us:lamp", 1, true)
 	global.publishRetained("clicks/us:lamp", 2, false)
@@ -219,8 +221,9 @@ func (s *spreadSession) devices() {
 	}
 }
 
+// regionsSpreadRefused checks requests that span regions whose policy forbids forwarding.
 func regionsSpreadRefused(t *testing.T, p *regionPlanet) {
-	s := &spreadSession{regionFabric: p.fabric(t, "spread-refused",
+	s := &spreadSession{regionFabric: p.createFabric(t, "spread-refused",
 		client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "refuse"}, client.Region{Name: "us", Locations: []string{"nyc"}, Outside: "aggregates"})}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"}}`, 200, "")
 	s.expect(`fra POST /streams/clicks {"placement":{"by":"_key"}}`, 202, "")
@@ -233,7 +236,7 @@ func regionsSpreadRefused(t *testing.T, p *regionPlanet) {
 		`POST /streams/clicks/messages [{"key":"eu:a","value":1},{"key":"us:b","value":1}]`} {
 		s.expect(`fra `+request, 421, `"region":"us"`)
 	}
-	s.device("fra", s.name, true).publishRetained("clicks/us:b", 1, false)
+	s.connectDevice("fra", s.name, true).publishRetained("clicks/us:b", 1, false)
 	s.expect(`fra GET /collection/people/count`, 200, `"count":2`)
 	s.expect(`fra GET /collection/clicks/count`, 200, `"count":0`)
 	s.expect(`nyc GET /collection/people/count`, 421, `regions eu, us`)

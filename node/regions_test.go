@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestRegions runs its subtests on one planet. Each has a fabric of its own, and none cuts a link.
+// TestRegions tests regions: child fabrics whose rows only some locations of the parent fabric store. The subtests share one
+// cluster. Each has its own fabric, and none partitions the network.
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
@@ -27,7 +28,7 @@ func TestRegions(t *testing.T) {
 	// These run alone, because a purge waits for the readers of all fabrics and delays their writes.
 	t.Run("purge", func(t *testing.T) { regionsPurge(t, p) })
 	t.Run("subjects", func(t *testing.T) { regionsSubjects(t, p) })
-	// The calls of this one to the anchor have a deadline, which the load of all others can exceed.
+	// This one runs alone too: its calls to the anchor (the membership coordinator) could time out under the load of the other subtests.
 	t.Run("apply", func(t *testing.T) { regionsApply(t, p) })
 	run("settings", regionsSettings)
 	run("routing", regionsRouting)
@@ -46,7 +47,7 @@ func TestRegions(t *testing.T) {
 	run("members", regionsMembers)
 }
 
-// regionPlanet has the locations fra, lon and nyc.
+// regionPlanet is an in-process cluster with the locations fra, lon and nyc.
 type regionPlanet struct{ *node.Dev }
 
 func startRegionPlanet(t *testing.T) *regionPlanet {
@@ -62,13 +63,14 @@ type regionFabric struct {
 	name   string
 }
 
-// euAndUS returns the regions eu (fra and lon) and us (nyc).
+// euAndUS returns the regions eu (fra and lon) and us (nyc). outside is their policy for requests at other locations:
+// "forward", "aggregates" or "refuse".
 func euAndUS(outside string, public ...string) []client.Region {
 	return []client.Region{{Name: "eu", Locations: []string{"fra", "lon"}, Outside: outside, Public: public}, {Name: "us", Locations: []string{"nyc"}, Outside: outside, Public: public}}
 }
 
-// fabric creates a fabric with regions, and waits until every location has its share.
-func (p *regionPlanet) fabric(t *testing.T, name string, regions ...client.Region) regionFabric {
+// createFabric creates a fabric with regions, and waits until the fabric and each region have reached their locations.
+func (p *regionPlanet) createFabric(t *testing.T, name string, regions ...client.Region) regionFabric {
 	t.Helper()
 	f := regionFabric{t, p, name}
 	f.must(p.Node("fra").CreateFabric(within(t), "demo", api.FabricSpec{Name: name, Metadata: value.Object()}))
@@ -76,12 +78,12 @@ func (p *regionPlanet) fabric(t *testing.T, name string, regions ...client.Regio
 		parent := at(t, p.Dev, "fra", name)
 		return len(parent.Status().Members.Remaining()) == 3 && parent.FeatureLevel() > 0
 	})
-	f.settle()
+	f.awaitReplication()
 	for _, r := range regions {
 		_, err := f.regions("fra").Create(within(t), r)
 		f.must(err)
 	}
-	f.settle()
+	f.awaitReplication()
 	return f
 }
 
@@ -92,20 +94,20 @@ func (f regionFabric) must(err error) {
 	}
 }
 
-// settle waits until all that was committed in the system fabric, the parent and its regions has reached their members.
-func (f regionFabric) settle() {
+// awaitReplication waits until every commit in the system fabric, the parent and its regions has reached all their members.
+func (f regionFabric) awaitReplication() {
 	f.t.Helper()
-	exchange := func(name string, locations ...string) {
+	awaitAllPairs := func(name string, locations ...string) {
 		for _, from := range locations {
 			for _, to := range locations {
 				f.must(at(f.t, f.planet.Dev, to, name).Await(within(f.t), at(f.t, f.planet.Dev, from, name).Seen()))
 			}
 		}
 	}
-	exchange("_system", "fra", "lon", "nyc")
-	exchange(f.name, "fra", "lon", "nyc")
+	awaitAllPairs("_system", "fra", "lon", "nyc")
+	awaitAllPairs(f.name, "fra", "lon", "nyc")
 	for _, r := range f.directory("fra").List("demo", f.name) {
-		exchange(f.ref(r.Name).FabricName(), r.Locations...)
+		awaitAllPairs(f.ref(r.Name).FabricName(), r.Locations...)
 	}
 }
 
@@ -126,7 +128,7 @@ func (f regionFabric) open(location, region string) *fabric.Fabric {
 	return opened
 }
 
-// client returns root's client of the parent at one location.
+// client returns a client of the parent fabric at one location, authenticated as root.
 func (f regionFabric) client(location string) *client.Client {
 	f.t.Helper()
 	c, err := client.New(client.Config{URL: f.planet.Node(location).URL(), APIKey: key, Fabric: f.name, Deadline: patience})
@@ -146,7 +148,7 @@ type regionReply struct {
 	body   string
 }
 
-// field returns the member of the body at a path with dots, or null.
+// field returns the JSON value at a dotted path in the body, or null.
 func (r regionReply) field(path string) value.Value {
 	v, _ := value.Parse([]byte(r.body), value.DefaultLimits)
 	for name := range strings.SplitSeq(path, ".") {
@@ -155,7 +157,7 @@ func (r regionReply) field(path string) value.Value {
 	return v
 }
 
-// send makes a request as root, and follows no redirect. The path is below the parent's _api; header has names and values in turn.
+// send makes a request as root, and follows no redirect. path is relative to the parent fabric's _api; header alternates names and values.
 func (f regionFabric) send(location, method, path, body string, header ...string) regionReply {
 	f.t.Helper()
 	request, err := http.NewRequestWithContext(within(f.t), method, f.planet.Node(location).URL()+"/_fabric/"+f.name+"/_api"+path, strings.NewReader(body))
@@ -174,8 +176,8 @@ func (f regionFabric) send(location, method, path, body string, header ...string
 	return regionReply{response.StatusCode, response.Header, string(text)}
 }
 
-// want is send for a request that must have a status.
-func (f regionFabric) want(status int, location, method, path, body string, header ...string) regionReply {
+// expectStatus is like send, but fails the test unless the reply has the given status.
+func (f regionFabric) expectStatus(status int, location, method, path, body string, header ...string) regionReply {
 	f.t.Helper()
 	reply := f.send(location, method, path, body, header...)
 	if reply.status != status {

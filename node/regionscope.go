@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// parentLink leads from an open region (see regionDirectory) to its parent fabric, which is opened again whenever it moves between machines.
+// parentLink points from an open region (a geo-partition; see regionDirectory) to its parent fabric. It resolves the parent on
+// demand, because the parent is reopened whenever it moves between machines. A hosted is a fabric that this process has opened.
 type parentLink struct {
 	directory *regionDirectory
 	openedAt  time.Duration          // monotonic, when the region was opened
@@ -35,17 +36,17 @@ func (d *regionDirectory) scope(h *hosted) fabric.Scope {
 }
 
 func (p *parentLink) fabric() *fabric.Fabric {
-	if h := p.hosted(); h != nil {
+	if h := p.resolve(); h != nil {
 		return h.fabric
 	}
 	return p.directory.absent()
 }
 
-// hosted returns the parent, which may be closed, or nil if this machine has not had it. A dropped region is never linked to a new
-// fabric that reuses the parent's name, because the region would copy its schema into that fabric.
-func (p *parentLink) hosted() *hosted {
+// resolve returns the parent, which may be closed, or nil if this machine has never opened it. A dropped region is never linked
+// to a new fabric that reuses the parent's name, because the region would copy its schema into that fabric.
+func (p *parentLink) resolve() *hosted {
 	last, child := p.last.Load(), p.region.Load()
-	if child == nil || last != nil && last.lasts.Err() == nil {
+	if child == nil || last != nil && last.lasts.Err() == nil { // the region is not open yet, or the cached parent is still open
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
@@ -64,7 +65,7 @@ func (p *parentLink) hosted() *hosted {
 
 // await returns when this machine has the parent. p is nil for a fabric that is not a region.
 func (p *parentLink) await(ctx context.Context) error {
-	for pause := time.Millisecond; p != nil && p.hosted() == nil; pause = min(2*pause, time.Second) {
+	for pause := time.Millisecond; p != nil && p.resolve() == nil; pause = min(2*pause, time.Second) {
 		if err := env.Sleep(ctx, p.directory.node.env.Clock, pause); err != nil {
 			return err
 		}
@@ -74,8 +75,8 @@ func (p *parentLink) await(ctx context.Context) error {
 
 // isReadableByFollowers reports, on the location's leading machine, whether other machines can read the parent of the listed region.
 func (p *parentLink) isReadableByFollowers(l listing.Listing) bool {
-	h := p.hosted()
-	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.copying()
+	h := p.resolve()
+	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.isCopying()
 }
 
 // start copies schema changes between the region and its parent until the region is closed. It does so even if another machine
@@ -114,10 +115,10 @@ func parentsFirst(regs []registration) []registration {
 	return append(parents, regions...)
 }
 
-// parentReadable opens the parent of a region on a follower. It is true for other fabrics.
+// parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that are not regions.
 func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
 	ref := refOf(name.Tenant, name.Name)
-	return ref.Region == "" || f.readable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
+	return ref.Region == "" || f.ensureReadable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
 }
 
 // tryFollow opens a fabric for reads. It returns when ctx ends, to avoid a deadlock: release holds f.mu while it waits for a
@@ -126,7 +127,7 @@ func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
 	done := make(chan struct{})
 	go func() { // it ends with the connection to the owner
 		defer close(done)
-		f.readable(name)
+		f.ensureReadable(name)
 	}()
 	select {
 	case <-done:

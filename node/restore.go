@@ -32,11 +32,11 @@ type Restorer struct {
 	// Progress, if set, receives the bytes done so far. Each byte of a folder counts twice: it is copied,
 	// then verified.
 	Progress func(done, total int64)
-	// OnMissing, if set, receives each fabric that the location should have, and of which the backup has no complete copy.
+	// OnMissing, if set, receives each fabric that the location should hold but that is missing or incomplete in the backup.
 	OnMissing func(tenant, fabric string)
 	// Erasures has the hashed names (region.RecordKey) of erased persons, whose data must not come back.
 	Erasures map[RegionName][]string
-	// Newest, if set, returns a later state than Plan. Its erasures apply to the regions that Erasures lacks.
+	// Newest, if set, returns a later backup state than Plan. Its erasures apply to the regions that have no entry in Erasures.
 	Newest func(context.Context) (*backup.Plan, error)
 	// OnRegion, if set, receives each region of the backup.
 	OnRegion func(RestoredRegion)
@@ -147,7 +147,7 @@ func (r Restorer) verifyCopy(ctx context.Context, size int64) (discarded []Tail,
 	return append(discarded, report.Tails...), nil
 }
 
-// emptyFolder keeps the folder itself, which may be a mount point.
+// emptyFolder deletes the contents of a folder. It keeps the folder itself, which may be a mount point.
 func emptyFolder(fs disk.FS, folder string) error {
 	names, err := fs.List(folder)
 	for _, name := range withoutLostAndFound(names) {

@@ -14,14 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// shopRequest sends a request to the fabric shop at a location, and returns the reply of one that succeeds.
+// shopRequest sends a request to the fabric shop at a location, requires success, and returns the parsed reply.
 func (s *served) shopRequest(location, method, path, body string) value.Value {
 	s.t.Helper()
-	status, reply := asks(s.t, s.nodes[location], "apikey "+key, method, "/_fabric/shop/_api"+path, body)
+	status, reply := sendRequest(s.t, s.nodes[location], "apikey "+key, method, "/_fabric/shop/_api"+path, body)
 	if status >= http.StatusMultipleChoices {
 		s.t.Fatalf("%s %s at %s: %d %s", method, path, location, status, reply)
 	}
-	return parsed(reply)
+	return mustParse(reply)
 }
 
 // messageValues returns the values in the result of a reply, as JSON.
@@ -59,7 +59,7 @@ func newShop(t *testing.T, names ...string) *served {
 	return s
 }
 
-// backUp returns the folder of a new backup of a location.
+// backUp backs up a location and returns the backup's folder.
 func (s *served) backUp(location string) string {
 	s.t.Helper()
 	backup := filepath.Join(s.t.TempDir(), "backup")
@@ -69,7 +69,7 @@ func (s *served) backUp(location string) string {
 	return backup
 }
 
-// restoreFrom stops a location, replaces its data folder with a backup, and starts it.
+// restoreFrom stops a location, replaces its data folder with a backup, and starts it. With alone, it continues without the other locations.
 func (s *served) restoreFrom(backup, location string, alone bool) {
 	s.t.Helper()
 	s.stop(location)
@@ -88,7 +88,8 @@ func (s *served) restoreFrom(backup, location string, alone bool) {
 	s.at(location, "shop")
 }
 
-func counts(n int) (rows []string) {
+// runningCounts returns the messages that countingPipeline writes to totals for the first n sales.
+func runningCounts(n int) (rows []string) {
 	for i := range n {
 		rows = append(rows, fmt.Sprintf(`{"n":%d}`, i+1))
 	}
@@ -103,7 +104,7 @@ func (s *served) deployCounting(location string) {
 	s.shopRequest(location, "PUT", "/pipelines/count", strings.ReplaceAll(countingPipeline, "\n\t", " "))
 }
 
-func (s *served) sell(location string, sums ...int) {
+func (s *served) publishSales(location string, sums ...int) {
 	s.t.Helper()
 	for _, sum := range sums {
 		s.shopRequest(location, "POST", "/streams/sales/messages", fmt.Sprintf(`[{"value": {"sum": %d}}]`, sum))
@@ -114,18 +115,19 @@ func TestRestoreKeepsTotalsAndWindowsOfPipelines(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra")
 	s.deployCounting("fra")
-	s.sell("fra", 1, 2, 3)
-	s.awaitMessages("fra", "totals", counts(3)...)
+	s.publishSales("fra", 1, 2, 3)
+	s.awaitMessages("fra", "totals", runningCounts(3)...)
 	s.restoreFrom(s.backUp("fra"), "fra", false)
-	s.sell("fra", 4)
-	s.awaitMessages("fra", "totals", counts(4)...)
+	s.publishSales("fra", 4)
+	s.awaitMessages("fra", "totals", runningCounts(4)...)
 
-	// The second backup may have messages that the pipeline has not handled. The third incarnation publishes nothing.
-	s.sell("fra", 5)
+	// The second backup may have messages that the pipeline has not handled. Each restore starts a new incarnation (replica
+	// identity) of the location; the third one publishes nothing.
+	s.publishSales("fra", 5)
 	s.restoreFrom(s.backUp("fra"), "fra", false)
 	s.restoreFrom(s.backUp("fra"), "fra", false)
-	s.sell("fra", 6)
-	s.awaitMessages("fra", "totals", counts(6)...)
+	s.publishSales("fra", 6)
+	s.awaitMessages("fra", "totals", runningCounts(6)...)
 	s.awaitMessages("fra", "pairs", `{"sum":3}`, `{"sum":7}`, `{"sum":11}`)
 	info, _ := s.shopRequest("fra", "GET", "/pipelines/count", "").Get("result")
 	if events, _ := info.Get("events"); events.String() != "6" {
@@ -133,21 +135,22 @@ func TestRestoreKeepsTotalsAndWindowsOfPipelines(t *testing.T) {
 	}
 }
 
-// The time passes while the slice of the earlier incarnation still has a backlog and an open window. That must not close the window of a later message.
+// Time advances while the pipeline's partition from before the restore still has a backlog and an open window. That must not
+// close the window of a later message.
 func TestRestoreMakesNoMessageLate(t *testing.T) {
 	t.Parallel()
 	const program = `"text": "@App:lateness('10 ms') CREATE STREAM sales (sum LONG); INSERT INTO sums SELECT sum(sum) AS sum FROM sales WINDOW TUMBLING_TIME(1 ms);` +
 		` INSERT INTO days SELECT count() AS n FROM sales WINDOW TUMBLING_TIME(24 hour);"`
 	s := newShop(t, "fra")
 	s.shopRequest("fra", "PUT", "/pipelines/sums", `{`+program+`}`)
-	s.sell("fra", 1)
+	s.publishSales("fra", 1)
 	s.awaitMessages("fra", "sums", `{"sum":1}`)
 	s.shopRequest("fra", "PUT", "/pipelines/sums", `{"active": false, `+program+`}`)
-	s.stop("fra") // so the pipeline has ended before the next message
+	s.stop("fra") // ensures that the pipeline has stopped before the next message
 	s.start("fra")
-	s.sell("fra", 2)
+	s.publishSales("fra", 2)
 	s.restoreFrom(s.backUp("fra"), "fra", false)
-	s.sell("fra", 3)
+	s.publishSales("fra", 3)
 	shop := s.at("fra", "shop")
 	published := shop.Seen().Newest().Millis()
 	eventually(t, "the end of the third window", func() bool { return shop.Streams().PublishedUpto(0).Millis() > published+100 })
@@ -163,16 +166,16 @@ func TestRestoredMemberKeepsLocalData(t *testing.T) {
 	s.shopRequest("syd", "POST", "/index/persistent?collection=notes", `{"fields": ["text"], "unique": true}`)
 	s.shopRequest("syd", "POST", "/document/notes", `{"_key": "a", "text": "only here"}`)
 	s.shopRequest("syd", "PUT", "/streams/sales/subscriptions/mail", `{"after": "earliest"}`)
-	s.sell("syd", 1, 2, 3)
-	s.awaitMessages("fra", "totals", counts(3)...)
+	s.publishSales("syd", 1, 2, 3)
+	s.awaitMessages("fra", "totals", runningCounts(3)...)
 	pulled := s.shopRequest("syd", "POST", "/streams/sales/subscriptions/mail/pull?limit=1&wait=20", "")
 	lease, _ := pulled.Get("lease")
 	result, _ := pulled.Get("result")
 	id, _ := result.Items()[0].Get("id")
 	s.shopRequest("syd", "POST", "/streams/sales/subscriptions/mail/ack", fmt.Sprintf(`{"lease": %s, "ids": [%s]}`, lease, id))
 	backup := s.backUp("syd")
-	s.sell("syd", 4)
-	s.awaitMessages("fra", "totals", counts(4)...)
+	s.publishSales("syd", 4)
+	s.awaitMessages("fra", "totals", runningCounts(4)...)
 
 	s.restoreFrom(backup, "syd", false)
 	found, _ := s.shopRequest("syd", "POST", "/cursor", `{"query": "FOR n IN notes FILTER n.text == 'only here' RETURN n._key"}`).Get("result")
@@ -180,18 +183,20 @@ func TestRestoredMemberKeepsLocalData(t *testing.T) {
 		t.Errorf("the local collection has %s, want a", found)
 	}
 	s.shopRequest("syd", "PATCH", "/document/notes/a", `{"text": "changed"}`)
-	if got := text(t, s.at("syd", "shop"), "notes", "a"); !strings.Contains(got, "changed") {
+	if got := documentText(t, s.at("syd", "shop"), "notes", "a"); !strings.Contains(got, "changed") {
 		t.Errorf("after a change the local document is %s", got)
 	}
 	got := messageValues(s.shopRequest("syd", "POST", "/streams/sales/subscriptions/mail/pull?limit=10&wait=20", ""))
 	if want := []string{`{"sum":2}`, `{"sum":3}`, `{"sum":4}`}; !slices.Equal(got, want) {
 		t.Errorf("the local subscription delivers %v, want %v", got, want)
 	}
-	s.sell("syd", 5)
-	s.awaitMessages("fra", "totals", counts(5)...)
+	s.publishSales("syd", 5)
+	s.awaitMessages("fra", "totals", runningCounts(5)...)
 	same(t, s.at("fra", "shop"), s.at("syd", "shop"))
 }
 
+// A location that is restored as the only survivor takes over what the lost location owned: counter escrow, strong documents,
+// unique values and subscription partitions.
 func TestRestoreAloneInheritsWhatOthersHeld(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra", "syd")
@@ -201,9 +206,9 @@ func TestRestoreAloneInheritsWhatOthersHeld(t *testing.T) {
 	s.shopRequest("syd", "POST", "/document/shows", `{"_key": "tonight", "seats": 3}`)
 	s.shopRequest("syd", "POST", "/document/users", `{"_key": "ana", "email": "ana@example.com"}`)
 	s.shopRequest("syd", "PUT", "/streams/sales/subscriptions/billing", `{"scope": "global", "type": "shared", "after": "earliest"}`)
-	s.sell("syd", 1)
+	s.publishSales("syd", 1)
 	s.shopRequest("syd", "POST", "/streams/sales/subscriptions/billing/pull?wait=20", "")
-	s.awaitMessages("syd", "totals", counts(1)...)
+	s.awaitMessages("syd", "totals", runningCounts(1)...)
 	same(t, s.at("fra", "shop"), s.at("syd", "shop"))
 	backup := s.backUp("fra")
 	s.stop("syd")
@@ -212,8 +217,8 @@ func TestRestoreAloneInheritsWhatOthersHeld(t *testing.T) {
 	s.shopRequest("fra", "POST", "/cursor", `{"query": "FOR s IN shows UPDATE s WITH {seats: s.seats - 3} IN shows"}`)
 	s.shopRequest("fra", "PATCH", "/document/users/ana", `{"name": "Ana"}`)
 	s.shopRequest("fra", "POST", "/document/users", `{"email": "kim@example.com"}`)
-	if status, reply := asks(t, s.nodes["fra"], "apikey "+key, "POST", "/_fabric/shop/_api/document/users", `{"email": "ana@example.com"}`); status != http.StatusConflict {
-		t.Errorf("a value that is taken: %d %s", status, reply)
+	if status, reply := sendRequest(t, s.nodes["fra"], "apikey "+key, "POST", "/_fabric/shop/_api/document/users", `{"email": "ana@example.com"}`); status != http.StatusConflict {
+		t.Errorf("inserting a duplicate unique value: %d %s", status, reply)
 	}
 	if got := messageValues(s.shopRequest("fra", "POST", "/streams/sales/subscriptions/billing/pull?wait=20", "")); len(got) != 1 {
 		t.Errorf("the global subscription delivers %v, want the message that was not acknowledged", got)
@@ -228,6 +233,6 @@ func TestRestoreAloneInheritsWhatOthersHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.at("syd", "shop")
-	s.sell("syd", 2)
-	s.awaitMessages("fra", "totals", counts(2)...)
+	s.publishSales("syd", 2)
+	s.awaitMessages("fra", "totals", runningCounts(2)...)
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// RegionName names a region of a tenant's fabric.
+// RegionName names a region (a geo-partition) of a tenant's fabric.
 type RegionName struct{ Tenant, Fabric, Region string }
 
 func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(n.Fabric, n.Region) }
@@ -31,12 +31,12 @@ func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(
 // RestoredRegion says what a restore has done to keep the erased persons (data subjects) of a region from coming back.
 type RestoredRegion struct {
 	RegionName
-	Rejoins bool // it will take the data and erasures of its other members
+	Rejoins bool // the region will copy data and erasures from its other members
 	Listed  bool // later erasures are known, from Restorer.Erasures or Restorer.Newest
 	Erased  int  // data subjects that the restore had to erase
 }
 
-// restoredRegion is a region in a store on which no location runs.
+// restoredRegion is a region in an offline store.
 type restoredRegion struct {
 	name RegionName
 	reg  registration
@@ -44,7 +44,7 @@ type restoredRegion struct {
 	core *fabric.Core
 }
 
-// regionsIn returns the wanted regions whose data a store has.
+// regionsIn returns the wanted regions that have data in db.
 func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restoredRegion, err error) {
 	regs, err := newRegistry(db).fabrics()
 	for _, reg := range regs {
@@ -120,7 +120,7 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	}
 	folder := filepath.Join(r.Data, stagingFolder+"-newest")
 	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
-	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{}) // what a killed process leaves is unreadable
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{}) // a throwaway key: files left by a killed process are unreadable
 	if err != nil {
 		return nil, err
 	}
@@ -139,14 +139,15 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 // fabricPrefixes is a set of fabrics, by the prefixes of their keys.
 type fabricPrefixes map[string]bool
 
-// filter is a backup.Filter that leaves the fabrics out.
+// filter is a backup.Filter that excludes the fabrics in the set.
 func (p fabricPrefixes) filter(first, last []byte) bool {
 	prefix := first[:min(len(first), layout.PrefixLen)]
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was under way, and returns how many those are. For a temporary copy
-// it does not purge the files, and skips subjects that had moved and were purged, whose records still hold their new names.
+// erase erases the listed subjects and those whose erasure was in progress, and returns their number. For a temporary copy it
+// does not purge the files. It then also skips subjects that were moved and purged, although their records still hold their new
+// names.
 func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
 	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
@@ -166,7 +167,7 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 		return 0, err
 	}
 	if err = g.takeOver(ctx, f); err == nil {
-		err = eraseAlone(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
+		err = eraseOffline(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
 	}
 	if err = errors.Join(err, f.Close()); err != nil || temporary {
 		return len(hashes), err
@@ -186,13 +187,13 @@ func (g restoredRegion) takeOver(ctx context.Context, f *fabric.Fabric) error {
 	return newRegistry(g.db).set(g.reg)
 }
 
-// eraseAlone takes all steps of an erasure in a region without other members or services.
-func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
+// eraseOffline takes all steps of an erasure in a region without other members or services.
+func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for _, coll := range f.Schema().All() {
 		if !coll.Derived {
 			continue
 		}
-		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the start computes the rows again
+		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
 			return err
 		}
 		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true}
@@ -200,7 +201,7 @@ func eraseAlone(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 			return err
 		}
 	}
-	f.SetStable(f.Seen())
+	f.SetStable(f.Seen()) // with a single member, every write counts as fully replicated
 	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}

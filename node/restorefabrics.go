@@ -20,7 +20,7 @@ func (r Restorer) markFabrics(restored registry) error {
 	complete := map[fabricName]bool{}
 	for _, reg := range regs {
 		core, err := fabric.OpenCore(restored.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
-		hasData := err != nil || len(core.Members().Counted()) > 0 // the start repairs or reports a fabric that does not open
+		hasData := err != nil || len(core.Members().Counted()) > 0 // a fabric that does not open is repaired or reported at startup
 		complete[fabricName{reg.Tenant, reg.Name}] = hasData && reg.Self != 0
 		reg.Restored, reg.Alone = true, r.Alone
 		switch {
@@ -30,7 +30,7 @@ func (r Restorer) markFabrics(restored registry) error {
 		case reg.ID == systemID:
 			return errors.New("the fabric _system was being copied at the time of the backup, so the location cannot go on alone: use another time or location")
 		default:
-			// Without an identity the fabric counts as lost, and the start does not wait for its members.
+			// Without a member identity the fabric counts as lost, and startup does not wait for its members.
 			reg.Self, reg.Replaces, reg.Joining, reg.Restored, reg.Alone = 0, cmp.Or(reg.Self, reg.Replaces), true, false, false
 		}
 		if err := restored.set(reg); err != nil {
@@ -44,7 +44,8 @@ func (r Restorer) markFabrics(restored registry) error {
 	return r.reportMissing(system, id.Location, complete)
 }
 
-// reportMissing reads the system fabric's list of all fabrics, because a location that has just joined has not registered its fabrics yet.
+// reportMissing calls OnMissing for each expected fabric without a complete copy. It reads the system fabric's list of all
+// fabrics, because a location that has just joined has not registered its fabrics yet.
 func (r Restorer) reportMissing(system *fabric.Core, location string, complete map[fabricName]bool) error {
 	view := system.NewView(env.RealClock().WallMs())
 	var decodeErr error

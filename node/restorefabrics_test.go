@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
+// A backup that is opened in isolation starts no background runners, ships no backups and does not use the network.
 func TestIsolatedCopyIsPassive(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra", "syd")

@@ -65,7 +65,7 @@ func (r Restorer) download(ctx context.Context) error {
 	return err
 }
 
-// moveStore moves the format file last, because a store without it does not open.
+// moveStore moves a store's files to another folder. The format file goes last, because a store without it does not open.
 func moveStore(fs disk.FS, from, to string) error {
 	names, err := fs.List(from)
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// askAnchor repeats a request while the anchor counts as unreachable. On a busy machine a running anchor can miss the timeout of a call.
+// askAnchor repeats a request while the anchor (the location that coordinates a fabric's membership) is reported as
+// unreachable. On a busy machine, even a call to a running anchor can time out.
 func askAnchor(t testing.TB, request func() error) (repeated bool, err error) {
 	for ctx := within(t); ; repeated = true {
 		if err = request(); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "decides on its members, cannot be reached") {
 			return repeated, err
 		}
-		t.Logf("asking again: %v", err)
+		t.Logf("retrying: %v", err)
 		<-time.After(100 * time.Millisecond)
 	}
 }
@@ -29,7 +30,7 @@ func evictVia(t testing.TB, n *node.Node, fabric, location string) error {
 	return err
 }
 
-// leavePlanet takes a location out of its planet, for which it has to call the anchors.
+// leavePlanet removes a location from the cluster, which requires calls to the anchors of its fabrics.
 func leavePlanet(t testing.TB, n *node.Node) error {
 	repeated, err := askAnchor(t, func() error { return n.Leave(within(t), "demo", "", false) })
 	if repeated && err != nil && api.AsError(err).Code == api.LocationNotFound {
@@ -44,19 +45,20 @@ func moveAnchorVia(t testing.TB, n *node.Node, fabric, to string) error {
 	return err
 }
 
-// beginCurrent opens a transaction at the level strong whose homes have all answered. A location waits a second for them and then
-// begins without them, so a transaction that took so long is aborted and begun again.
-func (c caller) beginCurrent(body string) string {
+// beginStrong opens a transaction with strong consistency, for which all homes (the locations that own its documents) have
+// replied. A location waits one second for them and then begins anyway, so a transaction that took that long to begin is
+// aborted and retried.
+func (c caller) beginStrong(body string) string {
 	c.t.Helper()
 	for ctx := within(c.t); ; {
 		began := time.Now()
-		id := c.begin(body, consistency, "strong")
+		id := c.begin(body, consistencyHeader, "strong")
 		if time.Since(began) < time.Second {
 			return id
 		}
 		if ctx.Err() != nil {
 			c.t.Fatalf("the homes of %s do not answer", body)
 		}
-		c.wants(200, "aborted", "DELETE", "transaction/"+id, "")
+		c.expect(200, "aborted", "DELETE", "transaction/"+id, "")
 	}
 }

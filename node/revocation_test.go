@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// asks sends a request with a credential, and gives the status and the text of the answer.
-func asks(t *testing.T, n *node.Node, credential, method, path, body string) (int, string) {
+// sendRequest sends an HTTP request with a credential, and returns the status and body of the reply.
+func sendRequest(t *testing.T, n *node.Node, credential, method, path, body string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(within(t), method, n.URL()+path, strings.NewReader(body))
 	if err != nil {
@@ -32,8 +32,8 @@ func asks(t *testing.T, n *node.Node, credential, method, path, body string) (in
 	return reply.StatusCode, string(text)
 }
 
-// The first role that a user gets at one location takes the other rights away at the next one before anything shows there that
-// was written after it.
+// The first assignment of roles to a user revokes the user's other permissions. Another location must enforce that before it
+// shows any data that was written after the assignment.
 func TestRolesComeBeforeLaterData(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
@@ -45,26 +45,26 @@ func TestRolesComeBeforeLaterData(t *testing.T) {
 	makeCollection(t, at(t, dev, "fra", "shop"), "c")
 	put(t, at(t, dev, "fra", "shop"), "c", "early", 1)
 	shop := at(t, dev, "syd", "shop")
-	good := func(method, path, body string) {
+	mustSend := func(method, path, body string) {
 		t.Helper()
-		if status, text := asks(t, fra, "apikey "+key, method, path, body); status >= 300 {
+		if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
 			t.Fatalf("%s %s: %d %s", method, path, status, text)
 		}
 	}
 	for i := range 5 {
 		name := fmt.Sprintf("kim%d", i)
-		good("POST", "/_api/user", `{"user":"`+name+`","passwd":"hay stack"}`)
+		mustSend("POST", "/_api/user", `{"user":"`+name+`","passwd":"hay stack"}`)
 		credential := "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/"+name+":hay stack"))
 		eventually(t, name+" reads at syd", func() bool {
-			status, _ := asks(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/early", "")
+			status, _ := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/early", "")
 			return status == 200
 		})
-		good("PUT", "/_api/user/"+name+"/roles", `[]`)
+		mustSend("PUT", "/_api/user/"+name+"/roles", `[]`)
 		later := "later" + name
 		put(t, at(t, dev, "fra", "shop"), "c", later, 1)
 		eventually(t, later, func() bool { return has(t, shop, "c", later) })
-		if status, text := asks(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/"+later, ""); status != 404 {
-			t.Errorf("%s reads what was written after the role: %d %s", name, status, text)
+		if status, text := sendRequest(t, syd, credential, "GET", "/_fabric/shop/_api/document/c/"+later, ""); status != 404 {
+			t.Errorf("%s can read a document that was written after the revocation: %d %s", name, status, text)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Frames about a fabric's presence rooms share the queue of replication's control frames, but have their own fabric id. A version
-// without rooms has no fabric with that id and ignores them.
+// A room is a presence channel: a group of connected clients that see each other. Room frames share the queue of replication's
+// control frames, but use a prefixed fabric id. A version without rooms has no fabric with that id and ignores them.
 const (
 	roomsPrefix           = "rooms/"
 	maxQueuedControlBytes = 1 << 20 // room frames are refused above this backlog, which leaves the rest of the queue to replication
@@ -45,7 +45,7 @@ func (h *hosted) reachRooms() {
 		return
 	}
 	reachable := make(map[string]bool, len(h.told))
-	for peer := range h.told {
+	for peer := range h.told { // the peers that were reported to replication as up
 		if h.takesPart(peer) {
 			reachable[peer] = true
 		}

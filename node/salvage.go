@@ -55,9 +55,9 @@ func counted(n int64, what string) string {
 	return fmt.Sprintf("%d %s", n, what)
 }
 
-const howToForce = "export what is to stay or empty them; or say so with force, and they are written to a salvage file in the data folder there"
+const howToForce = "export the documents that you need and empty the collections; or use force, which writes them to a salvage file in that location's data folder"
 
-// checkNoLocalData refuses to delete local collections that hold documents, and names those of all fabrics.
+// checkNoLocalData returns an error if any of the fabrics has a non-empty local collection. The error lists them all.
 func checkNoLocalData(leaving []*hosted) error {
 	var losses []string
 	for _, h := range leaving {
@@ -98,7 +98,7 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	if s.count > 0 {
 		n.log.Warn("entries that others may not have were salvaged", "fabric", h.reg.ID, "entries", s.count, "file", s.name)
 		title, tenant := h.titled()
-		n.note(api.EventWarn, "salvage", tenant, "what others may not have of %s is in the data folder of this location, in %s", title, name)
+		n.note(api.EventWarn, "salvage", tenant, "possibly unreplicated data of %s was saved in the data folder of this location, in %s", title, name)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ type salvageWriter struct {
 // write saves this location's log entries later than after, and the local collections. The file gets its final name once it is durable.
 func (s *salvageWriter) write(h *hosted, after clock.Time) error {
 	var err error
-	if !h.departure.sent.Load() {
+	if !h.departure.sent.Load() { // after a graceful leave, the other members have the whole log
 		err = h.fabric.OwnLog(after, func(stamp clock.Stamp, changes []codec.Change) error {
 			if fabric.WritesSubjectRecord(changes) {
 				return nil

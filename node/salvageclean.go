@@ -21,7 +21,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// salvageFilePrefix returns how the names of a fabric's salvage files begin.
+// salvageFilePrefix returns the name prefix of a fabric's salvage files, which preserve unreplicated data when its local copy is deleted.
 func salvageFilePrefix(id string) string {
 	return salvagePrefix + strings.NewReplacer(":", "-", "/", "-").Replace(id) + "-"
 }
@@ -29,7 +29,8 @@ func salvageFilePrefix(id string) string {
 // cleaningSuffix marks the next version of a salvage file while it is written.
 const cleaningSuffix = ".cleaning"
 
-// cleanSalvageFiles rewrites the salvage files of a region without some data subjects. The caller runs one call at a time per folder.
+// cleanSalvageFiles rewrites the salvage files of a region without the data of the persons (data subjects) in r.Subjects. Calls
+// for one folder must not overlap.
 func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error {
 	names, err := fs.List(folder)
 	if err != nil || len(r.Subjects) == 0 {
@@ -102,7 +103,7 @@ func (c salvageCleaner) copyCleaned(path string, out io.Writer) (changed bool, e
 // cleanLine returns the line without the subjects' data, or nil if nothing remains.
 func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 	var entry salvagedEntry
-	if json.Unmarshal(line, &entry) != nil { // a crash has cut it off
+	if json.Unmarshal(line, &entry) != nil { // truncated by a crash
 		if c.subjects.NamedIn(line) != "" {
 			return nil, nil
 		}
@@ -154,7 +155,7 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	return len(items) > 0, err
 }
 
-// cleanUndeclaredPoints is cleanChange for the points of a dropped time series, which the file has as one batch in hexadecimal.
+// cleanUndeclaredPoints is cleanChange for the points of a dropped time series, which the file stores as one hex-encoded batch.
 func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte) (keep bool, err error) {
 	batch, err := hex.DecodeString(strings.Trim(string(quoted), `"`))
 	if err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A salvage file holds the unreplicated writes of an evicted location. Erasing a data subject (a person's rows) must remove
+// that subject's changes from the files of its region, and leave other fabrics' files alone.
 func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
 	t.Parallel()
 	line := func(changes ...string) string {
@@ -22,14 +24,14 @@ func TestSalvageFilesLoseErasedSubjects(t *testing.T) {
 	list := func(kind codec.ChangeKind, items string) string {
 		return `{"kind":"` + kind.String() + `","value":[` + items + `]}`
 	}
-	undeclared := func(who string) string {
-		part := codec.PointPart{Key: value.AppendStableKey(nil, value.String(who)), Points: 1}
+	encodedPoint := func(subject string) string {
+		part := codec.PointPart{Key: value.AppendStableKey(nil, value.String(subject)), Points: 1}
 		return list(codec.Points, `"`+hex.EncodeToString(codec.AppendPointPart(codec.AppendPointsHead(nil, 1, 1, 1), &part))+`"`)
 	}
 	const friend = `{"key":"eu:anabel","kind":"insert","value":{"friend":"eu:ana"}}`
 	before := line(`{"key":"eu:ana:1"}`, friend) + line(`{"key":"eu=3Aana:watch"}`, `{"collection":"_functionreplies"}`) +
-		line(list(codec.Messages, `{"key":"eu:ana"},{"key":"eu:bo"}`), list(codec.Points, `{"who":"eu:ana"}`), undeclared("eu:ana"), undeclared("eu:bo")) + `{"key":"eu:ana","v`
-	after := line(friend) + line(list(codec.Messages, `{"key":"eu:bo"}`), undeclared("eu:bo"))
+		line(list(codec.Messages, `{"key":"eu:ana"},{"key":"eu:bo"}`), list(codec.Points, `{"who":"eu:ana"}`), encodedPoint("eu:ana"), encodedPoint("eu:bo")) + `{"key":"eu:ana","v`
+	after := line(friend) + line(list(codec.Messages, `{"key":"eu:bo"}`), encodedPoint("eu:bo"))
 	files := map[string]string{"salvage-t-a.eu-g1-5.jsonl": after, "salvage-t-a.eu-g1-5.jsonl.cleaning": "", "salvage-t-b.eu-g1-5.jsonl": before}
 	folder := t.TempDir()
 	for name := range files {

@@ -73,6 +73,7 @@ func signInKeys() []ConfigKey {
 	}
 }
 
+// validateSignIn checks the sign-in settings. say records a problem if its first argument is true.
 func (c Config) validateSignIn(say sayer) {
 	s := c.SignIn
 	if s.Issuer == "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// The page about signing in has a configuration that is taken, as have the environment's words for its parts.
+// The example configuration in the sign-in docs loads, environment variables override it, and invalid variants are rejected.
 func TestSignInPage(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/operate/sign-in.md")
@@ -38,22 +38,22 @@ func TestSignInPage(t *testing.T) {
 		"url: https://fra.example.org=listen: 0.0.0.0:80":               "http.url",
 		"issuer: https://login.example.org/realms/company=tenant: demo": "sign-in.issuer: missing",
 	} {
-		old, now, _ := strings.Cut(change, "=")
-		if _, err := node.LoadConfig([]byte(strings.Replace(text, old, now, 1)), nil); err == nil || !strings.Contains(err.Error(), want) {
+		old, replacement, _ := strings.Cut(change, "=")
+		if _, err := node.LoadConfig([]byte(strings.Replace(text, old, replacement, 1)), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", change, err, want)
 		}
 	}
 }
 
-// A location starts without the provider, and sends people there when it is up.
+// A location starts while the identity provider is down, and redirects users to it once it is up.
 func TestLocationStartsWithoutProvider(t *testing.T) {
 	t.Parallel()
-	at, port := providertest.New(t), testport.Take(t, 2)
-	at.SetDown(true)
+	provider, port := providertest.New(t), testport.Take(t, 2)
+	provider.SetDown(true)
 	c := node.DefaultConfig()
 	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), key, true, "a-key-for-all-of-them"
 	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
-	c.SignIn.Issuer, c.SignIn.ClientID, c.SignIn.ClientSecret = at.URL, providertest.ClientID, providertest.ClientSecret
+	c.SignIn.Issuer, c.SignIn.ClientID, c.SignIn.ClientSecret = provider.URL, providertest.ClientID, providertest.ClientSecret
 	n, err := node.Start(within(t), c)
 	if err != nil {
 		t.Fatal(err)
@@ -63,16 +63,16 @@ func TestLocationStartsWithoutProvider(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	begin := c.HTTP.URL + "/_open/oidc/start"
-	if code, _, text := page(t, c.HTTP.URL+"/_open/sign-in", ""); code != 200 || !strings.Contains(text, begin) {
-		t.Errorf("the ways to sign in: %d %s", code, text)
+	startURL := c.HTTP.URL + "/_open/oidc/start"
+	if code, _, text := page(t, c.HTTP.URL+"/_open/sign-in", ""); code != 200 || !strings.Contains(text, startURL) {
+		t.Errorf("listing the sign-in methods: %d %s", code, text)
 	}
-	if code, _, text := page(t, begin, ""); code != 503 || !strings.Contains(text, "provider-unreachable") {
+	if code, _, text := page(t, startURL, ""); code != 503 || !strings.Contains(text, "provider-unreachable") {
 		t.Errorf("without the provider: %d %s", code, text)
 	}
-	at.SetDown(false)
-	eventually(t, "people are sent to the provider", func() bool {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, begin, nil)
+	provider.SetDown(false)
+	eventually(t, "users are redirected to the provider", func() bool {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, startURL, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,6 +81,6 @@ func TestLocationStartsWithoutProvider(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = res.Body.Close()
-		return res.StatusCode == http.StatusFound && strings.HasPrefix(res.Header.Get("Location"), at.URL+"/authorize?")
+		return res.StatusCode == http.StatusFound && strings.HasPrefix(res.Header.Get("Location"), provider.URL+"/authorize?")
 	})
 }

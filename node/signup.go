@@ -35,6 +35,7 @@ func signUpKeys() []ConfigKey {
 	}
 }
 
+// validateSignUp checks the sign-up settings. say records a problem if its first argument is true.
 func (c Config) validateSignUp(say sayer) {
 	s := c.SignUp
 	if s.SMTP == "" {
@@ -44,8 +45,8 @@ func (c Config) validateSignUp(say sayer) {
 	host, port, err := net.SplitHostPort(s.SMTP)
 	say(err != nil || host == "" || port == "", "sign-up.smtp: %q: want HOST:PORT", s.SMTP)
 	say(!signup.Plausible(s.From), "sign-up.from: %q: want the e-mail address of the sender", s.From)
-	say(s.Password != "" && s.User == "", "sign-up.user: missing: the user of the password")
-	say(c.HTTP.URL == "", "http.url: missing: the mails lead people to it (sign-up)")
+	say(s.Password != "" && s.User == "", "sign-up.user: missing: required with sign-up.password")
+	say(c.HTTP.URL == "", "http.url: missing: the e-mails link to it (sign-up)")
 }
 
 // signUp returns the service's sign-up settings, or nil if sign-up is disabled.

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// The page about tenants has a configuration that is taken.
+// The example configuration in the docs on tenants loads, and invalid variants are rejected.
 func TestSignUpPage(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/operate/tenants.md")
@@ -34,14 +34,14 @@ func TestSignUpPage(t *testing.T) {
 		"from: accounts@example.org=from: accounts":         "sign-up.from",
 		`url: "https://fra.example.org", =`:                 "http.url: missing",
 	} {
-		old, now, _ := strings.Cut(change, "=")
-		if _, err := node.LoadConfig([]byte(strings.Replace(text, old, now, 1)), nil); err == nil || !strings.Contains(err.Error(), want) {
+		old, replacement, _ := strings.Cut(change, "=")
+		if _, err := node.LoadConfig([]byte(strings.Replace(text, old, replacement, 1)), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", change, err, want)
 		}
 	}
 }
 
-// Somebody makes a tenant with the link of a mail, once, and gets another mail when there is one already.
+// The link in a sign-up email creates a tenant exactly once. A second sign-up with the same address gets an email that says the account exists.
 func TestSignUp(t *testing.T) {
 	t.Parallel()
 	server, mails := signuptest.StartServer(t)
@@ -56,7 +56,7 @@ func TestSignUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = n.Close(within(t)) }()
-	ask := func(path, body string) (int, map[string]any) {
+	post := func(path, body string) (int, map[string]any) {
 		t.Helper()
 		res, err := http.Post(c.HTTP.URL+path, "application/json", strings.NewReader(body))
 		if err != nil {
@@ -69,41 +69,41 @@ func TestSignUp(t *testing.T) {
 		}
 		return res.StatusCode, out
 	}
-	if code, got := ask("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
+	if code, got := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
 		t.Fatalf("%d %v", code, got)
 	}
 	link := regexp.MustCompile(`#sign-up=(\S+)`).FindStringSubmatch(<-mails)[1]
 	for body, want := range map[string]int{`{"token":"` + link + `x","password":"hay stack"}`: 401, `{"token":"` + link + `","password":"short"}`: 400} {
-		if code, got := ask("/_open/sign-up/confirm", body); code != want {
+		if code, got := post("/_open/sign-up/confirm", body); code != want {
 			t.Errorf("%d %v, want %d", code, got, want)
 		}
 	}
-	made := `{"token":"` + link + `","password":"hay stack"}`
-	if code, got := ask("/_open/sign-up/confirm", made); code != 201 || got["tenant"] != "kim_acme.example" || got["username"] != "root" || got["jwt"] == "" {
+	confirmation := `{"token":"` + link + `","password":"hay stack"}`
+	if code, got := post("/_open/sign-up/confirm", confirmation); code != 201 || got["tenant"] != "kim_acme.example" || got["username"] != "root" || got["jwt"] == "" {
 		t.Fatalf("%d %v", code, got)
 	}
-	if code, _ := ask("/_open/sign-up/confirm", made); code != 409 {
-		t.Errorf("the link makes another one: %d", code)
+	if code, _ := post("/_open/sign-up/confirm", confirmation); code != 409 {
+		t.Errorf("reusing the link did not conflict: %d", code)
 	}
-	if code, _ := ask("/_open/auth", `{"email":"kim@acme.example","password":"hay stack"}`); code != 200 {
+	if code, _ := post("/_open/auth", `{"email":"kim@acme.example","password":"hay stack"}`); code != 200 {
 		t.Errorf("the password is refused: %d", code)
 	}
-	if code, _ := ask("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
-		t.Errorf("the answer tells of the account: %d", code)
+	if code, _ := post("/_open/sign-up", `{"email":"kim@acme.example"}`); code != 202 {
+		t.Errorf("the reply reveals that the account exists: %d", code)
 	}
 	if mail := <-mails; strings.Contains(mail, "#sign-up") || !strings.Contains(mail, "There is one already") {
 		t.Error(mail)
 	}
 }
 
-// A location whose configuration names a plan that does not exist starts, and its log names the setting and the plans.
+// A location still starts if sign-up.plan names an unknown plan. It logs the setting and the available plans.
 func TestSignUpPlanIsChecked(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 2)
 	c := node.DefaultConfig()
 	c.Location.Name, c.Data, c.RootKey, c.Mesh.Create, c.Mesh.Key = "fra", filepath.Join(t.TempDir(), "data"), key, true, "one secret for all locations of this test"
 	c.HTTP.Listen, c.Mesh.Listen, c.HTTP.URL = address(port), address(port+1), "http://"+address(port)
-	c.SignUp.SMTP, c.SignUp.From = "127.0.0.1:1", "accounts@planet.example" // asked for no mail
+	c.SignUp.SMTP, c.SignUp.From = "127.0.0.1:1", "accounts@planet.example" // never contacted: the test sends no email
 	for plan, warned := range map[string]bool{"gold": true, "free": false, "FREE": false} {
 		var log strings.Builder
 		c.SignUp.Plan, c.Logger = plan, slog.New(slog.NewTextHandler(&log, nil))

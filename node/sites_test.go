@@ -19,6 +19,8 @@ func TestSiteDomainValidation(t *testing.T) {
 	}
 }
 
+// When an evicted location returns and commits its unreplicated writes again, it skips those to static sites and end-user
+// settings, but keeps revocations.
 func TestSitesAndIssuersAreNotRecommitted(t *testing.T) {
 	t.Parallel()
 	for collection, want := range map[string]bool{reserved.Site: true, reserved.EndUsers: true, reserved.Revocations: false} {

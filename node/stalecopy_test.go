@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// strongShop starts a planet with the fabric shop. Its first location declares the collections, given as requests, and is their home.
-func strongShop(t *testing.T, locations string, collections ...string) (d *node.Dev, fra, syd caller) {
+// startStrongShop starts a cluster with the fabric shop, and creates collections at fra from the given request bodies. That
+// makes fra their home: the one location that may write their strong (linearizable) documents.
+func startStrongShop(t *testing.T, locations string, collections ...string) (d *node.Dev, fra, syd caller) {
 	t.Helper()
 	d = startDev(t, locations, t.TempDir())
 	t.Cleanup(func() { closeDev(t, d) })
@@ -29,7 +30,7 @@ func strongShop(t *testing.T, locations string, collections ...string) (d *node.
 	}
 	fra, syd = caller{t, d.Node("fra")}, caller{t, d.Node("syd")}
 	for _, body := range collections {
-		fra.wants(200, "", "POST", "collection", body)
+		fra.expect(200, "", "POST", "collection", body)
 		for name := range strings.SplitSeq(locations, ",") {
 			eventually(t, body+" at "+name, func() bool {
 				in, ok := at(t, d, name, "shop").Collection(field(t, body, "name"))
@@ -40,7 +41,7 @@ func strongShop(t *testing.T, locations string, collections ...string) (d *node.
 	return d, fra, syd
 }
 
-// exchange sends a request from any goroutine, and returns the status followed by the body.
+// exchange sends a request, and returns the status followed by the body. It never fails the test, so any goroutine may call it.
 func (c caller) exchange(method, path, body string, headers ...string) string {
 	r, err := http.NewRequestWithContext(within(c.t), method, c.to.URL()+"/_fabric/shop/_api/"+path, strings.NewReader(body))
 	if err != nil {
@@ -63,24 +64,24 @@ func (c caller) exchange(method, path, body string, headers ...string) string {
 	return fmt.Sprint(reply.StatusCode, " ", string(data))
 }
 
-// timesOut sends a request that waits for another location until its deadline, checks the status and a text of the reply, and returns it.
-// A short deadline can also pass during the local work before that wait. The request is then repeated with a longer one.
-func (c caller) timesOut(status int, has, method, path, body string, headers ...string) string {
+// expectTimeout sends a request that times out waiting for another location, checks the reply for status and wantText, and
+// returns it. If the deadline expires during the local work before that wait, the request is retried with a longer one.
+func (c caller) expectTimeout(status int, wantText, method, path, body string, headers ...string) string {
 	c.t.Helper()
 	for deadline := 100 * time.Millisecond; ; deadline *= 2 {
 		got := c.exchange(method, path, body, append([]string{"Selvedge-Deadline", deadline.String()}, headers...)...)
-		if strings.HasPrefix(got, fmt.Sprint(status)) && strings.Contains(got, has) {
+		if strings.HasPrefix(got, fmt.Sprint(status)) && strings.Contains(got, wantText) {
 			return got
 		}
 		if early := strings.Contains(got, `"errorNum":30004`) || strings.Contains(got, "transaction-busy"); !early || deadline > patience/4 {
-			c.t.Errorf("%s %s within %s: %s; want %d with %s", method, path, deadline, got, status, has)
+			c.t.Errorf("%s %s within %s: %s; want %d with %s", method, path, deadline, got, status, wantText)
 			return got
 		}
 	}
 }
 
-// cutOff cuts syd from fra once both have the same state.
-func cutOff(t *testing.T, d *node.Dev) {
+// syncAndPartition waits until fra and syd have the same state, and then cuts the link between them.
+func syncAndPartition(t *testing.T, d *node.Dev) {
 	t.Helper()
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 	if err := d.Links().Cut("fra", "syd", false); err != nil {
@@ -96,6 +97,7 @@ type staleWrite struct {
 	status, result      string
 }
 
+// staleWrites returns the test cases. restricted is the credential of a caller whose role hides a field.
 func staleWrites(restricted string) []staleWrite {
 	const off, on = `{"on":false}`, `{"on":true}`
 	query := func(key, stale, current, text, status, result string) staleWrite {
@@ -105,7 +107,7 @@ func staleWrites(restricted string) []staleWrite {
 		action := fmt.Sprintf(`{"collections":{"write":["lamp"]},"action":%q}`, "function () { const lamp = require('@arangodb').db.lamp; "+code+" }")
 		return staleWrite{key, stale, current, "POST", "transaction", action, nil, status, result}
 	}
-	as := []string{"Authorization", restricted}
+	authHeader := []string{"Authorization", restricted}
 	return []staleWrite{
 		query("same", off, on, `UPDATE "same" WITH {on: false} IN lamp`, "201", off),
 		query("half", off, on, `UPDATE "half" WITH {on: false} IN lamp INSERT {} INTO log`, "201", off),
@@ -118,38 +120,38 @@ func staleWrites(restricted string) []staleWrite {
 		script("script", off, on, `lamp.update("script", {on: false})`, "200", off),
 		script("thrown", "", on, `lamp.update("thrown", {on: false})`, "200", off),
 		script("caught", "", on, `try { lamp.update("caught", {on: false}) } catch (e) {}`, "200", off),
-		{"role", "", on, "PATCH", "document/lamp/role", off, as, "202", off},
-		{"role-same", off, on, "PATCH", "document/lamp/role-same", off, as, "202", off},
-		{"role-query", "", on, "POST", "cursor", `{"query":"UPDATE 'role-query' WITH {on: false} IN lamp"}`, as, "201", off},
+		{"role", "", on, "PATCH", "document/lamp/role", off, authHeader, "202", off},
+		{"role-same", off, on, "PATCH", "document/lamp/role-same", off, authHeader, "202", off},
+		{"role-query", "", on, "POST", "cursor", `{"query":"UPDATE 'role-query' WITH {on: false} IN lamp"}`, authHeader, "201", off},
 		{"vertex", "", on, "DELETE", "graph/g/vertex/lamp/vertex", "", nil, "202", ""},
 		{"end", "", on, "POST", "graph/g/edge/wire", `{"_from":"lamp/end","_to":"lamp/end"}`, nil, "202", on},
 	}
 }
 
-// setLamp makes lamp/KEY hold a document, or nothing.
+// setLamp writes doc to lamp/KEY, or deletes that document if doc is empty.
 func (c caller) setLamp(key, doc string) {
 	c.t.Helper()
 	if doc == "" {
 		c.exchange("DELETE", "document/lamp/"+key, "")
 		return
 	}
-	c.wants(202, "", "POST", "document/lamp?overwrite=true", fmt.Sprintf(`{"_key":%q,%s`, key, doc[1:]))
+	c.expect(202, "", "POST", "document/lamp?overwrite=true", fmt.Sprintf(`{"_key":%q,%s`, key, doc[1:]))
 }
 
-// TestStrongWritesAreJudgedByTheCurrentDocument starts each request during a cut, so that it runs on a stale copy.
+// TestStrongWritesAreJudgedByTheCurrentDocument starts each request during a network partition, so that it runs on a stale copy.
 func TestStrongWritesAreJudgedByTheCurrentDocument(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
-	fra.wants(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
-	fra.wants(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
-	restricted := "apikey " + field(t, fra.from("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
-	fra.wants(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
+	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
+	fra.expect(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
+	fra.expect(200, "", "PUT", "role/partial", `{"collections":{"lamp":["read","write"]},"fields":{"lamp":{"hide":["secret"]}}}`)
+	restricted := "apikey " + field(t, fra.expectFrom("fra", 201, "key", "POST", "/_api/key", `{"keyid":"partial"}`), "key")
+	fra.expect(200, "", "PUT", "apikey/partial/roles", `["partial"]`)
 	same(t, at(t, d, "fra", "_system"), at(t, d, "syd", "_system"))
 	writes := staleWrites(restricted)
 	for _, w := range writes {
 		fra.setLamp(w.key, w.stale)
 	}
-	cutOff(t, d)
+	syncAndPartition(t, d)
 	for _, w := range writes {
 		fra.setLamp(w.key, w.current)
 	}
@@ -173,17 +175,17 @@ func TestStrongWritesAreJudgedByTheCurrentDocument(t *testing.T) {
 	requests.Wait()
 	same(t, at(t, d, "fra", "shop"), shop)
 	for _, w := range writes {
-		if got := text(t, shop, "lamp", w.key); got != w.result {
+		if got := documentText(t, shop, "lamp", w.key); got != w.result {
 			t.Errorf("%s is %q, want %q", w.key, got, w.result)
 		}
 	}
-	fra.wants(200, `"count":1,`, "GET", "collection/log/count", "")
+	fra.expect(200, `"count":1,`, "GET", "collection/log/count", "")
 }
 
 // begin opens an interactive transaction and returns its id.
 func (c caller) begin(body string, headers ...string) string {
 	c.t.Helper()
-	text, _ := c.wants(201, "running", "POST", "transaction/begin", body, headers...)
+	text, _ := c.expect(201, "running", "POST", "transaction/begin", body, headers...)
 	return field(c.t, text, "result", "id")
 }
 
@@ -191,52 +193,53 @@ const inTransaction = "X-Gdn-Trxid"
 
 func TestInteractiveTransactionsOnAStaleCopyConflict(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
+	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true}`, `{"name":"empty","strong":true}`)
 	fra.setLamp("same", `{"on":false}`)
 	fra.setLamp("gone", `{"on":false}`)
-	cutOff(t, d)
+	syncAndPartition(t, d)
 	fra.setLamp("same", `{"on":true}`)
 	fra.setLamp("gone", "")
 	fra.setLamp("new", `{"on":true}`)
-	fra.wants(202, "", "POST", "document/empty", `{}`)
+	fra.expect(202, "", "POST", "document/empty", `{}`)
 	var ids [6]string
 	for i := range ids {
 		ids[i] = syd.begin(`{"collections":{"write":["lamp","empty"]}}`)
 	}
-	syd.wants(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
-	syd.wants(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
-	syd.timesOut(503, "fra", "PUT", "collection/empty/truncate", "")
+	syd.expect(202, "", "PATCH", "document/lamp/same", `{"on":false}`, inTransaction, ids[0])
+	syd.expect(503, "home-unreachable", "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1], "Selvedge-Deadline", "")
+	syd.expectTimeout(503, "fra", "PUT", "collection/empty/truncate", "")
 	d.Links().HealAll()
 
 	const conflict = `"errorNum":1200`
-	syd.wants(409, conflict, "PUT", "transaction/"+ids[0], "")
-	syd.wants(409, conflict, "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1])
-	syd.wants(409, conflict, "POST", "document/lamp", `{"_key":"gone"}`, inTransaction, ids[2])
-	syd.wants(409, conflict, "DELETE", "document/lamp", `["new"]`, inTransaction, ids[3])
-	syd.wants(200, "", "PUT", "collection/empty/truncate", "", inTransaction, ids[4])
-	syd.wants(409, conflict, "PUT", "transaction/"+ids[4], "")
+	syd.expect(409, conflict, "PUT", "transaction/"+ids[0], "")
+	syd.expect(409, conflict, "PATCH", "document/lamp/new", `{}`, inTransaction, ids[1])
+	syd.expect(409, conflict, "POST", "document/lamp", `{"_key":"gone"}`, inTransaction, ids[2])
+	syd.expect(409, conflict, "DELETE", "document/lamp", `["new"]`, inTransaction, ids[3])
+	syd.expect(200, "", "PUT", "collection/empty/truncate", "", inTransaction, ids[4])
+	syd.expect(409, conflict, "PUT", "transaction/"+ids[4], "")
 
-	// A refusal that the home confirms leaves the transaction usable.
-	syd.wants(404, "", "PATCH", "document/lamp/never", `{}`, inTransaction, ids[5])
-	syd.wants(202, "", "POST", "document/lamp", `{"_key":"never"}`, inTransaction, ids[5])
-	syd.wants(200, "committed", "PUT", "transaction/"+ids[5], "")
+	// If the owning location confirms the error (the document really is missing), the transaction stays usable.
+	syd.expect(404, "", "PATCH", "document/lamp/never", `{}`, inTransaction, ids[5])
+	syd.expect(202, "", "POST", "document/lamp", `{"_key":"never"}`, inTransaction, ids[5])
+	syd.expect(200, "committed", "PUT", "transaction/"+ids[5], "")
 }
 
-// TestRepeatedWritesMeetTheirDurability repeats writes at an isolated location: no repeat may report the second copy.
+// TestRepeatedWritesMeetTheirDurability retries writes that require two copies at an isolated location. No retry may succeed
+// until the link is restored.
 func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd", `{"name":"c"}`)
-	syd.wants(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
-	syd.wants(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
-	fra.wants(202, "", "POST", "streams/s", "")
-	fra.wants(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
+	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"c"}`)
+	syd.expect(200, "", "POST", "collection", `{"name":"cache","isLocal":true}`)
+	syd.expect(400, "is local", "POST", "document/cache", `{}`, "Selvedge-Durability", "2")
+	fra.expect(202, "", "POST", "streams/s", "")
+	fra.expect(200, "", "PUT", "functions/f", `{"code":"export default (e, db) => db.insert('c', {})"}`)
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 	const durability, collections = "Selvedge-Durability", `{"collections":{"write":["c"]}}`
 	atCommit, atBegin, atWrite := syd.begin(collections), syd.begin(collections, durability, "2"), syd.begin(collections)
-	cutOff(t, d)
-	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
-	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
-	syd.wants(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
+	syncAndPartition(t, d)
+	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atCommit)
+	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atBegin)
+	syd.expect(202, "", "POST", "document/c", `{}`, inTransaction, atWrite, durability, "2")
 	requests := [][]string{
 		{"PUT", "transaction/" + atCommit, "", durability, "2"},
 		{"PUT", "transaction/" + atBegin, ""},
@@ -253,42 +256,43 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 	for _, r := range requests {
 		all.Go(func() {
 			for range 2 {
-				syd.timesOut(504, "waited for fra", r[0], r[1], r[2], r[3:]...)
+				syd.expectTimeout(504, "waited for fra", r[0], r[1], r[2], r[3:]...)
 			}
 		})
 	}
 	all.Wait()
-	syd.timesOut(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
+	syd.expectTimeout(504, "fra", "GET", "transaction/"+atCommit, "", durability, "2")
 	d.Links().HealAll()
 	for _, r := range requests {
 		if got := syd.exchange(r[0], r[1], r[2], r[3:]...); !strings.HasPrefix(got, "20") {
-			t.Errorf("%s %s after the cut: %.300s", r[0], r[1], got)
+			t.Errorf("%s %s after the partition healed: %.300s", r[0], r[1], got)
 		}
 	}
 }
 
-// TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats has the first write at another location, and wants three copies.
+// A no-op write at syd that requires three copies must wait until the original write, made at fra, has three copies.
 func TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd,tok", `{"name":"c"}`)
+	d, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
 	for _, other := range []string{"fra", "syd"} {
 		if err := d.Links().Cut("tok", other, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	fra.wants(202, "", "POST", "document/c", `{"_key":"k"}`)
+	fra.expect(202, "", "POST", "document/c", `{"_key":"k"}`)
 	eventually(t, "the document at syd", func() bool { return has(t, at(t, d, "syd", "shop"), "c", "k") })
-	syd.timesOut(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+	syd.expectTimeout(504, "tok", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
 	d.Links().HealAll()
-	syd.wants(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
+	syd.expect(202, "", "PUT", "document/c/k", `{}`, "Selvedge-Durability", "3")
 }
 
+// A WebSocket producer that requires two copies is acknowledged only after the second location has the message.
 func TestProducerSocketMeetsItsDurability(t *testing.T) {
 	t.Parallel()
-	d, fra, syd := strongShop(t, "fra,syd")
-	fra.wants(202, "", "POST", "streams/s", "")
-	cutOff(t, d)
+	d, fra, syd := startStrongShop(t, "fra,syd")
+	fra.expect(202, "", "POST", "streams/s", "")
+	syncAndPartition(t, d)
 	url := "ws" + strings.TrimPrefix(syd.to.URL(), "http") + "/_ws/ws/v2/producer/persistent/demo/c8global.shop/s"
 	socket, _, err := websocket.Dial(within(t), url, &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"apikey " + key}, "Selvedge-Durability": {"2"}}})
 	if err != nil {

@@ -15,10 +15,10 @@ import (
 type store struct {
 	*pebble.DB
 	writer kv.DB // takes the batches: DB itself, or a wrapper around it
-	// delegated has, on a follower, the *replicated.Delegate of each fabric that runs there, by its number.
+	// delegated maps fabric numbers to the *replicated.Delegate of each fabric that this follower runs on behalf of the leader.
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
-	purging   chan struct{}   // has an element while the files are purged; nil in a location of several machines
+	purging   chan struct{}   // a semaphore, held while the files are purged; nil in a location of several machines
 	folder    *handoffFolder  // nil in a location of several machines
 }
 
@@ -30,7 +30,7 @@ func (s *store) of(number uint32) kv.DB {
 	return s
 }
 
-// followerStore is the store of a follower: a machine that is not its location's leader (the owner). Only their raft log changes it.
+// followerStore is the store of a follower: a machine that is not its location's leader (the owner). Only the location's raft log changes it.
 type followerStore struct{ *pebble.DB }
 
 // Apply implements kv.DB.

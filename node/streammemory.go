@@ -24,7 +24,7 @@ type streamMemory struct {
 	refusal    atomic.Pointer[meshEvent] // the last fatal replication.Refuse, such as the notice that this location was evicted
 }
 
-func (m *streamMemories) of(id string) *streamMemory {
+func (m *streamMemories) forFabric(id string) *streamMemory {
 	entry, ok := m.byID.Load(id)
 	if !ok {
 		entry, _ = m.byID.LoadOrStore(id, new(streamMemory))
@@ -32,12 +32,13 @@ func (m *streamMemories) of(id string) *streamMemory {
 	return entry.(*streamMemory)
 }
 
-// nextGeneration returns the generation for a new replication runner, which is 0 until the fabric has moved.
+// nextGeneration returns the generation for a new replication runner, or 0 if the fabric has never moved. Generations
+// distinguish the successive runners on one connection.
 func (m *streamMemories) nextGeneration(id string) uint32 {
 	if entry, ok := m.byID.Load(id); !ok || entry.(*streamMemory).generation.Load() == 0 {
 		return 0
 	}
-	return m.of(id).generation.Add(1)
+	return m.forFabric(id).generation.Add(1)
 }
 
 // reserveGeneration returns the value at which another machine starts its counter when it takes the fabric. It also skips the
@@ -51,9 +52,9 @@ func (m *streamMemory) generationsExhausted() bool {
 
 // forget keeps only the generation of a dropped fabric, because its id may return on the same connections.
 func (m *streamMemories) forget(id string) {
-	generation := m.of(id).generation.Load()
+	generation := m.forFabric(id).generation.Load()
 	if m.byID.Delete(id); generation > 0 {
-		m.of(id).generation.Store(generation)
+		m.forFabric(id).generation.Store(generation)
 	}
 }
 
@@ -64,10 +65,10 @@ func (m *streamMemories) down(peer string) {
 	}
 }
 
-// record saves what replay needs of a peer's frame. Call it before the fabric gets the frame.
+// record saves the state in a peer's frame that replay needs. Call it before the fabric receives the frame.
 func (m *streamMemories) record(h *hosted, peer string, frame mesh.Frame) {
 	if strings.HasPrefix(frame.Fabric, roomsPrefix) {
-		_ = m.of(h.reg.ID).presence.Receive(peer, frame.Payload) // a malformed frame is logged when the fabric gets it
+		_ = m.forFabric(h.reg.ID).presence.Receive(peer, frame.Payload) // a malformed frame is logged when the fabric gets it
 		return
 	}
 	if frame.Class != mesh.Control {
@@ -75,7 +76,7 @@ func (m *streamMemories) record(h *hosted, peer string, frame mesh.Frame) {
 	}
 	message, _ := replication.Decode(frame.Payload)
 	if r, ok := message.(replication.Refuse); ok && r.Reason.Fatal() && r.Origin == h.registered.Load().Self {
-		m.of(h.reg.ID).refusal.Store(&meshEvent{peer: peer, payload: bytes.Clone(frame.Payload)})
+		m.forFabric(h.reg.ID).refusal.Store(&meshEvent{peer: peer, payload: bytes.Clone(frame.Payload)})
 	}
 }
 

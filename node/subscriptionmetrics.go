@@ -15,8 +15,8 @@ import (
 // maxBacklogSeries bounds the backlogs that a scrape counts in one fabric.
 const maxBacklogSeries = 1000
 
-// collectSubscriptions does not use api.Streams.Subscriptions, which also reads the MQTT sessions,
-// and the state of the mesh for each global subscription (one that all locations share).
+// collectSubscriptions sends the backlog (consumer lag) of each subscription. It avoids api.Streams.Subscriptions, which also
+// reads the MQTT sessions, and the state of the mesh for each global subscription (one that all locations share).
 func (s fabricScrape) collectSubscriptions() (err error) {
 	if !s.call.Rights.AllowsOperation("listStreams") || !s.call.Rights.AllowsOperation("listSubscriptions") {
 		return nil
@@ -37,7 +37,7 @@ func (s fabricScrape) collectSubscriptions() (err error) {
 	return err
 }
 
-// backlogScrape counts the backlogs of a fabric in one view.
+// backlogScrape counts the backlogs of a fabric in one read snapshot.
 type backlogScrape struct {
 	fabricScrape
 	view          *fabric.View

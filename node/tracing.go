@@ -31,6 +31,7 @@ func tracingKeys() []ConfigKey {
 	}
 }
 
+// validate checks the tracing settings. say records a problem if its first argument is true.
 func (c TracingConfig) validate(say sayer) {
 	say(!(c.SampleRatio >= 0 && c.SampleRatio <= 1), "tracing.sample-ratio: %v: want 0 to 1", c.SampleRatio)
 	if c.Endpoint == "" {

@@ -20,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// The client's trace and span, and a text that the test puts wherever a span must not look.
+// The client's trace and span IDs, and a marker for data that must never appear in a span.
 const (
 	clientTrace  = "0af7651916cd43dd8448eb211c80319c"
 	clientSpan   = "b7ad6b7169203331"
@@ -80,7 +80,7 @@ func (c *spanCollector) chain(id string) (labels []string) {
 	return labels
 }
 
-// await returns the id of a span with a chain of labels.
+// await waits for a span whose chain of labels, joined by ", ", equals chain, and returns its id.
 func (c *spanCollector) await(chain string) (id string) {
 	c.t.Helper()
 	eventually(c.t, chain, func() bool {
@@ -94,8 +94,9 @@ func (c *spanCollector) await(chain string) (id string) {
 	return id
 }
 
-// tracedNewcomer starts fra with the fabric shop, and tok, which forwards to fra because its copy is held back.
-func tracedNewcomer(t *testing.T, collectorURL string) (s *served, fra, tok caller) {
+// startTracedPair starts fra and tok with tracing, and creates the fabric shop at fra. tok is joining the fabric, but its
+// snapshot transfer is held back, so it forwards requests to fra.
+func startTracedPair(t *testing.T, collectorURL string) (s *served, fra, tok caller) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -115,16 +116,17 @@ func tracedNewcomer(t *testing.T, collectorURL string) (s *served, fra, tok call
 	fra, tok = caller{t, s.nodes["fra"]}, caller{t, s.nodes["tok"]}
 	check(fra.to.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
 	makeCollection(t, s.at("fra", "shop"), "gates")
-	fra.wants(200, "", "POST", "collection", `{"name":"orders","events":true}`)
+	fra.expect(200, "", "POST", "collection", `{"name":"orders","events":true}`)
 	join := node.HoldCopy(tok.to, "demo", "shop")
 	check(fra.to.SetFabricLocations(within(t), "demo", "shop", s.names, false))
 	same(t, s.at("fra", "_system"), s.at("tok", "_system"))
 	check(join(within(t)))
-	eventually(t, "the newcomer is ready", func() bool { return tok.to.Health().Ready })
+	eventually(t, "the joining location is ready", func() bool { return tok.to.Health().Ready })
 	return s, fra, tok
 }
 
-// The function fails until the location that has committed the order has left the fabric, so the trace must reach the other one by replication.
+// The function keeps failing until fra, which committed the order, has left the fabric. It then runs at tok, which can have the
+// trace context only through replication.
 func TestOneTraceFromRequestToWebhook(t *testing.T) {
 	t.Parallel()
 	spans := &spanCollector{t: t}
@@ -133,15 +135,15 @@ func TestOneTraceFromRequestToWebhook(t *testing.T) {
 	var received sync.Map
 	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { received.Store(r.Header.Get("Traceparent"), true) }))
 	t.Cleanup(webhook.Close)
-	s, fra, tok := tracedNewcomer(t, collector.URL)
+	s, fra, tok := startTracedPair(t, collector.URL)
 	code := fmt.Sprintf(`export default (event, db) => {
   if (!db.get('gates', 'open')) throw new Error(event.key)
   db.request('%s/' + event.key, {body: event.value, headers: {Authorization: event.key}})
 }`, webhook.URL)
-	fra.wants(200, "", "PUT", "functions/notify", fmt.Sprintf(`{"stream":"orders:events","attempts":100,"hosts":[%q],"code":%q}`, webhook.Listener.Addr(), code))
+	fra.expect(200, "", "PUT", "functions/notify", fmt.Sprintf(`{"stream":"orders:events","attempts":100,"hosts":[%q],"code":%q}`, webhook.Listener.Addr(), code))
 
-	tok.from("fra", 201, "", "POST", "document/orders?waitForSync=true", `{"_key":"`+confidential+`"}`, "Traceparent", "00-"+clientTrace+"-"+clientSpan+"-01")
-	tok.to.Deafen("demo", "shop", false)
+	tok.expectFrom("fra", 201, "", "POST", "document/orders?waitForSync=true", `{"_key":"`+confidential+`"}`, "Traceparent", "00-"+clientTrace+"-"+clientSpan+"-01")
+	tok.to.Deafen("demo", "shop", false) // lets tok's snapshot transfer proceed
 	const committed = "tok insertDocuments, tok forward, fra insertDocuments, fra commit, "
 	spans.await(committed + "fra process orders:events failed, fra function notify failed")
 	same(t, s.at("fra", "shop"), s.at("tok", "shop"))

@@ -7,14 +7,16 @@ import (
 	"testing"
 )
 
-// The tree that the API shows reaches every member once, over links that the locations really have, and all locations show the same.
+// In a sparse fabric (one without a full mesh), a location's writes spread along a tree, in which a member's parent is its
+// feeder. The tree that the API reports must reach every member once, use only real links, and be the same at different
+// locations.
 func TestTreeOfLocation(t *testing.T) {
 	t.Parallel()
 	const locations, path = 6, "/_fabric/_system/_api/mesh/tree"
 	d := startSparse(t, locations, t.TempDir())
 	defer func() { closeDev(t, d) }()
 	get := func(at, query string) (int, string) {
-		return asks(t, d.Node(at), "apikey "+key, http.MethodGet, path+query, "")
+		return sendRequest(t, d.Node(at), "apikey "+key, http.MethodGet, path+query, "")
 	}
 	var body string
 	eventually(t, "the same tree of all members at two locations", func() bool {
@@ -37,15 +39,15 @@ func TestTreeOfLocation(t *testing.T) {
 	}
 	reached, deepest := map[string]member{"syd": {}}, 0
 	for _, m := range tree.Result {
-		feeder, fed := reached[m.Feeder]
-		if _, twice := reached[m.Name]; twice || !fed || m.Hops != feeder.Hops+1 || m.OneWayMs <= feeder.OneWayMs {
+		feeder, feederReached := reached[m.Feeder]
+		if _, twice := reached[m.Name]; twice || !feederReached || m.Hops != feeder.Hops+1 || m.OneWayMs <= feeder.OneWayMs {
 			t.Fatalf("%s in %s", m.Name, body)
 		}
 		eventually(t, "a link from "+m.Feeder+" to "+m.Name, func() bool { return d.Links().Link(m.Feeder, m.Name).Up })
 		reached[m.Name], deepest = m, max(deepest, m.Hops)
 	}
 	if deepest < 2 {
-		t.Errorf("no location passes writes on: %s", body)
+		t.Errorf("no location relays writes: %s", body)
 	}
 	if status, text := get("fra", "?location=nowhere"); status != http.StatusNotFound || !strings.Contains(text, "not a member") {
 		t.Errorf("a location that is no member: %d %s", status, text)

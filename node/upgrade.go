@@ -20,19 +20,19 @@ func finishUpgrade(ctx context.Context, n *Node) error {
 	if upgrading, err := n.db.Upgrading(); err != nil || !upgrading || n.db.ReadOnly() != nil {
 		return err
 	}
-	if err := n.guard.held(ctx); err != nil { // waits until the start allows writes
+	if err := n.guard.held(ctx); err != nil { // waits until the startup checks allow writes
 		return err
 	}
 	for _, h := range n.all() {
 		title, tenant := h.titled()
 		moves, err := h.fabric.MoveCollections(ctx, collidesWithSystemName)
 		if fabric.CodeOf(err) == fabric.ReadOnly && n.guard.trust() == "" {
-			// The copy here is being replaced or removed, so another member has to rename them.
-			n.log.Warn("collections with names of the system stay until another location of the fabric is upgraded", "fabric", h.reg.ID, "error", err)
+			// The clock is not the cause, so the local copy is being replaced or removed. Another member has to rename the collections.
+			n.log.Warn("collections with reserved names are not renamed until another location of the fabric is upgraded", "fabric", h.reg.ID, "error", err)
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("moving collections with names of the system in fabric %s: %w", h.reg.ID, err)
+			return fmt.Errorf("moving collections with reserved names in fabric %s: %w", h.reg.ID, err)
 		}
 		for _, m := range moves {
 			n.log.Warn("a collection was moved, because the system uses its name", "fabric", h.reg.ID, "from", m.From, "to", m.To)

@@ -41,10 +41,10 @@ func requestCount(class operation.Class) func(now, before *api.UsageCounters) fl
 type usage struct {
 	node     *Node
 	mu       sync.Mutex
-	previous map[string]api.UsageCounters // by tenant, the counters at the last call of take; guarded by mu
+	previous map[string]api.UsageCounters // by tenant, the counters at the last sample; guarded by mu
 }
 
-func usageFigures() (list []figures.Figure) {
+func usageMetrics() (list []figures.Figure) {
 	for i := range tenantMetrics {
 		list = append(list, tenantMetrics[i].Figure)
 	}
@@ -57,7 +57,7 @@ func usageKey(tenant string) []byte { return []byte(usagePrefix + tenant + "\x00
 func (u *usage) take() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	now, old, list := u.node.env.Clock.WallMs(), u.previous, usageFigures()
+	now, old, list := u.node.env.Clock.WallMs(), u.previous, usageMetrics()
 	u.previous = map[string]api.UsageCounters{}
 	service := u.node.web.service
 	tenants, _ := service.Accounting()
@@ -78,7 +78,7 @@ func (u *usage) take() {
 			values[i] = tenantMetrics[i].compute(&counters, &before)
 		}
 		if err := figures.Append(u.node.db, usageKey(name), list, now, values); err != nil {
-			u.node.log.Debug("the usage of a tenant is not kept", "tenant", name, "error", err)
+			u.node.log.Debug("the usage of a tenant was not stored", "tenant", name, "error", err)
 		}
 	})
 }
@@ -92,7 +92,7 @@ func (u *usage) forget(n *Node, tenant string) {
 	tenants.Drop(tenant)
 	delete(u.previous, tenant)
 	if err := figures.Remove(n.db, usageKey(tenant)); err != nil {
-		n.log.Warn("the usage of a removed tenant stays", "tenant", tenant, "error", err)
+		n.log.Warn("the usage of a removed tenant was not deleted", "tenant", tenant, "error", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func (u *usage) read(tenant, span string) (api.History, error) {
 		if s.Name != span {
 			continue
 		}
-		recorder, err := figures.Open(u.node.db, usageKey(tenant), usageFigures())
+		recorder, err := figures.Open(u.node.db, usageKey(tenant), usageMetrics())
 		if err != nil {
 			return api.History{}, err
 		}
@@ -134,5 +134,5 @@ func (u *usage) read(tenant, span string) (api.History, error) {
 		}
 		return out, nil
 	}
-	return api.History{}, api.Fail(api.BadParameter, "span: one of hour, day and month is wanted, not %q", span)
+	return api.History{}, api.Fail(api.BadParameter, "span: want hour, day or month, not %q", span)
 }

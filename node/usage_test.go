@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// ask sends a request of the planet's root and gives the status.
-func ask(t *testing.T, n *node.Node, method, path, body string) int {
+// sendAsRoot sends a request to the _system fabric with the root key, and returns the status.
+func sendAsRoot(t *testing.T, n *node.Node, method, path, body string) int {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, n.URL()+"/_fabric/_system/_api"+path, strings.NewReader(body))
 	if err != nil {
@@ -24,7 +24,8 @@ func ask(t *testing.T, n *node.Node, method, path, body string) int {
 	return reply.StatusCode
 }
 
-func usedBy(t *testing.T, n *node.Node, tenant string) map[string]float64 {
+// usageTotals sums each usage metric of a tenant over the last day.
+func usageTotals(t *testing.T, n *node.Node, tenant string) map[string]float64 {
 	t.Helper()
 	h, err := n.History(tenant, "day")
 	if err != nil {
@@ -39,7 +40,7 @@ func usedBy(t *testing.T, n *node.Node, tenant string) map[string]float64 {
 	return out
 }
 
-// A tenant does not see, and does not pay for, what one of its name used that was removed.
+// A new tenant does not inherit the usage of a deleted tenant with the same name, and so is not billed for it.
 func TestUsageGoesWithItsTenant(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra", t.TempDir())
@@ -47,19 +48,19 @@ func TestUsageGoesWithItsTenant(t *testing.T) {
 	n := d.Node("fra")
 	for _, want := range []float64{1, 1} {
 		n.Measure(func() {
-			if code, got := said(t, d, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootOf); code != 201 {
+			if code, got := requestJSON(t, d, "fra", "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`, rootAuth); code != 201 {
 				t.Fatalf("%d %v", code, got)
 			}
-			said(t, d, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, d, "fra", "acme", "hay"))
+			requestJSON(t, d, "fra", "GET", "/_fabric/_system/_api/collection", "", "bearer "+login(t, d, "fra", "acme", "hay"))
 		})
-		if got := usedBy(t, n, "acme"); got["calls"]+got["reads"] != want {
+		if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != want {
 			t.Errorf("used: %v, want %v requests", got, want)
 		}
-		if code, got := said(t, d, "fra", "DELETE", "/_api/tenant/acme", "", rootOf); code != 200 {
+		if code, got := requestJSON(t, d, "fra", "DELETE", "/_api/tenant/acme", "", rootAuth); code != 200 {
 			t.Fatalf("%d %v", code, got)
 		}
-		if got := usedBy(t, n, "acme"); got["calls"]+got["reads"] != 0 {
-			t.Errorf("of a removed tenant there is %v", got)
+		if got := usageTotals(t, n, "acme"); got["calls"]+got["reads"] != 0 {
+			t.Errorf("a deleted tenant still has usage %v", got)
 		}
 	}
 }
@@ -73,13 +74,13 @@ func TestUsageOutlivesARestart(t *testing.T) {
 		at(t, d, "fra", "_system")
 		n.Measure(func() {
 			for range 3 {
-				if status := ask(t, n, http.MethodGet, "/collection", ""); status != http.StatusOK {
+				if status := sendAsRoot(t, n, http.MethodGet, "/collection", ""); status != http.StatusOK {
 					t.Errorf("status %d", status)
 				}
 			}
 		})
-		n.Measure(func() {}) // in which nothing is used
-		if got, want := usedBy(t, n, "demo"), float64(3*(start+1)); got["calls"]+got["reads"] != want || got["bytesOut"] < 10*want || got["writes"] != 0 {
+		n.Measure(func() {}) // an interval without usage
+		if got, want := usageTotals(t, n, "demo"), float64(3*(start+1)); got["calls"]+got["reads"] != want || got["bytesOut"] < 10*want || got["writes"] != 0 {
 			t.Errorf("after start %d: %v, want %v requests", start, got, want)
 		}
 		closeDev(t, d)

@@ -24,7 +24,7 @@ func matviewConfig(h *hosted) matview.Config {
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
 		CheckGrowth: n.web.growthCheck(h.reg.Tenant),
 		Turn: func(ctx context.Context) (rows.Turn, func(time.Duration)) {
-			return api.UpkeepTurn(ctx, n.web.service, h.reg.Tenant)
+			return api.BeginBackgroundWork(ctx, n.web.service, h.reg.Tenant)
 		}}
 }
 

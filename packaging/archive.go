@@ -113,12 +113,12 @@ func create(file string, write func(io.Writer) error) error {
 
 const checksumsFile = "SHA256SUMS"
 
-// listResults lists what is in the folder for results, in order.
+// listResults lists the release artifacts in the output folder, sorted by name.
 func listResults(out string) ([]string, error) {
 	return filepath.Glob(filepath.Join(out, "selvedge?[0-9]*"))
 }
 
-// clean makes the folder for results and removes earlier ones.
+// clean creates the output folder and removes earlier artifacts from it.
 func clean(out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err

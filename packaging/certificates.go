@@ -6,7 +6,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// certificatesFile is the first place where Go looks for the roots of TLS on Linux.
+// certificatesFile is the first path where Go looks for TLS root certificates on Linux.
 const certificatesFile = "etc/ssl/certs/ca-certificates.crt"
 
 // certificatesNotice goes with the licences in the image.

@@ -10,12 +10,12 @@ import (
 	"testing"
 )
 
-const crash = "SELVEDGE_PACKAGING_CRASH"
+const crashEnvVar = "SELVEDGE_PACKAGING_CRASH"
 
-// TestCrashRestarts ends a program with a panic, in the environment of the unit. Without it Go ends with 2 then, which the
-// unit takes for a wrong configuration and does not restart.
+// TestCrashRestarts panics in a child process that has the environment of the systemd unit. Without that environment a panic
+// exits with status 2, which the unit treats as a configuration error and does not restart.
 func TestCrashRestarts(t *testing.T) {
-	if os.Getenv(crash) != "" {
+	if os.Getenv(crashEnvVar) != "" {
 		if err := syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestCrashRestarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := exec.Command(os.Args[0], "-test.run=^TestCrashRestarts$")
-	c.Env = []string{crash + "=1"}
+	c.Env = []string{crashEnvVar + "=1"}
 	for _, m := range regexp.MustCompile(`(?m)^Environment=(.*)$`).FindAllStringSubmatch(string(text), -1) {
 		c.Env = append(c.Env, m[1])
 	}

@@ -88,8 +88,8 @@ func digest(content []byte) string {
 
 func blobName(content []byte) string { return "blobs/sha256/" + digest(content)[len("sha256:"):] }
 
-// writeImage makes an archive that is an OCI layout and has the list of the older Docker format as well, so that every
-// program that loads images reads it.
+// writeImage writes a container image as an OCI layout. It includes the manifest of the older Docker format too, so that every
+// container tool can load it.
 func writeImage(file string, t target, r release, tree string) error {
 	layer, err := imageFiles(r, tree)
 	if err != nil {
@@ -122,7 +122,8 @@ func writeImage(file string, t target, r release, tree string) error {
 	})
 }
 
-// imageFiles is the only layer: the program, its licences, its configuration, the roots of TLS and the folders that it writes to.
+// imageFiles returns the image's only layer as a tar archive: the program, its licences, its configuration, the TLS root
+// certificates and its writable folders.
 func imageFiles(r release, tree string) ([]byte, error) {
 	var out bytes.Buffer
 	files := tar.NewWriter(&out)

@@ -9,7 +9,7 @@ import (
 	"github.com/knadh/koanf/parsers/yaml"
 )
 
-// manifest is what the test reads of an object of Kubernetes.
+// manifest has the fields of a Kubernetes object that the test reads.
 type manifest struct {
 	Kind     string
 	Metadata struct{ Name string }
@@ -39,7 +39,7 @@ type manifest struct {
 	}
 }
 
-// TestKubernetes follows the references between the objects of each manifest.
+// TestKubernetes checks that the references between the objects of each manifest resolve.
 func TestKubernetes(t *testing.T) {
 	t.Parallel()
 	for file, services := range map[string]int{"kubernetes.yaml": 2, "kubernetes-machines.yaml": 3} {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestVersions compares the versions of packages of consecutive commits.
+// TestVersions checks the package versions of tagged and untagged commits, and the handling of SOURCE_DATE_EPOCH.
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	const commit, at = "601b33ac8188cae4a7ea944ef71243d2efdd36ac", "1795475614"
@@ -32,7 +32,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// TestReproducible packs one tree of files twice, the second time with other times and another umask's modes.
+// TestReproducible checks that packing the same files with different modification times and umasks yields identical archives.
 func TestReproducible(t *testing.T) {
 	t.Parallel()
 	r := release{version: "0.2.0", commit: "601b33a", time: time.Unix(1795475614, 0).UTC()}
@@ -87,7 +87,7 @@ func readAll(t *testing.T, folder string) map[string][]byte {
 	return out
 }
 
-// TestImageAsDockerfile compares what the image runs with the Dockerfile.
+// TestImageAsDockerfile checks that the configuration of the generated image matches the Dockerfile.
 func TestImageAsDockerfile(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("image", "Dockerfile"))

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// programs makes a folder of programs that do nothing but a line of shell.
-func programs(t *testing.T, line string, names ...string) string {
+// stubCommands returns a folder with an executable for each name, which runs the given line of shell.
+func stubCommands(t *testing.T, line string, names ...string) string {
 	t.Helper()
 	bin := t.TempDir()
 	for _, name := range names {
@@ -20,8 +20,8 @@ func programs(t *testing.T, line string, names ...string) string {
 	return bin
 }
 
-// TestPurgeOfVolume removes all of the package where the folder of the data is a mounted volume, which rm cannot remove. The script
-// finds only programs of the test, and has other paths.
+// TestPurgeOfVolume checks that purging the package completes even if the data folder is a mount point, which rm cannot remove.
+// The script runs with temporary paths, and with only stubs on its PATH.
 func TestPurgeOfVolume(t *testing.T) {
 	t.Parallel()
 	script, err := os.ReadFile("linux/postremove.sh")
@@ -29,14 +29,14 @@ func TestPurgeOfVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := exec.Command("/bin/sh", "-c", strings.NewReplacer("/var/lib/", t.TempDir()+"/", "/etc/", t.TempDir()+"/").Replace(string(script)), "postrm", "purge")
-	c.Env = []string{"PATH=" + programs(t, "exit 1", "rm") + ":" + programs(t, "echo ${0##*/}", "getent", "userdel", "groupdel", "systemctl", "deb-systemd-helper")}
+	c.Env = []string{"PATH=" + stubCommands(t, "exit 1", "rm") + ":" + stubCommands(t, "echo ${0##*/}", "getent", "userdel", "groupdel", "systemctl", "deb-systemd-helper")}
 	if out, err := c.CombinedOutput(); err != nil || !strings.Contains(string(out), "userdel") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// TestSettingsBeforeInstallation runs the script of the package on a folder of its own, with programs that do nothing in place
-// of those that change the machine, after an administrator wrote settings as the page about installing says.
+// TestSettingsBeforeInstallation checks that postinstall.sh keeps the settings that an administrator wrote beforehand, as the
+// installation docs describe. It uses a temporary folder, and stubs for the commands that would change the machine.
 func TestSettingsBeforeInstallation(t *testing.T) {
 	t.Parallel()
 	script, err := os.ReadFile("linux/postinstall.sh")
@@ -44,8 +44,8 @@ func TestSettingsBeforeInstallation(t *testing.T) {
 		t.Fatal(err)
 	}
 	secrets := filepath.Join(t.TempDir(), "selvedge.env")
-	bin := programs(t, "", "getent", "groupadd", "useradd", "install", "systemctl", "deb-systemd-helper", "deb-systemd-invoke")
-	const settings = "SELVEDGE_MESH_JOIN=fra.example.org:8500" // without an end of the line, as some editors leave it
+	bin := stubCommands(t, "", "getent", "groupadd", "useradd", "install", "systemctl", "deb-systemd-helper", "deb-systemd-invoke")
+	const settings = "SELVEDGE_MESH_JOIN=fra.example.org:8500" // no trailing newline, as some editors save it
 	if err := writeFile(secrets, settings); err != nil {
 		t.Fatal(err)
 	}

@@ -17,33 +17,33 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
-// TestBeatsCountrySize compares plans with the way in which people choose locations by hand: the largest city of each of the
-// largest countries. What both serve is counted here from the formula in docs/operate/placement.md alone.
+// TestBeatsCountrySize checks that plans beat a common manual choice of locations: the largest city of each of the largest
+// countries. The coverage of both is computed independently, from the formula in docs/operate/placement.md.
 func TestBeatsCountrySize(t *testing.T) {
 	t.Parallel()
-	worlds := map[string][]Users{"people of large cities": nil}
+	datasets := map[string][]Users{"people of large cities": nil}
 	for _, c := range cities.Load().Largest(100_000) {
-		worlds["people of large cities"] = append(worlds["people of large cities"], Users{c.Name, c.Country, c.Latitude, c.Longitude, c.People})
+		datasets["people of large cities"] = append(datasets["people of large cities"], Users{c.Name, c.Country, c.Latitude, c.Longitude, c.People})
 	}
 	if folder, found := datatest.Find(t); found {
-		worlds["flights by city"] = flights(t, filepath.Join(folder, "openflights"))
+		datasets["flights by city"] = usersFromFlights(t, filepath.Join(folder, "openflights"))
 	}
-	for name, users := range worlds {
+	for name, users := range datasets {
 		for _, budget := range []int{5, 30} {
 			r := Request{Users: users, Within: 20 * time.Millisecond, Budget: budget}
 			for _, u := range users {
 				r.Cities = append(r.Cities, Place{City: u.City, Country: u.Country, Latitude: u.Latitude, Longitude: u.Longitude})
 			}
 			p := mustMake(t, r)
-			var chosen, usual []Users
+			var chosen, baseline []Users
 			for _, l := range p.Locations {
 				chosen = append(chosen, Users{Latitude: l.Latitude, Longitude: l.Longitude})
 			}
-			usual = byCountry(users, budget)
-			plan, hand := within20(users, chosen), within20(users, usual)
-			t.Logf("%s, %d locations: %.1f %% within 20 ms, by country size %.1f %%", name, budget, plan*100, hand*100)
-			if plan <= hand || math.Abs(plan-p.Near/p.Users) > 1e-9 || len(chosen) > budget {
-				t.Errorf("%s, %d locations: %v are within 20 ms, the plan says %v; by country size %v", name, budget, plan, p.Near/p.Users, hand)
+			baseline = byCountry(users, budget)
+			planShare, baselineShare := shareWithin20ms(users, chosen), shareWithin20ms(users, baseline)
+			t.Logf("%s, %d locations: %.1f %% within 20 ms, by country size %.1f %%", name, budget, planShare*100, baselineShare*100)
+			if planShare <= baselineShare || math.Abs(planShare-p.UsersWithin/p.Users) > 1e-9 || len(chosen) > budget {
+				t.Errorf("%s, %d locations: %v are within 20 ms, the plan says %v; by country size %v", name, budget, planShare, p.UsersWithin/p.Users, baselineShare)
 			}
 		}
 	}
@@ -65,8 +65,8 @@ func byCountry(users []Users, budget int) (out []Users) {
 	return out
 }
 
-// within20 is the share of users with a location at most 1,200 km away, by the spherical law of cosines.
-func within20(users, locations []Users) float64 {
+// shareWithin20ms returns the share of users with a location at most 1,200 km (a 20 ms round trip) away, by the spherical law of cosines.
+func shareWithin20ms(users, locations []Users) float64 {
 	const rad = math.Pi / 180
 	near, all := 0.0, 0.0
 	for _, u := range users {
@@ -81,15 +81,15 @@ func within20(users, locations []Users) float64 {
 	return near / all
 }
 
-// flights counts the routes of OpenFlights at each airport.
-func flights(t *testing.T, folder string) (out []Users) {
+// usersFromFlights returns the OpenFlights airports, with the number of routes at each as its user count.
+func usersFromFlights(t *testing.T, folder string) (out []Users) {
 	t.Helper()
 	read := func(file string) [][]string {
 		text, err := os.ReadFile(filepath.Join(folder, file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The files escape quotes with a backslash, which encoding/csv does not know.
+		// The files escape quotes with a backslash, which encoding/csv does not support.
 		r := csv.NewReader(strings.NewReader(strings.NewReplacer(`\\`, `\`, `\"`, `""`).Replace(string(text))))
 		r.LazyQuotes = true
 		rows, err := r.ReadAll()

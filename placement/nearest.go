@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cover"
 )
 
-// nearestIndex tracks the two nearest chosen cities for each point of users.
+// nearestIndex tracks the two nearest chosen cities for each point, the position of a group of users.
 type nearestIndex struct {
 	*world
 	chosen                        []int   // indexes of cities
@@ -60,11 +60,11 @@ const maxRounds = 3
 
 // moveCloser moves locations nearer to their users and keeps every served user within the latency limit.
 // Package cover ignores distance among cities that serve the same users.
-func (n *nearestIndex) moveCloser(choice *cover.Choice, step func(int, float64) error) error {
+func (n *nearestIndex) moveCloser(choice *cover.Choice, progress func(int, float64) error) error {
 	for range maxRounds {
 		moved := false
 		for at := len(choice.Keep); at < len(choice.Chosen); at++ {
-			if err := step(len(choice.Chosen), choice.Weight); err != nil {
+			if err := progress(len(choice.Chosen), choice.Weight); err != nil {
 				return err
 			}
 			if city := n.betterCity(choice, at); city >= 0 {
@@ -85,7 +85,7 @@ func (n *nearestIndex) moveCloser(choice *cover.Choice, step func(int, float64) 
 // depend on the location at an index of chosen. It returns -1 if that location is already
 // the best.
 func (n *nearestIndex) betterCity(choice *cover.Choice, at int) int {
-	sole := choice.Sole(choice.Chosen[at])
+	sole := choice.UniquePoints(choice.Chosen[at])
 	others := make([]float64, len(n.points)) // distance to the nearest other location
 	currentSum := 0.0
 	for point := range n.points {

@@ -45,13 +45,13 @@ type Request struct {
 // Location is a city that the plan has chosen.
 type Location struct {
 	Place
-	Kept  bool
-	Near  float64 // users within the limit to whom no other location is nearer
-	Alone float64 // users within the limit of only this location
+	Kept          bool
+	UsersWithin   float64 // users within the limit to whom no other location is nearer
+	UsersOnlyHere float64 // users within the limit of only this location
 }
 
-// Far is a group of users beyond the limit.
-type Far struct {
+// UnservedUsers is a group of users beyond the limit.
+type UnservedUsers struct {
 	Users
 	Nearest   string // the city of the nearest location
 	RoundTrip time.Duration
@@ -59,26 +59,26 @@ type Far struct {
 
 // Plan is the answer to a request.
 type Plan struct {
-	Users     float64 // all users
-	Near      float64 // users within the limit
-	Locations []Location
-	Typical   time.Duration // the median round trip
-	Slow      time.Duration // the 99th percentile
-	Far       []Far         // the slowest first
-	Next      *Place        // the best city for one more location; nil if none would help
-	Gain      float64       // the users that Next would add
+	Users           float64 // all users
+	UsersWithin     float64 // users within the limit
+	Locations       []Location
+	MedianRoundTrip time.Duration   // the median round trip
+	P99RoundTrip    time.Duration   // the 99th percentile
+	Unserved        []UnservedUsers // the slowest first
+	Next            *Place          // the best city for one more location; nil if none would help
+	Gain            float64         // the users that Next would add
 }
 
-// Step receives progress. An error cancels the planning.
-type Step func(locations int, servedFraction float64) error
+// ProgressFunc receives progress. An error cancels the planning.
+type ProgressFunc func(locations int, servedFraction float64) error
 
 // Make computes a plan.
-func Make(r Request, step Step) (*Plan, error) {
+func Make(r Request, progress ProgressFunc) (*Plan, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	w := newWorld(r)
-	report := func(chosen int, weight float64) error { return step(chosen, weight/w.total) }
+	report := func(chosen int, weight float64) error { return progress(chosen, weight/w.total) }
 	sets, err := w.usersWithin(mesh.Reach(r.Within), report)
 	if err != nil {
 		return nil, err
@@ -120,21 +120,21 @@ func (r Request) check() error {
 			return nil
 		}
 	}
-	return invalid("there are no users at any place that is known")
+	return invalid("no users are at a known place")
 }
 
 // plan converts a choice to a Plan.
 func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearestIndex) *Plan {
-	p := &Plan{Users: w.total, Near: choice.Weight}
+	p := &Plan{Users: w.total, UsersWithin: choice.Weight}
 	for at, city := range choice.Chosen {
 		l := Location{Place: r.Cities[city], Kept: at < len(r.Keep)}
-		sole := choice.Sole(city)
+		sole := choice.UniquePoints(city)
 		for point, weight := range w.weights {
 			if sole.Has(point) {
-				l.Alone += weight
+				l.UsersOnlyHere += weight
 			}
 			if nearestCities.first[point] == int32(at) && choice.Sets[city].Has(point) {
-				l.Near += weight
+				l.UsersWithin += weight
 			}
 		}
 		p.Locations = append(p.Locations, l)
@@ -148,13 +148,13 @@ func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearestInde
 		t := mesh.RoundTrip(u.place(), r.Cities[city])
 		trips = append(trips, trip{t, u.Count})
 		if !choice.Sets[city].Has(point) {
-			p.Far = append(p.Far, Far{Users: u, Nearest: r.Cities[city].City, RoundTrip: t})
+			p.Unserved = append(p.Unserved, UnservedUsers{Users: u, Nearest: r.Cities[city].City, RoundTrip: t})
 		}
 	}
-	slices.SortStableFunc(p.Far, func(a, b Far) int { return cmp.Compare(b.RoundTrip, a.RoundTrip) })
+	slices.SortStableFunc(p.Unserved, func(a, b UnservedUsers) int { return cmp.Compare(b.RoundTrip, a.RoundTrip) })
 	slices.SortFunc(trips, func(a, b trip) int { return cmp.Compare(a.time, b.time) })
-	p.Typical, p.Slow = quantile(trips, w.total/2), quantile(trips, w.total*0.99)
-	if city, gain := choice.Next(); city >= 0 {
+	p.MedianRoundTrip, p.P99RoundTrip = quantile(trips, w.total/2), quantile(trips, w.total*0.99)
+	if city, gain := choice.BestAddition(); city >= 0 {
 		p.Next, p.Gain = &r.Cities[w.nearestEquivalent(choice, city)], gain
 	}
 	return p

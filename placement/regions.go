@@ -10,12 +10,12 @@ import (
 
 // Region is a proposal to keep the data of one jurisdiction's users at the planned locations within it.
 type Region struct {
-	Name      string  // "eu", or the code of a country in lower case
-	Locations []Place // may be empty
-	Users     float64
-	Near      float64 // those within the limit of one of Locations
-	// Add is a further candidate for a region with fewer than two locations, which would not survive the loss of one. It may be nil.
-	Add *Place
+	Name        string  // "eu", or the code of a country in lower case
+	Locations   []Place // may be empty
+	Users       float64
+	UsersWithin float64 // those within the limit of one of Locations
+	// SuggestedCity is a further candidate for a region with fewer than two locations, which would not survive the loss of one. It may be nil.
+	SuggestedCity *Place
 }
 
 // europeanEconomicArea lists the countries between which personal data may move freely.
@@ -51,7 +51,7 @@ func ProposeRegions(r Request, p *Plan) []Region {
 		for _, u := range own {
 			region.Users += u.Count
 			if slices.ContainsFunc(region.Locations, func(l Place) bool { return mesh.RoundTrip(u.place(), l) <= r.Within }) {
-				region.Near += u.Count
+				region.UsersWithin += u.Count
 			} else {
 				far = append(far, u)
 			}
@@ -61,7 +61,7 @@ func ProposeRegions(r Request, p *Plan) []Region {
 		}
 		if len(region.Locations) < 2 {
 			largest := slices.MaxFunc(own, func(a, b Users) int { return cmp.Compare(a.Count, b.Count) })
-			region.Add = region.nearestCandidate(r.Cities, largest.place())
+			region.SuggestedCity = region.nearestCandidate(r.Cities, largest.place())
 		}
 		regions = append(regions, region)
 	}

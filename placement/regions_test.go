@@ -13,7 +13,7 @@ func TestRegionsFollowBorders(t *testing.T) {
 	r := Request{Within: 20 * time.Millisecond, Cities: []Place{german, suburb, swiss, french},
 		Users: []Users{{Country: "DE", Count: 5}, {Country: "NO", Longitude: 2, Count: 3}, {Country: "CH", Longitude: 1, Count: 2}, {Count: 9}}}
 	got := ProposeRegions(r, &Plan{Locations: []Location{{Place: german}}})
-	want := []Region{{Name: "eu", Locations: []Place{german}, Users: 8, Near: 8, Add: &french}, {Name: "ch", Users: 2, Add: &swiss}}
+	want := []Region{{Name: "eu", Locations: []Place{german}, Users: 8, UsersWithin: 8, SuggestedCity: &french}, {Name: "ch", Users: 2, SuggestedCity: &swiss}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -47,7 +47,7 @@ func newWorld(r Request) *world {
 }
 
 // usersWithin returns, for each city, the users within a distance in kilometres.
-func (w *world) usersWithin(km float64, step func(int, float64) error) ([]cover.Set, error) {
+func (w *world) usersWithin(km float64, progress func(int, float64) error) ([]cover.Set, error) {
 	limit := 4.0 // the squared diameter
 	if angle := km / mesh.EarthRadiusKM; angle < math.Pi {
 		chord := 2 * math.Sin(angle/2)
@@ -56,7 +56,7 @@ func (w *world) usersWithin(km float64, step func(int, float64) error) ([]cover.
 	sets := make([]cover.Set, len(w.cities))
 	for i := range w.cities {
 		if i%256 == 0 {
-			if err := step(0, 0); err != nil {
+			if err := progress(0, 0); err != nil {
 				return nil, err
 			}
 		}

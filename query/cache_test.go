@@ -14,7 +14,8 @@ type fixedCount struct {
 
 func (f fixedCount) Count(*rows.Collection) (int64, error) { return f.documents, nil }
 
-// A plan of empty collections joins them by nested loops, which takes seconds for a few thousand documents.
+// A cached plan must be invalidated when its collections grow. A plan for empty collections joins by nested loops, which takes
+// seconds for a few thousand documents.
 func TestPlanOfAnEmptyCollectionEndsWhenItGrows(t *testing.T) {
 	t.Parallel()
 	p := &prepared{collections: []*rows.Collection{{Name: "c"}}, counts: []int64{0}}
@@ -25,7 +26,8 @@ func TestPlanOfAnEmptyCollectionEndsWhenItGrows(t *testing.T) {
 	}
 }
 
-// A TTL index hides expired documents while it is still being built, and is not among the indexes then.
+// A TTL index hides expired documents while it is still being built, before it is listed among the indexes. So a change of
+// Expires alone must invalidate a cached plan.
 func TestPlanEndsWhenDocumentsBeginToExpire(t *testing.T) {
 	t.Parallel()
 	if same(&rows.Collection{Number: 1}, &rows.Collection{Number: 1, Expires: true}) {

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// newGeoBed has 100 documents at one position in the collection places.
+// newGeoBed returns a test fixture whose collection places has 100 documents at one position, each with padding extra bytes.
 func newGeoBed(t *testing.T, padding int) *bed {
 	t.Helper()
 	b := newBed(t, query.Limits{})
@@ -39,10 +39,10 @@ func (s wrappingStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 	return s.wrap(in), err
 }
 
-// partialSnapshot claims to hide documents in every collection.
+// partialSnapshot reports that some documents of every collection are hidden from the caller, as under row-level permissions.
 type partialSnapshot struct{ rows.Snapshot }
 
-func (partialSnapshot) All(*rows.Collection) bool                      { return false }
+func (partialSnapshot) SeesAll(*rows.Collection) bool                  { return false }
 func (partialSnapshot) Shape() string                                  { return "partial" }
 func (partialSnapshot) Parameters() value.Value                        { return value.Object() }
 func (partialSnapshot) Conditions(*rows.Collection) [][]predicate.Part { return nil }
@@ -95,7 +95,8 @@ func (s countingSnapshot) Get(c *rows.Collection, key string) (rows.Row, bool, e
 	return s.Snapshot.Get(c, key)
 }
 
-// A document that is read only once was in memory while all its ties were measured.
+// NEAR must bound the memory that it uses for documents at equal distances. It reads a document once if it retains it and twice
+// otherwise, so the read count shows how many were retained.
 func TestNearestRetainsFewTiedDocuments(t *testing.T) {
 	t.Parallel()
 	for _, padding := range []int{0, 30_000} {

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// scanned runs a query to its end and gives the number of documents that it read by scanning.
-func (b *bed) scanned(r query.Request) int64 {
+// countScanned runs a query to completion, and returns the number of documents that it read in full scans.
+func (b *bed) countScanned(r query.Request) int64 {
 	b.Helper()
 	x := b.start(r)
 	if _, _, more, err := x.Next(b.Context(), nil, 1_000_000); err != nil || more {
@@ -23,7 +23,7 @@ func TestUpsertDoesNotScanWhatItInserts(t *testing.T) {
 		for _, before := range []int{0, 1} {
 			b := newBed(t, query.Limits{}).fill(before, 1)
 			text := fmt.Sprintf(`FOR i IN 1..200 UPSERT %s INSERT %[1]s UPDATE {seen: true} IN c`, search)
-			if n := b.scanned(b.request(text)); n > 0 {
+			if n := b.countScanned(b.request(text)); n > 0 {
 				t.Errorf("%s over %d documents scanned %d", text, before, n)
 			}
 		}
@@ -36,7 +36,7 @@ func TestCachedPlanOfAnEmptyCollectionUsesIndexes(t *testing.T) {
 		b := newBed(t, query.Limits{})
 		r := b.request(`FOR i IN 1..1 FOR d IN c FILTER ` + filter + ` RETURN d.n`)
 		b.want(r, `[]`)
-		if n := b.fill(200, 1).scanned(r); n > 0 {
+		if n := b.fill(200, 1).countScanned(r); n > 0 {
 			t.Errorf("%s scanned %d documents", r.Text, n)
 		}
 	}

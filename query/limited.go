@@ -11,13 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limited is a snapshot that shows a caller only some documents. Queries add its conditions
-// as filters so that they can use indexes, but the snapshot enforces them regardless.
+// Limited is a snapshot with row-level security: it shows a caller only some documents. Queries add its conditions as filters
+// so that they can use indexes, but the snapshot enforces them regardless.
 type Limited interface {
 	rows.Snapshot
-	// All reports whether a collection is fully visible. Plans over partly visible collections omit
+	// SeesAll reports whether a collection is fully visible. Plans over partly visible collections omit
 	// estimates, which would reveal hidden documents.
-	All(c *rows.Collection) bool
+	SeesAll(c *rows.Collection) bool
 	// Shape returns a key that is equal for callers that can share plans.
 	Shape() string
 	// Parameters returns the bind values of the conditions, under names that no query can use.
@@ -47,7 +47,7 @@ type rowFilterInjector struct {
 // limit rewrites a checked query for a restricted caller. A profiled query runs on one goroutine, because the degree of
 // parallelism would reveal the collection's size.
 func limit(q *check.Checked, snapshot Limited, cfg *plan.Config, profile bool) *ast.Query {
-	if slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(c *rows.Collection) bool { return !snapshot.All(c) }) {
+	if slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(c *rows.Collection) bool { return !snapshot.SeesAll(c) }) {
 		cfg.Untold, cfg.ParallelFrom, cfg.Parallel = true, 1, cfg.Parallel && !profile // Untold omits the estimates
 	}
 	l := &rowFilterInjector{snapshot: snapshot, nextVariableID: q.Variables}
@@ -56,15 +56,15 @@ func limit(q *check.Checked, snapshot Limited, cfg *plan.Config, profile bool) *
 		if !ok {
 			return e
 		}
-		if body := l.block(s.Body); body != s.Body {
+		if body := l.injectFilters(s.Body); body != s.Body {
 			return &ast.Subquery{Pos: s.Pos, Body: body}
 		}
 		return e
 	})
-	return &ast.Query{Text: q.Query.Text, With: q.Query.With, Body: l.block(body)}
+	return &ast.Query{Text: q.Query.Text, With: q.Query.With, Body: l.injectFilters(body)}
 }
 
-func (l *rowFilterInjector) block(b *ast.Block) *ast.Block {
+func (l *rowFilterInjector) injectFilters(b *ast.Block) *ast.Block {
 	out := &ast.Block{Pos: b.Pos}
 	for _, o := range b.Ops {
 		out.Ops = append(out.Ops, o)
@@ -91,7 +91,7 @@ func (l *rowFilterInjector) condition(loop *ast.For, name string) (out ast.Expr)
 	for _, list := range l.snapshot.Conditions(c) {
 		var conjunction ast.Expr
 		for _, part := range list {
-			conjunction = join(loop.Pos, ast.OpAnd, conjunction, l.part(loop, part))
+			conjunction = join(loop.Pos, ast.OpAnd, conjunction, l.instantiate(loop, part))
 		}
 		out = join(loop.Pos, ast.OpOr, out, conjunction)
 	}
@@ -105,8 +105,8 @@ func join(pos ast.Pos, op ast.Op, l, r ast.Expr) ast.Expr {
 	return &ast.Binary{Pos: pos, Op: op, L: l, R: r}
 }
 
-// part instantiates a condition for the variable of a loop.
-func (l *rowFilterInjector) part(loop *ast.For, part predicate.Part) ast.Expr {
+// instantiate instantiates a condition for the variable of a loop.
+func (l *rowFilterInjector) instantiate(loop *ast.For, part predicate.Part) ast.Expr {
 	return ast.Rewrite(part.Expr, func(e ast.Expr) ast.Expr {
 		switch e := e.(type) {
 		case *ast.Ref:
@@ -114,15 +114,15 @@ func (l *rowFilterInjector) part(loop *ast.For, part predicate.Part) ast.Expr {
 				return &ast.Ref{Pos: loop.Pos, Name: loop.Var.Name, Var: loop.Var}
 			}
 		case *ast.Expansion:
-			return l.expansion(e)
+			return l.withFreshVariables(e)
 		}
 		return e
 	})
 }
 
-// expansion gives an expansion fresh variables, because a condition may occur several times
+// withFreshVariables gives an expansion fresh variables, because a condition may occur several times
 // in a query.
-func (l *rowFilterInjector) expansion(e *ast.Expansion) ast.Expr {
+func (l *rowFilterInjector) withFreshVariables(e *ast.Expansion) ast.Expr {
 	clone, replacements := *e, map[*ast.Variable]ast.Expr{}
 	for _, v := range []**ast.Variable{&clone.Current, &clone.Element} {
 		if old := *v; old != nil {

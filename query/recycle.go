@@ -2,14 +2,15 @@ package query
 
 import "github.com/selvedge-db/selvedge/query/exec"
 
-// recycle keeps the statistics of a finished run and hands the run to a later query. It is called before Start returns, so
-// the only concurrent users of the run are Kill and the listing of running queries. Both go through withRun.
+// recycle saves the statistics of a finished run (the executor's state for one query) and returns the run to the engine's pool.
+// It is called before Start returns, so the only concurrent users of the run are Kill and the listing of running queries. Both
+// go through withRun.
 func (x *Execution) recycle(run *exec.Run) {
 	if x.r.Options.Profile != 0 || x.r.Part != nil || len(run.Warnings()) > 0 {
 		return
 	}
 	x.figures = run.Stats()
-	x.waited += run.Given()
+	x.waited += run.Given() // time that the run has already reported to the processor scheduler
 	x.runMu.Lock()
 	x.run.Store(nil)
 	x.runMu.Unlock()

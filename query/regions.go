@@ -18,7 +18,7 @@ type Part struct {
 	Remote Remote
 }
 
-// Remote is the regional parts of a query, as its final part sees them.
+// Remote is the final part's interface to the regional parts of a query.
 type Remote interface {
 	exec.Remote
 	// AddStats returns the statistics of the final part plus those of the regions.
@@ -42,7 +42,7 @@ func (r *Request) remote() Remote {
 // Check parses the text, and resolves its names. The caller may change the result.
 func (r *Request) Check(ctx context.Context, in rows.Reader) (*check.Checked, error) {
 	checked, _, err := r.check(ctx, in, func(string) {})
-	return checked, fault(r.Text, err)
+	return checked, fault(r.Text, err) // fault converts err into a query error
 }
 
 // checked returns a copy that the planner may change. The final part itself reads no collection whose rows are placed in regions.

@@ -58,6 +58,7 @@ func TestMinAndMaxReadOneEntryEach(t *testing.T) {
 	}
 }
 
+// Optimizer rules must not change whether a query warns about a division by zero.
 func TestShortcutsNeitherAddNorLoseWarnings(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{}).fill(20, 1)
@@ -76,7 +77,8 @@ func TestShortcutsNeitherAddNorLoseWarnings(t *testing.T) {
 	}
 }
 
-// The key of the element 0 warns whenever it is computed: in the first search of its array, and for the hash table.
+// The join key of the element 0 divides by zero, so the warnings count its evaluations: one in the first search of the array,
+// and one to build the hash table.
 func TestJoinHashesStoredArrayOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})
@@ -91,7 +93,7 @@ func TestJoinHashesStoredArrayOnce(t *testing.T) {
 	}
 }
 
-// Documents that share an element are in the order of their keys in the index, not in that of their arrays.
+// An array index orders the documents that share an element by key, so it cannot be used to sort by the array.
 func TestArrayIndexDoesNotSortArrays(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})
@@ -105,7 +107,7 @@ func TestArrayIndexDoesNotSortArrays(t *testing.T) {
 	b.want(b.request(loop+"COLLECT AGGREGATE m = MIN(d.tags) RETURN m"), "[[1,2]]")
 }
 
-// A result and its figures stay as they are while later queries reuse the run and its buffer.
+// A query's result and statistics must not change when later queries reuse its pooled exec.Run and buffer.
 func TestRecycledRunsShareNothing(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{}).fill(300, 20)
@@ -132,7 +134,7 @@ func TestRecycledRunsShareNothing(t *testing.T) {
 	callers.Wait()
 }
 
-// DISTINCT takes [] and [null] for equal and keeps the first, so a filter that tells them apart must run after it.
+// DISTINCT treats [] and [null] as equal and keeps the first, so a filter that tells them apart must run after it.
 func TestFilterStaysAboveDistinct(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})

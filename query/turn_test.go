@@ -9,20 +9,20 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// turns counts who has a turn.
-type turns struct{ taken, pauses atomic.Int64 }
+// countingTurn is a fake turn: a request's permission to use a CPU core. taken is the number of resumes minus the number of pauses.
+type countingTurn struct{ taken, pauses atomic.Int64 }
 
-func (t *turns) Pause()                 { t.taken.Add(-1); t.pauses.Add(1) }
-func (t *turns) Resume(context.Context) { t.taken.Add(1) }
-func (t *turns) GiveWay(_ context.Context, since time.Duration) time.Duration {
+func (t *countingTurn) Pause()                 { t.taken.Add(-1); t.pauses.Add(1) }
+func (t *countingTurn) Resume(context.Context) { t.taken.Add(1) }
+func (t *countingTurn) GiveWay(_ context.Context, since time.Duration) time.Duration {
 	return since
 }
 
-// A query gives its turn back while it sleeps, and has it again at the end.
+// A query releases its turn while it sleeps, and reacquires it before it returns.
 func TestQueriesGiveTheirTurnBack(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})
-	var turn turns
+	var turn countingTurn
 	r := b.request("RETURN SLEEP(0.001)")
 	r.Turn = &turn
 	b.rows(r)

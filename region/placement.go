@@ -17,7 +17,7 @@ import (
 // MaxShards bounds the shards of a collection. Each has its own heartbeats and background work, even when idle.
 const MaxShards = 64
 
-// KeyField is the placing field that stands for the key of a document, an entry or a message.
+// KeyField names the key of a document, an entry or a message as the placing field (the partition key).
 const KeyField = "_key"
 
 // Placement says in which region each row of a collection is stored. Exactly one of By, Here and ShardBy is set.
@@ -77,7 +77,7 @@ func (p *Placement) String() string {
 	return string(text)
 }
 
-// Field returns the placing field, or "" if the location decides.
+// Field returns the placing field, or "" if the region depends on the location that receives the write (Here).
 func (p *Placement) Field() string {
 	if p.By != "" {
 		return p.By
@@ -100,7 +100,7 @@ func (p *Placement) Includes(region string) bool {
 	return p.By != "" || slices.Contains(p.Here, region)
 }
 
-// RegionOfValue returns the region of rows whose placing field is v, or "" if the location decides.
+// RegionOfValue returns the region of rows whose placing field is v, or "" for a placement by Here.
 func (p *Placement) RegionOfValue(v value.Value) (string, error) {
 	switch {
 	case p.ShardBy != "":
@@ -113,7 +113,7 @@ func (p *Placement) RegionOfValue(v value.Value) (string, error) {
 	return region, err
 }
 
-// prefixOf returns the region or the subject that a value of the field By names.
+// prefixOf returns the key prefix that a value of the field By names: a region, such as eu, or a data subject (a person), such as eu:ana.
 func (p *Placement) prefixOf(v value.Value) (string, error) {
 	if v.Kind() == value.KindString {
 		text := v.Str()
@@ -136,7 +136,7 @@ func (p *Placement) shardOf(v value.Value) (string, error) {
 		return "", fmt.Errorf("the collection is sharded by %s, which must hold a string or a number", p.ShardBy)
 	}
 	if p.ShardBy == KeyField {
-		if region, ok := p.ofKey(v.Str()); ok {
+		if region, ok := p.includedRegionOf(v.Str()); ok {
 			v = value.String(v.Str()[len(region)+1:])
 		}
 	}
@@ -144,32 +144,32 @@ func (p *Placement) shardOf(v value.Value) (string, error) {
 	return ShardName(1+int(binary.BigEndian.Uint64(sum[:])%uint64(p.Shards)), p.Shards), nil
 }
 
-func (p *Placement) ofKey(key string) (string, bool) {
+func (p *Placement) includedRegionOf(key string) (string, bool) {
 	region, ok := OfKey(key)
 	return region, ok && p.Includes(region)
 }
 
 // RegionOfKey returns the region of the stored row with a key.
 func (p *Placement) RegionOfKey(key string) (string, error) {
-	if region, ok := p.ofKey(key); ok {
+	if region, ok := p.includedRegionOf(key); ok {
 		return region, nil
 	}
 	return "", errors.New("a key of this collection begins with one of its regions, as in eu:ana: use the key that the insert returned")
 }
 
-// Target returns the region of a new document, or "" if the location decides. The key may be empty, or be in the document.
-// For a message or a point, use RegionOfValue.
+// Target returns the region of a new document, or "" for a placement by Here. If key is empty, the document's _key is used, if
+// any. For a message or a time-series point, use RegionOfValue.
 func (p *Placement) Target(key string, doc value.Value) (string, error) {
 	if named, ok := doc.Get(KeyField); ok && key == "" && named.Kind() == value.KindString {
 		key = named.Str()
 	}
-	if _, ok := p.ofKey(key); ok || p.By == KeyField {
+	if _, ok := p.includedRegionOf(key); ok || p.By == KeyField {
 		return p.RegionOfKey(key)
 	}
-	return p.RegionOfValue(p.valueIn(key, doc))
+	return p.RegionOfValue(p.placingValue(key, doc))
 }
 
-func (p *Placement) valueIn(key string, doc value.Value) value.Value {
+func (p *Placement) placingValue(key string, doc value.Value) value.Value {
 	if p.Field() == KeyField && key != "" {
 		return value.String(key)
 	}
@@ -180,15 +180,15 @@ func (p *Placement) valueIn(key string, doc value.Value) value.Value {
 // Key returns the whole key (with its region prefix) of a new document that is written in a region, from the key that was given or generated.
 // The result begins with another region if the document belongs there.
 func (p *Placement) Key(region, key string, doc value.Value) (string, error) {
-	if _, whole := p.ofKey(key); whole {
+	if _, whole := p.includedRegionOf(key); whole {
 		return key, nil
 	}
 	prefix, err := region, error(nil)
 	switch {
 	case p.ShardBy != "":
-		prefix, err = p.shardOf(p.valueIn(key, doc))
+		prefix, err = p.shardOf(p.placingValue(key, doc))
 	case p.By != "" && p.By != KeyField:
-		prefix, err = p.prefixOf(p.valueIn(key, doc))
+		prefix, err = p.prefixOf(p.placingValue(key, doc))
 	}
 	return prefix + ":" + key, err
 }
@@ -202,12 +202,12 @@ func (p *Placement) CheckDocument(key string, doc value.Value) error {
 	if p.ShardBy != "" {
 		prefixOf = p.shardOf
 	}
-	prefix, err := prefixOf(p.valueIn(key, doc))
+	prefix, err := prefixOf(p.placingValue(key, doc))
 	if err != nil {
 		return err
 	}
 	if rest, ok := strings.CutPrefix(key, prefix); !ok || rest != "" && rest[0] != ':' {
-		return fmt.Errorf("the key begins with another region or subject than %s gives: leave that part of the key out", p.Field())
+		return fmt.Errorf("the key's region or subject does not match the field %s: leave that part of the key out", p.Field())
 	}
 	return nil
 }

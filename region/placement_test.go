@@ -7,6 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// TestKeys checks the stored key, prefixed with a region or shard, that each placement rule gives a document. An empty want
+// means that the document is rejected.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	const by, here, sharded, hashed = `{"by":"f"}`, `{"here":["eu","us"]}`, `{"shardBy":"f","shards":8}`, `{"shardBy":"_key","shards":8}`

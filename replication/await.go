@@ -23,7 +23,8 @@ func (u *Unmet) Unwrap() error { return u.cause }
 // errStopped ends waits when the runner stops.
 var errStopped = errors.New("replication of the fabric has stopped")
 
-// Await blocks until w holds. If the context ends first, the error is an *Unmet.
+// Await blocks until w holds. It registers the wait on the runner's goroutine, which owns the state machine. If the context
+// ends first, the error is an *Unmet.
 func (r *Runner) Await(ctx context.Context, w Want) error {
 	id := r.waits.Add(1)
 	met := make(chan struct{})

@@ -1,6 +1,7 @@
 package replication
 
-// Intervals of beats (the heartbeats between neighbours in a sparse fabric), in milliseconds.
+// Heartbeat intervals, in milliseconds. A fabric that is too large for a full mesh is called sparse. Its members link to only a
+// few neighbours, and exchange compact heartbeats ("beats") with them.
 const (
 	busyBeatDelay          = 100   // silence on a busy link before a beat
 	busyMaxInterval        = 250   // between beats on a link that carries entries continuously
@@ -77,7 +78,7 @@ func sendBeat(m *Machine, p *peer) {
 	if len(m.evict.leaving) > 0 {
 		vectorInterval = evictionVectorInterval
 	}
-	vectorChanged := p.beatVer != m.assess.version
+	vectorChanged := p.beatVer != m.assess.version // the version vector has changed since it was last sent to p
 	// p.eager tracks the neighbour's requests for immediate replies.
 	fullVector := p.eager.answer || vectorChanged && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
 	b.ownInterval = idleBeatInterval(m)
@@ -86,7 +87,7 @@ func sendBeat(m *Machine, p *peer) {
 	}
 	msg := Beat{
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.ownInterval), Follows: p.out.version,
-		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
+		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p), // m.sink receives snapshots
 	}
 	if p.heard.mono >= 0 { // p.heard holds the neighbour's last beat
 		msg.Echo, msg.Held = p.heard.mono, m.now.Mono-p.heard.at
@@ -105,8 +106,8 @@ func dueSoon(m *Machine, p *peer) bool {
 	return !p.eager.asking && m.now.Mono >= due-(due-p.beatAt)/4
 }
 
-// idleAfterBeat reports whether a beat left nothing to do before the next scheduled wakeup.
-// That is true of most beats when there are many neighbours.
+// idleAfterBeat reports whether a received beat left nothing to do before the next scheduled wakeup (m.sleep). That is true of
+// most beats when there are many neighbours.
 func idleAfterBeat(m *Machine) bool {
 	return sparse(m) && m.now.Mono < m.sleep && !m.routes.peerRevived && !m.unsent && !m.routes.followsPending &&
 		(len(m.wants.list) == 0 || !m.wants.dirty)
@@ -136,11 +137,11 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	m.setJoining(p, b.Joining, p.heard.vector)
 	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
-	m.unsent = m.unsent || p.out.due
+	m.unsent = m.unsent || p.out.due // the new credit may unblock queued entries
 	if o := m.known(p.origin); o != nil && !p.joining {
 		o.said.at = m.now.Mono // o.said holds the member's latest progress reports, and when it was last heard
 		if b.Echo >= p.opened && b.Echo <= m.now.Mono {
-			o.fresh.heard(logEnd{b.Echo, b.End})
+			o.fresh.heard(logEnd{b.Echo, b.End}) // for freshness: where the peer's log ended at some point after the local time b.Echo
 			o.fresh.applied(m.progress.Vector.At(o.id))
 			m.wants.dirty = true // recheck the waiting callers
 		}

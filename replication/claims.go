@@ -8,10 +8,10 @@ import (
 )
 
 // In a fabric that is too large for a full mesh (a sparse one), each log is relayed along a tree, and members do not broadcast
-// their vectors. Once a second each member makes a claim, a summary of its progress that travels down the tree of its log in
-// heartbeats (beats). Relays forward claims unchanged and never merge them: a location that spoke for others would have to
-// prove that the receiver holds all of their logs, not only its own. origin.said holds the claims received from one member, and
-// its field passing is the one to relay.
+// their version vectors. Once a second each member makes a claim: a compact progress report, which travels down the tree of its
+// log inside heartbeats (beats). Relays forward claims unchanged and never merge them, because a merged report would have to
+// prove that the receiver holds the logs of all its authors. An origin is the local state about one member. Its field said
+// holds the claims received from that member, and said.passing is the one to relay.
 
 // Intervals of claims, in milliseconds.
 const (
@@ -32,17 +32,17 @@ const (
 // claims holds this location's own claim, questions and answers. A question is a claim with Ask set. Each member answers it in its next
 // claim, which tells the asker where that member's log ended after the question was sent.
 type claims struct {
-	own           Claim
-	at            int64 // when the last claim was made
-	askAt         int64 // when to ask the members next, while callers wait for answers (Machine.wants)
-	timesAsked    int   // times the members were asked since the last want began
-	questionTimes []int64
-	answers       []Answer    // newest last; repeated in claims because a relay may forward only the latest
-	answerPending bool        // an answer is waiting to be sent
-	answerAt      int64       // when the last question came
-	rows          []clock.Row // buffer reused by summarizeProgress
-	due           []*Claim    // buffer reused by claimsFor
-	heard         bool        // a claim of another member has arrived
+	own            Claim
+	lastClaimAt    int64 // when the last claim was made
+	nextQuestionAt int64 // when to ask the members next, while callers wait for answers (Machine.wants)
+	timesAsked     int   // questions sent since the latest wait began
+	questionTimes  []int64
+	answers        []Answer    // newest last; repeated in claims because a relay may forward only the latest
+	answerPending  bool        // an answer is waiting to be sent
+	lastQuestionAt int64       // when the last question came
+	rows           []clock.Row // buffer reused by summarizeProgress
+	due            []*Claim    // buffer reused by claimsFor
+	heard          bool        // a claim of another member has arrived
 }
 
 // completeThrough returns the time up to which a log is applied here or its author has guaranteed (vouched) that it has no further
@@ -83,15 +83,15 @@ func truncateToMillis(t clock.Time) clock.Time { return clock.TimeOf(t.Millis())
 // claimDue returns when this location makes its next claim.
 func claimDue(m *Machine) int64 {
 	c := &m.claims
-	due := c.at + paced(m, claimInterval) // paced lengthens an interval if all locations share one process
+	due := c.lastClaimAt + paced(m, claimInterval) // paced lengthens an interval if all locations share one process
 	if quiescent(m) {
-		due = c.at + claimIdleInterval
+		due = c.lastClaimAt + claimIdleInterval
 	}
 	if c.answerPending {
-		due = min(due, c.at+claimFastInterval)
+		due = min(due, c.lastClaimAt+claimFastInterval)
 	}
 	if len(m.wants.list) > 0 {
-		due = min(due, max(c.at+claimFastInterval, c.askAt))
+		due = min(due, max(c.lastClaimAt+claimFastInterval, c.nextQuestionAt))
 	}
 	return due
 }
@@ -100,13 +100,13 @@ func claimDue(m *Machine) int64 {
 // case it has also read the durable progress.
 func makeClaim(m *Machine) bool {
 	c := &m.claims
-	if !sparse(m) || m.joining() || m.sink.active || m.now.Mono < claimDue(m) {
+	if !sparse(m) || m.joining() || m.sink.active || m.now.Mono < claimDue(m) { // m.sink is active while a snapshot is received
 		return false
 	}
 	if m.observe(m.store.Progress()); m.rejected.Reason != 0 {
 		return true
 	}
-	if m.now.Mono-c.answerAt >= claimIdleInterval {
+	if m.now.Mono-c.lastQuestionAt >= claimIdleInterval {
 		c.answers = nil
 	}
 	own := Claim{
@@ -117,12 +117,12 @@ func makeClaim(m *Machine) bool {
 		own.Floor, own.Lags = summarizeProgress(m)
 		own.Newest = truncateToMillis(m.progress.Vector.Newest()).Plus(1)
 	}
-	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.askAt; own.Ask {
-		c.askAt, c.timesAsked = m.now.Mono+min(int64(askInterval)<<min(c.timesAsked, 4), claimIdleInterval), c.timesAsked+1
+	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.nextQuestionAt; own.Ask {
+		c.nextQuestionAt, c.timesAsked = m.now.Mono+min(int64(askInterval)<<min(c.timesAsked, 4), claimIdleInterval), c.timesAsked+1
 		c.questionTimes = append(c.questionTimes[max(0, len(c.questionTimes)-maxQuestions+1):], m.now.Mono)
 	}
 	forwardClaim(m, m.origin(m.cfg.Self), own.Ask, own.newAnswers(&c.own))
-	c.own, c.at, c.answerPending = own, m.now.Mono, false
+	c.own, c.lastClaimAt, c.answerPending = own, m.now.Mono, false
 	forgetDeps(m)
 	return true
 }
@@ -134,7 +134,7 @@ func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer)
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
 		if isQuestion || slices.ContainsFunc(answers, func(a Answer) bool { return routesThrough(m, author.id, p, a.To) }) {
-			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0
+			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0 // the zeros force the next wakeup to be recomputed
 		}
 	})
 }
@@ -142,7 +142,7 @@ func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer)
 // routesThrough reports whether the plan routes a log to a member through a peer.
 func routesThrough(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
 	plan := m.routes.plan
-	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.Through(log, to, p.origin)
+	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.RoutesThrough(log, to, p.origin)
 }
 
 // claimsFor returns the unsent claims of the authors whose logs this location forwards to a peer.
@@ -186,10 +186,10 @@ func onClaim(m *Machine, c *Claim) {
 	if !counted(o) {
 		return
 	}
-	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
+	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End}) // records the author's progress
 	for _, a := range answers {
 		if asked := a.Moment - m.cfg.momentOffset(); a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, asked) {
-			o.fresh.heard(logEnd{asked, c.End})
+			o.fresh.heard(logEnd{asked, c.End}) // for freshness: where the author's log ended after the question was sent
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
 	}
@@ -203,7 +203,7 @@ func queueAnswer(m *Machine, a Answer) {
 	c := &m.claims
 	others := slices.DeleteFunc(slices.Clone(c.answers), func(b Answer) bool { return b.To == a.To }) // earlier claims share the list
 	c.answers = append(others[max(0, len(others)-maxAnswers+1):], a)
-	c.answerPending, c.answerAt, m.sleep, m.beatsAt = true, m.now.Mono, 0, 0
+	c.answerPending, c.lastQuestionAt, m.sleep, m.beatsAt = true, m.now.Mono, 0, 0
 }
 
 // newAnswers returns the answers that an earlier claim of the same author did not contain.
@@ -222,7 +222,7 @@ func (c *Claim) isNewerThan(d *Claim) bool {
 	return c.Vouched > d.Vouched || c.Vouched == d.Vouched && c.Moment > d.Moment
 }
 
-// neighbourCovers reports whether a neighbour's last vector covers w.
+// neighbourCovers reports whether o is a neighbour whose last version vector covers w.
 func neighbourCovers(m *Machine, o *origin, w clock.Vector) bool {
 	if !sparse(m) {
 		return false
@@ -231,7 +231,7 @@ func neighbourCovers(m *Machine, o *origin, w clock.Vector) bool {
 	return p != nil && m.claimCovers(&claim{vector: p.heard.vector}, w)
 }
 
-// claimed returns the time up to which the author of a claim had a log.
+// claimed returns the time up to which the author of a claim had applied the given log.
 func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 	if c.floor == 0 {
 		return c.vector.At(log)
@@ -247,8 +247,8 @@ func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
 	return c.floor
 }
 
-// minTime returns the time up to which the author of a claim had all logs. The author may not
-// know of members that joined later, so the claim says nothing about their logs.
+// minTime returns the time up to which the author of a claim had applied all logs. The author may not know of members that
+// joined later, so the claim says nothing about their logs.
 func (c *claim) minTime() clock.Time {
 	t := c.floor
 	for _, lag := range c.lags {

@@ -1,8 +1,8 @@
 package replication
 
-// A message carries the wall clock of its sender. If the message was delayed on an overloaded machine, that clock seems to be behind, and this
-// location would take its own clock to be ahead and refuse writes. So a message that may be late corrects the offset only by the
-// amount that its delay cannot explain.
+// This file estimates the offset of a peer's wall clock, and stores it in peer.heard. A message that was delayed on an
+// overloaded machine makes its sender's clock appear to be behind. This location would then conclude that its own clock is
+// ahead, and refuse writes. So a message that may be late corrects the offset only by the amount that its delay cannot explain.
 
 // maxSampleDelay is the delay, in milliseconds, beyond which a message is too old to measure the sender's clock.
 const maxSampleDelay = 1000
@@ -14,7 +14,7 @@ func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 	h.mono, h.at = mono, now.Mono
 	rtt := now.Mono - echo - held
 	if echo < 0 || rtt < 0 {
-		if !h.timed {
+		if !h.timed { // no round trip has been measured yet
 			p.estimateOffset(now, wall, true)
 		}
 		return

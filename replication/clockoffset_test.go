@@ -2,7 +2,8 @@ package replication
 
 import "testing"
 
-// TestDelayIsNoClockOffset delays the first messages of a session, before any short round trip is known.
+// TestDelayIsNoClockOffset checks that network delay is not mistaken for a peer's clock offset. It delays the first messages of
+// a session, before any short round trip has been measured.
 func TestDelayIsNoClockOffset(t *testing.T) {
 	t.Parallel()
 	const hour = 3_600_000
@@ -12,7 +13,7 @@ func TestDelayIsNoClockOffset(t *testing.T) {
 	} {
 		var p peer
 		check := func(step string) {
-			if miss := p.heard.offset - c.offset; p.heard.unconfirmed || max(miss, -miss) > c.tolerance {
+			if deviation := p.heard.offset - c.offset; p.heard.unconfirmed || max(deviation, -deviation) > c.tolerance {
 				t.Errorf("%+v, %s: offset %d, unconfirmed %v", c, step, p.heard.offset, p.heard.unconfirmed)
 			}
 		}

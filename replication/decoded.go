@@ -7,9 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// DecodeCache caches the dependencies of recent entries for all locations that share a process. Every
-// location receives every entry, and would otherwise decode and keep its own copy of the vector. The
-// zero value is ready, and safe for concurrent use.
+// DecodeCache caches the causal dependencies (a version vector) of recent log entries for all locations that share a process.
+// Every location receives every entry, and would otherwise decode and keep its own copy of the vector. The zero value is ready,
+// and safe for concurrent use.
 type DecodeCache struct {
 	mu             sync.Mutex
 	current, older map[entryID]clock.Vector
@@ -25,7 +25,8 @@ type entryID struct {
 // minCachedEntries is the minimum number of cached entries: 20 s at the rate that such a process sustains.
 const minCachedEntries = 2048
 
-// decode is codec.Coded.Decode with a cache. A nil DecodeCache caches nothing.
+// decode is codec.Coded.Decode with a cache. It bypasses the cache if d is nil, or if the dependencies are unchanged from the
+// previous entry or are in compact form (generators.go).
 func (d *DecodeCache) decode(fabric string, coded *codec.Coded, e *codec.Entry, past codec.Past) error {
 	if d == nil || !coded.Moved() || coded.Generators() {
 		return coded.Decode(e, past)

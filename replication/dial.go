@@ -12,12 +12,12 @@ const (
 	dialTimeout    = 3000 // milliseconds before a requested link counts as missing
 )
 
-// dialState records the links that this location has requested.
+// dialState records the connections (links) that this location has requested in a fabric that is too large for a full mesh.
 type dialState struct {
-	requested  []string // sorted
-	isolated   bool     // too few neighbours are alive
-	extraLinks int      // nearest members requested in addition to the plan
-	at         int64    // when extraLinks last grew
+	requested      []string // sorted
+	isolated       bool     // too few neighbours are alive
+	extraLinks     int      // nearest members requested in addition to the plan
+	lastExpandedAt int64    // when extraLinks last grew
 }
 
 // dial emits the set of wanted links when it changes. The set has the links that package plan assigns to this location and,
@@ -37,9 +37,9 @@ func dial(m *Machine) {
 	case !d.isolated:
 		d.extraLinks = 0
 	case !wasIsolated:
-		d.at = m.now.Mono
-	case len(m.routes.alive) < minLiveLinks && m.now.Mono-d.at >= dialTimeout:
-		d.extraLinks, d.at = min(d.extraLinks+extraLinksStep, len(m.progress.Members.Remaining())), m.now.Mono
+		d.lastExpandedAt = m.now.Mono
+	case len(m.routes.alive) < minLiveLinks && m.now.Mono-d.lastExpandedAt >= dialTimeout:
+		d.extraLinks, d.lastExpandedAt = min(d.extraLinks+extraLinksStep, len(m.progress.Members.Remaining())), m.now.Mono
 	}
 	if d.extraLinks > 0 {
 		planned = append(planned, nearestMembers(m, planned, d.extraLinks)...)

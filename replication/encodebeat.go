@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// Append appends the encoded message.
+// Append appends the encoded message, which lists the logs that a neighbour should forward.
 func (m Follow) Append(dst []byte) []byte {
 	dst = codec.AppendUvarint(append(dst, messageVersion, kindFollow), uint64(m.Version))
 	dst = codec.AppendUvarint(dst, uint64(len(m.Logs)))

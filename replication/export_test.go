@@ -1,6 +1,7 @@
 package replication
 
-// OutgrowCounters advances the counters of a successor beyond the start of the next generation, as many sessions would.
+// OutgrowCounters advances the per-peer session counters of m, a Machine that has replaced another, past the range reserved for
+// it, as very many sessions would.
 func OutgrowCounters(m *Machine) {
 	for _, p := range m.peers {
 		p.hellos.given += 2 * counterRange

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// In a fabric that is too large for a full mesh, a plan (package plan) links each member to a few neighbours and relays each log along a tree.
-// To follow a log at a neighbour is to ask that neighbour to forward it, which makes the neighbour a feeder.
+// In a fabric that is too large for a full mesh, a plan (package plan) links each member to a few neighbours and relays each
+// log along a tree. To follow a log at a neighbour is to subscribe to it there. That neighbour is then a feeder, an upstream
+// source of the log. An origin is the local state about one member and its log.
 
 // Intervals of planned links, in milliseconds.
 const (
@@ -29,10 +30,10 @@ const maxFeeders = 3
 // routes is the routing state of this location in a fabric that is too large for a full mesh.
 type routes struct {
 	plan              *plan.Plan  // nil or complete in a full mesh
-	trees             bool        // the plan has had trees at some time since the process started
+	usesTrees         bool        // the plan has had trees at some time since the process started
 	stale             bool        // members changed after the plan was made
-	at                int64       // when the plan was made
-	since             int64       // when trees became true
+	plannedAt         int64       // when the plan was made
+	treesSince        int64       // when usesTrees became true
 	dirty             bool        // logs may need other feeders
 	followsPending    bool        // a follow list may need to be sent
 	resendAt          int64       // when to resend one; zero if all are confirmed
@@ -61,9 +62,9 @@ type route struct {
 
 // feeder is a neighbour at which a log is followed.
 type feeder struct {
-	peer  *peer
-	after clock.Time // local end of the log when following began
-	since uint32     // version of the follow list at that time
+	peer        *peer
+	after       clock.Time // local end of the log when following began
+	listVersion uint32     // version of the follow list at that time
 }
 
 // followList is the list of logs that this location follows at one neighbour.
@@ -84,24 +85,24 @@ type pastGap struct {
 
 // sparse reports whether logs are followed at neighbours. If the fabric shrinks to a full
 // mesh, it stays true until the next start, and every log is followed at the member that writes it.
-func sparse(m *Machine) bool { return m.routes.trees }
+func sparse(m *Machine) bool { return m.routes.usesTrees }
 
 // replan makes a new plan after members have changed. It limits the rate of plans with trees.
 func replan(m *Machine) {
 	r := &m.routes
-	if m.cfg.Plans == nil || !r.stale || m.joining() || r.trees && m.now.Mono-r.at < min(replanInterval, replanDelayPerMember*int64(len(m.origins))) {
+	if m.cfg.Plans == nil || !r.stale || m.joining() || r.usesTrees && m.now.Mono-r.plannedAt < min(replanInterval, replanDelayPerMember*int64(len(m.origins))) {
 		return
 	}
-	r.plan, r.stale, r.at, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
-	if !r.trees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
-		r.trees, r.since, r.followsPending, m.restless = true, m.now.Mono, true, true
-		lookAgain(m) // recheck all logs for entries to send
+	r.plan, r.stale, r.plannedAt, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
+	if !r.usesTrees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
+		r.usesTrees, r.treesSince, r.followsPending, m.restless = true, m.now.Mono, true, true // m.restless triggers a check for missing entries
+		lookAgain(m)                                                                           // recheck all logs for entries to send
 	}
 }
 
 // updateRoutes follows each log at its planned feeder or, while the feeder is silent, at the next best neighbour.
 func updateRoutes(m *Machine) {
-	if !sparse(m) || m.joining() || m.sink.active {
+	if !sparse(m) || m.joining() || m.sink.active { // m.sink is active while a snapshot is received
 		return
 	}
 	r := &m.routes
@@ -289,7 +290,7 @@ func sendFollows(m *Machine, p *peer) {
 	f.logs = slices.DeleteFunc(f.logs, func(o *origin) bool {
 		i := slices.IndexFunc(o.feeders, func(x feeder) bool { return x.peer == p })
 		if i >= 0 {
-			msg.Logs = append(msg.Logs, Followed{o.id, o.tail, o.feeders[i].since})
+			msg.Logs = append(msg.Logs, Followed{o.id, o.tail, o.feeders[i].listVersion})
 		}
 		return i < 0
 	})

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// TestPullRevealsAFork has a peer that follows logs pull after an entry that the author's log lacks, as it does when the author's disk was set back.
+// A peer pulls b's log from after an entry that b does not have, as happens when b's disk was rolled back. b must conclude that its log has forked.
 func TestPullRevealsAFork(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b")

@@ -10,11 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// In a fabric that is too large for a full mesh, new entries name their generators instead of all their dependencies
-// (see codec.CompactBatch). Generators are the few entries whose dependencies imply the rest. The author of a log produces that
-// form and relays forward it unchanged. Entries read from disk, for backlogs and pulls, are sent in full. A receiver expands an
-// entry once it has applied the generators, from memory or else from its logs. If that fails, or needs the logs too often, it
-// requests (pulls) the entry in full.
+// Each log entry carries its causal dependencies as a version vector. In a fabric that is too large for a full mesh, new
+// entries instead name only their generators: the few entries whose dependencies imply the rest (see codec.CompactBatch). The
+// author of a log produces that form and relays forward it unchanged. Entries read from disk, for backlogs and repairs, are
+// sent in full. A receiver expands an entry once it has applied the generators, from memory or else from its logs. If that
+// fails, or needs the logs too often, it requests (pulls) the entry in full.
 
 const (
 	generatorWindow     = 3000 // milliseconds for which entries are likely to be named as generators
@@ -61,7 +61,7 @@ func remember(m *Machine, o *origin, e *codec.Entry) {
 		if same(last.Deps, e.Deps) && last.System == e.System {
 			return
 		}
-		m.remembered += rowBytes * len(last.Deps)
+		m.remembered += rowBytes * len(last.Deps) // the size of the cache, in bytes
 	}
 	r.runs = append(r.runs, depsRun{e.Stamp.Time, e.Past()})
 	if m.remembered > m.cfg.InboxBytes/2 {
@@ -158,7 +158,7 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 // decodeAhead decodes the dependencies of queued entries up to the first that names
 // generators. It returns false if an entry is malformed.
 func decodeAhead(m *Machine, o *origin) bool {
-	for o.coded > 0 && !o.partial {
+	for o.coded > 0 && !o.partial { // o.coded counts the queued batches that are not fully decoded
 		l := o.queue[len(o.queue)-o.coded]
 		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
 		if err := m.cfg.Decoded.decode(m.cfg.Fabric, coded, e, o.past); err != nil {

@@ -7,22 +7,22 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// countedLogs knows the dependencies of every entry.
-type countedLogs struct {
+// countingStore is a Store that counts the lookups of an entry's causal dependencies. Every lookup succeeds.
+type countingStore struct {
 	Store
 	lookups int
 }
 
-func (*countedLogs) Progress() Progress { return Progress{} }
+func (*countingStore) Progress() Progress { return Progress{} }
 
-func (l *countedLogs) Past(clock.Origin, clock.Time) (codec.Past, error) {
+func (l *countingStore) Past(clock.Origin, clock.Time) (codec.Past, error) {
 	l.lookups++
 	return codec.Past{}, nil
 }
 
 func TestLookupsInTheLogsAreBounded(t *testing.T) {
 	t.Parallel()
-	logs := &countedLogs{}
+	logs := &countingStore{}
 	m := New(Config{Self: 1}, logs, Instant{})
 	for second := range int64(3) {
 		m.enter(Instant{Mono: 1000 * second})
@@ -38,16 +38,18 @@ func TestLookupsInTheLogsAreBounded(t *testing.T) {
 	}
 }
 
+// The cache of recent entries' dependency vectors stays within its memory budget, and drops the entries before the stable one
+// (the newest that every location has).
 func TestRememberedDependenciesAreBounded(t *testing.T) {
 	t.Parallel()
-	const rows, room = 100, 64_000
-	m := New(Config{Self: 1, InboxBytes: 2 * room}, &countedLogs{}, Instant{})
+	const rows, budgetBytes = 100, 64_000
+	m := New(Config{Self: 1, InboxBytes: 2 * budgetBytes}, &countingStore{}, Instant{})
 	o := m.origin(2)
 	for at := clock.Time(1); at <= 1000; at++ {
 		deps := make(clock.Vector, rows)
 		deps[0].Time = at
 		remember(m, o, &codec.Entry{Stamp: clock.Stamp{Time: at, Origin: 2}, Prev: at - 1, Deps: deps})
-		if got, ok := cachedDeps(m, clock.Row{Origin: 2, Time: at}); !ok || got[0].Time != at || len(o.recent.runs) > 1+room/rows/rowBytes {
+		if got, ok := cachedDeps(m, clock.Row{Origin: 2, Time: at}); !ok || got[0].Time != at || len(o.recent.runs) > 1+budgetBytes/rows/rowBytes {
 			t.Fatalf("entry %d: known %v, with %d runs", at, ok, len(o.recent.runs))
 		}
 	}

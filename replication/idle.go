@@ -5,8 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its heartbeat, and the ping of
-// their link shows that they are alive. The fabric then reports only as often as it renews its vouched time,
+// Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its heartbeats, and rely on the
+// connection's pings for liveness. The fabric then reports only as often as it renews its closed timestamp ("vouched time"),
 // the time up to which it guarantees that its log is complete.
 
 // Intervals in milliseconds.
@@ -34,8 +34,8 @@ func (p *peer) considerSuspension(idle bool, own clock.Vector) {
 
 func (s *suspension) agreed() bool { return s.wanted && s.sent && s.received }
 
-// announce returns Idle for the next heartbeat. It is false while a member is unheard, because the peers' heartbeats must then
-// relay that member's progress reports.
+// announce returns the Idle flag for the next heartbeat. The flag is false while this location receives nothing from some
+// member, because the peers' heartbeats must then relay that member's progress reports.
 func (s *suspension) announce(now int64, hearsAll bool) bool {
 	if s.sent = s.wanted && hearsAll; s.sent {
 		s.graceUntil = now + idleReportInterval + deafAfter
@@ -43,7 +43,8 @@ func (s *suspension) announce(now int64, hearsAll bool) bool {
 	return s.sent
 }
 
-// allowedSilence returns after how long a member counts as unheard. The peer is nil if there is no session with it.
+// allowedSilence returns how long a member may be silent before it is suspected; normally that is deafAfter. p is nil if there
+// is no session with the member.
 func allowedSilence(p *peer, now int64) int64 {
 	if p != nil && p.idle.received && now < p.idle.graceUntil {
 		return idleReportInterval + deafAfter

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// idleWorld returns three locations whose fabric is idle. The last one has the given feature level.
+// idleWorld simulates three locations whose fabric is idle. Location c has the given feature level (protocol version).
 func idleWorld(t *testing.T, seed int64, level uint32) *world {
 	w := newWorld(t, seed, network{delay: 20}, "a", "b", "c")
 	for _, s := range w.sites {
@@ -15,7 +15,7 @@ func idleWorld(t *testing.T, seed int64, level uint32) *world {
 		if s.name == "c" {
 			s.config.Feature = level
 		}
-		w.crash(s)
+		w.crash(s) // restarts the location with the new configuration
 	}
 	w.quiesce()
 	w.run(10_000)
@@ -57,28 +57,31 @@ func TestOlderLocationKeepsItsHeartbeats(t *testing.T) {
 func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
 	t.Parallel()
 	w := idleWorld(t, 1, feature.IdleHeartbeats)
+	// The read tolerates data that is at most 1.5 s stale. It stays in w.wants for as long as it has to wait.
 	read := replication.Want{Fresh: true, AgeMs: 1500}
-	w.ask(w.site("a"), read)
+	w.registerWant(w.site("a"), read)
 	if w.run(60); len(w.wants) > 0 {
 		t.Fatal("the first read waits for more than a round trip")
 	}
 	w.run(30_000)
 	w.expectHeartbeats("a", 40)
-	if w.ask(w.site("a"), read); len(w.wants) > 0 {
+	if w.registerWant(w.site("a"), read); len(w.wants) > 0 {
 		t.Error("the second read waits")
 	}
 }
 
-// Feeds at the level stable report a location as silent by this age, which peaks just before a report arrives.
+// Change feeds with stable consistency report a location as silent when its last progress report is older than MaxIdleAgeMs. A
+// healthy idle member must stay below that, even just before its next report arrives.
 func TestIdleMemberIsNotSilent(t *testing.T) {
 	t.Parallel()
 	w := idleWorld(t, 1, feature.IdleHeartbeats)
 	w.run(1510 - w.now%5000 + 10_000)
-	if w.ask(w.site("a"), replication.Want{Fresh: true, AgeMs: replication.MaxIdleAgeMs}); len(w.wants) > 0 {
+	if w.registerWant(w.site("a"), replication.Want{Fresh: true, AgeMs: replication.MaxIdleAgeMs}); len(w.wants) > 0 {
 		t.Error("a healthy member counts as silent")
 	}
 }
 
+// A commit in an idle fabric replicates promptly despite a partition, a restart or message loss, and the fabric then becomes idle again.
 func TestIdleFabricWakes(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(24) {
@@ -106,6 +109,7 @@ func TestIdleFabricWakes(t *testing.T) {
 	}
 }
 
+// Losing the connection to one location makes the others resume their heartbeats.
 func TestCutEndsTheSuspension(t *testing.T) {
 	t.Parallel()
 	w := idleWorld(t, 1, feature.IdleHeartbeats)

@@ -2,8 +2,8 @@ package replication
 
 import "sync"
 
-// inputQueue is the FIFO queue of events for the machine. It keeps little memory while it is
-// empty, because a location may hold many idle fabrics.
+// inputQueue is the FIFO queue of events for the replication state machine. It keeps little memory while it is empty, because a
+// location may hold many idle fabrics.
 type inputQueue struct {
 	mu   sync.Mutex
 	list []input       // events before next are consumed

@@ -2,7 +2,7 @@ package replication
 
 import "testing"
 
-// Events come in order, whatever the pace at which they are taken, and nothing is held for them once they are taken.
+// The input queue is FIFO at any pace of the consumer, and only events that are still queued count against its limit.
 func TestWaitingEvents(t *testing.T) {
 	t.Parallel()
 	w := inputQueue{wake: make(chan struct{}, 1)}
@@ -21,7 +21,7 @@ func TestWaitingEvents(t *testing.T) {
 			}
 			if in, ok := w.take(); ok {
 				if in.peer != string(rune(taken)) {
-					t.Fatalf("event %d came as number %d", []rune(in.peer)[0], taken)
+					t.Fatalf("event %d was dequeued at position %d", []rune(in.peer)[0], taken)
 				}
 				taken++
 			}
@@ -39,7 +39,7 @@ func TestWaitingEvents(t *testing.T) {
 	}
 }
 
-// A fabric in which nothing happens holds no room for events.
+// A drained queue releases its large buffer, so that an idle fabric uses little memory.
 func TestNoRoomAheadOfEvents(t *testing.T) {
 	t.Parallel()
 	w := inputQueue{wake: make(chan struct{}, 1)}
@@ -50,6 +50,6 @@ func TestNoRoomAheadOfEvents(t *testing.T) {
 		w.take()
 	}
 	if cap(w.list) > maxIdleCapacity {
-		t.Errorf("room for %d events is kept", cap(w.list))
+		t.Errorf("the drained queue keeps a capacity of %d events", cap(w.list))
 	}
 }

@@ -13,22 +13,23 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// links is between which sites there are links: between all without plans.
+// links records which sites (simulated locations) are directly connected. If plans is nil they form a full mesh. Otherwise they
+// have only planned links, over which each log is relayed along a tree.
 type links struct {
-	plans *replication.Plans
-	laid  map[[2]string]bool // both ways
+	plans       *replication.Plans
+	established map[[2]string]bool // by pair of site names, in both orders
 }
 
-// fewLinks is a shape that gives a handful of locations long trees. Up to mesh of them have links to all others.
-func fewLinks(mesh int) *replication.Plans {
-	return replication.NewPlans(plan.Shape{Mesh: mesh, Near: 1, Directions: 2, Children: 1})
+// sparsePlans returns link plans that give even a handful of locations deep relay trees. A fabric of up to maxFullMesh locations stays a full mesh.
+func sparsePlans(maxFullMesh int) *replication.Plans {
+	return replication.NewPlans(plan.Shape{Mesh: maxFullMesh, Near: 1, Directions: 2, Children: 1})
 }
 
 func (w *world) linked(a, b string) bool {
-	return w.links.plans == nil || w.links.laid[[2]string{a, b}]
+	return w.links.plans == nil || w.links.established[[2]string{a, b}]
 }
 
-// placed gives a location a place that follows from its name.
+// placed returns c with coordinates that are derived from the location's name.
 func placed(c member.Change) member.Change {
 	n := 0
 	for _, r := range c.Name {
@@ -38,7 +39,7 @@ func placed(c member.Change) member.Change {
 	return c
 }
 
-// dialAll gives all locations the links of their plans. Links stay once they are laid.
+// dialAll establishes the planned links of all running locations. Links are never removed.
 func (w *world) dialAll() {
 	if w.links.plans == nil {
 		return
@@ -50,7 +51,7 @@ func (w *world) dialAll() {
 	}
 }
 
-// dial gives a location the links that it has by a table of members.
+// dial establishes the links that are planned for s under the membership table t.
 func (w *world) dial(s *site, t member.Table) {
 	if w.links.plans == nil || t.IsZero() {
 		return
@@ -60,7 +61,7 @@ func (w *world) dial(s *site, t member.Table) {
 			if p.fake.self != o || w.linked(s.name, p.name) {
 				continue
 			}
-			w.links.laid[[2]string{s.name, p.name}], w.links.laid[[2]string{p.name, s.name}] = true, true
+			w.links.established[[2]string{s.name, p.name}], w.links.established[[2]string{p.name, s.name}] = true, true
 			if s.machine != nil && !p.gone && !w.cut[[2]string{s.name, p.name}] {
 				w.link(s, p, true)
 			}
@@ -68,10 +69,10 @@ func (w *world) dial(s *site, t member.Table) {
 	}
 }
 
-// TestEntriesGoDownTheTrees has locations that mostly do not speak with each other.
+// TestEntriesGoDownTheTrees checks that entries are relayed to all locations, with few pulls and duplicates, when most pairs have no direct link.
 func TestEntriesGoDownTheTrees(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, 1, network{delay: 20}, fewLinks(0), "a", "b", "c", "d", "e", "f", "g")
+	w := newWorldOf(t, 1, network{delay: 20}, sparsePlans(0), "a", "b", "c", "d", "e", "f", "g")
 	w.quiesce()
 	before := map[string]replication.Counters{}
 	for _, s := range w.sites {
@@ -90,14 +91,14 @@ func TestEntriesGoDownTheTrees(t *testing.T) {
 		relayed, pulls = relayed+now.Relayed-was.Relayed, pulls+now.PullsSent-was.PullsSent
 		repeats, received = repeats+now.Repeats-was.Repeats, received+now.EntriesReceived-was.EntriesReceived
 	}
-	// An effect may come by a shorter way than its cause, which is pulled then.
+	// An entry can arrive over a shorter path than an entry that it depends on, which the receiver then pulls.
 	if relayed == 0 || 20*pulls > relayed || 10*repeats > relayed || received != 400*7*6 {
 		t.Errorf("%d batches relayed, %d pulls, %d repeats, %d entries received; want many, few, few, %d", relayed, pulls, repeats, received, 400*7*6)
 	}
 }
 
-// TestRandomSchedulesOverFewLinks is TestRandomSchedules with planned links. Half of the fabrics begin as full meshes, and become so again
-// when members go.
+// TestRandomSchedulesOverFewLinks is TestRandomSchedules with planned links. Half of the fabrics start as full meshes, and
+// become full meshes again when members leave.
 func TestRandomSchedulesOverFewLinks(t *testing.T) {
 	t.Parallel()
 	seeds := testsize.Of(12, 24)
@@ -110,7 +111,7 @@ func TestRandomSchedulesOverFewLinks(t *testing.T) {
 		for seed := range seeds {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				c := randomSchedule(t, int64(seed), fewLinks(seed%2*4))
+				c := randomSchedule(t, int64(seed), sparsePlans(seed%2*4))
 				mu.Lock()
 				defer mu.Unlock()
 				total.add(c)
@@ -118,7 +119,7 @@ func TestRandomSchedulesOverFewLinks(t *testing.T) {
 		}
 	})
 	if !t.Failed() && (total.pulls == 0 || total.repeats == 0 || total.snapshots == 0 || total.ends == 0 || total.rejected == 0 || total.met == 0 || total.relayed == 0) {
-		t.Fatalf("the schedules did not reach everything: %+v", total)
+		t.Fatalf("the schedules did not cover every code path: %+v", total)
 	}
 	t.Logf("%+v", total)
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Locations that share one process (Config.OneProcess) each apply every entry on the same few cores. A group of ten entries costs little more
-// than a group of one, so under steady writes a runner pauses between groups. Single writes pass without delay.
+// Locations that share one process (Config.OneProcess) each apply every entry on the same few cores. A batch of ten entries
+// costs little more than a batch of one, so under steady writes a runner (the goroutine that replicates one fabric) pauses to
+// let batches form. Single writes pass without delay.
 
 const (
 	loadThreshold  = 20               // entries per second
@@ -20,10 +21,10 @@ const (
 
 // load tracks the recent rate of applied entries.
 type load struct {
-	since   time.Duration // monotonic start of the current one-second window
-	before  uint64        // entries applied before that window
-	applied uint64        // entries applied at the last call of pause
-	heavy   bool          // the previous second reached loadThreshold
+	windowStart   time.Duration // monotonic start of the current one-second window
+	appliedBefore uint64        // entries applied before that window
+	applied       uint64        // entries applied at the last call of pause
+	heavy         bool          // the previous second reached loadThreshold
 }
 
 // pause returns how long to wait after a step, given the total of applied entries.
@@ -31,11 +32,11 @@ func (l *load) pause(now time.Duration, applied uint64, members int) time.Durati
 	if applied == l.applied {
 		return 0
 	}
-	if elapsed := now - l.since; elapsed >= time.Second {
-		l.heavy = elapsed < 2*time.Second && l.applied-l.before >= loadThreshold
-		l.since, l.before = now, l.applied
+	if elapsed := now - l.windowStart; elapsed >= time.Second {
+		l.heavy = elapsed < 2*time.Second && l.applied-l.appliedBefore >= loadThreshold
+		l.windowStart, l.appliedBefore = now, l.applied
 	}
-	if l.applied = applied; !l.heavy && applied-l.before < loadThreshold {
+	if l.applied = applied; !l.heavy && applied-l.appliedBefore < loadThreshold {
 		return 0
 	}
 	return time.Duration(members) * pausePerMember
@@ -63,8 +64,8 @@ func (p *ProcessLoad) pause(l *load, now time.Duration, applied uint64) time.Dur
 		}
 		p.second, p.current, p.previous = second, 0, p.current
 	}
-	if l.since != p.second {
-		l.since = p.second
+	if l.windowStart != p.second {
+		l.windowStart = p.second
 		p.current++
 	}
 	if p.previous < activeThreshold {
@@ -77,7 +78,7 @@ func (r *Runner) pauseUnderLoad() {
 	var pause time.Duration
 	switch m := r.machine; {
 	case !m.cfg.OneProcess:
-	case sparse(m):
+	case sparse(m): // the fabric is too large for a full mesh
 		pause = r.load.pause(r.cfg.Clock.Monotonic(), m.count.EntriesApplied, len(m.origins))
 	case r.cfg.Load != nil:
 		pause = r.cfg.Load.pause(&r.load, r.cfg.Clock.Monotonic(), m.count.EntriesApplied)

@@ -17,9 +17,9 @@ const (
 
 // marks holds the timers of this location's marks and leaf changes.
 type marks struct {
-	at     int64 // when a mark was last requested
-	since  int64 // since when a mark is needed; zero if none is
-	leafAt int64 // when the anchor last checked for silent members
+	requestedAt     int64 // when a mark was last requested
+	neededSince     int64 // since when a mark is needed; zero if none is
+	leavesCheckedAt int64 // when the anchor last checked for silent members
 }
 
 // routesKnown reports whether all members understand marks and leaves. A member of an
@@ -28,33 +28,32 @@ func routesKnown(m *Machine) bool {
 	return m.progress.Members.HasRoutes() || levelOf(m, func(o *origin) bool { return o.state == member.Joined }) >= feature.Trees
 }
 
-// markEnds commits a mark once this location has acted on all known evictions, and the
-// entries that it received from the evicted members are durable. The mark's dependencies
-// tell the anchor how much of their logs this location has, because the anchor applies the mark only after those entries. markEnds
-// returns true if the mark is overdue, as on a location that commits nothing because its
-// clock is not trusted.
+// markEnds commits a mark once this location has acted on all known evictions, and the entries that it received from the
+// evicted members are durable. The mark's causal dependencies tell the anchor how much of their logs this location has, because
+// the anchor applies the mark only after those entries. markEnds returns true if the mark is overdue, for example because an
+// untrusted clock blocks all commits here.
 func markEnds(m *Machine) (overdue bool) {
 	k, evicted := &m.evict.marks, m.progress.Members.Evicted()
 	if m.progress.Members.Marked(m.cfg.Self) == evicted {
-		k.since = 0
+		k.neededSince = 0
 		return false
 	}
-	if k.since == 0 {
-		k.since = m.now.Mono
+	if k.neededSince == 0 {
+		k.neededSince = m.now.Mono
 	}
-	if k.at == 0 || m.now.Mono-k.at >= markInterval {
+	if k.requestedAt == 0 || m.now.Mono-k.requestedAt >= markInterval {
 		if _, settled := m.ownReport(); settled {
-			k.at = m.now.Mono
+			k.requestedAt = m.now.Mono
 			m.emit(AppendMember{member.Change{Kind: member.Mark, Origin: m.cfg.Self, Evicted: evicted}})
 		}
 	}
-	return m.now.Mono-k.since >= markTimeout
+	return m.now.Mono-k.neededSince >= markTimeout
 }
 
 // placeLeaves lets the anchor stop routing logs through silent members, by making them leaves.
 // At most a quarter of all members become leaves. This affects only latency.
 func placeLeaves(m *Machine) {
-	at := &m.evict.marks.leafAt
+	at := &m.evict.marks.leavesCheckedAt
 	if !sparse(m) || m.progress.Members.Anchor() != m.cfg.Self || m.joining() || m.sink.active || *at != 0 && m.now.Mono-*at < leafInterval {
 		return
 	}
@@ -75,7 +74,7 @@ func placeLeaves(m *Machine) {
 			continue // a new member is silent until it has copied the data
 		}
 		// o.said.at is when the member was last heard, directly or through a relay.
-		switch silent := m.now.Mono-max(o.said.at, m.routes.since) >= leafTimeout; {
+		switch silent := m.now.Mono-max(o.said.at, m.routes.treesSince) >= leafTimeout; {
 		case silent && !members[i].Leaf && 4*(leaves+1) <= len(members):
 			m.emit(roleChange(o.id, member.Leaf))
 			return

@@ -10,38 +10,41 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// seer is a machine that is shown one table of members after another.
-type seer struct {
+// membershipProbe feeds a Machine successive membership tables, and collects the changes that it proposes. These tests cover
+// the changes used in fabrics without a full mesh. With a Mark, a member acknowledges the evictions that it has acted on; the
+// anchor (the membership coordinator) then fixes the final entry of each evicted log with an End. Leaf stops a silent member
+// from relaying logs, and Relay reverses that.
+type membershipProbe struct {
 	store   canned
 	machine *replication.Machine
 	now     int64
 }
 
-func newSeer(self clock.Origin, table member.Table, vector clock.Vector) *seer {
-	s := &seer{store: canned{progress: replication.Progress{Self: self, Vector: vector, OwnEnd: vector.At(self), Members: table}}}
-	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: fewLinks(0), Feature: feature.Trees}, &s.store, s.at())
+func newMembershipProbe(self clock.Origin, table member.Table, vector clock.Vector) *membershipProbe {
+	s := &membershipProbe{store: canned{progress: replication.Progress{Self: self, Vector: vector, OwnEnd: vector.At(self), Members: table}}}
+	s.machine = replication.New(replication.Config{Fabric: "f", Location: "x", Self: self, Start: 1, Plans: sparsePlans(0), Feature: feature.Trees}, &s.store, s.instant())
 	return s
 }
 
-func (s *seer) at() replication.Instant {
+func (s *membershipProbe) instant() replication.Instant {
 	return replication.Instant{Mono: s.now, Wall: wallStart + s.now}
 }
 
-// sees gives the changes of a kind that the machine wants two seconds later.
-func (s *seer) sees(table member.Table, kind member.Kind) (wanted []member.Change) {
+// proposedChanges advances time by two seconds, gives the machine the table, and returns the changes of one kind that it proposes.
+func (s *membershipProbe) proposedChanges(table member.Table, kind member.Kind) (proposed []member.Change) {
 	s.now += 2000
 	s.store.progress.Members = table
-	s.machine.Progressed(s.at(), s.store.progress)
+	s.machine.Progressed(s.instant(), s.store.progress)
 	for _, e := range s.machine.Effects() {
 		if a, ok := e.(replication.AppendMember); ok && a.Change.Kind == kind {
-			wanted = append(wanted, a.Change)
+			proposed = append(proposed, a.Change)
 		}
 	}
-	return wanted
+	return proposed
 }
 
-// tableOf applies changes, each committed by an origin at a time.
-func tableOf(t *testing.T, table member.Table, at clock.Time, by clock.Origin, changes ...member.Change) member.Table {
+// applyChanges applies changes to table, as commits of the origin by with consecutive timestamps starting at at.
+func applyChanges(t *testing.T, table member.Table, at clock.Time, by clock.Origin, changes ...member.Change) member.Table {
 	t.Helper()
 	for i, c := range changes {
 		next, err := table.Apply(c, clock.Stamp{Time: at + clock.Time(i), Origin: by})
@@ -53,85 +56,85 @@ func tableOf(t *testing.T, table member.Table, at clock.Time, by clock.Origin, c
 	return table
 }
 
-// TestMarksOfOtherEvictions has two anchors that do not know of each other evict somebody each. A member that has only heard of the later
-// eviction still takes all of the other log: its mark does not end that.
+// Two anchors that are unaware of each other each evict a member. A member that knows only of the later eviction still accepts
+// entries of the other evicted log, so its Mark must not allow the anchor to end that log.
 func TestMarksOfOtherEvictions(t *testing.T) {
 	t.Parallel()
-	table := tableOf(t, member.Table{}, 1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
+	table := applyChanges(t, member.Table{}, 1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
 		member.Change{Kind: member.Join, Origin: 2, Name: "b"}, member.Change{Kind: member.Join, Origin: 3, Name: "c"}, member.Change{Kind: member.Join, Origin: 4, Name: "d"},
 		member.Change{Kind: member.Relay, Origin: 3})
-	table = tableOf(t, table, 30, 2, member.Change{Kind: member.Anchor, Origin: 2, Epoch: 1}, member.Change{Kind: member.Evict, Origin: 1})
+	table = applyChanges(t, table, 30, 2, member.Change{Kind: member.Anchor, Origin: 2, Epoch: 1}, member.Change{Kind: member.Evict, Origin: 1})
 	vector := clock.Vector{{Origin: 1, Time: 25}, {Origin: 2, Time: 31}, {Origin: 3, Time: 40}, {Origin: 4, Time: 20}}
-	b, c := newSeer(2, table, vector), newSeer(3, table, vector)
-	first := c.sees(table, member.Mark)
+	b, c := newMembershipProbe(2, table, vector), newMembershipProbe(3, table, vector)
+	first := c.proposedChanges(table, member.Mark)
 	if len(first) != 1 {
-		t.Fatalf("of one eviction: %+v", first)
+		t.Fatalf("marks after one eviction: %+v", first)
 	}
-	table = tableOf(t, table, 41, 3, first...)
-	table = tableOf(t, table, 25, 1, member.Change{Kind: member.Evict, Origin: 4}) // comes late
-	if ends := b.sees(table, member.End); len(ends) > 0 {
-		t.Errorf("ended before c knew of both: %+v", ends)
+	table = applyChanges(t, table, 41, 3, first...)
+	table = applyChanges(t, table, 25, 1, member.Change{Kind: member.Evict, Origin: 4}) // the earlier eviction arrives late
+	if ends := b.proposedChanges(table, member.End); len(ends) > 0 {
+		t.Errorf("logs were ended before c knew of both evictions: %+v", ends)
 	}
-	second := c.sees(table, member.Mark)
+	second := c.proposedChanges(table, member.Mark)
 	if len(second) != 1 {
-		t.Fatalf("of two evictions: %+v", second)
+		t.Fatalf("marks after two evictions: %+v", second)
 	}
-	ends := b.sees(tableOf(t, table, 42, 3, second...), member.End)
+	ends := b.proposedChanges(applyChanges(t, table, 42, 3, second...), member.End)
 	if !slices.EqualFunc(ends, []clock.Origin{1, 4}, func(c member.Change, o clock.Origin) bool { return c.Origin == o }) {
-		t.Errorf("ended when c knew of both: %+v", ends)
+		t.Errorf("logs ended once c knew of both evictions: %+v", ends)
 	}
 }
 
-// longAgo is a table of the anchor and four others who joined an hour ago.
-func longAgo(t *testing.T) member.Table {
-	return tableOf(t, member.Table{}, clock.TimeOf(wallStart-3_600_000), 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
+// hourOldTable returns a membership table with the anchor and four members that joined an hour ago.
+func hourOldTable(t *testing.T) member.Table {
+	return applyChanges(t, member.Table{}, clock.TimeOf(wallStart-3_600_000), 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
 		member.Change{Kind: member.Join, Origin: 5, Name: "b"}, member.Change{Kind: member.Join, Origin: 6, Name: "c"}, member.Change{Kind: member.Join, Origin: 7, Name: "d"},
 		member.Change{Kind: member.Join, Origin: 8, Name: "e"})
 }
 
-// TestNewcomerIsNoLeaf has a location join that cannot say anything yet, among others that are not heard.
+// A location that has just joined cannot report yet. Unlike the other silent members, it is made a leaf only after it too has been silent for long.
 func TestNewcomerIsNoLeaf(t *testing.T) {
 	t.Parallel()
-	table := tableOf(t, longAgo(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5})
-	s := newSeer(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
-	s.sees(table, member.Leaf)
+	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5})
+	s := newMembershipProbe(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
+	s.proposedChanges(table, member.Leaf)
 	s.now += 40_000
-	table = tableOf(t, table, clock.TimeOf(wallStart+s.now), 1, member.Change{Kind: member.Join, Origin: 2, Name: "f"})
-	if leaves := s.sees(table, member.Leaf); len(leaves) != 1 || leaves[0].Origin != 5 {
-		t.Errorf("when it joins: %+v", leaves)
+	table = applyChanges(t, table, clock.TimeOf(wallStart+s.now), 1, member.Change{Kind: member.Join, Origin: 2, Name: "f"})
+	if leaves := s.proposedChanges(table, member.Leaf); len(leaves) != 1 || leaves[0].Origin != 5 {
+		t.Errorf("leaves proposed right after the join: %+v", leaves)
 	}
 	s.now += 40_000
-	if leaves := s.sees(table, member.Leaf); len(leaves) != 1 || leaves[0].Origin != 2 {
-		t.Errorf("when it was silent for long: %+v", leaves)
+	if leaves := s.proposedChanges(table, member.Leaf); len(leaves) != 1 || leaves[0].Origin != 2 {
+		t.Errorf("leaves proposed after a long silence: %+v", leaves)
 	}
 }
 
-// TestNoMarksForEarlierVersions has members of whom it is not known that they can read marks and leaves.
+// No Mark or Leaf is proposed unless all members are known to run a version that can read them.
 func TestNoMarksForEarlierVersions(t *testing.T) {
 	t.Parallel()
-	table := tableOf(t, longAgo(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Evict, Origin: 7})
+	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Evict, Origin: 7})
 	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}}
-	anchor, other := newSeer(1, table, vector), newSeer(5, table, vector)
-	anchor.sees(table, member.Leaf)
+	anchor, other := newMembershipProbe(1, table, vector), newMembershipProbe(5, table, vector)
+	anchor.proposedChanges(table, member.Leaf)
 	anchor.now += 40_000
-	if leaves, marks := anchor.sees(table, member.Leaf), other.sees(table, member.Mark); len(leaves)+len(marks) > 0 {
+	if leaves, marks := anchor.proposedChanges(table, member.Leaf), other.proposedChanges(table, member.Mark); len(leaves)+len(marks) > 0 {
 		t.Errorf("%+v, %+v", leaves, marks)
 	}
 }
 
-// TestReportsWhenItCannotMark has a location that commits nothing, as its clock is not trusted.
+// A location that cannot commit its Mark, for example because its clock is not trusted, falls back to sending EvictReport messages.
 func TestReportsWhenItCannotMark(t *testing.T) {
 	t.Parallel()
-	table := tableOf(t, longAgo(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5}, member.Change{Kind: member.Evict, Origin: 7})
+	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5}, member.Change{Kind: member.Evict, Origin: 7})
 	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart) + 1}}
-	s := newSeer(5, table, vector)
-	s.machine.PeerUp(s.at(), "a")
-	s.machine.Receive(s.at(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: feature.Trees, Vector: vector})
+	s := newMembershipProbe(5, table, vector)
+	s.machine.PeerUp(s.instant(), "a")
+	s.machine.Receive(s.instant(), "a", replication.Hello{Protocol: replication.Protocol, Location: "a", Fabric: "f", Origin: 1, Start: 2, Echo: 1, Count: 1, Feature: feature.Trees, Vector: vector})
 	s.machine.Effects()
-	reported := func(table member.Table) (reports int) {
+	countReports := func(table member.Table) (reports int) {
 		s.now += 2000
 		s.store.progress.Members = table
-		s.machine.Progressed(s.at(), s.store.progress)
+		s.machine.Progressed(s.instant(), s.store.progress)
 		for _, e := range s.machine.Effects() {
 			if send, ok := e.(replication.Send); ok {
 				if _, ok := send.Message.(replication.EvictReport); ok {
@@ -141,23 +144,23 @@ func TestReportsWhenItCannotMark(t *testing.T) {
 		}
 		return reports
 	}
-	if n := reported(table) + reported(table); n > 0 {
-		t.Errorf("%d reports while a mark may come", n)
+	if n := countReports(table) + countReports(table); n > 0 {
+		t.Errorf("%d reports while the mark may still be committed", n)
 	}
-	if n := reported(table) + reported(table); n == 0 {
-		t.Error("no report though no mark comes")
+	if n := countReports(table) + countReports(table); n == 0 {
+		t.Error("no report although the mark was never committed")
 	}
-	if n := reported(tableOf(t, table, clock.TimeOf(wallStart)+2, 5, member.Change{Kind: member.Mark, Origin: 5, Evicted: 1})); n > 0 {
+	if n := countReports(applyChanges(t, table, clock.TimeOf(wallStart)+2, 5, member.Change{Kind: member.Mark, Origin: 5, Evicted: 1})); n > 0 {
 		t.Errorf("%d reports after the mark", n)
 	}
 }
 
-// TestLeafStaysAfterTheAnchorStarts has a member that was not heard since then.
+// A newly started anchor does not turn a leaf back into a relay before it has heard from that member.
 func TestLeafStaysAfterTheAnchorStarts(t *testing.T) {
 	t.Parallel()
-	table := tableOf(t, longAgo(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Leaf, Origin: 5})
-	s := newSeer(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
-	if relays := s.sees(table, member.Relay); len(relays) > 0 {
+	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Leaf, Origin: 5})
+	s := newMembershipProbe(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
+	if relays := s.proposedChanges(table, member.Relay); len(relays) > 0 {
 		t.Errorf("%+v", relays)
 	}
 }

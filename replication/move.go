@@ -16,7 +16,7 @@ const (
 // MaxGeneration is the largest Config.Generation. It leaves room for counters that outgrow their range.
 const MaxGeneration = 60000
 
-// maxIgnoredHellos is the number of unanswered hellos after which a successor assumes that its count is too low.
+// maxIgnoredHellos is the number of unanswered hellos (handshake messages) after which a successor assumes that its hello counter is too low.
 const maxIgnoredHellos = 4
 
 func (c *Config) isSuccessor() bool { return c.Generation > 0 }
@@ -51,7 +51,7 @@ func newPeer(name string, cfg *Config, now Instant) *peer {
 	return p
 }
 
-// nextCount returns the Count of the next hello.
+// nextCount returns the Count of the next hello. h.given is the previous one.
 func (h *hellos) nextCount(floor uint32) uint32 {
 	step := uint32(1)
 	switch {
@@ -67,9 +67,9 @@ func (h *hellos) nextCount(floor uint32) uint32 {
 	return h.given
 }
 
-// requestRewind makes a peer in a full mesh resend its log from the durable vector here, with an empty flow-control window. The predecessor
-// may have stored a full window without giving credit, and a pull rewinds only a stream that is ahead of the receiver. With
-// trees, the successor's follow list has this effect.
+// requestRewind makes a peer in a full mesh resend its log from this location's durable version vector, and reset its
+// flow-control window. The predecessor may have stored a full window without returning credit, and a repair request (pull)
+// rewinds only a stream that is ahead of the receiver. With relay trees, the successor's follow list has the same effect.
 func (p *peer) requestRewind() { p.in.rewindDue, p.eager.answer = true, true }
 
 // rewindPrelude returns the heartbeat that precedes h if a rewind is due. It pretends that this location is joining,

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// move replaces the machine of a site by one whose monotonic clock shows mono. The links stay up.
+// move simulates moving a fabric to another server of the same location. It replaces the site's replication state machine with
+// a successor whose monotonic clock reads mono. The links stay up.
 func (w *world) move(s *site, mono int64) {
 	s.machine.Close()
 	s.fake.crash()
@@ -25,7 +26,7 @@ func (w *world) move(s *site, mono int64) {
 	w.effects(s)
 }
 
-// expectExchange has every site commit, and requires that all have all entries after ms.
+// expectExchange commits at every site, and checks that all sites have all entries after ms milliseconds.
 func (w *world) expectExchange(ms int64) {
 	w.t.Helper()
 	w.writeAll(1)
@@ -37,9 +38,10 @@ func (w *world) expectExchange(ms int64) {
 	}
 }
 
+// eagerPair simulates two locations that send heartbeats on request.
 func eagerPair(t *testing.T) (w *world, a, b *site) {
 	w = newWorld(t, 1, network{delay: 20}, "a", "b")
-	w.eager()
+	w.enableEagerHeartbeats()
 	return w, w.site("a"), w.site("b")
 }
 
@@ -56,7 +58,7 @@ func TestMoveResumesInTwoRoundTrips(t *testing.T) {
 
 func TestMoveOfEachRelay(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	for _, s := range w.sites {
 		w.writeAll(10)
 		w.move(s, 1)
@@ -65,6 +67,7 @@ func TestMoveOfEachRelay(t *testing.T) {
 	w.quiesce()
 }
 
+// Replication resumes after a move even if the peer has used up its flow-control window and the credit for it was lost.
 func TestMoveWithCreditOwed(t *testing.T) {
 	t.Parallel()
 	w, a, b := eagerPair(t)
@@ -78,12 +81,13 @@ func TestMoveWithCreditOwed(t *testing.T) {
 	w.expectExchange(400)
 }
 
+// A wait for fresh data (a Want) must not be satisfied by a heartbeat that answers the machine from before the move.
 func TestMoveIgnoresAnswersToThePredecessor(t *testing.T) {
 	t.Parallel()
 	w, a, b := eagerPair(t)
 	w.move(a, w.now)
 	w.run(100)
-	id := w.ask(a, replication.Want{Fresh: true, Now: true})
+	id := w.registerWant(a, replication.Want{Fresh: true, Now: true})
 	w.run(5)
 	a.machine.Receive(w.instant(a), b.name, replication.Heartbeat{Mono: w.now, Wall: b.fake.wall(), Echo: w.now})
 	w.effects(a)
@@ -108,6 +112,7 @@ func TestMoveAfterCountersOutgrewTheirRange(t *testing.T) {
 	w.expectExchange(60)
 }
 
+// If the notice of an eviction is lost before a move, the peer sends it to the successor again.
 func TestMoveLosesTheNewsOfAnEviction(t *testing.T) {
 	t.Parallel()
 	w, _, b := eagerPair(t)
@@ -126,7 +131,7 @@ func TestMovesAtRandom(t *testing.T) {
 	for seed := range 9 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			plans := []*replication.Plans{nil, fewLinks(0), fewLinks(4)}[seed%3]
+			plans := []*replication.Plans{nil, sparsePlans(0), sparsePlans(4)}[seed%3]
 			w := newWorldOf(t, int64(seed), network{delay: 5, jitter: 60, loss: 0.1, twice: 0.1}, plans, "a", "b", "c", "d", "e")
 			for step := range 800 {
 				s := w.sites[w.rng.Intn(len(w.sites))]
@@ -147,10 +152,10 @@ func TestMovesAtRandom(t *testing.T) {
 	}
 }
 
-// A delegate sends its status to the owner as JSON.
+// Status must survive a JSON round trip: a server that runs a fabric on behalf of the location's leader sends it that way.
 func TestStatusSurvivesJSON(t *testing.T) {
 	t.Parallel()
-	want := sevenOverFewLinks(t).site("a").machine.Status()
+	want := newSparseWorld(t).site("a").machine.Status()
 	want.Rejected, want.Outage.Silent = replication.Forked, []clock.Origin{2}
 	want.Waits = []replication.Wait{{Origin: 2, Needs: clock.Row{Origin: 3, Time: clock.MaxTime}}}
 	text, err := json.Marshal(want)
@@ -163,15 +168,16 @@ func TestStatusSurvivesJSON(t *testing.T) {
 	}
 }
 
-// Relays keep the last claim of a member, with its answers, while the member that asked restarts.
+// Relays keep a member's last progress report (claim), including its answers to freshness requests. After the requester
+// restarts, those old answers must not satisfy its new requests.
 func TestTakeoverIgnoresAnswersToThePredecessor(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	a, g := w.site("a"), w.site("g")
 	answered := func() bool {
 		a.monoShift = 5000 - w.now
 		w.crash(a)
-		id := w.ask(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{g.fake.self}})
+		id := w.registerWant(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{g.fake.self}})
 		w.run(3000)
 		_, waits := w.wants[id]
 		return !waits

@@ -42,15 +42,15 @@ func (d *unheardMembers) note(h *Heartbeat, now int64) {
 	d.since, d.listedAt = since, h.Mono
 }
 
-// noteRelay records that a member's claim arrived from a peer that has long had no stream to
-// it, which proves that a longer path exists.
+// noteRelay records that a member's progress report was relayed by a peer that has long had no connection to that member. This
+// proves that a multi-hop path exists.
 func noteRelay(m *Machine, p *peer, o *origin) {
 	if since, deaf := p.deaf.since[o.id]; deaf && m.now.Mono-since >= deafAfter {
 		o.said.relayedAt = m.now.Mono
 	}
 }
 
-// announceLoss sends heartbeats immediately, so that peers learn of a stream that has just ended.
+// announceLoss makes heartbeats due immediately in a full mesh, so that peers learn of a connection that has just ended.
 func announceLoss(m *Machine) {
 	if sparse(m) {
 		return
@@ -61,7 +61,7 @@ func announceLoss(m *Machine) {
 	}
 }
 
-// disconnected reports whether the stream to a member was up and has ended.
+// disconnected reports whether the connection to a member was up and has ended.
 func disconnected(m *Machine, o *origin) bool {
 	return m.session(o.id) == nil && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id && !p.up })
 }
@@ -76,7 +76,7 @@ func outageOf(m *Machine) (out fabric.Outage) {
 			continue
 		}
 		if o.said.at == 0 && (p == nil || p.origin != o.id) && m.now.Mono-m.startedAt < patient(m, connectTimeout) {
-			continue
+			continue // never heard from, but it may still be connecting after this location's start
 		}
 		unreachable := isolated || !isReachableByRelay(m, o)
 		if unreachable {
@@ -94,7 +94,7 @@ func mayRelay(p *peer) bool { return p.up && p.refused == 0 && !p.joining }
 // isReachableByRelay reports whether entries may still pass between this location and a member through others.
 func isReachableByRelay(m *Machine, o *origin) bool {
 	if sparse(m) {
-		return m.now.Mono-max(o.said.at, m.routes.since, m.startedAt) < patient(m, claimTimeout)
+		return m.now.Mono-max(o.said.at, m.routes.treesSince, m.startedAt) < patient(m, claimTimeout) // patient lengthens a timeout if all locations share one process
 	}
 	if at := o.said.relayedAt; at != 0 && m.now.Mono-at < relayTimeout {
 		return true

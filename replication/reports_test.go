@@ -9,15 +9,17 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// memberEntry is a change of the members, and the entry that made it.
+// memberEntry is a membership change, with the origin and time of the log entry that committed it. An eviction takes three
+// steps: the anchor (the membership coordinator) commits Evict, the members report how much of the evicted log they have, and
+// the anchor commits End, which closes that log.
 type memberEntry struct {
 	by     clock.Origin
 	at     clock.Time
 	change member.Change
 }
 
-// apply takes entries into a table.
-func apply(t *testing.T, table member.Table, entries ...memberEntry) member.Table {
+// applyMemberEntries returns table with the entries applied.
+func applyMemberEntries(t *testing.T, table member.Table, entries ...memberEntry) member.Table {
 	t.Helper()
 	for _, e := range entries {
 		var err error
@@ -28,11 +30,11 @@ func apply(t *testing.T, table member.Table, entries ...memberEntry) member.Tabl
 	return table
 }
 
-// The anchor that evicted a member was evicted itself, and its log was closed first. Vectors leave that log out, but who has
-// all of it has the evict entry, too: a location that joined since then reports like any other.
+// The anchor that evicted a member was itself evicted, and its log was closed first. Version vectors omit a closed log, but a
+// location that has all of it also has the Evict entry. So a location that joined later must report like any other.
 func TestAnEvictEntryInAClosedLogIsKnown(t *testing.T) {
 	t.Parallel()
-	table := apply(t, member.Table{},
+	table := applyMemberEntries(t, member.Table{},
 		memberEntry{1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"}},
 		memberEntry{1, 2, member.Change{Kind: member.Join, Origin: 2, Name: "b"}},
 		memberEntry{1, 3, member.Change{Kind: member.Join, Origin: 3, Name: "c"}},
@@ -41,8 +43,8 @@ func TestAnEvictEntryInAClosedLogIsKnown(t *testing.T) {
 		memberEntry{2, 6, member.Change{Kind: member.Evict, Origin: 1}},
 		memberEntry{2, 7, member.Change{Kind: member.End, Origin: 1, Epoch: 1, End: 5}},
 		memberEntry{2, 8, member.Change{Kind: member.Join, Origin: 4, Name: "d"}})
-	has := clock.Vector{{Origin: 2, Time: 8}}
-	m := machineWithPeer(4, 2, "d", "b", &canned{progress: replication.Progress{Self: 4, Vector: has, Members: table}}, has)
+	vector := clock.Vector{{Origin: 2, Time: 8}}
+	m := machineWithPeer(4, 2, "d", "b", &canned{progress: replication.Progress{Self: 4, Vector: vector, Members: table}}, vector)
 	m.Tick(replication.Instant{Mono: 2000, Wall: wallStart + 3000})
 	for _, e := range m.Effects() {
 		if s, ok := e.(replication.Send); ok {
@@ -51,14 +53,14 @@ func TestAnEvictEntryInAClosedLogIsKnown(t *testing.T) {
 			}
 		}
 	}
-	t.Error("nothing is reported of the member that leaves")
+	t.Error("no EvictReport was sent for the evicted member")
 }
 
-// The anchor hears of an eviction by the one before it after it has ended a later one. What was reported then says nothing of
-// that member, and must not hide the reports that do.
+// The anchor learns of an eviction by the previous anchor only after it has completed a later one. The reports for the later
+// eviction do not cover that member, and must not supersede the reports that do.
 func TestAnEarlierEvictionThatComesLateEnds(t *testing.T) {
 	t.Parallel()
-	before := apply(t, member.Table{},
+	before := applyMemberEntries(t, member.Table{},
 		memberEntry{2, 1, member.Change{Kind: member.Create, Origin: 2, Fabric: "f", Name: "b"}},
 		memberEntry{2, 2, member.Change{Kind: member.Join, Origin: 1, Name: "a"}},
 		memberEntry{2, 3, member.Change{Kind: member.Join, Origin: 3, Name: "c"}},
@@ -67,7 +69,7 @@ func TestAnEarlierEvictionThatComesLateEnds(t *testing.T) {
 		memberEntry{1, 6, member.Change{Kind: member.Anchor, Origin: 1, Epoch: 1}},
 		memberEntry{1, 7, member.Change{Kind: member.Evict, Origin: 3}},
 		memberEntry{1, 9, member.Change{Kind: member.Evict, Origin: 5}})
-	after := apply(t, before,
+	after := applyMemberEntries(t, before,
 		memberEntry{1, 10, member.Change{Kind: member.End, Origin: 5, Epoch: 1}},
 		memberEntry{2, 8, member.Change{Kind: member.Evict, Origin: 4}})
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 9}, {Origin: 2, Time: 5}}, OwnEnd: 9, Members: before}}
@@ -91,16 +93,16 @@ func TestAnEarlierEvictionThatComesLateEnds(t *testing.T) {
 	}
 }
 
-// A location that came back as another member without a new connection is told of its next eviction, too.
+// A location that rejoined under a new origin, on the same connection, is also notified of its second eviction.
 func TestASecondEvictionIsToldInTheSameSession(t *testing.T) {
 	t.Parallel()
-	table := apply(t, twoMembers(t), memberEntry{1, 3, member.Change{Kind: member.Evict, Origin: 2}})
+	table := applyMemberEntries(t, twoMembers(t), memberEntry{1, 3, member.Change{Kind: member.Evict, Origin: 2}})
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 3}}, OwnEnd: 3, Members: table}}
-	m := machineWithPeer(1, 2, "a", "b", s, nil) // refuses it
+	m := machineWithPeer(1, 2, "a", "b", s, nil) // the machine refuses b, which is evicted
 	now := replication.Instant{Mono: 10, Wall: wallStart + 1010}
 	m.Receive(now, "b", replication.Hello{Protocol: replication.Protocol, Location: "b", Fabric: "f", Origin: 3, Start: 2, Echo: 1, Count: 2})
 	m.Effects()
-	s.progress.Members = apply(t, table, memberEntry{1, 4, member.Change{Kind: member.Join, Origin: 3, Name: "b"}}, memberEntry{1, 5, member.Change{Kind: member.Evict, Origin: 3}})
+	s.progress.Members = applyMemberEntries(t, table, memberEntry{1, 4, member.Change{Kind: member.Join, Origin: 3, Name: "b"}}, memberEntry{1, 5, member.Change{Kind: member.Evict, Origin: 3}})
 	s.progress.Vector, s.progress.OwnEnd = clock.Vector{{Origin: 1, Time: 5}}, 5
 	m.Progressed(now, s.progress)
 	for _, e := range m.Effects() {
@@ -110,10 +112,11 @@ func TestASecondEvictionIsToldInTheSameSession(t *testing.T) {
 			}
 		}
 	}
-	t.Error("it is not told that it was evicted again")
+	t.Error("b is not told that it was evicted again")
 }
 
-// A location whose disk was set back vouches for times of which it has forgotten entries. Who has heard of those does not believe it.
+// A location whose disk was rolled back vouches for (declares its log complete up to) times for which it has lost entries. A
+// peer that has heard of those entries must not advance its watermark past them.
 func TestVouchingFromAnOldDiskDoesNotCount(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b", "c")
@@ -124,18 +127,18 @@ func TestVouchingFromAnOldDiskDoesNotCount(t *testing.T) {
 	ends := []clock.Time{last()}
 	w.setCut("a", "b", true)
 	w.setCut("a", "c", true)
-	w.commits(1, "b") // c has this
+	w.commits(1, "b") // reaches only c
 	w.run(200)
 	ends = append(ends, last())
 	w.setCut("b", "c", true)
-	w.commits(1, "b") // and nobody this
+	w.commits(1, "b") // reaches no other location
 	w.run(200)
 	ends = append(ends, last())
 
 	a.machine.PeerUp(w.instant(a), "b")
 	a.machine.Receive(w.instant(a), "b", replication.Hello{Protocol: replication.Protocol, Location: "b", Fabric: "f", Origin: 2, Start: 99, Count: 1, Wall: a.fake.wall()})
 	vouched := []clock.Time{ends[1], ends[2], b.fake.Progress().Vouched}
-	for i, end := range []clock.Time{ends[1], ends[2], ends[0]} { // the disk of before comes back
+	for i, end := range []clock.Time{ends[1], ends[2], ends[0]} { // the last heartbeat is from after the rollback
 		a.machine.Receive(w.instant(a), "b", replication.Heartbeat{Mono: 1<<40 + int64(i), Echo: -1, Vector: clock.VectorOf(clock.Row{Origin: 2, Time: end}),
 			Vouched: vouched[i], End: end})
 	}

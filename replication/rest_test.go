@@ -17,37 +17,37 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// tally counts how often timers are set and batches are written.
-type tally struct {
+// activityCounter wraps a clock and a store, and counts the timers that are set and the batches that are written.
+type activityCounter struct {
 	env.Clock
 	kv.DB
-	timers, writes atomic.Int64
-	looks          atomic.Int64 // of the machine at how things are
-	greeted        atomic.Int64 // the last of them before the first message to a peer
+	timers, writes   atomic.Int64
+	statePolls       atomic.Int64 // how often the runner has refreshed the machine's inputs
+	pollsAtFirstSend atomic.Int64 // statePolls when the first message was sent to a peer
 }
 
-func (c *tally) Timer(d time.Duration) env.Timer {
+func (c *activityCounter) Timer(d time.Duration) env.Timer {
 	c.timers.Add(1)
-	return talliedTimer{c.Clock.Timer(d), c}
+	return countingTimer{c.Clock.Timer(d), c}
 }
 
-type talliedTimer struct {
+type countingTimer struct {
 	env.Timer
-	tally *tally
+	counter *activityCounter
 }
 
-func (t talliedTimer) Reset(d time.Duration) {
-	t.tally.timers.Add(1)
+func (t countingTimer) Reset(d time.Duration) {
+	t.counter.timers.Add(1)
 	t.Timer.Reset(d)
 }
 
-func (c *tally) Apply(b kv.Batch) (kv.Pending, error) {
+func (c *activityCounter) Apply(b kv.Batch) (kv.Pending, error) {
 	c.writes.Add(1)
 	return c.DB.Apply(b)
 }
 
-// aloneFabric is a fabric at one location with what replicates it.
-func aloneFabric(t *testing.T, count *tally) (*fabric.Fabric, *replication.Runner) {
+// openSoleMember opens a fabric with a single location, and starts its replication runner.
+func openSoleMember(t *testing.T, count *activityCounter) (*fabric.Fabric, *replication.Runner) {
 	e := env.Real()
 	count.Clock, count.DB = e.Clock, memory.New(memory.Options{})
 	e.Clock = count
@@ -66,21 +66,24 @@ func aloneFabric(t *testing.T, count *tally) (*fabric.Fabric, *replication.Runne
 	}
 	r := replication.Start(replication.RunnerConfig{Machine: replication.Config{Fabric: "f", Location: "a", Self: 1}, Fabric: f, Clock: e.Clock,
 		Log:      slog.New(slog.DiscardHandler),
-		Founders: func() []clock.Origin { count.looks.Add(1); return nil },
-		Send:     func(string, mesh.Frame) error { count.greeted.CompareAndSwap(0, count.looks.Load()); return nil }})
+		Founders: func() []clock.Origin { count.statePolls.Add(1); return nil },
+		Send: func(string, mesh.Frame) error {
+			count.pollsAtFirstSend.CompareAndSwap(0, count.statePolls.Load())
+			return nil
+		}})
 	runner.Store(r)
 	t.Cleanup(r.Close)
 	return f, r
 }
 
-// TestRestAlone lets a fabric at one location be for an hour: it hardly wakes and writes nothing. A snapshot that readers share
-// is dropped soon all the same, what is committed then counts as stable at once, and whoever waits for time to be vouched for
-// gets it.
+// TestRestAlone leaves a single-location fabric idle for an hour: it must rarely wake and write nothing. Even so, a shared read
+// snapshot is released soon, a new commit becomes stable at once, and a caller that waits for the watermark to advance is
+// served.
 func TestRestAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		count := &tally{}
-		f, r := aloneFabric(t, count)
+		count := &activityCounter{}
+		f, r := openSoleMember(t, count)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		timers, writes := count.timers.Load(), count.writes.Load()
@@ -109,7 +112,7 @@ func TestRestAlone(t *testing.T) {
 			t.Errorf("a second after a commit at %s the stable point is %s and the watermark %s", end, r.Status().Stable.At(1), r.Status().Watermark)
 		}
 		time.Sleep(time.Hour)
-		// A session of an earlier fabric with this name waits until nothing of what it has seen can come any more.
+		// A session from an earlier fabric with the same name waits until the writes in its version vector can no longer arrive.
 		seen := clock.Vector{}.With(9, clock.TimeOf(time.Now().UnixMilli()))
 		began := time.Now()
 		if _, err := f.Resume(t.Context(), seen); err != nil || time.Since(began) > 3*time.Second {
@@ -118,19 +121,19 @@ func TestRestAlone(t *testing.T) {
 	})
 }
 
-// TestRestEndsWithAPeer connects a peer to a location that was alone for long: it is greeted with what holds now.
+// TestRestEndsWithAPeer connects a peer to a location that has long been idle and alone. The first message to it must be based on refreshed state.
 func TestRestEndsWithAPeer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		count := &tally{}
-		_, r := aloneFabric(t, count)
+		count := &activityCounter{}
+		_, r := openSoleMember(t, count)
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		before := count.looks.Load()
+		before := count.statePolls.Load()
 		r.PeerUp("b")
 		synctest.Wait()
-		if count.greeted.Load() <= before {
-			t.Error("a peer was greeted with what was known before the rest, or not at all")
+		if count.pollsAtFirstSend.Load() <= before {
+			t.Error("the hello to the peer was based on stale state, or was not sent")
 		}
 	})
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// TestApplyOnce wants entries of several steps in one call: the fabric holds up what depends on a refused entry only within a call.
+// TestApplyOnce checks that the Apply effects of several steps are merged into one, because the fabric holds back the
+// dependents of a rejected entry only within a single call.
 func TestApplyOnce(t *testing.T) {
 	t.Parallel()
 	apply := func(times ...clock.Time) (a Apply) {

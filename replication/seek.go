@@ -6,10 +6,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Locations that have lost their planned feeders (the neighbours that forward a log to them) may request the log from each other.
-// Missing entries reveal such a loop, but an idle log has no new entries. The only sign is that its author's claims (progress summaries)
-// stop, which stalls the stable point. A location that gets no claims of a member therefore tries its other neighbours, one at a time.
-// If the member is down, this costs each location one round of its neighbours and then an occasional attempt.
+// In a large fabric, each log is relayed along a planned tree. Locations that have lost their feeders (their parents in that
+// tree) may request the log from each other, and so form a routing loop. Missing entries would reveal the loop, but an idle log
+// has no new entries. The only sign is then that its author's claims (progress reports) stop arriving, which keeps writes from
+// being recognized as fully replicated. A location that receives no claims from a member therefore tries its other neighbours,
+// one at a time. If the member is down, this costs each location one round of its neighbours and then an occasional attempt.
 
 // Intervals of the feeder search, in milliseconds.
 const (
@@ -22,10 +23,10 @@ const (
 
 // feederSearch is the search for a neighbour that receives the claims of one member.
 type feederSearch struct {
-	since int64 // when a new claim came, or the best feeder changed
-	at    int64 // when the next step is due
-	tries int
-	peer  *peer // the neighbour being tried
+	since         int64 // when a new claim came, or the best feeder changed
+	nextAttemptAt int64 // when the next step is due
+	tries         int
+	peer          *peer // the neighbour being tried
 }
 
 // seekClaims follows the logs of silent members at further neighbours. One that brings a new claim stays a feeder. The helpers
@@ -41,7 +42,7 @@ func seekClaims(m *Machine) {
 		if o.route.by == nil {
 			wait = offPlanSeekDelay
 		}
-		if s := &o.seek; now-max(s.since, r.since) >= patient(m, wait) && now >= s.at && o.state == member.Joined && o.id != m.cfg.Self {
+		if s := &o.seek; now-max(s.since, r.treesSince) >= patient(m, wait) && now >= s.nextAttemptAt && o.state == member.Joined && o.id != m.cfg.Self {
 			tryNextFeeder(m, o)
 		}
 	}
@@ -53,7 +54,7 @@ func tryNextFeeder(m *Machine, o *origin) {
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
 		if bumpFollowVersion(m, tried); s.tries > len(alive) {
-			s.at = m.now.Mono + seekBackoff
+			s.nextAttemptAt = m.now.Mono + seekBackoff
 			return
 		}
 	}
@@ -64,7 +65,7 @@ func tryNextFeeder(m *Machine, o *origin) {
 		}
 		if s.tries++; p != nil && p.ready && !o.fedBy(p) {
 			follow(m, o, p)
-			s.peer, s.at = p, m.now.Mono+paced(m, seekTimeout)
+			s.peer, s.nextAttemptAt = p, m.now.Mono+paced(m, seekTimeout)
 			return
 		}
 	}

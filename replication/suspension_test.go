@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
+// Heartbeats to a peer are suspended only if its version vector equals the local one.
 func TestPeerWithOtherEntriesKeepsItsHeartbeats(t *testing.T) {
 	t.Parallel()
 	const own = 5

@@ -7,22 +7,22 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// TestLateHeartbeat lets a heartbeat wait for seconds before the machine gets it. The clock that it tells of is not taken to be late.
+// TestLateHeartbeat delays a heartbeat by seconds before the machine handles it. The machine must not conclude that the sender's clock is behind.
 func TestLateHeartbeat(t *testing.T) {
 	t.Parallel()
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 1}}, OwnEnd: 1, Members: twoMembers(t)}}
 	m := machineWithPeer(1, 2, "a", "b", s, nil)
-	for _, c := range []struct{ sent, came, want int64 }{{100, 110, 0}, {1000, 5000, 0}, {6000, 6010, 0}} {
-		now := replication.Instant{Mono: c.came, Wall: wallStart + c.came}
+	for _, c := range []struct{ sent, received, want int64 }{{100, 110, 0}, {1000, 5000, 0}, {6000, 6010, 0}} {
+		now := replication.Instant{Mono: c.received, Wall: wallStart + c.received}
 		m.Receive(now, "b", replication.Heartbeat{Mono: c.sent, Wall: wallStart + c.sent, Echo: c.sent - 10})
 		if got := m.Status().Peers[0].Offset; got < c.want-10 || got > c.want+10 {
-			t.Errorf("sent at %d, taken at %d: the clock is off by %d ms, want %d", c.sent, c.came, got, c.want)
+			t.Errorf("sent at %d, received at %d: the clock is off by %d ms, want %d", c.sent, c.received, got, c.want)
 		}
 	}
 }
 
-// TestPeerKnowsWhatTheMachineWasNotToldYet has a peer answer to a snapshot before the machine hears that the last entry
-// in it is durable here.
+// A peer acknowledges a snapshot before the machine is notified that its last entry is durable locally. The machine must
+// consult the store, and consider its own log rolled back (Behind) only if the entry is really missing.
 func TestPeerKnowsWhatTheMachineWasNotToldYet(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []clock.Time{1, 2} {

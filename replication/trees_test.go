@@ -11,15 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// sevenOverFewLinks is a quiet world whose logs go down long trees.
-func sevenOverFewLinks(t *testing.T) *world {
-	w := newWorldOf(t, 1, network{delay: 20}, fewLinks(0), "a", "b", "c", "d", "e", "f", "g")
-	w.run(11_000) // until all have the last plan
+// newSparseWorld simulates seven converged locations without a full mesh. Each location's log is relayed along a deep tree; a
+// location's parent in that tree is its feeder for the log.
+func newSparseWorld(t *testing.T) *world {
+	w := newWorldOf(t, 1, network{delay: 20}, sparsePlans(0), "a", "b", "c", "d", "e", "f", "g")
+	w.run(11_000) // until every location uses the final link plan
 	w.quiesce()
 	return w
 }
 
-// writeAll has all sites that run commit, in so many steps of 5 ms.
+// writeAll commits at every running site in each of the given number of 5 ms steps.
 func (w *world) writeAll(steps int) {
 	for range steps {
 		for _, s := range w.live() {
@@ -29,17 +30,18 @@ func (w *world) writeAll(steps int) {
 	}
 }
 
-func (w *world) sum(of func(replication.Counters) uint64) (n uint64) {
+func (w *world) sumCounter(counter func(replication.Counters) uint64) (n uint64) {
 	for _, s := range w.live() {
-		n += of(s.machine.Status().Counters)
+		n += counter(s.machine.Status().Counters)
 	}
 	return n
 }
 
-// TestEarlierVersionsGetNoGenerators relies on the world, which compares the dependencies of each entry that is applied with those at its origin.
+// Generators compress an entry's dependencies: they are the few entries that imply the rest. Locations on older versions must
+// not receive that form. The simulation itself checks that every applied entry has the same dependencies as at its origin.
 func TestEarlierVersionsGetNoGenerators(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	w.writeAll(200)
 	w.quiesce()
 	for _, s := range w.sites {
@@ -47,15 +49,15 @@ func TestEarlierVersionsGetNoGenerators(t *testing.T) {
 			t.Errorf("%s, of feature level %d, got %d entries with generators", s.name, s.config.Feature, n)
 		}
 	}
-	if w.sum(func(c replication.Counters) uint64 { return c.Expanded }) == 0 {
+	if w.sumCounter(func(c replication.Counters) uint64 { return c.Expanded }) == 0 {
 		t.Error("no entry named generators")
 	}
 }
 
-// TestUnknownGeneratorsArePulled has locations that remember next to nothing, and whose logs tell only of their last entries.
+// A location that cannot expand generators pulls the entry in full. Here b has a tiny cache, and can look up only the last entry of each log.
 func TestUnknownGeneratorsArePulled(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	s := w.site("b")
 	s.config.InboxBytes, s.fake.headsOnly = 1500, true
 	w.crash(s)
@@ -67,14 +69,14 @@ func TestUnknownGeneratorsArePulled(t *testing.T) {
 	}
 }
 
-// TestFeederLoop gives two locations plans by which each gets a log from the other.
+// TestFeederLoop gives two locations conflicting plans, so that each expects a log from the other. They must detect the loop and bypass it.
 func TestFeederLoop(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
-	w.writeAll(50) // ends what is followed by earlier plans
+	w := newSparseWorld(t)
+	w.writeAll(50) // ends the subscriptions to logs that earlier plans made
 	w.quiesce()
-	origin, a, b, plans := loopIn(t, w)
-	apart := func(cut bool) {
+	origin, a, b, plans := findFeederLoop(t, w)
+	isolatePair := func(cut bool) {
 		for _, s := range w.sites {
 			if s != a && s != b {
 				w.setCut(a.name, s.name, cut)
@@ -83,38 +85,38 @@ func TestFeederLoop(t *testing.T) {
 		}
 		w.run(1000)
 	}
-	apart(true) // so that neither follows the log elsewhere while b starts
+	isolatePair(true) // so that neither subscribes to the log elsewhere while b restarts
 	b.config.Plans = plans
 	w.crash(b)
 	w.run(1000)
-	apart(false)
+	isolatePair(false)
 	w.commit(origin, 50)
 	w.sync(origin)
 	if w.run(1000); a.fake.durable.vector.Dominates(origin.fake.durable.vector) {
-		t.Fatal("the entry came as if there were no loop")
+		t.Fatal("the entry arrived as if there were no loop")
 	}
-	arrives := func(within int64) {
+	expectReplicated := func(withinMs int64) {
 		t.Helper()
-		w.run(within)
+		w.run(withinMs)
 		for _, s := range w.sites {
 			if !s.fake.durable.vector.Dominates(origin.fake.durable.vector) {
-				t.Fatalf("after %d ms %s has %s of %s", within, s.name, s.fake.durable.vector, origin.fake.durable.vector)
+				t.Fatalf("after %d ms %s has %s of %s", withinMs, s.name, s.fake.durable.vector, origin.fake.durable.vector)
 			}
 		}
 	}
-	arrives(15_000) // vectors of neighbours show it
+	expectReplicated(15_000) // the neighbours' version vectors reveal the missing entry
 	for range 3 {
 		w.commit(origin, 50)
 		w.sync(origin)
-		arrives(500) // an echo within the loop does not end the way around it
+		expectReplicated(500) // a copy echoed within the loop must not cancel the bypass
 	}
 	b.config.Plans = w.links.plans
 	w.crash(b)
 	w.quiesce()
 }
 
-// loopIn finds a location a that gets the log of origin from b, and plans by which b gets it from a.
-func loopIn(t *testing.T, w *world) (origin, a, b *site, plans *replication.Plans) {
+// findFeederLoop finds a location a that receives origin's log from b, and other plans under which b receives it from a.
+func findFeederLoop(t *testing.T, w *world) (origin, a, b *site, plans *replication.Plans) {
 	members := w.anchor().fake.durable.members
 	first := w.links.plans.Of(members)
 	for near := 1; near < 6; near++ {
@@ -133,15 +135,15 @@ func loopIn(t *testing.T, w *world) (origin, a, b *site, plans *replication.Plan
 	return
 }
 
-// TestAwayForAMonth has a location come back after the others have written every hour. It gets each entry about once.
+// TestAwayForAMonth reconnects a location after a month of hourly writes. Each missed entry must be sent about once.
 func TestAwayForAMonth(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	away := w.site("d")
 	for _, s := range w.sites {
 		if s != away {
 			w.setCut("d", s.name, true)
-			w.links.laid[[2]string{"a", s.name}], w.links.laid[[2]string{s.name, "a"}] = true, true // the others stay connected
+			w.links.established[[2]string{"a", s.name}], w.links.established[[2]string{s.name, "a"}] = true, true // the others stay connected
 		}
 	}
 	for _, s := range w.sites {
@@ -155,7 +157,7 @@ func TestAwayForAMonth(t *testing.T) {
 		w.run(50)
 	}
 	w.run(15_000)
-	before := w.sum(func(c replication.Counters) uint64 { return c.BytesSent })
+	before := w.sumCounter(func(c replication.Counters) uint64 { return c.BytesSent })
 	var lacking int
 	for _, s := range w.sites {
 		if s != away {
@@ -163,12 +165,12 @@ func TestAwayForAMonth(t *testing.T) {
 		}
 	}
 	w.quiesce()
-	if sent := w.sum(func(c replication.Counters) uint64 { return c.BytesSent }) - before; lacking < hours*12*50 || sent > 2*uint64(lacking) {
+	if sent := w.sumCounter(func(c replication.Counters) uint64 { return c.BytesSent }) - before; lacking < hours*12*50 || sent > 2*uint64(lacking) {
 		t.Errorf("%d bytes were sent for %d that were missing", sent, lacking)
 	}
 }
 
-// missingBytes is how much of the own log of a site a vector lacks.
+// missingBytes returns the size of the entries in s's own log that the version vector has does not cover.
 func missingBytes(t *testing.T, s *site, has clock.Vector) int {
 	batch, _, err := s.fake.Read(s.fake.self, has.At(s.fake.self), 1<<30)
 	if err != nil {
@@ -177,8 +179,8 @@ func missingBytes(t *testing.T, s *site, has clock.Vector) int {
 	return len(batch)
 }
 
-// TestAnswersGoToTheAskerAlone counts the beats that one question costs: about one on each hop of the ways to the asker, not one on each link for
-// each member.
+// TestAnswersGoToTheAskerAlone counts the heartbeats that one freshness request costs: about one for each hop on the paths to
+// the requester, rather than one per link and member.
 func TestAnswersGoToTheAskerAlone(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p"}
@@ -202,7 +204,7 @@ func TestAnswersGoToTheAskerAlone(t *testing.T) {
 	}
 }
 
-// TestClocksOverSlowLinks compares clocks over a link whose round trip is always long.
+// TestClocksOverSlowLinks checks the estimate of a peer's clock offset over a link whose round trip is always long.
 func TestClocksOverSlowLinks(t *testing.T) {
 	t.Parallel()
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 1}}, OwnEnd: 1, Members: twoMembers(t)}}
@@ -216,7 +218,9 @@ func TestClocksOverSlowLinks(t *testing.T) {
 	}
 }
 
-// TestClaimsGetIntoALoop cuts an origin's links to two neighbours that then follow its log at each other. It writes nothing, so no entry is missed.
+// TestClaimsGetIntoALoop cuts an origin's links to two neighbours, which then subscribe to its log through each other. The
+// origin writes nothing, so no missing entry reveals the loop. Its claims (progress reports) must still arrive and advance the
+// watermarks.
 func TestClaimsGetIntoALoop(t *testing.T) {
 	t.Parallel()
 	var names []string
@@ -233,22 +237,22 @@ func TestClaimsGetIntoALoop(t *testing.T) {
 	w.setCut(origin.name, b.name, true)
 	w.run(60_000)
 	for _, s := range w.sites {
-		if lag := w.now + wallStart - s.machine.Status().Watermark.Millis(); lag > 15_000 { // a fabric at rest makes claims each 5 s
+		if lag := w.now + wallStart - s.machine.Status().Watermark.Millis(); lag > 15_000 { // members of an idle fabric report every 5 s
 			t.Errorf("the watermark of %s is %d ms behind", s.name, lag)
 		}
 	}
 }
 
-// childrenThatLoop finds two children of an origin whose next best feeders lie below each other.
+// childrenThatLoop finds two children of an origin such that the fallback feeder of each is in the other's subtree.
 func childrenThatLoop(t *testing.T, w *world, p *plan.Plan) (origin, a, b *site) {
-	below := func(log, of, other clock.Origin) bool {
+	fallsBackThrough := func(log, of, other clock.Origin) bool {
 		next := slices.DeleteFunc(p.Feeders(log, of), func(f clock.Origin) bool { return f == log })
-		return p.Feeder(log, of) == log && len(next) > 0 && (next[0] == other || p.Through(log, next[0], other))
+		return p.Feeder(log, of) == log && len(next) > 0 && (next[0] == other || p.RoutesThrough(log, next[0], other))
 	}
 	for _, origin := range w.sites {
 		for _, a := range w.sites {
 			for _, b := range w.sites {
-				if log := origin.fake.self; a != b && below(log, a.fake.self, b.fake.self) && below(log, b.fake.self, a.fake.self) {
+				if log := origin.fake.self; a != b && fallsBackThrough(log, a.fake.self, b.fake.self) && fallsBackThrough(log, b.fake.self, a.fake.self) {
 					return origin, a, b
 				}
 			}
@@ -258,10 +262,10 @@ func childrenThatLoop(t *testing.T, w *world, p *plan.Plan) (origin, a, b *site)
 	return nil, nil, nil
 }
 
-// TestUpgradeOfAFormerNeighbour has a location learn of it from claims alone.
+// A location that has lost its link to a neighbour learns the neighbour's new feature level from relayed progress reports alone.
 func TestUpgradeOfAFormerNeighbour(t *testing.T) {
 	t.Parallel()
-	w := sevenOverFewLinks(t)
+	w := newSparseWorld(t)
 	for _, old := range w.sites {
 		if old.config.Feature == feature.Trees {
 			i := slices.IndexFunc(w.sites, func(s *site) bool { return s != old && w.linked(s.name, old.name) })
@@ -273,7 +277,7 @@ func TestUpgradeOfAFormerNeighbour(t *testing.T) {
 	w.run(60_000)
 	for _, s := range w.sites {
 		if level := s.machine.Status().Feature; level != feature.Generators {
-			t.Errorf("%s takes %d for the level of all", s.name, level)
+			t.Errorf("%s reports %d as the common feature level", s.name, level)
 		}
 	}
 }

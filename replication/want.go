@@ -75,12 +75,12 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 	}
 	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
 	pending := pendingWant{id: id, after: now.Mono + 1, Want: w}
-	if len(m.lacking(&pending, true)) == 0 {
+	if len(m.awaitedMembers(&pending, true)) == 0 {
 		m.emit(Met{id})
 		return
 	}
 	m.wants.list = append(m.wants.list, pending)
-	m.claims.askAt, m.claims.timesAsked, m.beatsAt = pending.after, 0, 0
+	m.claims.nextQuestionAt, m.claims.timesAsked, m.beatsAt = pending.after, 0, 0
 	for _, p := range m.peers {
 		if len(w.Held) == 0 && !w.appliesTo(p.origin) {
 			continue
@@ -90,7 +90,7 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 			p.eager.from = pending.after
 		}
 	}
-	m.settle()
+	m.settle() // runs the work that is now due
 }
 
 // GiveUp cancels a wait and returns the members that were missing.
@@ -101,8 +101,8 @@ func (m *Machine) GiveUp(now Instant, id uint64) []Lack {
 		return nil
 	}
 	w := m.wants.list[i]
-	m.wants.list, m.sleep = slices.Delete(m.wants.list, i, i+1), 0
-	return m.lacking(&w, false)
+	m.wants.list, m.sleep = slices.Delete(m.wants.list, i, i+1), 0 // a zero m.sleep forces the next wakeup to be recomputed
+	return m.awaitedMembers(&w, false)
 }
 
 // meetWants emits Met for the wants that hold.
@@ -113,7 +113,7 @@ func (m *Machine) meetWants() {
 	m.wants.dirty = false
 	unmet := m.wants.list[:0]
 	for i := range m.wants.list {
-		if w := &m.wants.list[i]; len(m.lacking(w, true)) > 0 {
+		if w := &m.wants.list[i]; len(m.awaitedMembers(w, true)) > 0 {
 			unmet = append(unmet, *w)
 		} else {
 			m.emit(Met{w.id})
@@ -123,9 +123,9 @@ func (m *Machine) meetWants() {
 	m.wants.list = unmet
 }
 
-// lacking returns the members that a want waits for, judging by their progress reports (origin.said). If stopAtFirst is true,
+// awaitedMembers returns the members that a want waits for, judging by their progress reports (origin.said). If stopAtFirst is true,
 // it may stop after finding one.
-func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
+func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 	var out []Lack
 	if w.Fresh {
 		if out = w.staleMembers(m, stopAtFirst); stopAtFirst && len(out) > 0 {
@@ -142,7 +142,7 @@ func (m *Machine) lacking(w *pendingWant, stopAtFirst bool) []Lack {
 	copies := 1
 	for _, o := range m.origins {
 		switch {
-		case !counted(o) || o.id == m.cfg.Self:
+		case !counted(o) || o.id == m.cfg.Self: // skips former members and this location
 		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
 		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held), w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
@@ -179,7 +179,7 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 		if !counted(o) || o.id == m.cfg.Self || !w.appliesTo(o.id) {
 			continue
 		}
-		if w.Now && !o.fresh.since(w.after) || !w.Now && !o.fresh.within(m.now.Mono, w.AgeMs) {
+		if w.Now && !o.fresh.isCompleteAsOf(w.after) || !w.Now && !o.fresh.within(m.now.Mono, w.AgeMs) {
 			out = append(out, Lack{o.id, o.fresh.age(m.now.Mono)})
 		}
 	}
@@ -189,8 +189,8 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 	return out
 }
 
-// firstIncompleteLog returns a log that lacks entries here which the members had when they answered, or nil. Later entries do
-// not count, or a wait for a busy member would never end.
+// firstIncompleteLog returns a log in which this location is behind what the members had applied when they answered, or nil.
+// Later entries do not count, or a wait for a busy member would never end.
 func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
 	if w.requiredVector == nil {
 		w.requiredVector = clock.Vector{}
@@ -232,9 +232,9 @@ func (m *Machine) claimHasEntry(c *claim, row clock.Row) bool {
 // needs no remote clock: the answer to a heartbeat names the end of its author's log at a
 // moment after that heartbeat was sent.
 type freshness struct {
-	known   bool
-	at      int64 // monotonic milliseconds here
-	waiting []logEnd
+	known      bool
+	completeAt int64 // monotonic milliseconds here
+	unapplied  []logEnd
 }
 
 // logEnd is the end of a member's log, as named in its answer to a heartbeat.
@@ -246,31 +246,31 @@ type logEnd struct {
 // heard records an answer. Of the answers whose entries are not applied yet, it keeps the
 // first and the newest.
 func (f *freshness) heard(a logEnd) {
-	if len(f.waiting) == 2 {
-		f.waiting = f.waiting[:1]
+	if len(f.unapplied) == 2 {
+		f.unapplied = f.unapplied[:1]
 	}
-	f.waiting = append(f.waiting, a)
+	f.unapplied = append(f.unapplied, a)
 }
 
 // applied records how far the member's log is applied here.
 func (f *freshness) applied(at clock.Time) {
-	for len(f.waiting) > 0 && f.waiting[0].end <= at {
-		f.known, f.at = true, max(f.at, f.waiting[0].sent)
-		f.waiting = slices.Delete(f.waiting, 0, 1)
+	for len(f.unapplied) > 0 && f.unapplied[0].end <= at {
+		f.known, f.completeAt = true, max(f.completeAt, f.unapplied[0].sent)
+		f.unapplied = slices.Delete(f.unapplied, 0, 1)
 	}
 }
 
 // within reports whether the local copy of the log is less than age old. It compares strictly because the clock has millisecond resolution.
-func (f *freshness) within(now, age int64) bool { return f.known && now-f.at < age }
+func (f *freshness) within(now, age int64) bool { return f.known && now-f.completeAt < age }
 
-// since reports whether the log is complete as of a heartbeat sent at or after the given time.
-func (f *freshness) since(at int64) bool { return f.known && f.at >= at }
+// isCompleteAsOf reports whether the log is complete as of a heartbeat sent at or after the given time.
+func (f *freshness) isCompleteAsOf(at int64) bool { return f.known && f.completeAt >= at }
 
 func (f *freshness) age(now int64) int64 {
 	if !f.known {
 		return -1
 	}
-	return now - f.at
+	return now - f.completeAt
 }
 
 // eagerState tracks the immediate heartbeats between this location and a peer while a caller waits.

@@ -10,13 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// asked is what a client waits for, and since when.
+// asked is a pending Want with the time of its registration. A Want is a condition that a client waits for: that entries are
+// durable at enough locations (Held, Copies), or that the local copy is up to date (Fresh).
 type asked struct {
 	replication.Want
 	at int64
 }
 
-// want has a client of a site wait for something that others decide.
+// want registers a random Want at a site, if the site is an active member.
 func (w *world) want(s *site) {
 	if s.rejected != 0 || s.fake.durable.members.StateOf(s.fake.self) != member.Joined {
 		return
@@ -29,10 +30,11 @@ func (w *world) want(s *site) {
 		{Fresh: true, Now: true},
 		{Fresh: true, Now: true, Of: []clock.Origin{w.sites[w.rng.Intn(len(w.sites))].fake.self}},
 	}
-	w.ask(s, wants[w.rng.Intn(len(wants))])
+	w.registerWant(s, wants[w.rng.Intn(len(wants))])
 }
 
-func (w *world) ask(s *site, want replication.Want) uint64 {
+// registerWant submits want to the machine of s, and returns an id that stays in w.wants until the want is met.
+func (w *world) registerWant(s *site, want replication.Want) uint64 {
 	w.wanted++
 	w.wants[w.wanted] = asked{want, w.now}
 	s.machine.Want(w.instant(s), w.wanted, want)
@@ -41,13 +43,13 @@ func (w *world) ask(s *site, want replication.Want) uint64 {
 	return id
 }
 
-// checkMet holds what a machine says against what every location truly has.
+// checkMet verifies a want that a machine reports as met against the actual state of all locations.
 func (w *world) checkMet(s *site, want asked) {
 	w.met++
 	if want.Copies == replication.Everywhere {
 		w.checkEverywhere(s, want.Held)
-	} else if copies := w.copies(want.Held); len(want.Held) > 0 && copies < want.Copies {
-		w.t.Fatalf("%s: %s is to be at %d locations, and is at %d", s.name, want.Held, want.Copies, copies)
+	} else if copies := w.countCopies(want.Held); len(want.Held) > 0 && copies < want.Copies {
+		w.t.Fatalf("%s: %s should be at %d locations, and is at %d", s.name, want.Held, want.Copies, copies)
 	}
 	if !want.Fresh {
 		return
@@ -62,13 +64,13 @@ func (w *world) checkMet(s *site, want asked) {
 		}
 		// When the end of a closed log is applied but not durable yet, only the durable vector still has its row.
 		if max(s.fake.visible.vector.At(stamp.Origin), s.fake.durable.vector.At(stamp.Origin)) < stamp.Time {
-			w.t.Fatalf("%s is to be as new as %d at %d, but lacks %s, durable since %d", s.name, until, w.now, stamp, at)
+			w.t.Fatalf("%s should have everything up to time %d at time %d, but lacks %s, durable since %d", s.name, until, w.now, stamp, at)
 		}
 	}
 }
 
-// copies counts the locations that have something on disk. Their vectors leave out logs that are closed.
-func (w *world) copies(v clock.Vector) (n int) {
+// countCopies counts the locations that have all of v on disk. It reads their logs, because version vectors omit the closed logs of former members.
+func (w *world) countCopies(v clock.Vector) (n int) {
 	for _, p := range w.sites {
 		if !slices.ContainsFunc(v, func(row clock.Row) bool { return p.fake.durable.head(row.Origin).Stamp.Time < row.Time }) {
 			n++
@@ -85,14 +87,14 @@ func (w *world) checkEverywhere(s *site, v clock.Vector) {
 		for _, row := range v {
 			m, _ := p.fake.durable.members.ByOrigin(row.Origin)
 			if p.fake.durable.vector.At(row.Origin) < row.Time && (m.State != member.Closed || m.End < row.Time) {
-				w.t.Fatalf("%s: %s is to be everywhere, but %s has %s", s.name, v, p.name, p.fake.durable.vector)
+				w.t.Fatalf("%s: %s should be everywhere, but %s has %s", s.name, v, p.name, p.fake.durable.vector)
 			}
 		}
 	}
 }
 
-// eager has all sites answer at once.
-func (w *world) eager() {
+// enableEagerHeartbeats restarts all sites at the feature level at which they answer a request for a heartbeat at once.
+func (w *world) enableEagerHeartbeats() {
 	for _, s := range w.sites {
 		s.config.Feature = feature.Eager
 		w.crash(s)
@@ -100,13 +102,13 @@ func (w *world) eager() {
 	w.quiesce()
 }
 
-// TestWantsTakeOneRoundTrip asks what takes an answer of the others: it comes after a round trip, not with the next
-// heartbeat that is due anyway.
+// TestWantsTakeOneRoundTrip checks that a want that needs replies from other locations is met after one round trip, without
+// waiting for their next periodic heartbeat.
 func TestWantsTakeOneRoundTrip(t *testing.T) {
 	t.Parallel()
 	const delay = 40
 	w := newWorld(t, 1, network{delay: delay}, "a", "b", "c")
-	w.eager()
+	w.enableEagerHeartbeats()
 	a := w.site("a")
 	for name, want := range map[string]func() replication.Want{
 		"now": func() replication.Want { return replication.Want{Fresh: true, Now: true} },
@@ -127,7 +129,7 @@ func TestWantsTakeOneRoundTrip(t *testing.T) {
 		},
 	} {
 		w.run(700)
-		id := w.ask(a, want())
+		id := w.registerWant(a, want())
 		began := w.now
 		for waits := true; waits; _, waits = w.wants[id] {
 			if w.now++; w.now > began+5*delay {
@@ -144,35 +146,34 @@ func TestWantsTakeOneRoundTrip(t *testing.T) {
 	}
 }
 
-// TestOnlyTheHomeIsAsked waits for one member while another is cut off, and then for that one.
+// A want that names one member (Want.Of) waits only for that member, even while another is unreachable.
 func TestOnlyTheHomeIsAsked(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, network{delay: 10}, "a", "b", "c")
 	w.quiesce()
 	a, b, c := w.site("a"), w.site("b"), w.site("c")
 	w.setCut("a", "c", true)
-	for _, of := range []struct {
+	for _, tc := range []struct {
 		id    uint64
 		waits bool
 	}{
-		{w.ask(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{a.fake.self}}), false},
-		{w.ask(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{b.fake.self}}), false},
-		{w.ask(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{c.fake.self}}), true},
-		{w.ask(a, replication.Want{Fresh: true, Now: true}), true},
+		{w.registerWant(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{a.fake.self}}), false},
+		{w.registerWant(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{b.fake.self}}), false},
+		{w.registerWant(a, replication.Want{Fresh: true, Now: true, Of: []clock.Origin{c.fake.self}}), true},
+		{w.registerWant(a, replication.Want{Fresh: true, Now: true}), true},
 	} {
 		w.run(1500)
-		if _, waits := w.wants[of.id]; waits != of.waits {
-			t.Errorf("want %d waits: %v", of.id, waits)
+		if _, waits := w.wants[tc.id]; waits != tc.waits {
+			t.Errorf("want %d waits: %v", tc.id, waits)
 		}
 	}
 }
 
-// TestWholeAsksForWhatTheHomeHasSeen has b show what c wrote, while a hears of b alone: what b has applied is to come here,
-// not only what b wrote itself.
+// With Want.Whole, a waits for everything that b has applied, not only for b's own writes. Here b has an entry of c, which a cannot reach.
 func TestWholeAsksForWhatTheHomeHasSeen(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, network{delay: 10}, "a", "b", "c")
-	w.eager()
+	w.enableEagerHeartbeats()
 	a, b, c := w.site("a"), w.site("b"), w.site("c")
 	w.setCut("a", "c", true)
 	w.commit(c, 10)
@@ -185,7 +186,7 @@ func TestWholeAsksForWhatTheHomeHasSeen(t *testing.T) {
 	if a.fake.durable.vector.Covers(stamp) {
 		t.Fatal("a has the entry too early for this test")
 	}
-	id := w.ask(a, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{b.fake.self}})
+	id := w.registerWant(a, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{b.fake.self}})
 	for range 5000 {
 		if _, waits := w.wants[id]; !waits {
 			break
@@ -197,7 +198,8 @@ func TestWholeAsksForWhatTheHomeHasSeen(t *testing.T) {
 	}
 }
 
-// TestAClosedLogIsNotYetEverywhere has a close the log of b while c, which has yet to hear of that, lacks the end of it.
+// Location a closes the log of the evicted b, while c is unaware of that and lacks the log's last entry. A wait for that entry
+// to be everywhere is met only once c has it.
 func TestAClosedLogIsNotYetEverywhere(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b", "c")
@@ -208,7 +210,7 @@ func TestAClosedLogIsNotYetEverywhere(t *testing.T) {
 	last := b.fake.durable.head(b.fake.self).Stamp
 	w.step(int64(calm.delay) - 1)
 	w.evictSite(b)
-	for a.fake.durable.members.StateOf(b.fake.self) != member.Closed { // the entry comes after the eviction, which so does not depend on it
+	for a.fake.durable.members.StateOf(b.fake.self) != member.Closed { // the entry arrives after the eviction, so the eviction does not depend on it
 		w.step(1)
 		w.sync(a)
 		w.sync(c)
@@ -216,9 +218,9 @@ func TestAClosedLogIsNotYetEverywhere(t *testing.T) {
 	if a.fake.durable.head(b.fake.self).Stamp != last || c.fake.durable.vector.Covers(last) {
 		t.Fatalf("for this test a must have %s, and c must not", last)
 	}
-	id := w.ask(a, replication.Want{Held: clock.VectorOf(clock.Row{Origin: last.Origin, Time: last.Time}), Copies: replication.Everywhere})
+	id := w.registerWant(a, replication.Want{Held: clock.VectorOf(clock.Row{Origin: last.Origin, Time: last.Time}), Copies: replication.Everywhere})
 	w.run(1000)
 	if _, waits := w.wants[id]; waits {
-		t.Error("it is everywhere, and a does not know")
+		t.Error("the entry is at all members, but a still waits")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Formats whose values have types of their own.
+// Binary formats, whose values are already typed.
 const (
 	XLSX    = "xlsx"
 	Parquet = "parquet"
@@ -92,7 +92,7 @@ func unsupportedFormatError(head []byte, name string) error {
 	return nil
 }
 
-// checkApplicable refuses the options that a format with types of its own would ignore.
+// checkApplicable refuses the options that a typed binary format would ignore.
 func (o *Options) checkApplicable(format string, allowed ...string) error {
 	if o.Format != "" && o.Format != format {
 		return fmt.Errorf("--format %s: the input is %s; leave the option out", o.Format, format)

@@ -14,8 +14,8 @@ type recordSource interface {
 	isNull(text []byte) bool
 }
 
-// bodyReader returns the records below the header that are rows. It skips empty records, repeated headers and a horizontal rule
-// below the header. Totals and notes at the end count as rows, because they cannot be distinguished from a customer named Total.
+// bodyReader returns the data rows below the header. It skips empty records, repeated headers and a horizontal rule below the
+// header. Totals and notes at the end count as rows, because they cannot be distinguished from a customer named Total.
 type bodyReader struct {
 	source    recordSource
 	names     []string

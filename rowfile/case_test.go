@@ -11,18 +11,18 @@ import (
 	"unicode/utf16"
 )
 
-// readCase is a text and what reading it gives.
+// readCase is an input text with the expected result of reading it.
 type readCase struct {
 	name, in string
 	file     string // the name of the file
 	options  string // NAME=TEXT, with & between them
-	// rows has the documents with spaces between them. A bad row is LINE!, and the error that ends the input is a !.
+	// rows lists the expected documents, separated by spaces. "LINE!" stands for a bad row, and "!" for an error that ends the input.
 	rows string
-	// says has parts of the errors and warnings with | between them. If it is empty, there must be none.
-	says string
+	// wantMessages lists substrings of the expected errors and warnings, separated by |. If it is empty, there must be none.
+	wantMessages string
 }
 
-// outcome is all that a reader gives.
+// outcome is everything that a Reader returns for one input.
 type outcome struct {
 	rows, messages string
 	lines          []int
@@ -71,7 +71,7 @@ func outcomeOf(in Input, o Options) (got outcome) {
 	return got
 }
 
-// checkCases reads each case as a file, and as a pipe that gives one byte at a time.
+// checkCases reads each case as a file, and as a pipe that delivers one byte at a time.
 func checkCases(t *testing.T, cases []readCase) {
 	t.Helper()
 	for _, c := range cases {
@@ -81,8 +81,8 @@ func checkCases(t *testing.T, cases []readCase) {
 				if got.rows != c.rows {
 					t.Fatalf("got  %s\nwant %s\n%s", got.rows, c.rows, got.messages)
 				}
-				for part := range strings.SplitSeq(c.says, "|") {
-					if !strings.Contains(got.messages, part) || c.says == "" && got.messages != "" {
+				for part := range strings.SplitSeq(c.wantMessages, "|") {
+					if !strings.Contains(got.messages, part) || c.wantMessages == "" && got.messages != "" {
 						t.Fatalf("want %q in the messages:\n%s", part, got.messages)
 					}
 				}

@@ -21,7 +21,7 @@ const (
 // columnType specifies how the fields of a column become values.
 type columnType struct {
 	name string
-	// strict makes a field that does not fit a bad row, and an empty one null. Otherwise both are text.
+	// strict rejects a row whose field does not fit the type, and reads an empty field as null. Otherwise both fields are read as text.
 	strict bool
 	// decimal is the decimal sign of numbers that may have thousands separators.
 	// If it is 0, numbers follow the JSON grammar.
@@ -89,7 +89,7 @@ func (c *column) typeError(text []byte) error {
 	} else if kind := classify(text); c.kind.name == Number && (needsComma | 1<<commaOrGroup).has(kind) {
 		advice = fmt.Sprintf("--types '%s=decimal-comma' takes the column as numbers with a decimal comma", c.name)
 		if kind == commaOrGroup {
-			advice += ", and --decimal point takes commas for separators between thousands"
+			advice += ", and --decimal point reads commas as thousands separators"
 		}
 	}
 	return fmt.Errorf("field %q: %.80q is not %s; %s", c.name, text, what, advice)

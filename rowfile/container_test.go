@@ -31,7 +31,7 @@ func zstdPacked(text string) string {
 	return string(w.EncodeAll([]byte(text), nil))
 }
 
-// zipped takes names and contents in turn. It stores them, so that a test can damage a content by replacing text.
+// zipped builds a zip archive from alternating names and contents. It does not compress them, so a test can corrupt a file by replacing text.
 func zipped(files ...string) string { return zippedWith(zip.FileHeader{}, files...) }
 
 func zippedWith(header zip.FileHeader, files ...string) string {
@@ -48,7 +48,7 @@ func zippedWith(header zip.FileHeader, files ...string) string {
 	return b.String()
 }
 
-// outcome is all that a reader gives. A row is its line and its document or error.
+// outcome is everything that a Reader returns for one input. Each row is a line number followed by the document or error.
 type outcome struct {
 	rows     []string
 	detected rowfile.Detected
@@ -81,7 +81,7 @@ func readAsFile(name, content string, o rowfile.Options) outcome {
 	return readInput(rowfile.Input{Name: name, At: strings.NewReader(content), Size: int64(len(content))}, o)
 }
 
-// readAsStream also checks that no temporary file is left.
+// readAsStream reads content without random access, and checks that no temporary file is left.
 func readAsStream(t *testing.T, content string, o rowfile.Options) outcome {
 	t.Helper()
 	dir := t.TempDir()
@@ -119,19 +119,19 @@ func (got outcome) wantWarnings(t *testing.T, texts ...string) {
 	}
 }
 
-const people = "id,name\n1,Ana\n2,Bob\n"
+const peopleCSV = "id,name\n1,Ana\n2,Bob\n"
 
 func TestContainersGiveTheRowsOfTheirContent(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ content, compression string }{
-		"p.csv.gz":      {gzipped(people), "gzip"},
-		"misnamed.csv":  {gzipped(people), "gzip"},
-		"joined.csv.GZ": {gzipped(people[:11]) + gzipped(people[11:]), "gzip"},
-		"p.csv.zst":     {zstdPacked(people), "zstd"},
-		"p.zip":         {zippedWith(zip.FileHeader{Method: zip.Deflate}, "p.csv", people), "zip"},
-		"mac.zip":       {zipped("d/", "", "d/p.csv", people, "__MACOSX/d/._p.csv", "x", "d/.DS_Store", "x", `d\Thumbs.db`, "x"), "zip"},
-		"readme.zip":    {zipped("README.txt", "x", "p.csv", people, "terms.pdf", "x"), "zip"},
-		"twice.zip":     {zipped("p.csv.gz", gzipped(people)), "zip+gzip"},
+		"p.csv.gz":      {gzipped(peopleCSV), "gzip"},
+		"misnamed.csv":  {gzipped(peopleCSV), "gzip"},
+		"joined.csv.GZ": {gzipped(peopleCSV[:11]) + gzipped(peopleCSV[11:]), "gzip"},
+		"p.csv.zst":     {zstdPacked(peopleCSV), "zstd"},
+		"p.zip":         {zippedWith(zip.FileHeader{Method: zip.Deflate}, "p.csv", peopleCSV), "zip"},
+		"mac.zip":       {zipped("d/", "", "d/p.csv", peopleCSV, "__MACOSX/d/._p.csv", "x", "d/.DS_Store", "x", `d\Thumbs.db`, "x"), "zip"},
+		"readme.zip":    {zipped("README.txt", "x", "p.csv", peopleCSV, "terms.pdf", "x"), "zip"},
+		"twice.zip":     {zipped("p.csv.gz", gzipped(peopleCSV)), "zip+gzip"},
 	} {
 		for _, got := range []outcome{readAsFile(name, c.content, rowfile.Options{}), readAsStream(t, c.content, rowfile.Options{})} {
 			got.wantRows(t, name, `2 {"id":1,"name":"Ana"}`, `3 {"id":2,"name":"Bob"}`)
@@ -165,22 +165,22 @@ func TestMemberOfAnArchive(t *testing.T) {
 	for _, member := range []string{"2026/b.csv", "B.csv"} {
 		readAsFile("", two, rowfile.Options{Member: member}).wantRows(t, member, `2 {"id":3,"n":4}`)
 	}
-	readAsFile("", zipped("README", "x", "p.csv", people), rowfile.Options{}).wantWarnings(t, `"p.csv" of the archive is read; it also has "README"`)
-	readAsFile("", people, rowfile.Options{Member: "a"}).wantError(t, "no archive", "not a zip archive")
-	readAsFile("", gzipped(people), rowfile.Options{Sheet: "a"}).wantError(t, "no workbook", "not a workbook")
-	readAsFile("", people, rowfile.Options{Format: rowfile.Parquet}).wantError(t, "no Parquet", "not in that format")
+	readAsFile("", zipped("README", "x", "p.csv", peopleCSV), rowfile.Options{}).wantWarnings(t, `"p.csv" of the archive is read; it also has "README"`)
+	readAsFile("", peopleCSV, rowfile.Options{Member: "a"}).wantError(t, "no archive", "not a zip archive")
+	readAsFile("", gzipped(peopleCSV), rowfile.Options{Sheet: "a"}).wantError(t, "no workbook", "not a workbook")
+	readAsFile("", peopleCSV, rowfile.Options{Format: rowfile.Parquet}).wantError(t, "no Parquet", "not in that format")
 }
 
 func TestDamagedContainersNameTheCause(t *testing.T) {
 	t.Parallel()
-	packed, archive := gzipped(people), zipped("p.csv", people)
+	packed, archive := gzipped(peopleCSV), zipped("p.csv", peopleCSV)
 	for name, c := range map[string]struct{ content, want string }{
 		"gzip checksum": {packed[:len(packed)-8] + "\x00\x00\x00\x00" + packed[len(packed)-4:], "invalid checksum"},
 		"zip checksum":  {strings.Replace(archive, "Ana", "Eva", 1), "checksum error"},
 		"zip cut":       {archive[:len(archive)-30], "cut off"},
 		"zip empty":     {zipped("__MACOSX/x", ""), "no data file"},
-		"zip encrypted": {zippedWith(zip.FileHeader{Flags: 1}, "p.csv", people), "encrypted"},
-		"Deflate64":     {zippedWith(zip.FileHeader{Method: 9}, "p.csv", people), "method 9"},
+		"zip encrypted": {zippedWith(zip.FileHeader{Flags: 1}, "p.csv", peopleCSV), "encrypted"},
+		"Deflate64":     {zippedWith(zip.FileHeader{Method: 9}, "p.csv", peopleCSV), "method 9"},
 		"nested":        {gzipped(gzipped(gzipped(packed))), "packed more than 3 times"},
 		"zstd window":   {"\x28\xb5\x2f\xfd\x00\xa8\x01\x00\x00", "128 MiB"},
 		"tar":           {gzipped("p.csv" + strings.Repeat("\x00", 252) + "ustar\x0000"), "tar archive"},
@@ -198,7 +198,7 @@ func TestDamagedContainersNameTheCause(t *testing.T) {
 	}
 }
 
-// A stream that is cut off is never a short import, and never gives half a row.
+// A truncated compressed stream always ends with an error, and never yields a partial row.
 func TestCutOffStreams(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"id,n\n" + strings.Repeat("1234,5678\n", 200), strings.Repeat(`{"id":1234,"n":5678}`+"\n", 200)} {
@@ -218,9 +218,10 @@ func TestCutOffStreams(t *testing.T) {
 	}
 }
 
+// An I/O error of the input is returned as such, and not reported as a corrupt file.
 func TestFailingInputIsNotCalledDamage(t *testing.T) {
 	t.Parallel()
-	failure, long := errors.New("connection reset"), strings.Repeat(people, 200)
+	failure, long := errors.New("connection reset"), strings.Repeat(peopleCSV, 200)
 	for _, content := range []string{gzipped(long), zipped("p.csv", long)} {
 		stream := io.MultiReader(strings.NewReader(content[:600]), iotest.ErrReader(failure))
 		if got := readInput(rowfile.Input{Stream: stream, TempDir: t.TempDir()}, rowfile.Options{}); !errors.Is(got.err, failure) {
@@ -234,7 +235,7 @@ func TestExpansionLimit(t *testing.T) {
 	text, long := "a,b\n"+strings.Repeat("1,2\n", 5000), strings.Repeat("x", 1000)
 	for name, content := range map[string]string{
 		"gzip": gzipped(text), "zstd": zstdPacked(text), "zip": zippedWith(zip.FileHeader{Method: zip.Deflate}, "p.csv", text),
-		"shared string": workbook{strings: "<si><t>" + long + "</t></si>", sheets: []string{sheetRows(texts("a") + strings.Repeat(`<row><c t="s"><v>0</v></c></row>`, 30))}}.file(),
+		"shared string": workbook{strings: "<si><t>" + long + "</t></si>", sheets: []string{sheetXML(rowXML("a") + strings.Repeat(`<row><c t="s"><v>0</v></c></row>`, 30))}}.file(),
 		"dictionary": parquetOf(t, slices.Repeat([]struct {
 			A string `parquet:"a,dict"`
 		}{{long}}, 30)),

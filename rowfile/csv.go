@@ -80,11 +80,11 @@ func (s *csvSource) check(rec *record) error {
 	case hint != "" && s.o.Delimiter == 0 && len(rec.fields) < len(s.columns):
 		return fmt.Errorf("%w; %s", err, hint)
 	case len(rec.fields) == 1 && bytes.HasPrefix(rec.fields[0].text, []byte("```")):
-		return fmt.Errorf("%w; it is a code fence of Markdown, so remove it", err)
+		return fmt.Errorf("%w; it is a Markdown code fence, so remove it", err)
 	case len(rec.fields) == 1 && isNote(rec.fields):
 		return fmt.Errorf("%w; remove it if it is a note", err)
 	case s.o.Above == nil && len(s.columns) == 1 && len(s.o.Columns) == 0:
-		return fmt.Errorf("%w; want --skip-lines if titles stand above the names of the columns", err)
+		return fmt.Errorf("%w; want --skip-lines if there are title lines above the header", err)
 	}
 	return err
 }

@@ -27,7 +27,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 		s.o.Delimiter = delimiter
 	}
 	top := in.line
-	if o.Above != nil {
+	if o.Above != nil { // --skip-lines
 		in.skipTo(top + *o.Above)
 	}
 	size := dialectSampleBytes
@@ -90,7 +90,7 @@ func (s *csvSource) parseOptions() (err error) {
 // headerNames returns the names of a header in UTF-8. A name keeps its blanks if an option spells it with them.
 func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 	names, rec := slices.Clone(found.header.names), found.records[found.header.above+found.header.rows-1]
-	legacy, err := c.isLegacy([]byte(strings.Join(names, ",")), rec.line)
+	legacy, err := c.isWindows1252([]byte(strings.Join(names, ",")), rec.line)
 	if err != nil {
 		return nil, fmt.Errorf("line %d: the header %w", rec.line, err)
 	}
@@ -99,7 +99,7 @@ func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 			names[i] = exact
 		}
 		if legacy {
-			names[i] = string(appendLegacy(nil, []byte(names[i])))
+			names[i] = string(appendWindows1252(nil, []byte(names[i])))
 		}
 		if strings.Contains(names[i], "\x00") {
 			return nil, fmt.Errorf("line %d has zero bytes, so the input is binary data or its encoding is unknown: save it as CSV in UTF-8, or give --encoding", rec.line)
@@ -119,7 +119,7 @@ func (s *csvSource) nameColumns(found *sample, c *charset) (names []string, err 
 	taken := map[string]bool{}
 	for i, name := range names {
 		if name != "" && taken[name] {
-			return nil, fmt.Errorf("column %q comes twice: rename one, or name all with --columns and pass over the header with --skip-lines; if the file has no header, give only --columns", name)
+			return nil, fmt.Errorf("column %q comes twice: rename one, or name all with --columns and skip the header with --skip-lines; if the file has no header, give only --columns", name)
 		}
 		if taken[name] = true; strings.ToValidUTF8(name, "") != name {
 			return nil, fmt.Errorf("--columns: name %d is not valid UTF-8", i+1)
@@ -211,7 +211,7 @@ func (s *csvSource) checkDates(hasDates bool, profiles []profile) error {
 	case s.tally.dates == nil || s.tally.lastLine == 0:
 		return nil
 	case hasDates && s.tally.dates.shortYear:
-		s.r.warnf("years of two digits are read as 1969 to 2068; write them with four digits if some lie outside")
+		s.r.warnf("two-digit years are read as 1969 to 2068; use four digits for years outside that range")
 	}
 	if hasDates {
 		return nil

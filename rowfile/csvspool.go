@@ -13,7 +13,7 @@ import (
 // maxSpoolMemory is how many bytes of rows a Spool keeps in memory before it moves them to a temporary file.
 const maxSpoolMemory = 1 << 20
 
-// Spool keeps rows that can be read only once until their survey (the search for their columns) is complete. The caller must call Close.
+// Spool buffers rows that can be read only once, until Survey has seen them all and so knows the CSV columns. The caller must call Close.
 type Spool struct {
 	Survey Survey
 	// TempDir is the folder of the temporary file. Empty selects the system's.

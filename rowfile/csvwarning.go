@@ -17,7 +17,7 @@ var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)
 func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	h, r := found.header, s.r
 	if alternative != 0 {
-		r.warnf("both %q and %q could stand between the fields, and %[1]q is taken; --delimiter chooses", found.delimiter, alternative)
+		r.warnf("both %q and %q could be the delimiter, and %[1]q is used; choose with --delimiter", found.delimiter, alternative)
 	}
 	if found.padded {
 		r.warnf("a space follows each delimiter, so the spaces around fields are left out; quotes around a field keep them")
@@ -36,7 +36,7 @@ func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	case len(bodyCells) > 0 && slices.ContainsFunc(names, timeOfDay.MatchString) && slices.ContainsFunc(bodyCells[0], timeOfDay.MatchString):
 		r.warnf("line %d is taken for the names of the columns, though it has a time of day; if it is a row, name the columns with --columns; --columns line --delimiter tab reads a log by lines", line)
 	case len(names) == 1 && s.o.Delimiter == 0 && strings.ContainsAny(names[0], " :"):
-		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines passes over titles", line, s.columns[0].name)
+		r.warnf("line %d has no comma, semicolon, tab or |, so there is one column, %.60q; --delimiter names another delimiter, and --skip-lines skips title lines", line, s.columns[0].name)
 	case len(bodyCells) > 2 && countNonBlank(bodyCells[0]) > 0 && !slices.ContainsFunc(bodyCells[0], beginsWithDigit) && 2*wordsAboveDigits(bodyCells) > countNonBlank(bodyCells[0]):
 		r.warnf("line %d has words where the lines below have numbers; if it holds units or more names, remove it", found.body()[0].line)
 	}
@@ -85,7 +85,7 @@ func (b *bodyReader) warnOfSkipped(r *Reader) {
 		r.warnf("%s the names of the columns and no document", run.phrase("has", "have"))
 	}
 	if run := b.footer; run.count > 0 {
-		r.warnf("%s like a total or a note; such lines are read as rows, so remove those that are none", run.phrase("looks", "look"))
+		r.warnf("%s like a total or a note; such lines are read as rows, so remove any that are not data", run.phrase("looks", "look"))
 	}
 	if b.rows == 0 {
 		r.warnf(NoRowsWarning)

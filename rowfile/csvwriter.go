@@ -24,7 +24,8 @@ type CSVOptions struct {
 	Null string
 	// EscapeFormulas puts an apostrophe before texts and column names that a spreadsheet would evaluate.
 	EscapeFormulas bool
-	// Lossless is a Survey of the rows that will be written. With it, a reader that has the writer's Layout gets the same documents.
+	// Lossless, if set, is a Survey (a first pass) of the rows that will be written. A reader that is given the writer's Layout
+	// then recovers the same documents.
 	Lossless *Survey
 }
 
@@ -198,8 +199,8 @@ func resemblesScalar(text string) bool {
 	return len(trimmed) > 0 && (numberKinds | 1<<booleanLiteral).has(classify(trimmed))
 }
 
-// startsFormula disregards apostrophes, so that escaping can be undone, and spaces, which some spreadsheets trim.
-// East Asian spreadsheets also accept the full-width signs.
+// startsFormula reports whether a spreadsheet could evaluate text as a formula. It ignores leading apostrophes, so that
+// escaping can be undone, and spaces, which some spreadsheets trim. East Asian spreadsheets also accept the full-width signs.
 func startsFormula(text string) bool {
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeft(text, "' "))
 	return strings.ContainsRune("=+-@\t\r\n＝＋－＠", first)

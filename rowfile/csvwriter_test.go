@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// exportCSV writes rows as an export does: all members unless the options name columns.
+// exportCSV writes JSON rows as CSV, with all their fields unless the options name columns. With lossless, the returned Layout
+// allows an exact re-import.
 func exportCSV(o CSVOptions, lossless bool, rows ...string) (text string, layout *Layout, err error) {
 	survey := &Survey{Only: o.Columns}
 	for _, row := range rows {

@@ -10,11 +10,11 @@ import (
 // dateFormat reads dates as --date-format describes them.
 type dateFormat struct {
 	text      string
-	layouts   []string // of package time: the format, and the format with a time of day if it has none
+	layouts   []string // layouts for time.Parse: the format itself, then variants with a time of day if it has none
 	hasTime   bool
 	hasZone   bool
 	shortYear bool
-	compact   bool // its dates are digits alone, as numbers are
+	compact   bool // dates consist of digits only, and so look like numbers
 }
 
 // dateTokens are in lower case, the longer before the shorter. Day and month may have one digit or two.
@@ -32,7 +32,7 @@ func parseDateFormat(text string) (*dateFormat, error) {
 	rest := strings.ToLower(strftime.Replace(text))
 	f := &dateFormat{text: text, shortYear: !strings.Contains(rest, "yyyy"), compact: strings.Trim(rest, "ymdhs") == "" && !strings.Contains(rest, "mmm")}
 	var layout strings.Builder
-	seen := map[byte]int{}
+	seen := map[byte]int{} // token counts by first letter; 'i' counts minutes
 	afterNumber := false
 	for twelveHours := strings.Contains(rest, "a"); rest != ""; {
 		token, part := dateToken(rest)

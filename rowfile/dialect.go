@@ -59,7 +59,7 @@ func readSample(text []byte, line int, truncated bool, d dialect, o Options) *sa
 	return s
 }
 
-// findHeader takes the first record as the header if an option gives the number of lines above it.
+// findHeader locates the header. useFirstRecord skips the detection, for when --skip-lines has given the header's position.
 func (s *sample) findHeader(useFirstRecord bool) {
 	s.header, s.err = header{rows: 1, names: s.cells[0]}, nil
 	if !useFirstRecord {

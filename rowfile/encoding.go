@@ -126,13 +126,13 @@ type charset struct {
 	line    int // a line that shows the guessed encoding
 	// lookahead returns as much of the input as is available without consuming it.
 	lookahead func() *window
-	// onLegacy is called when Windows-1252 is guessed, with the line and the first word that needed it.
-	onLegacy func(line int, word string)
+	// onWindows1252 is called when Windows-1252 is guessed, with the line and the first word that needed it.
+	onWindows1252 func(line int, word string)
 }
 
-// isLegacy reports whether a row needs appendLegacy to become UTF-8. The error's text lacks a subject, which the caller
-// adds: the row or one of its fields.
-func (c *charset) isLegacy(row []byte, line int) (bool, error) {
+// isWindows1252 reports whether a row must be converted from Windows-1252 to UTF-8. The error's text lacks a subject, which the
+// caller adds: the row or one of its fields.
+func (c *charset) isWindows1252(row []byte, line int) (bool, error) {
 	if c.name == UTF8 && utf8.Valid(row) || isASCII(row) {
 		return false, nil
 	}
@@ -178,7 +178,7 @@ func (c *charset) guess(row []byte, line int) {
 	c.name = Windows1252
 	for word := range bytes.FieldsFuncSeq(row, func(r rune) bool { return r < '0' || r == ';' || r == '|' }) {
 		if !isASCII(word) {
-			c.onLegacy(line, string(appendLegacy(nil, word[:min(len(word), 40)])))
+			c.onWindows1252(line, string(appendWindows1252(nil, word[:min(len(word), 40)])))
 			return
 		}
 	}
@@ -205,8 +205,8 @@ func resemblesUTF8(text []byte) bool {
 	return balance > 0
 }
 
-// appendLegacy appends Windows-1252 as UTF-8.
-func appendLegacy(dst, text []byte) []byte {
+// appendWindows1252 appends Windows-1252 as UTF-8.
+func appendWindows1252(dst, text []byte) []byte {
 	for _, b := range text {
 		dst = utf8.AppendRune(dst, charmap.Windows1252.DecodeByte(b))
 	}

@@ -23,7 +23,7 @@ var fuzzSeeds = []string{
 var fuzzOptions = []string{"", "types=auto", "format=csv&null=\\N&escape=\\", "key=a", "format=jsonl", "format=json", "decimal=comma&date-format=DD.MM.YYYY",
 	"columns=a,b&skip-lines=1", "encoding=windows-1252"}
 
-// Whatever comes in, good rows are valid objects, lines only grow, and reading ends.
+// For any input, accepted rows are valid JSON objects, line numbers never decrease, and reading terminates.
 func FuzzRows(f *testing.F) {
 	for _, seed := range fuzzSeeds {
 		for choice := range fuzzOptions {
@@ -50,14 +50,14 @@ func FuzzRows(f *testing.F) {
 				t.Fatalf("line %d: not an object: %q", row.Line, row.Document)
 			}
 			if o.AutoTypes && row.Err != nil && strings.Contains(row.Err.Error(), "takes the column as") {
-				t.Fatalf("line %d does not fit a type that all rows chose: %v", row.Line, row.Err)
+				t.Fatalf("line %d does not fit the type inferred from all rows: %v", row.Line, row.Err)
 			}
 		}
 		t.Fatal("more rows than bytes")
 	})
 }
 
-// Records that encoding/csv writes are read back, wherever the reads of the input end.
+// Records that encoding/csv writes are read back unchanged, even if the input arrives one byte at a time.
 func FuzzRecords(f *testing.F) {
 	f.Add("a\x00b\"c\x00,\r\n\x00 d")
 	f.Fuzz(func(t *testing.T, cells string) {
@@ -79,7 +79,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// The reader agrees with encoding/json on what a number is, and on whether an array can be followed to its end.
+// The reader agrees with encoding/json on what a number is, and reads every valid array to its end.
 func FuzzJSONSyntax(f *testing.F) {
 	for _, seed := range []string{"-0.5e+3", "1e999", "01", "1.", `{"a":"\\"},{}`, "1,,2", `"]",[]`, "tru"} {
 		f.Add(seed)

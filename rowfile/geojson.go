@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// isFeatureCollection recognizes a FeatureCollection of GeoJSON by its beginning, where its type may still be missing.
-// An object with a _key or an _id is a stored document, regardless of its other members.
+// isFeatureCollection recognizes a GeoJSON FeatureCollection from a prefix, which may end before the "type" member. An object
+// with a _key or an _id is a stored document, regardless of its other members.
 func isFeatureCollection(object []byte) bool {
 	var kind, features []byte
 	for m := range members(object) {
@@ -29,7 +29,8 @@ func isFeatureCollection(object []byte) bool {
 	return string(kind) == `"FeatureCollection"`
 }
 
-// skipMembers consumes the members of a FeatureCollection before its features, or those after them and its end.
+// skipMembers consumes the members of a FeatureCollection that precede its features if first is true. Otherwise it consumes
+// those that follow them, and the closing brace.
 func (s *valueSource) skipMembers(first bool) error {
 	for ; ; first = false {
 		if c, _ := s.in.peekToken(); c == '}' && !first {
@@ -55,7 +56,7 @@ func (s *valueSource) skipMembers(first bool) error {
 		}
 		if name == "features" && s.in.rest()[0] == '[' {
 			s.in.pos++
-			s.inArray, s.inFeatureCollection, s.started = true, true, false
+			s.inArray, s.inFeatureCollection, s.hasElement = true, true, false
 			return nil
 		}
 		if _, _, err := s.readValue(); err != nil {

@@ -80,8 +80,8 @@ func countNonBlank(cells []string) (n int) {
 
 func isBlank(cell string) bool { return strings.Trim(cell, " \t") == "" }
 
-// shapeOf returns the most frequent width of the records that have several values, and the most values that one of these
-// has.
+// shapeOf returns the most frequent width among records with several non-blank cells, and the largest number of non-blank cells
+// in a record of that width.
 func shapeOf(records [][]string) (width, maxFilled int) {
 	counts := map[int]int{}
 	for _, cells := range records {
@@ -145,7 +145,7 @@ func hasDigitsInNextRow(records [][]string) bool {
 	return len(records) > 1 && len(records[1]) <= len(records[0]) && slices.ContainsFunc(records[1], beginsWithDigit)
 }
 
-// wordsAboveDigits counts the words of the first record below which all values begin with a digit.
+// wordsAboveDigits counts the columns that have a word in the first record, and below it only values that begin with a digit.
 func wordsAboveDigits(records [][]string) (n int) {
 	for i, cell := range records[0] {
 		digits, words := 0, 0
@@ -188,8 +188,7 @@ func isTwoRowHeader(records [][]string) bool {
 	return spans > 0 && (words > 1 || words == 1 && spans > 1 && closed) && !beginsWithDigit(upper[0]) && !hasPlaceholder(lower)
 }
 
-// hasPlaceholder reports whether a cell is what a row has in place of a number: a word like n/a, or a value like <5 or
-// $80.
+// hasPlaceholder reports whether any cell is a typical stand-in for a number: a word like n/a, or a value like <5 or $80.
 func hasPlaceholder(cells []string) bool {
 	return slices.ContainsFunc(cells, func(cell string) bool {
 		return slices.Contains(placeholders, strings.ToLower(cell)) || !beginsWithDigit(cell) && beginsWithDigit(strings.TrimLeft(cell, "<>~+.($€£"))

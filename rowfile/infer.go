@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// inference chooses the types of columns from the values of a table.
+// inference chooses the types of a table's columns. It works from one profile per column, which counts the values by their
+// lexical kind (integer, number with a decimal comma, local date and so on). A kindSet is a bit set of these kinds.
 type inference struct {
 	options       Options
 	dates         *dateFormat
@@ -94,6 +95,7 @@ func (inf inference) choose(name string, p profile) typeChoice {
 	return inf.chooseUntyped(name, p)
 }
 
+// declaredType returns the type of a column for which the options declare the type name.
 func (inf inference) declaredType(name string, p profile) columnType {
 	t := columnType{name: name, strict: name != Mixed, decimal: inf.decimalOption}
 	switch {
@@ -107,6 +109,7 @@ func (inf inference) declaredType(name string, p profile) columnType {
 	return t
 }
 
+// mixedType returns the type of a column in which each field becomes a number or a string on its own.
 func (inf inference) mixedType() columnType {
 	if inf.decimalOption == 0 {
 		return columnType{name: Mixed}

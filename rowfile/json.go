@@ -12,11 +12,11 @@ import (
 
 // jsonRows converts the values of a JSON input to rows.
 type jsonRows struct {
-	r      *Reader
-	in     *textInput
-	key    string // Options.Key
-	rows   int
-	warned []string // the topics of the warnings that were given
+	r            *Reader
+	in           *textInput
+	key          string // Options.Key
+	rows         int
+	warnedTopics []string // the topics of the warnings that were given
 }
 
 // openJSON decides from the first value whether the input has one object per line. lines is true if the file name or an option
@@ -109,16 +109,16 @@ func WrapperWarning(object []byte) string {
 }
 
 func (j *jsonRows) warnOnce(topic, format string, args ...any) {
-	if !slices.Contains(j.warned, topic) {
-		j.warned = append(j.warned, topic)
+	if !slices.Contains(j.warnedTopics, topic) {
+		j.warnedTopics = append(j.warnedTopics, topic)
 		j.r.warnf(format, args...)
 	}
 }
 
 const invisibleCharsWarning = "line %d has %s; they are kept, so a query has to spell them"
 
-// row makes a row from a text. valid is true if its syntax was already checked.
-func (j *jsonRows) row(text []byte, line int, valid bool) Row {
+// parseRow converts the text of one JSON value to a Row. valid is true if its syntax was already checked.
+func (j *jsonRows) parseRow(text []byte, line int, valid bool) Row {
 	j.rows++
 	row := Row{Line: line, Sum: sumOf(text)}
 	text, row.Err = j.in.utf8Row(text, line)
@@ -139,8 +139,8 @@ func (j *jsonRows) row(text []byte, line int, valid bool) Row {
 	return row
 }
 
-// end returns the error that ended the input, and warns if the input had no rows.
-func (j *jsonRows) end(err error) (Row, error) {
+// endOfInput returns the error that ended the input, and warns if the input had no rows.
+func (j *jsonRows) endOfInput(err error) (Row, error) {
 	if errors.Is(err, io.EOF) && j.rows == 0 {
 		j.warnOnce(NoRowsWarning, NoRowsWarning)
 	}
@@ -155,7 +155,7 @@ func (s *lineSource) Next() (Row, error) {
 		line := s.in.line
 		text, tooLong, err := s.in.nextLine()
 		if err != nil {
-			return s.end(err)
+			return s.endOfInput(err)
 		}
 		if tooLong {
 			s.rows++
@@ -163,7 +163,7 @@ func (s *lineSource) Next() (Row, error) {
 		}
 		// Concatenated files have byte order marks in the middle.
 		if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) > 0 {
-			return s.row(text, line, false), nil
+			return s.parseRow(text, line, false), nil
 		}
 	}
 }
@@ -174,7 +174,7 @@ type valueSource struct {
 	geoJSON             bool // the input is a FeatureCollection whose features have not begun
 	inArray             bool
 	inFeatureCollection bool // the array is a member of the FeatureCollection
-	started             bool // the array has had an element
+	hasElement          bool // the array has had an element
 	err                 error
 }
 
@@ -183,7 +183,7 @@ func (s *valueSource) Next() (Row, error) {
 		s.err = s.seekValue()
 	}
 	if s.err != nil {
-		return s.end(s.err)
+		return s.endOfInput(s.err)
 	}
 	line := s.in.line
 	text, tooLong, err := s.readValue()
@@ -194,7 +194,7 @@ func (s *valueSource) Next() (Row, error) {
 		s.rows++
 		return Row{Line: line, Err: tooLongError()}, nil
 	}
-	return s.row(text, line, true), nil
+	return s.parseRow(text, line, true), nil
 }
 
 // seekValue consumes the punctuation before the next row.
@@ -215,14 +215,14 @@ func (s *valueSource) seekValue() error {
 			if s.inArray = false; s.inFeatureCollection {
 				err = s.skipMembers(false)
 			}
-		case s.inArray && s.started:
+		case s.inArray && s.hasElement:
 			return s.expect(',', "after array element")
 		case s.inArray || c == '{':
-			s.started = true
+			s.hasElement = true
 			return nil
 		case c == '[':
 			s.in.pos++
-			s.inArray, s.started = true, false
+			s.inArray, s.hasElement = true, false
 		default:
 			return fmt.Errorf("line %d: more text after the end of the JSON value%s", s.in.line, syntaxHint(s.in.rest(), 0))
 		}

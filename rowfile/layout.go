@@ -60,13 +60,13 @@ func (c LayoutColumn) nullText() string {
 	return *c.Null
 }
 
-// layout describes the file that the options give for the surveyed rows.
+// layout describes the CSV file that results from writing the surveyed rows with the options o.
 func (s *Survey) layout(o CSVOptions) *Layout {
 	l := &Layout{Delimiter: string(rune(o.Delimiter)), EscapeFormulas: o.EscapeFormulas}
 	for _, name := range o.Columns {
 		found := cmp.Or(s.columns[name], &surveyedColumn{})
 		column := LayoutColumn{Name: name, Type: cmp.Or(found.kind, Text)}
-		if found.nulls {
+		if found.hasNulls {
 			null := o.Null
 			if null == "" && found.present < s.rows { // the empty field is needed for absent members
 				null = `\N`

@@ -21,7 +21,7 @@ func (j *jsonRows) fromMongo(document []byte, line int) ([]byte, error) {
 	}
 	id := memberOf(document, "_id")
 	if id.value == nil {
-		if wrapped && !slices.Contains(j.warned, "wrappers") && !bytes.Equal((&unwrapper{}).unwrap(document), document) {
+		if wrapped && !slices.Contains(j.warnedTopics, "wrappers") && !bytes.Equal((&unwrapper{}).unwrap(document), document) {
 			j.warnOnce("wrappers", "line %d has values of MongoDB's Extended JSON, as $date or $oid; they stay objects in rows without an _id", line)
 		}
 		return document, nil

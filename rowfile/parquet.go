@@ -11,9 +11,9 @@ const maxParquetMemory = 512 << 20
 
 // parquetSource yields the rows of a Parquet file. Row numbers serve as line numbers.
 type parquetSource struct {
-	file *parquetfile.Reader
-	key  string
-	ids  *jsonRows // converts a column _id to the key; nil if there is none
+	file        *parquetfile.Reader
+	key         string
+	idConverter *jsonRows // converts a column _id to the key; nil if there is none
 }
 
 func (r *Reader) openParquet(in Input, o Options) error {
@@ -35,7 +35,7 @@ func (r *Reader) openParquet(in Input, o Options) error {
 	for _, c := range file.Columns() {
 		r.detected.Columns = append(r.detected.Columns, Column{Name: c.Name, Type: c.Type})
 		if hasKey = hasKey || c.Name == o.Key; c.Name == "_id" {
-			source.ids = &jsonRows{r: r, key: o.Key}
+			source.idConverter = &jsonRows{r: r, key: o.Key}
 		}
 	}
 	if !hasKey {
@@ -50,8 +50,8 @@ func (s *parquetSource) Next() (Row, error) {
 		return Row{}, err
 	}
 	row := Row{Line: read.Number, Document: read.Document, Err: read.Err, Sum: sumOf(read.Document)}
-	if row.Err == nil && s.ids != nil {
-		row.Document, row.Err = s.ids.fromMongo(row.Document, row.Line)
+	if row.Err == nil && s.idConverter != nil {
+		row.Document, row.Err = s.idConverter.fromMongo(row.Document, row.Line)
 	}
 	if row.Err == nil {
 		row.Document, row.Err = withKeyFrom(row.Document, s.key)

@@ -29,7 +29,7 @@ func parquetOf[T any](t testing.TB, rows []T, options ...parquet.WriterOption) s
 	return b.String()
 }
 
-// rawParquet is a file of one column "v" and one page, with whatever a test wants them to declare.
+// rawParquet builds a Parquet file with one column "v" and one page. A test can set any metadata, valid or not.
 type rawParquet struct {
 	element format.SchemaElement
 	header  format.PageHeader
@@ -72,7 +72,7 @@ func withFooter(pages, footer string) string {
 func TestParquetLogicalTypes(t *testing.T) {
 	t.Parallel()
 	millis, micros, nanos := format.TimeUnit{Value: &format.MilliSeconds{}}, format.TimeUnit{Value: &format.MicroSeconds{}}, format.TimeUnit{Value: &format.NanoSeconds{}}
-	older := func(p rawParquet, converted deprecated.ConvertedType) rawParquet {
+	withConvertedType := func(p rawParquet, converted deprecated.ConvertedType) rawParquet {
 		p.element.ConvertedType, p.element.Scale = thrift.New(converted), thrift.New[int32](1)
 		return p
 	}
@@ -81,22 +81,22 @@ func TestParquetLogicalTypes(t *testing.T) {
 		"true":                             plainParquet(format.Boolean, nil, "\x01"),
 		"-9223372036854775808":             plainParquet(format.Int64, nil, le(int64(math.MinInt64))),
 		"18446744073709551615":             plainParquet(format.Int64, &format.IntType{BitWidth: 64}, le(int64(-1))),
-		"4294967295":                       older(plainParquet(format.Int32, nil, le(int32(-1))), deprecated.Uint32),
+		"4294967295":                       withConvertedType(plainParquet(format.Int32, nil, le(int32(-1))), deprecated.Uint32),
 		"0.1":                              plainParquet(format.Float, nil, le(float32(0.1))),
 		"-1.5":                             plainParquet(fixed, &format.Float16Type{}, le(uint16(0xbe00))),
 		`"NaN"`:                            plainParquet(format.Double, nil, le(math.NaN())),
 		`"-Infinity"`:                      plainParquet(format.Double, nil, le(math.Inf(-1))),
 		"-0.050":                           plainParquet(format.Int32, &format.DecimalType{Scale: 3, Precision: 9}, le(int32(-50))),
-		"12.3":                             older(plainParquet(format.Int64, nil, le(int64(123))), deprecated.Decimal),
+		"12.3":                             withConvertedType(plainParquet(format.Int64, nil, le(int64(123))), deprecated.Decimal),
 		"-23611832414348226068.48":         plainParquet(fixed, &format.DecimalType{Scale: 2, Precision: 22}, "\x80"+strings.Repeat("\x00", 8)),
 		`"1969-12-31"`:                     plainParquet(format.Int32, &format.DateType{}, le(int32(-1))),
 		`"infinity"`:                       plainParquet(format.Int32, &format.DateType{}, le(int32(math.MaxInt32))),
 		`"01:00:00.5"`:                     plainParquet(format.Int32, &format.TimeType{Unit: millis}, le(int32(3_600_500))),
 		`"1969-12-31T23:59:59.999999Z"`:    plainParquet(format.Int64, &format.TimestampType{IsAdjustedToUTC: true, Unit: micros}, le(int64(-1))),
 		`"1970-01-01T00:00:01.000000001"`:  plainParquet(format.Int64, &format.TimestampType{Unit: nanos}, le(int64(1_000_000_001))),
-		`"1970-01-01T00:00:02Z"`:           older(plainParquet(format.Int64, nil, le(int64(2000))), deprecated.TimestampMillis),
+		`"1970-01-01T00:00:02Z"`:           withConvertedType(plainParquet(format.Int64, nil, le(int64(2000))), deprecated.TimestampMillis),
 		`"2000-01-01T00:00:00.000000007Z"`: plainParquet(format.Int96, nil, le(int64(7))+le(int32(2451545))),
-		`"P14M3DT1.5S"`:                    older(plainParquet(fixed, nil, le([]uint32{14, 3, 1500})), deprecated.Interval),
+		`"P14M3DT1.5S"`:                    withConvertedType(plainParquet(fixed, nil, le([]uint32{14, 3, 1500})), deprecated.Interval),
 		`"red"`:                            plainParquet(format.ByteArray, &format.EnumType{}, "red"),
 		`{"a":[1.50,null]}`:                plainParquet(format.ByteArray, &format.JsonType{}, "{\"a\": [1.50,\n null]}"),
 		`"/wA="`:                           plainParquet(format.ByteArray, nil, "\xff\x00"),
@@ -132,7 +132,8 @@ type order struct {
 	First  *orderLine       `parquet:"first"`
 }
 
-func orders(n int) (rows []order, documents []string) {
+// sampleOrders returns n rows to write, and the numbered JSON documents that reading them must produce.
+func sampleOrders(n int) (rows []order, documents []string) {
 	two := int32(2)
 	for i := range n {
 		row := order{ID: int64(i * i), Small: math.MinInt32 * int32(i%2), Name: fmt.Sprint("name", i), Price: 0.5, Paid: i%3 == 0}
@@ -151,7 +152,7 @@ func orders(n int) (rows []order, documents []string) {
 
 func TestParquetNestingPagesAndCompressions(t *testing.T) {
 	t.Parallel()
-	rows, want := orders(150)
+	rows, want := sampleOrders(150)
 	for i, codec := range []compress.Codec{&parquet.Uncompressed, &parquet.Snappy, &parquet.Gzip, &parquet.Zstd, &parquet.Lz4Raw, &parquet.Brotli} {
 		file := parquetOf(t, rows, parquet.Compression(codec), parquet.DataPageVersion(1+i%2), parquet.PageBufferSize(256), parquet.MaxRowsPerRowGroup(140))
 		readAsStream(t, file, rowfile.Options{}).wantRows(t, codec.String(), want...)
@@ -164,7 +165,7 @@ func TestParquetNestingPagesAndCompressions(t *testing.T) {
 	readAsFile("", hadoop.file(), rowfile.Options{Decimal: ","}).wantError(t, "option", "--decimal does not apply to parquet")
 }
 
-// The file reader of the library allocates gigabytes for several of these files.
+// Corrupt files fail with a specific error. The file reader of parquet-go would allocate gigabytes for several of them.
 func TestDamagedParquetNamesTheCause(t *testing.T) {
 	t.Parallel()
 	changed := func(change func(*rawParquet)) string {
@@ -177,11 +178,11 @@ func TestDamagedParquetNamesTheCause(t *testing.T) {
 			p.header.DataPageHeader.V.Encoding, p.page, p.header.UncompressedPageSize = encoding, page, int32(len(page))
 		})
 	}
-	good, huge := changed(func(*rawParquet) {}), string(binary.AppendUvarint(nil, math.MaxInt32))
+	valid, huge := changed(func(*rawParquet) {}), string(binary.AppendUvarint(nil, math.MaxInt32))
 	for name, c := range map[string]struct{ file, want string }{
-		"cut off":        {good[:len(good)-1], "its end is missing"},
+		"cut off":        {valid[:len(valid)-1], "its end is missing"},
 		"encrypted":      {"PARE\x00\x00\x00\x00\x00PARE", "encrypted"},
-		"footer size":    {good[:len(good)-8] + "\xff\xff\xff\x7fPAR1", "more than it has"},
+		"footer size":    {valid[:len(valid)-8] + "\xff\xff\xff\x7fPAR1", "more than it has"},
 		"footer list":    {withFooter("", "\x15\x02\x19\xfc"+huge), "2147483647 elements"},
 		"footer text":    {withFooter("", "\x15\x02\x19\x1c\x48"+huge), "unexpected EOF"},
 		"footer depth":   {withFooter("", "\x15\x02\xfc"+strings.Repeat("\x1c", 10_000)), "nested too deeply"},
@@ -191,8 +192,8 @@ func TestDamagedParquetNamesTheCause(t *testing.T) {
 		"page size":      {changed(func(p *rawParquet) { p.codec, p.header.UncompressedPageSize = format.Snappy, math.MaxInt32 }), "512 MiB of memory"},
 		"checksum":       {changed(func(p *rawParquet) { p.header.CRC = 1 }), "checksum"},
 		"Snappy size":    {changed(func(p *rawParquet) { p.codec, p.page = format.Snappy, huge }), "size that it declares"},
-		"gzip size":      {changed(func(p *rawParquet) { p.codec, p.page = format.Gzip, gzipped(people) }), "size that it declares"},
-		"zstd size":      {changed(func(p *rawParquet) { p.codec, p.page = format.Zstd, zstdPacked(people) }), "can't be expanded"},
+		"gzip size":      {changed(func(p *rawParquet) { p.codec, p.page = format.Gzip, gzipped(peopleCSV) }), "size that it declares"},
+		"zstd size":      {changed(func(p *rawParquet) { p.codec, p.page = format.Zstd, zstdPacked(peopleCSV) }), "can't be expanded"},
 		"broken LZ4":     {changed(func(p *rawParquet) { p.codec, p.page = format.Lz4Raw, "\xff\xff" }), "can't be expanded"},
 		"LZO":            {changed(func(p *rawParquet) { p.codec = format.LZO }), "compression LZO"},
 		"long run":       {encoded(format.RLEDictionary, "\x01"+string(binary.AppendUvarint(nil, math.MaxInt32<<1))+"\x00"), "512 MiB of memory"},
@@ -206,18 +207,18 @@ func TestDamagedParquetNamesTheCause(t *testing.T) {
 	}
 }
 
-// Any input ends with rows or an error. A file and a stream of a format with types of its own give the same.
+// Any input yields rows or an error. XLSX and Parquet yield the same rows from a file as from a stream.
 func FuzzBinaryFormats(f *testing.F) {
-	rows, _ := orders(4)
+	rows, _ := sampleOrders(4)
 	for _, seed := range []string{
-		gzipped(people), zstdPacked(people), zipped("p.csv", people), parquetOf(f, rows), parquetOf(f, rows, parquet.DataPageVersion(1), parquet.Compression(&parquet.Snappy)),
+		gzipped(peopleCSV), zstdPacked(peopleCSV), zipped("p.csv", peopleCSV), parquetOf(f, rows), parquetOf(f, rows, parquet.DataPageVersion(1), parquet.Compression(&parquet.Snappy)),
 		plainParquet(format.Int32, &format.DateType{}, "1234").file(),
-		workbook{sheets: []string{sheetRows(texts("a", "b") + texts("#1", "x"))}}.file(),
+		workbook{sheets: []string{sheetXML(rowXML("a", "b") + rowXML("#1", "x"))}}.file(),
 	} {
 		f.Add(seed, "")
 	}
-	// The checksums of an archive would stop every change, so the XML of a sheet is an argument of its own.
-	f.Add("[h]:mm;@", sheetRows(texts("a", "b")+`<row r="5"><c r="A5" s="1"><v>1.5</v></c><c t="s"><f>A1</f><v>0</v></c></row>`, "A1:B1"))
+	// The zip checksums would reject every mutation of a workbook, so the XML of a sheet is a separate fuzz argument.
+	f.Add("[h]:mm;@", sheetXML(rowXML("a", "b")+`<row r="5"><c r="A5" s="1"><v>1.5</v></c><c t="s"><f>A1</f><v>0</v></c></row>`, "A1:B1"))
 	f.Fuzz(func(t *testing.T, content, sheet string) {
 		if sheet != "" {
 			content = workbook{sheets: []string{sheet}, formats: []string{content}, strings: "<si><t>x</t></si>"}.file()

@@ -104,13 +104,13 @@ func (r *recordReader) finish(text []byte) (*record, error) {
 	if rec.nonASCII = !isASCII(text); !rec.nonASCII || r.charset == nil || rec.err != nil {
 		return rec, nil
 	}
-	legacy, err := r.charset.isLegacy(text, rec.line)
+	legacy, err := r.charset.isWindows1252(text, rec.line)
 	if err != nil {
 		rec.err = encodingError{err}
 	}
 	for i := 0; legacy && i < len(rec.fields); i++ {
 		f, from := &rec.fields[i], len(r.scratch)
-		r.scratch = appendLegacy(r.scratch, f.text)
+		r.scratch = appendWindows1252(r.scratch, f.text)
 		f.text = r.scratch[from:]
 		f.null = f.null || !f.quoted && r.isNull(f.text)
 	}
@@ -168,6 +168,7 @@ func (r *recordReader) skipPadding(text []byte, at int) int {
 	return at
 }
 
+// skipOrdinary returns the offset of the next delimiter, escape character or line end, or len(text).
 func (r *recordReader) skipOrdinary(text []byte, from int) int {
 	for i, c := range text[from:] {
 		if r.special[c] {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// These bounds keep a Review within a few MiB. What lies beyond them is not reviewed.
+// These limits keep a Review within a few MiB. Fields and values that exceed them are not reviewed.
 const (
 	maxReviewFields = 200
 	maxReviewDepth  = 6
@@ -182,6 +182,7 @@ func (f *reviewedField) addNumber(text []byte, line int) {
 	}
 }
 
+// classify records whether a JSON string looks like a number, like a local date or like neither.
 func (f *reviewedField) classify(quoted []byte, line int) {
 	text := quoted[1 : len(quoted)-1]
 	if text[0] == 0xef || bytes.IndexByte(text, '\\') >= 0 { // full-width digits, or escapes as in 31\/01\/2024

@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
+// A Review warns about likely mistakes in an import, such as several spellings of one field name or value, and changes no document.
 func TestReviewNamesWhatMayBeMeantAlike(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ in, fields, says string }{
+	for _, c := range []struct{ in, fields, wantWarning string }{
 		{"n,land\n1,US\n2,DE\n3,us\n", "", `field "land" has "US" in line 2 and "us" in line 4`},
 		{"n,land\n1,US\n2,US.\n", "", `"US." in line 3`},
 		{"n,land\n1,US\n2,ＵＳ\n", "", `"ＵＳ" in line 3`},
@@ -33,11 +34,11 @@ func TestReviewNamesWhatMayBeMeantAlike(t *testing.T) {
 		{`{"_key":"a","room":"12","town":"K\u00f6ln"}` + "\n" + `{"_key":"A","room":"12b","town":"Köln"}`, "", ""},
 	} {
 		o := Options{Fields: strings.FieldsFunc(c.fields, func(c rune) bool { return c == ',' })}
-		plain := outcomeOf(fileOf("", c.in), o)
+		unreviewed := outcomeOf(fileOf("", c.in), o)
 		o.Review = true
 		got := outcomeOf(fileOf("", c.in), o)
-		if got.rows != plain.rows || !strings.Contains(got.messages, c.says) || strings.Contains(got.messages, "\n") || c.says == "" && got.messages != "" {
-			t.Errorf("%s: want only %q in the messages:\n%s\n%s", c.in, c.says, got.messages, got.rows)
+		if got.rows != unreviewed.rows || !strings.Contains(got.messages, c.wantWarning) || strings.Contains(got.messages, "\n") || c.wantWarning == "" && got.messages != "" {
+			t.Errorf("%s: want only %q in the messages:\n%s\n%s", c.in, c.wantWarning, got.messages, got.rows)
 		}
 	}
 }
@@ -54,7 +55,7 @@ func TestReviewIsBounded(t *testing.T) {
 	}
 }
 
-// The review ends exactly where a valid document does.
+// The review's scanner consumes every valid JSON document completely.
 func FuzzReview(f *testing.F) {
 	for _, seed := range []string{`"a\\" : [ 1 , [ ] , { } , "\"" , null ] , "" : -1e3 `, `"a":[[[[[[[{"b":"]"}]]]]]]],"A":"\u0000"`, `"a":"\ud800","b":" "`} {
 		f.Add(seed)

@@ -111,7 +111,7 @@ func (r *Review) warnOfTypes(f *reviewedField) {
 	}
 }
 
-// warnOfKeywords names the first text of a field that is another spelling of an earlier one.
+// warnOfKeywords warns of the first string value of a field that is a different spelling of an earlier one.
 func (r *Review) warnOfKeywords(f *reviewedField) {
 	if identifierFieldPattern.MatchString(f.path) && !strings.HasSuffix(strings.ToLower(f.path), "code") { // identifiers may differ in case alone
 		return

@@ -34,8 +34,8 @@ func jsonText() *rapid.Generator[string] {
 	return rapid.Map(deceptiveText(), func(text string) string { return string(AppendString(nil, text)) })
 }
 
-// exportedDocuments draws the documents of a collection. A column has one kind of value or all kinds, and any member may be absent.
-// Like every export they have no _id, and some have no _key, as the points of a time series.
+// exportedDocuments generates the documents of a collection. A column has one kind of value or a mix, and any field may be
+// absent. As in every export there is no _id. Some documents have no _key either, like the points of a time series.
 func exportedDocuments() *rapid.Generator[[]string] {
 	kinds := []*rapid.Generator[string]{jsonText(), rapid.SampledFrom(deceptiveValues[:3]), rapid.SampledFrom(deceptiveValues[3:12]),
 		rapid.OneOf(jsonText(), rapid.SampledFrom(deceptiveValues))}
@@ -64,8 +64,9 @@ func exportedDocuments() *rapid.Generator[[]string] {
 	})
 }
 
-// importAgain reads a file, or the same bytes as a pipe, and compares its documents, digit by digit.
-func importAgain(name, text string, pipe bool, o Options, want []string) error {
+// checkReimport reads text as a file, or as a stream if pipe is set. It returns an error unless the documents equal want, down
+// to the digits of numbers.
+func checkReimport(name, text string, pipe bool, o Options, want []string) error {
 	in := Input{Name: name, At: strings.NewReader(text), Size: int64(len(text))}
 	if pipe {
 		in = Input{Name: name, Stream: strings.NewReader(text)}
@@ -97,7 +98,7 @@ func importAgain(name, text string, pipe bool, o Options, want []string) error {
 	}
 }
 
-// eachSeed checks a property for the same examples in every run.
+// eachSeed runs check with fixed seeds, so that every run tests the same examples. It stops after five failures.
 func eachSeed(t *testing.T, seeds int, check func(seed int) error) {
 	t.Helper()
 	failed := 0
@@ -129,17 +130,17 @@ func TestRoundTripOfCSVWithLayout(t *testing.T) {
 		if stored, err := json.Marshal(written); err != nil || json.Unmarshal(stored, &layout) != nil {
 			return fmt.Errorf("layout %s: %w", stored, err)
 		}
-		if err := importAgain("c.csv", text, seed%2 == 0, Options{Layout: &layout}, want); err != nil {
+		if err := checkReimport("c.csv", text, seed%2 == 0, Options{Layout: &layout}, want); err != nil {
 			return fmt.Errorf("%q: %w", text, err)
 		}
 		return nil
 	})
 }
 
-// Without a layout, CSV keeps texts, numbers and nulls under the names that people give to columns.
+// Even without a Layout (the column types saved with an export), CSV preserves strings, numbers and nulls, given ordinary column names.
 func TestRoundTripOfPlainCSV(t *testing.T) {
 	t.Parallel()
-	// A number with a comma needs quotes in any case, so they cannot mark it as text.
+	// A number with a comma must be quoted anyway, so quotes cannot distinguish it from a string. Such strings are left out.
 	text := jsonText().Filter(func(s string) bool { return !strings.Contains(s, ",") || !resemblesScalar(unquoteJSON([]byte(s))) })
 	values := rapid.OneOf(text, text, rapid.SampledFrom(deceptiveValues[3:12]), rapid.Just("null"))
 	documents := rapid.Custom(func(t *rapid.T) (documents []string) {
@@ -158,7 +159,7 @@ func TestRoundTripOfPlainCSV(t *testing.T) {
 		o.EscapeFormulas = false
 		text, _, err := exportCSV(o, false, want...)
 		if err == nil {
-			err = importAgain("c.csv", text, seed%2 == 0, Options{Null: &o.Null, Delimiter: map[bool]byte{true: o.Delimiter}[o.Delimiter != ',']}, want)
+			err = checkReimport("c.csv", text, seed%2 == 0, Options{Null: &o.Null, Delimiter: map[bool]byte{true: o.Delimiter}[o.Delimiter != ',']}, want)
 		}
 		if err != nil {
 			return fmt.Errorf("%q: %w", text, err)
@@ -179,13 +180,13 @@ func TestRoundTripOfTypedFormats(t *testing.T) {
 				if err := write(&file, want); err != nil {
 					return err
 				}
-				return importAgain(name, file.String(), seed%2 == 0, Options{}, want)
+				return checkReimport(name, file.String(), seed%2 == 0, Options{}, want)
 			})
 		})
 	}
 }
 
-// These documents resemble the files of other programs, which the reader converts.
+// These documents resemble formats that the reader converts, such as GeoJSON and MongoDB exports, but must be read back unchanged.
 func TestRoundTripOfLookalikes(t *testing.T) {
 	t.Parallel()
 	for _, document := range []string{
@@ -198,7 +199,7 @@ func TestRoundTripOfLookalikes(t *testing.T) {
 			for count := range 3 {
 				want := slices.Repeat([]string{document}, count)
 				var file bytes.Buffer
-				if err := errors.Join(write(&file, want), importAgain(name, file.String(), false, Options{}, want)); err != nil {
+				if err := errors.Join(write(&file, want), checkReimport(name, file.String(), false, Options{}, want)); err != nil {
 					t.Errorf("%s with %d of %s: %v", name, count, document, err)
 				}
 			}
@@ -239,13 +240,13 @@ func exportParquet(w io.Writer, documents []string) error {
 func TestLayoutReadsEditedFiles(t *testing.T) {
 	t.Parallel()
 	o := Options{Layout: &Layout{Delimiter: ",", Columns: []LayoutColumn{{Name: "n", Type: Number}, {Name: "zip", Type: Text}, {Name: "ok", Type: Boolean}}}}
-	if err := importAgain("c.csv", "\ufeffok,zip\r\nTRUE,50667\r\n\r\n", false, o, []string{`{"ok":true,"zip":"50667"}`}); err != nil {
+	if err := checkReimport("c.csv", "\ufeffok,zip\r\nTRUE,50667\r\n\r\n", false, o, []string{`{"ok":true,"zip":"50667"}`}); err != nil {
 		t.Error(err)
 	}
 	for text, want := range map[string]string{"": "is empty", "n,other\n": `"other" comes twice or is not in the definition`, "n\nx\n": `"x" is not a number`,
 		"n\n[]\n": "is not a number", "ok\n1\n": "is not a boolean", "zip\n\"a\nb": "line 2: a quote opens", "zip\n\"a\"b\"c\"\n": "text after a closing quote",
 		"zip\n\xff\n": "not valid UTF-8", "n,zip\n1\n": "has 1 fields, want 2"} {
-		if err := importAgain("c.csv", text, false, o, []string{"{}"}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := checkReimport("c.csv", text, false, o, []string{"{}"}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}

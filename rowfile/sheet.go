@@ -15,17 +15,17 @@ const maxSheetWarnings = 20
 
 // sheetSource yields the rows of a sheet below its header.
 type sheetSource struct {
-	reader    *Reader
-	options   Options
-	body      *bodyReader
-	columns   []sheetColumn
-	usedNames map[string]bool // the names of the columns
-	key       int             // index of the column Options.Key; -1 if no _key has to be added
-	ids       *jsonRows       // converts a column _id to the key; nil if there is none
-	dates     *dateFormat
-	warned    map[string]bool // the warnings that were given, by column and text
-	written   int64           // bytes of all documents so far
-	ended     bool
+	reader      *Reader
+	options     Options
+	body        *bodyReader
+	columns     []sheetColumn
+	usedNames   map[string]bool // the names of the columns
+	key         int             // index of the column Options.Key; -1 if no _key has to be added
+	idConverter *jsonRows       // converts a column _id to the key; nil if there is none
+	dates       *dateFormat
+	warned      map[string]bool // the warnings that were given, by column and text
+	outputBytes int64           // bytes of all documents so far
+	ended       bool
 }
 
 type sheetColumn struct {
@@ -39,6 +39,7 @@ type sheetColumn struct {
 	nullable bool
 }
 
+// setColumns creates the columns from their names, and validates the options that refer to columns.
 func (s *sheetSource) setColumns(names []string) (err error) {
 	o := s.options
 	s.usedNames, s.key = map[string]bool{}, -1
@@ -69,7 +70,7 @@ func (s *sheetSource) setColumns(names []string) (err error) {
 		return fmt.Errorf("there is a column _key already, so column %q can't be the key", o.Key)
 	}
 	if s.usedNames["_id"] && !s.usedNames["_key"] {
-		s.ids = &jsonRows{r: s.reader, key: o.Key}
+		s.idConverter = &jsonRows{r: s.reader, key: o.Key}
 	}
 	s.reader.warnOfUnusedPrefixes(o, final)
 	return checkTypes(o, final)
@@ -157,14 +158,14 @@ func (s *sheetSource) Next() (Row, error) {
 		return Row{}, err
 	}
 	row := Row{Line: rec.line, Sum: rec.hash()}
-	if row.Document, row.Err = s.document(rec); row.Err == nil && s.ids != nil {
-		row.Document, row.Err = s.ids.fromMongo(row.Document, rec.line)
+	if row.Document, row.Err = s.document(rec); row.Err == nil && s.idConverter != nil {
+		row.Document, row.Err = s.idConverter.fromMongo(row.Document, rec.line)
 	}
 	if row.Err == nil && s.key >= 0 {
 		row.Document, row.Err = s.addKey(row.Document, rec)
 	}
-	s.written += int64(len(row.Document)) // every row repeats the names
-	return row, s.options.checkExpanded(s.written)
+	s.outputBytes += int64(len(row.Document)) // every row repeats the names
+	return row, s.options.checkExpanded(s.outputBytes)
 }
 
 func (s *sheetSource) addKey(document []byte, rec *record) ([]byte, error) {

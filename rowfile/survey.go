@@ -11,7 +11,8 @@ import (
 // maxSurveyColumns bounds the memory of a Survey. It is also the width of a spreadsheet.
 const maxSurveyColumns = 16384
 
-// Survey finds the columns of rows, and the kinds of values in each, before the rows are written. The zero value surveys all members.
+// Survey is the first pass of a CSV export: it finds the columns of the rows, and the kinds of values in each. The zero value
+// covers all members of the JSON objects.
 type Survey struct {
 	// Only restricts the survey to these members, if there are any.
 	Only []string
@@ -23,9 +24,9 @@ type Survey struct {
 
 // surveyedColumn summarises the values of one member across all rows.
 type surveyedColumn struct {
-	present int64  // rows that have the member
-	nulls   bool   // some of them have null
-	kind    string // the type of the non-null values: Number, Text, Boolean or anyJSON; empty while there are none
+	present  int64  // rows that have the member
+	hasNulls bool   // some of them have null
+	kind     string // the type of the non-null values: Number, Text, Boolean or anyJSON; empty while there are none
 }
 
 // Add surveys one row, which must be valid JSON. A row that is not an object counts as the member "value".
@@ -58,7 +59,7 @@ func (c *surveyedColumn) add(value []byte) {
 	kind := Number
 	switch value[0] {
 	case 'n':
-		c.nulls = true
+		c.hasNulls = true
 		return
 	case '"':
 		kind = Text

@@ -64,7 +64,7 @@ type columnTally struct {
 	invisibleExample example
 }
 
-// tableTally counts the values of a table.
+// tableTally counts the values of each column by kind. It is the input of type inference.
 type tableTally struct {
 	columns           []columnTally
 	delimiter         byte

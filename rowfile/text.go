@@ -66,7 +66,7 @@ func (r *Reader) decode(in Input, encodingOption string) (*textInput, error) {
 		w, _, err := openEncoded(second, encodingOption)
 		return w, err
 	}
-	text.charset = &charset{name: encoding, lookahead: text.lookahead, onLegacy: func(line int, word string) {
+	text.charset = &charset{name: encoding, lookahead: text.lookahead, onWindows1252: func(line int, word string) {
 		r.detected.Encoding = Windows1252
 		r.warnf("the input is not UTF-8 and is read as Windows-1252, which gives %q in line %d; if that is wrong, save it as UTF-8", word, line)
 	}}
@@ -151,12 +151,12 @@ func skipSpace(text []byte) []byte {
 
 // utf8Row returns the text of a row of JSON as UTF-8 that the caller may keep.
 func (t *textInput) utf8Row(text []byte, line int) ([]byte, error) {
-	legacy, err := t.charset.isLegacy(text, line)
+	legacy, err := t.charset.isWindows1252(text, line)
 	if err != nil {
 		return nil, encodingError{err}
 	}
 	if legacy {
-		return appendLegacy(make([]byte, 0, len(text)+len(text)/4), text), nil
+		return appendWindows1252(make([]byte, 0, len(text)+len(text)/4), text), nil
 	}
 	return bytes.Clone(text), nil
 }

@@ -208,7 +208,7 @@ func booleanJSON(text []byte) string {
 	return ""
 }
 
-// isDecorated recognizes a number with a currency, a unit, or a sign that JSON does not have.
+// isDecorated reports whether text is a number with a currency, a unit, or a sign that JSON does not allow.
 func isDecorated(text []byte) bool {
 	digits, marks := false, false
 	for at := 0; at < len(text) && len(text) <= 40; {
@@ -224,7 +224,7 @@ func isDecorated(text []byte) bool {
 		case r >= '０' && r <= '９':
 			digits, marks = true, true
 		default:
-			return digits && units[string(text[at:])]
+			return digits && knownUnits[string(text[at:])]
 		}
 		if at += size; last {
 			return digits && marks
@@ -233,6 +233,6 @@ func isDecorated(text []byte) bool {
 	return false
 }
 
-var units = map[string]bool{"kg": true, "g": true, "mg": true, "t": true, "lb": true, "km": true, "m": true, "cm": true, "mm": true, "m²": true,
+var knownUnits = map[string]bool{"kg": true, "g": true, "mg": true, "t": true, "lb": true, "km": true, "m": true, "cm": true, "mm": true, "m²": true,
 	"l": true, "ml": true, "h": true, "min": true, "s": true, "ms": true, "°C": true, "°F": true, "kW": true, "kWh": true, "MB": true, "GB": true,
 	"EUR": true, "USD": true, "GBP": true, "CHF": true}

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// One table, saved as spreadsheets, Windows and people save it, gives the same documents or a message that names the difference.
+// Variants of one table, as spreadsheets, Windows tools and manual edits produce them, yield either the same documents or a
+// message that names the difference.
 func TestVariantsOfOneTable(t *testing.T) {
 	t.Parallel()
 	const header = "id,name,zip,price,day\n"
@@ -59,5 +60,5 @@ func TestVariantsOfOneTable(t *testing.T) {
 			t.Errorf("want %q in the messages:\n%s\n%s", cause, got.messages, got.rows)
 		}
 	}
-	checkCases(t, []readCase{{name: "JSON", in: "{\"a\":\"u\u0308\"}", rows: "{\"a\":\"u\u0308\"}", says: "line 1 has accents as separate characters"}})
+	checkCases(t, []readCase{{name: "JSON", in: "{\"a\":\"u\u0308\"}", rows: "{\"a\":\"u\u0308\"}", wantMessages: "line 1 has accents as separate characters"}})
 }

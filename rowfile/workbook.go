@@ -116,9 +116,9 @@ func (s *sheetSource) open(book *xlsx.Workbook, sheet xlsx.Sheet) error {
 }
 
 // openBody applies the rules of CSV for empty rows and repeated headers to the rows below the header.
-func (s *sheetSource) openBody(names []string, header int, head []xlsx.Row, rows *xlsx.Rows) *bodyReader {
+func (s *sheetSource) openBody(names []string, lastHeaderRow int, head []xlsx.Row, rows *xlsx.Rows) *bodyReader {
 	left := max(slices.IndexFunc(names, func(name string) bool { return name != "" }), 0)
-	in := &sheetRecords{head: head, rows: rows, options: &s.options, lastRow: header, left: left, width: len(names)}
+	in := &sheetRecords{head: head, rows: rows, options: &s.options, lastRow: lastHeaderRow, left: left, width: len(names)}
 	return &bodyReader{source: in, names: names[left:]}
 }
 
@@ -176,8 +176,8 @@ func (s *sheetSource) linesToSkip() int {
 	return *s.options.Above
 }
 
-// readHead reads the rows in which the header is looked for.
-func readHead(rows *xlsx.Rows, above int) (head []xlsx.Row, err error) {
+// readHead reads the first rows after skipRows, which are then searched for the header.
+func readHead(rows *xlsx.Rows, skipRows int) (head []xlsx.Row, err error) {
 	for size := 0; len(head) < maxHeaderScanRecords && size < maxSheetHeadBytes; {
 		row, err := rows.Next()
 		if err == io.EOF {
@@ -185,7 +185,7 @@ func readHead(rows *xlsx.Rows, above int) (head []xlsx.Row, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if row.Number > above {
+		if row.Number > skipRows {
 			head = append(head, row)
 			for _, cell := range row.Cells {
 				size += len(cell.Text)

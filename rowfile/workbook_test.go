@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// workbook holds the XML that a test cares about. The sheets are named S1, S2 and so on.
+// workbook builds an .xlsx file from XML fragments. The sheets are named S1, S2 and so on.
 type workbook struct {
 	sheets     []string
-	hidden     int // the number of a sheet
+	hidden     int // the 1-based number of the hidden sheet, or 0
 	properties string
 	strings    string
-	formats    []string // style i+1 has the format i: a code, or a built-in one as "id 14"
+	formats    []string // number format of style i+1: a format code, or a built-in one such as "id 14"
 }
 
 func (w workbook) file() string {
@@ -51,7 +51,7 @@ func (w workbook) file() string {
 		"xl/styles.xml", `<styleSheet><numFmts>`+codes+`</numFmts><cellStyleXfs><xf numFmtId="14"/></cellStyleXfs><cellXfs>`+styles+"</cellXfs></styleSheet>")...)
 }
 
-func sheetRows(rows string, merges ...string) string {
+func sheetXML(rows string, merges ...string) string {
 	var merged string
 	for _, ref := range merges {
 		merged += fmt.Sprintf(`<mergeCell ref=%q/>`, ref)
@@ -59,8 +59,8 @@ func sheetRows(rows string, merges ...string) string {
 	return `<?xml version="1.0" encoding="UTF-8"?><worksheet><sheetData>` + rows + "</sheetData><mergeCells>" + merged + "</mergeCells></worksheet>"
 }
 
-// texts is a row of texts, and of numbers where a cell begins with #.
-func texts(cells ...string) string {
+// rowXML returns the XML of a row. A cell that begins with # is a number, and any other is a string.
+func rowXML(cells ...string) string {
 	row := "<row>"
 	for _, cell := range cells {
 		if number, ok := strings.CutPrefix(cell, "#"); ok {
@@ -73,14 +73,14 @@ func texts(cells ...string) string {
 }
 
 func readSheet(o rowfile.Options, rows string, merges ...string) outcome {
-	return readAsFile("", workbook{sheets: []string{sheetRows(rows, merges...)}}.file(), o)
+	return readAsFile("", workbook{sheets: []string{sheetXML(rows, merges...)}}.file(), o)
 }
 
 func TestCellsKeepTheirTypes(t *testing.T) {
 	t.Parallel()
 	w := workbook{strings: `<si><t>01067</t></si><si><r><rPr><b/></rPr><t xml:space="preserve">a </t></r><r><t>b</t></r><rPh><t>no</t></rPh></si>` +
 		`<si><t>x_x0009_y_x005F_x0041_&amp;_xD83D__xDE00_</t></si>`}
-	rows, want := texts("v", "w"), []string{}
+	rows, want := rowXML("v", "w"), []string{}
 	for _, c := range []struct{ format, kind, content, want string }{
 		{"", "s", "<v>0</v>", `"01067"`}, {"", "s", "<v>1</v>", `"a b"`}, {"", "s", "<v>2</v>", `"x\ty_x0041_&😀"`},
 		{"", "inlineStr", "<is><t>50667</t></is>", `"50667"`}, {"", "b", "<v>1</v>", "true"}, {"", "", "", `""`},
@@ -107,13 +107,13 @@ func TestCellsKeepTheirTypes(t *testing.T) {
 		rows += fmt.Sprintf(`<row><c s="%d" t=%q>%s</c><c><v>1</v></c></row>`, len(w.formats), c.kind, c.content)
 		want = append(want, fmt.Sprintf(`%d {"v":%s,"w":1}`, len(want)+2, c.want))
 	}
-	w.sheets = []string{sheetRows(rows)}
+	w.sheets = []string{sheetXML(rows)}
 	got := readAsStream(t, w.file(), rowfile.Options{})
 	got.wantRows(t, "cells", want...)
 	got.wantWarnings(t, `cell A8 ("#DIV/0!" in column "v") holds an error`, `cell A6 ("true" in column "v") has another type`, "no such date exists")
 
 	w = workbook{properties: `<workbookPr date1904="1"/><calcPr fullCalcOnLoad="1"/>`, formats: []string{"id 14"},
-		sheets: []string{sheetRows(texts("d", "f") + `<row><c s="1"><v>43889</v></c><c><f>1+1</f><v>0</v></c></row><row><c r="B3"><f>2+2</f><v/></c></row>`)}}
+		sheets: []string{sheetXML(rowXML("d", "f") + `<row><c s="1"><v>43889</v></c><c><f>1+1</f><v>0</v></c></row><row><c r="B3"><f>2+2</f><v/></c></row>`)}}
 	got = readAsFile("", w.file(), rowfile.Options{})
 	got.wantRows(t, "1904", `2 {"d":"2024-02-29","f":0}`,
 		`3 cell B3 (column "f") has the formula "=2+2", but no result; open the workbook in a spreadsheet program and save it again`)
@@ -122,8 +122,8 @@ func TestCellsKeepTheirTypes(t *testing.T) {
 
 func TestChoiceOfTheSheet(t *testing.T) {
 	t.Parallel()
-	data := func(n string) string { return sheetRows(texts("id", "n") + texts("#1", "#"+n)) }
-	file := workbook{hidden: 1, sheets: []string{data("1"), sheetRows(`<row><c s="0"/></row>`), data("3"), data("4")}}.file()
+	data := func(n string) string { return sheetXML(rowXML("id", "n") + rowXML("#1", "#"+n)) }
+	file := workbook{hidden: 1, sheets: []string{data("1"), sheetXML(`<row><c s="0"/></row>`), data("3"), data("4")}}.file()
 	got := readAsFile("", file, rowfile.Options{})
 	got.wantRows(t, "first with data", `2 {"id":1,"n":3}`)
 	got.wantWarnings(t, `sheet "S3" is read; the workbook also has "S1", "S2", "S4"`)
@@ -139,33 +139,33 @@ func TestChoiceOfTheSheet(t *testing.T) {
 func TestHeaderOfASheet(t *testing.T) {
 	t.Parallel()
 	none := rowfile.Options{}
-	got := readSheet(none, texts("", "Customers")+`<row r="3"/>`+texts("", " id ", "name")+texts("", "#1", "Ana")+texts("", " ")+`<row r="90"/>`+texts("", "#2"), "B1:C1")
+	got := readSheet(none, rowXML("", "Customers")+`<row r="3"/>`+rowXML("", " id ", "name")+rowXML("", "#1", "Ana")+rowXML("", " ")+`<row r="90"/>`+rowXML("", "#2"), "B1:C1")
 	got.wantRows(t, "title", `5 {"id":1,"name":"Ana"}`, `91 {"id":2,"name":""}`)
 	got.wantWarnings(t, "row 4 has the names")
-	readSheet(none, texts("id", "Address", "", "Sales")+texts("", "city", "zip", "#2025", "#2026")+texts("#1", "Bonn", "53111", "#5", "#6"), "A1:A2", "B1:C1", "D1:E1").
+	readSheet(none, rowXML("id", "Address", "", "Sales")+rowXML("", "city", "zip", "#2025", "#2026")+rowXML("#1", "Bonn", "53111", "#5", "#6"), "A1:A2", "B1:C1", "D1:E1").
 		wantRows(t, "two rows", `3 {"id":1,"city":"Bonn","zip":"53111","2025":5,"2026":6}`)
-	readSheet(none, texts("id", "name", "city")+texts("#1", "Ana", "Bonn")+texts("#2", "Bob"), "C2:C3").wantWarnings(t, "merged among the rows, first at C2")
-	got = readSheet(none, texts("id", "name")+texts("#1", "Ana")+`<row r="99"/>`+texts("#2", "Eva", "", "VIP"))
+	readSheet(none, rowXML("id", "name", "city")+rowXML("#1", "Ana", "Bonn")+rowXML("#2", "Bob"), "C2:C3").wantWarnings(t, "merged among the rows, first at C2")
+	got = readSheet(none, rowXML("id", "name")+rowXML("#1", "Ana")+`<row r="99"/>`+rowXML("#2", "Eva", "", "VIP"))
 	got.wantRows(t, "no name", `2 {"id":1,"name":"Ana"}`, `100 {"id":2,"name":"Eva","column4":"VIP"}`)
 	got.wantWarnings(t, `cell D100 ("VIP" in column "column4") is in a column without a name`)
-	got = readSheet(none, texts("", "item", "unit", "price")+texts("", "a", "kg", "#1")+texts("", "item", "unit", "price")+texts("", "b", "kg", "#2")+
-		texts("", "Total", "", "#3")+`<row r="7"/>`+texts("", "Source: our shop"))
+	got = readSheet(none, rowXML("", "item", "unit", "price")+rowXML("", "a", "kg", "#1")+rowXML("", "item", "unit", "price")+rowXML("", "b", "kg", "#2")+
+		rowXML("", "Total", "", "#3")+`<row r="7"/>`+rowXML("", "Source: our shop"))
 	got.wantRows(t, "footer", `2 {"item":"a","unit":"kg","price":1}`, `4 {"item":"b","unit":"kg","price":2}`,
 		`5 {"item":"Total","unit":"","price":3}`, `8 {"item":"Source: our shop","unit":"","price":""}`)
 	got.wantWarnings(t, "line 5 and 1 more look like a total or a note", "line 3 has the names")
-	readSheet(none, texts("_id")+texts("#7")+`<row r="5"/>`+texts("b")).wantRows(t, "one column, _id", `2 {"_key":"7"}`, `6 {"_key":"b"}`)
+	readSheet(none, rowXML("_id")+rowXML("#7")+`<row r="5"/>`+rowXML("b")).wantRows(t, "one column, _id", `2 {"_key":"7"}`, `6 {"_key":"b"}`)
 	one := 1
-	readSheet(rowfile.Options{Above: &one}, texts("a", "b")+texts("id", "id")+texts("#1", "#2")).wantError(t, "twice", `columns A and B are both named "id"`)
+	readSheet(rowfile.Options{Above: &one}, rowXML("a", "b")+rowXML("id", "id")+rowXML("#1", "#2")).wantError(t, "twice", `columns A and B are both named "id"`)
 }
 
 func TestOptionsForASheet(t *testing.T) {
 	t.Parallel()
-	rows, one, null := texts("id", "zip", "_to")+texts("#1", "#50667", "#7")+texts("#2", "01067", "NA"), 1, "NA"
+	rows, one, null := rowXML("id", "zip", "_to")+rowXML("#1", "#50667", "#7")+rowXML("#2", "01067", "NA"), 1, "NA"
 	readSheet(rowfile.Options{Key: "id", AutoTypes: true, Null: &null, Prefix: map[string]string{"_to": "c/"}}, rows).
 		wantRows(t, "auto", `2 {"_key":"1","id":1,"zip":"50667","_to":"c/7"}`, `3 {"_key":"2","id":2,"zip":"01067","_to":null}`)
 	readSheet(rowfile.Options{Above: &one, Columns: []string{"_key", "", "n"}, Types: map[string]string{"n": rowfile.Number}}, rows).
 		wantRows(t, "columns", `2 {"_key":"1","n":7}`, `3 cell C3 (column "n") holds "NA", which is not a number`)
-	readSheet(rowfile.Options{DateFormat: "DD.MM.YYYY", Types: map[string]string{"n": rowfile.DecimalComma}}, texts("d", "n")+texts("03.04.2025", "1.234,5")+texts("open", "#1.5")).
+	readSheet(rowfile.Options{DateFormat: "DD.MM.YYYY", Types: map[string]string{"n": rowfile.DecimalComma}}, rowXML("d", "n")+rowXML("03.04.2025", "1.234,5")+rowXML("open", "#1.5")).
 		wantRows(t, "texts that were typed", `2 {"d":"2025-04-03","n":1234.5}`, `3 {"d":"open","n":1.5}`)
 	readSheet(rowfile.Options{Delimiter: ';'}, rows).wantError(t, "delimiter", "--delimiter does not apply to xlsx")
 	readSheet(rowfile.Options{Format: rowfile.CSV}, rows).wantError(t, "format", "the input is xlsx")
@@ -176,7 +176,7 @@ func TestOptionsForASheet(t *testing.T) {
 func TestEmptyCellsReadAsInCSV(t *testing.T) {
 	t.Parallel()
 	const csv = "id,name,n\n1,Ana,5\n2,,\n"
-	rows, empty := texts("id", "name", "n")+texts("#1", "Ana", "#5")+texts("#2"), ""
+	rows, empty := rowXML("id", "name", "n")+rowXML("#1", "Ana", "#5")+rowXML("#2"), ""
 	for o, want := range map[*rowfile.Options]string{
 		{}:                `3 {"id":2,"name":"","n":""}`,
 		{AutoTypes: true}: `3 {"id":2,"name":"","n":null}`,
@@ -192,27 +192,27 @@ func TestEmptyCellsReadAsInCSV(t *testing.T) {
 
 func TestDamagedWorkbooksNameTheCause(t *testing.T) {
 	t.Parallel()
-	good := texts("id", "name") + texts("#1", "Ana")
+	validRows := rowXML("id", "name") + rowXML("#1", "Ana")
 	for want, sheet := range map[string]string{
-		"unexpected EOF":     "<worksheet><sheetData>" + good,
+		"unexpected EOF":     "<worksheet><sheetData>" + validRows,
 		"is not XML":         "",
-		`cell A3 holds "5"`:  sheetRows(good + `<row><c t="s"><v>5</v></c></row>`),
-		`holds "NaN"`:        sheetRows(good + texts("#NaN")),
-		"follows row 2":      sheetRows(good + `<row r="2"/>`),
-		"out of place":       sheetRows(good + `<row><c r="ZZZZZZZ3"/></row>`),
-		"nested too deeply":  sheetRows(good + strings.Repeat("<a>", 100)),
-		"a tag of more than": sheetRows(good + "<" + strings.Repeat("x", 1200<<10) + "/>"),
+		`cell A3 holds "5"`:  sheetXML(validRows + `<row><c t="s"><v>5</v></c></row>`),
+		`holds "NaN"`:        sheetXML(validRows + rowXML("#NaN")),
+		"follows row 2":      sheetXML(validRows + `<row r="2"/>`),
+		"out of place":       sheetXML(validRows + `<row><c r="ZZZZZZZ3"/></row>`),
+		"nested too deeply":  sheetXML(validRows + strings.Repeat("<a>", 100)),
+		"a tag of more than": sheetXML(validRows + "<" + strings.Repeat("x", 1200<<10) + "/>"),
 	} {
 		readAsFile("", workbook{sheets: []string{sheet}}.file(), rowfile.Options{}).wantError(t, want, want)
 	}
-	file := workbook{sheets: []string{sheetRows(good)}}.file()
+	file := workbook{sheets: []string{sheetXML(validRows)}}.file()
 	readAsFile("", strings.Replace(file, "Ana", "Eva", 1), rowfile.Options{}).wantError(t, "checksum", "checksum error")
 	readAsFile("", strings.ReplaceAll(file, "xl/styles.xml", "xl/stylez.xml"), rowfile.Options{}).wantError(t, "part", `"xl/styles.xml" is missing`)
 }
 
 func TestSheetWidthCountsEmptyColumns(t *testing.T) {
 	t.Parallel()
-	got := readSheet(rowfile.Options{}, texts("", "#1", "", "Ulm")+texts("", "#2", "", "Hof")).detected
+	got := readSheet(rowfile.Options{}, rowXML("", "#1", "", "Ulm")+rowXML("", "#2", "", "Hof")).detected
 	if got.SheetWidth != 4 || len(got.Columns) != 2 {
 		t.Errorf("width %d, columns %v", got.SheetWidth, got.Columns)
 	}

@@ -18,12 +18,12 @@ const maxZipDirectory = 16 << 20
 
 // archive is a zip file.
 type archive struct {
-	files       []*zip.File
-	byName      map[string]*zip.File // keyed in lower case, because part names ignore case
-	description string               // names the archive in error messages
-	options     *Options
-	opened      map[*zip.File]bool // the parts of a workbook that were read
-	expanded    int64              // their bytes
+	files         []*zip.File
+	byName        map[string]*zip.File // keyed in lower case, because part names ignore case
+	description   string               // names the archive in error messages
+	options       *Options
+	opened        map[*zip.File]bool // the parts of a workbook that were read
+	expandedBytes int64              // the total uncompressed size of those parts
 }
 
 // zipInput wraps read errors in inputError, and limits the bytes that are read for the central directory.
@@ -177,9 +177,9 @@ func (a *archive) openPart(name string) (io.Reader, error) {
 	}
 	if !a.opened[f] {
 		a.opened[f] = true
-		a.expanded += int64(min(f.UncompressedSize64, uint64(math.MaxInt64-a.expanded)))
+		a.expandedBytes += int64(min(f.UncompressedSize64, uint64(math.MaxInt64-a.expandedBytes)))
 	}
-	if err := a.options.checkExpanded(a.expanded); err != nil {
+	if err := a.options.checkExpanded(a.expandedBytes); err != nil {
 		return nil, err
 	}
 	return a.open(f)

@@ -22,7 +22,7 @@ const (
 
 func lotKey(n int) string { return fmt.Sprintf("l%02d", n) }
 
-// planAuctions auctions one lot after another, so that bids race with the seal.
+// planAuctions auctions one lot after another, so that bids race with the seal. It stops when fault injection ends (w.healed).
 func (w *world) planAuctions() {
 	rng := w.rng.split()
 	var tick func()
@@ -39,11 +39,12 @@ func (w *world) planAuctions() {
 			}
 			s.checkLots()
 		}
-		w.after(w.shared(&rng, 20_000, 200_000), tick)
+		w.after(w.shared(&rng, 20_000, 200_000), tick) // microseconds; longer in runs with many locations
 	}
 	w.after(600_000, tick)
 }
 
+// bid raises the highest bid that this location sees for a lot by a random amount.
 func (s *site) bid(key string, rng random) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	raise := 1 + int64(rng.below(9))
@@ -87,11 +88,11 @@ func (s *site) checkLots() {
 			s.broke("reading lots", err)
 			return
 		}
-		if result.Final || s.w.mutant == "early-winner" && result.Sealed != 0 {
+		if result.Final || s.w.mutant == "early-winner" && result.Sealed != 0 { // the injected bug treats a sealed lot as final at once
 			s.w.count.Finals++
 			s.w.report.Now = s.w.now
 			amount, _ := result.Value.Int64()
-			s.w.ledger.CheckAuctionResult(s.book(), lotsName, lotKey(n), amount)
+			s.w.ledger.CheckAuctionResult(s.book(), lotsName, lotKey(n), amount) // book is the location's name in the ledger
 		}
 	}
 }
@@ -99,7 +100,7 @@ func (s *site) checkLots() {
 // lastBids injects a bug (see Mutant): a stored lot keeps only the last bid of each location, as a plain maximum does.
 // key[5], the byte after the fabric's prefix, is the kind of record.
 func lastBids(key, record []byte) ([]byte, bool) {
-	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) {
+	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) { // a quiet record has one stamp for all fields, and so no list of bids
 		return record, true
 	}
 	doc, err := codec.DecodeDocument(slices.Clone(record))

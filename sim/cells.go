@@ -24,7 +24,7 @@ const cellKeys = 400 // enough for a deleted range to be logged as a range
 // cellWriter runs the workload at one location.
 type cellWriter struct {
 	subscriber
-	busy map[string]bool // the partitions whose step is being committed
+	committing map[string]bool // the partitions whose step is being committed
 }
 
 func newCellWriter(rng random, s *site) *cellWriter {
@@ -33,19 +33,20 @@ func newCellWriter(rng random, s *site) *cellWriter {
 	return k
 }
 
-// act checks the table of a random partition, may change or claim the partition, and schedules its next call.
+// act checks the table of a random partition, may change it or take ownership of it, and schedules its next call. It stops when
+// fault injection ends (healed).
 func (k *cellWriter) act() {
 	if k.s.w.healed {
 		return
 	}
 	defer k.s.w.after(k.rng.between(100_000, 400_000), k.act)
-	if !k.s.serves() || k.s.timing.bad {
+	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
-		k.busy = map[string]bool{}
+		k.committing = map[string]bool{}
 	}
-	v, coll, ok := k.open()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -53,9 +54,9 @@ func (k *cellWriter) act() {
 	part := pick(&k.rng, k.allPartitions())
 	stored, owned := k.loadPartition(v, part)
 	switch table := k.checkedTable(v, coll, stored); {
-	case table == nil || k.busy[part.Name]:
+	case table == nil || k.committing[part.Name]:
 	case owned:
-		k.step(table, coll, stored)
+		k.commitRandomChanges(table, coll, stored)
 	case k.rng.chance(5):
 		k.claim(k.statuses(v, part), func() {})
 	}
@@ -70,7 +71,7 @@ func (k *cellWriter) checkedTable(v *fabric.View, coll *fabric.Collection, p sto
 	table, err := k.core.Streams().Tables().Open(v, k.tableID(coll, p))
 	if err == nil && (len(p.state) > 0 || table.Bytes() > 0) {
 		if found := summarizeCells(table); !bytes.Equal(found, p.state) {
-			err = errors.Join(fmt.Errorf("it has %s, and its last step left %s", found, p.state), table.Err())
+			err = errors.Join(fmt.Errorf("it holds %s, but its last commit recorded %s", found, p.state), table.Err())
 		}
 	}
 	if err != nil {
@@ -89,8 +90,8 @@ func summarizeCells(table *state.Table) []byte {
 	return fmt.Appendf(nil, "%d bytes with the hash %x", table.Bytes(), xxhash.Sum64(all))
 }
 
-// step commits random changes to the table, together with its new summary.
-func (k *cellWriter) step(table *state.Table, coll *fabric.Collection, p storedPartition) {
+// commitRandomChanges commits random changes to the table, together with its new summary.
+func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collection, p storedPartition) {
 	key := func() []byte { return fmt.Appendf(nil, "%03d", k.rng.below(cellKeys)) }
 	if k.rng.chance(10) {
 		table.DeleteRange(key(), nil)
@@ -104,9 +105,9 @@ func (k *cellWriter) step(table *state.Table, coll *fabric.Collection, p storedP
 	}
 	w := fabric.PositionWrite{Stream: k.stream, Partition: &fabric.PartitionWrite{Key: fabric.PartitionKey(k.name, p.Name), Term: p.term, State: summarizeCells(table)}}
 	w.Cells = []fabric.CellsWrite{{Table: k.tableID(coll, p), Changes: table.Changes()}}
-	k.busy[p.Name] = true
+	k.committing[p.Name] = true
 	k.commit(fabric.Transaction{Positions: []fabric.PositionWrite{w}}, func(ok bool) {
-		if k.busy[p.Name] = false; ok {
+		if k.committing[p.Name] = false; ok {
 			k.s.w.count.Cells += uint64(len(w.Cells[0].Changes.Cells))
 		}
 	})
@@ -138,7 +139,7 @@ func unlogCells(p *fabric.Prepared) {
 	}
 }
 
-// snapshotTarget returns the store into which a location installs snapshots.
+// snapshotTarget returns the store into which a location installs snapshots. With the injected bug "uncopied-cells", that store drops all cells.
 func snapshotTarget(mutant string, s *site) kv.DB {
 	if mutant != "uncopied-cells" {
 		return s.disk

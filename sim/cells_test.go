@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestCellsConverge passes state tables between locations through crashes, cuts and evictions, in a full mesh and over planned links.
+// TestCellsConverge checks that the cells (key-value pairs) of stream-processing state tables converge while their ownership
+// moves between locations. It injects crashes, network partitions and evictions, in a full mesh and over planned links.
 func TestCellsConverge(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testsize.Of(2, 12)) {

@@ -9,7 +9,8 @@ import (
 )
 
 // tamperClaims applies the mutants (injected bugs) that corrupt the members' progress reports (claims) in a replication.Beat,
-// the heartbeat message that carries them.
+// the heartbeat message that carries them. A claim says that its author has every log up to the time Floor, except for those
+// listed in Lags, and that its own log ends at End.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {
@@ -60,7 +61,7 @@ func (w *world) trustClaims(s *site, claims []replication.Claim) {
 		s.claims = map[clock.Origin]replication.Claim{}
 	}
 	for _, c := range claims {
-		if c.Vouched >= s.claims[c.Author].Vouched {
+		if c.Vouched >= s.claims[c.Author].Vouched { // keep each author's newest report
 			s.claims[c.Author] = c
 		}
 	}

@@ -27,7 +27,7 @@ func shopDeclarations() map[string]value.Value {
 	return map[string]value.Value{stockField: parse(`{"type":"counter","min":0}`)}
 }
 
-// planShop schedules purchases and restocking at all locations.
+// planShop schedules purchases and restocking at all locations, until fault injection ends (w.healed).
 func (w *world) planShop() {
 	rng := w.rng.split()
 	var tick func()
@@ -68,7 +68,7 @@ func (s *site) trade(key string, delta int64) {
 		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, shopName, key, parse(fmt.Sprintf(`{"stock":%d}`, stock+delta)))}
 		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
 	}
-	c.judge = func(e *check.Entry) {
+	c.judge = func(e *check.Entry) { // verifies the committed log entry
 		s.w.count.Traded++
 		if got := counterDelta(e); got != delta {
 			s.w.fail(check.Bounds, s, "changing the stock of %s by %d changed it by %d", key, delta, got)
@@ -113,7 +113,7 @@ func (s *site) checkShop(v *fabric.View) {
 	if !ok {
 		return
 	}
-	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) {
+	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) { // every key that was ever written
 		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		got, _ := r.Value.Int64()
 		want, _ := check.CounterState(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
@@ -146,7 +146,7 @@ func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 			continue
 		}
 		for _, to := range w.sites {
-			if to.up && to.self == c.Ops[0].To && len(to.flight) == 0 && len(to.open) == 0 {
+			if to.up && to.self == c.Ops[0].To && len(to.flight) == 0 && len(to.open) == 0 { // the receiver, if it has no commit in progress
 				to.creditEscrowEarly(shop, c, s.self)
 			}
 		}

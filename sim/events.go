@@ -8,7 +8,7 @@ func hasExpiry(collection string) bool {
 
 // removeExpired removes the expired documents for which this location must publish the expiry event.
 func (s *site) removeExpired() {
-	if !s.w.cfg.Events || !s.serves() || s.timing.bad {
+	if !s.w.cfg.Events || !s.serves() || s.timing.bad { // timing.bad: the location distrusts its clock and refuses writes
 		return
 	}
 	writes, _, err := s.core.Streams().ExpiryRemovals(s.wall())

@@ -25,7 +25,7 @@ type follower struct {
 	log     []string          // the changes received, if tracing is on
 }
 
-// planFollowers starts readers of change feeds.
+// planFollowers starts three readers of change feeds. Delays are in microseconds of virtual time.
 func (w *world) planFollowers() {
 	rng := w.rng // a copy, so that readers do not change the other random events
 	for i, name := range []string{"one that stays", "one that moves", "one that restarts"} {
@@ -60,7 +60,7 @@ func (f *follower) read() {
 		return
 	}
 	feed, err := f.site.core.ChangesOnly(since, f.follows)
-	f.visited[f.site.book()] = true
+	f.visited[f.site.book()] = true // book names the location's current incarnation
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // a feed returns available messages before it checks the context
 	for err == nil {
@@ -75,7 +75,7 @@ func (f *follower) read() {
 		f.w.count.FeedsGone++
 		f.restart()
 	default:
-		f.w.fail(check.Feeds, f.site, "reading on from %s: %v", f.token, err)
+		f.w.fail(check.Feeds, f.site, "resuming the feed from %s: %v", f.token, err)
 	}
 }
 
@@ -165,7 +165,7 @@ func (f *follower) compare() {
 		f.w.fail(check.Feeds, f.site, "%s has %s as %q, which is %q", f.name, id, f.docs[id], actual[id])
 		for _, line := range f.log {
 			if strings.Contains(line, " "+id+" ") {
-				f.w.trace("%s was told: %s", f.name, line)
+				f.w.trace("%s received: %s", f.name, line)
 			}
 		}
 	}

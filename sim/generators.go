@@ -7,11 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// smallInboxBytes is an inbox size that leaves a location little room to cache the dependencies of generators.
-// The generators of a log entry are the few entries whose dependencies imply the rest of its dependencies.
+// smallInboxBytes is a size of replication's receive buffer that leaves little room to cache the dependencies of generators. To
+// compress the version vector of a log entry's dependencies, a sender names only its generators: the few entries whose own
+// dependencies imply the rest.
 const smallInboxBytes = 1000
 
-// tamperGenerators is a Mutant that names only the newest entry as a generator, as if it depended on all earlier ones.
+// tamperGenerators injects a bug: it names only the newest entry as a generator, as if that entry depended on all earlier ones.
 func (w *world) tamperGenerators(s *site, origin clock.Origin, after clock.Time, batch []byte) []byte {
 	if w.mutant != "pruned-by-stamp" || origin != s.self {
 		return batch

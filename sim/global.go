@@ -59,7 +59,7 @@ type consumerGroup struct {
 type consumerPartition struct {
 	storedPartition
 	k              *consumerGroup
-	initialTracker *partition.Tracker // as of begin; selects the messages to deliver
+	initialTracker *partition.Tracker // as of resumePartition; selects the messages to deliver
 	tracker        *partition.Tracker // as of the last commit
 	machine        *subscription.Machine
 	held           map[subscription.ID]task // the messages that machine holds
@@ -73,10 +73,10 @@ type consumerPartition struct {
 
 // task is a message for package consumer.
 type task struct {
-	id      subscription.ID
-	name    string // the same at all locations
-	payload string
-	failed  int // earlier failed attempts
+	id             subscription.ID
+	name           string // the same at all locations
+	payload        string
+	failedAttempts int // earlier failed attempts
 }
 
 func (t *task) isPoison() bool { return strings.HasSuffix(t.payload, "!") }
@@ -92,10 +92,11 @@ func (w *world) planGlobal(s *site) {
 	}
 }
 
-// act may connect or disconnect the consumers and publish tasks. It then runs the partitions that the location owns, and schedules its next call.
+// act may connect or disconnect the consumers and publish tasks. It then runs the partitions that the location owns, and
+// schedules its next call. Once fault injection has ended (healed), the consumers stay connected and nothing is published.
 func (k *consumerGroup) act() {
 	defer k.s.w.after(k.nextPause(), k.act)
-	if !k.s.serves() || k.s.timing.bad {
+	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
@@ -104,7 +105,7 @@ func (k *consumerGroup) act() {
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {
 		k.publish()
 	}
-	v, coll, ok := k.open()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -119,17 +120,17 @@ func (k *consumerGroup) act() {
 		stored, owned := k.loadPartition(v, part)
 		p := k.parts[part.Name]
 		if p != nil && !p.committing && (!owned || !k.connected || p.term != stored.term) {
-			k.drop(p) // unacknowledged messages are delivered again
+			k.dropPartition(p) // unacknowledged messages are delivered again
 			p = nil
 		}
 		if owned && k.connected && p == nil {
-			p = k.begin(v, coll, stored)
+			p = k.resumePartition(v, coll, stored)
 		}
 		if p != nil && !p.committing {
 			p.run()
 		}
 	}
-	k.poll(v, coll)
+	k.pollPartitions(v, coll)
 }
 
 // stopAll stops the coroutines of all partitions.
@@ -140,7 +141,7 @@ func (k *consumerGroup) stopAll() {
 	k.parts = map[string]*consumerPartition{}
 }
 
-func (k *consumerGroup) drop(p *consumerPartition) {
+func (k *consumerGroup) dropPartition(p *consumerPartition) {
 	p.stop()
 	delete(k.parts, p.Name)
 }
@@ -160,9 +161,9 @@ func (k *consumerGroup) publish() {
 	k.commit(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: tasksName, Batch: batch}}}, func(bool) {})
 }
 
-// begin continues from the checkpoint of the previous owner.
-func (k *consumerGroup) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) *consumerPartition {
-	if k.s.w.mutant == "forgotten-left" {
+// resumePartition continues from the checkpoint of the previous owner.
+func (k *consumerGroup) resumePartition(v *fabric.View, coll *fabric.Collection, stored storedPartition) *consumerPartition {
+	if k.s.w.mutant == "forgotten-left" { // a mutant is a deliberately injected bug
 		stored.checkpoint.Pending = nil
 	}
 	t, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
@@ -179,7 +180,7 @@ func (k *consumerGroup) begin(v *fabric.View, coll *fabric.Collection, stored st
 		p.yield = yield
 		err := runner.Run(context.Background(), p, consumerWindow)
 		if !errors.Is(err, runner.ErrUnavailable) {
-			k.s.w.fail(check.Delivery, k.s, "the partition %s does not continue: %v", stored.Name, err)
+			k.s.w.fail(check.Delivery, k.s, "the consumer of partition %s stopped: %v", stored.Name, err)
 		}
 	})
 	k.parts[stored.Name] = p
@@ -248,7 +249,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 			break
 		}
 		t := p.held[d.ID]
-		t.failed = int(d.Failed)
+		t.failedAttempts = int(d.Failed)
 		out = append(out, t)
 	}
 	return out
@@ -305,7 +306,7 @@ func (p *consumerPartition) Failed(_ context.Context, m task, cause error) error
 	if !errors.Is(cause, errPoison) {
 		return cause
 	}
-	if m.failed+1 < consumerAttempts {
+	if m.failedAttempts+1 < consumerAttempts {
 		if err := p.machine.Fail(m.id, 0); err != nil {
 			p.k.s.w.fail(check.Delivery, p.k.s, "failing %v: %v", m.id, err)
 		}

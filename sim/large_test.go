@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+// The coverage check of a large simulation must notice if pipelines, global subscriptions or counter escrow were never exercised.
 func TestLargePlanetMustReachWorkersAndEscrow(t *testing.T) {
 	t.Parallel()
 	missing := Counters{}.missing(&Config{Locations: 300, Duration: 30 * time.Second, Global: true})

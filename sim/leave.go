@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// leaveOne makes a location leave gracefully, usually after it has been cut off for a while.
-// With the fault "anchor", it may choose the anchor, the member that decides on membership.
+// leaveOne makes a location leave the fabric gracefully, usually while a network partition isolates it. With the fault
+// "anchor", it may choose the anchor, the member that decides on membership.
 func (w *world) leaveOne(rng *random) {
 	s := w.victim(rng)
 	if anchor := w.anchor(); slices.Contains(w.cfg.faults(), "anchor") && anchor.serves() && rng.chance(30) {
@@ -31,7 +31,8 @@ func (w *world) leaveOne(rng *random) {
 // leaveTimeout is the timeout of one attempt to leave, in microseconds.
 const leaveTimeout = 10_000_000
 
-// leave makes a location leave gracefully. If it is evicted first, another one leaves.
+// leave makes a location leave gracefully. It tries again after a failed attempt or a restart (s.life counts the starts). Once
+// the location has left or was evicted, another one leaves, unless fault injection has ended (w.healed).
 func (s *site) leave(rng *random) {
 	w, self, triedInLife, counted := s.w, s.self, 0, false
 	w.event("leave", s.index, uint64(self), 0)
@@ -53,7 +54,7 @@ func (s *site) leave(rng *random) {
 		}
 		triedInLife = s.life
 		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Cancelled: func() bool { return false }}
-		s.runWithDeadline(w.now+leaveTimeout, l.Next, func(_ []byte, err error) {
+		s.runProtocolUntil(w.now+leaveTimeout, l.Next, func(_ []byte, err error) {
 			if triedInLife = 0; err == nil {
 				counted = true
 				w.count.Leaves++
@@ -71,7 +72,7 @@ func (s *site) applyGate(e cluster.Gate) {
 	case e.Open:
 		s.holdoff = 0
 	default:
-		s.holdoff = math.MaxInt64
+		s.holdoff = math.MaxInt64 // refuse requests indefinitely
 	}
 }
 
@@ -80,12 +81,12 @@ func (s *site) applyGate(e cluster.Gate) {
 func (w *world) checkLeft() {
 	for _, last := range w.member.left {
 		if end, closed := w.ledger.End(last.Origin); !closed || end < last.Time {
-			w.fail(check.Durability, w.anchor(), "origin %s left in order with commits up to %s, and the others have them up to %s", last.Origin, last.Time, end)
+			w.fail(check.Durability, w.anchor(), "origin %s left gracefully with commits up to %s, but the remaining members have them only up to %s", last.Origin, last.Time, end)
 		}
 	}
 	for _, after := range w.member.salvaged {
 		if end, closed := w.ledger.End(after.Origin); !closed || end < after.Time {
-			w.fail(check.Durability, w.anchor(), "the others have what origin %s committed up to %s, and it has salvaged what came after %s", after.Origin, end, after.Time)
+			w.fail(check.Durability, w.anchor(), "the remaining members have the commits of origin %s up to %s, but it salvaged only those after %s", after.Origin, end, after.Time)
 		}
 	}
 }

@@ -40,16 +40,16 @@ func (s *site) requestLevel(rng *random) {
 	var want replication.Want
 	switch rng.below(4) {
 	case 3:
-		want = replication.Want{Fresh: true, Now: true}
+		want = replication.Want{Fresh: true, Now: true} // read everything that was committed before the request
 	case 0:
-		want = replication.Want{Fresh: true, AgeMs: rng.between(1, 800)}
+		want = replication.Want{Fresh: true, AgeMs: rng.between(1, 800)} // read with bounded staleness
 	case 1:
-		want = replication.Want{Held: p.Vector.Clone(), Copies: replication.Everywhere}
+		want = replication.Want{Held: p.Vector.Clone(), Copies: replication.Everywhere} // stable read
 	default:
 		if p.OwnEnd == 0 {
 			return
 		}
-		want = replication.Want{Held: clock.VectorOf(clock.Row{Origin: p.Self, Time: p.OwnEnd}), Copies: 2 + rng.below(2)}
+		want = replication.Want{Held: clock.VectorOf(clock.Row{Origin: p.Self, Time: p.OwnEnd}), Copies: 2 + rng.below(2)} // wait for 2 or 3 copies of the last local commit
 	}
 	s.waitFor(want, nil)
 }
@@ -63,7 +63,7 @@ func (s *site) waitFor(want replication.Want, then func()) {
 	}
 	s.pending.wants[id] = pendingWant{want, s.w.now, then}
 	s.machine.Want(s.instant(), id, s.w.tamperWant(s, want))
-	s.settle()
+	s.settle() // carry out the replication machine's effects
 	s.later(3_000_000, func() {
 		if _, pending := s.pending.wants[id]; pending {
 			delete(s.pending.wants, id)
@@ -86,7 +86,7 @@ func (s *site) wantMet(id uint64) {
 	case want.onMet != nil:
 		want.onMet()
 	case want.Now:
-		s.w.ledger.CheckStaleness(s.book(), s.w.now-want.startedAt)
+		s.w.ledger.CheckStaleness(s.book(), s.w.now-want.startedAt) // book is the location's name in the ledger
 	case want.Fresh:
 		s.w.ledger.CheckStaleness(s.book(), want.AgeMs*1000)
 	case want.Copies == replication.Everywhere:

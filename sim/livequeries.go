@@ -38,7 +38,7 @@ func (w *world) planLiveQueries() {
 	for _, s := range w.sites[:min(2, len(w.sites))] {
 		q := &liveQueries{w: w, rng: rng.split(), site: s, matcher: live.NewMatcher[int](), conditions: liveConditions(), dirty: map[int]bool{}, staleSince: map[int]int64{}}
 		for i, c := range q.conditions {
-			q.matcher.Add(i, live.Reads{Collections: map[string][]live.Condition{liveCollection: {c}}})
+			q.matcher.Add(i, live.ReadSet{Collections: map[string][]live.Condition{liveCollection: {c}}})
 		}
 		q.results = make([]string, len(q.conditions))
 		w.after(q.rng.between(100_000, 900_000), q.act)
@@ -68,32 +68,32 @@ func (q *liveQueries) act() {
 		return
 	}
 	if q.core != q.site.core {
-		q.open()
+		q.openFeed()
 	}
 	if q.feed == nil {
-		return // open has recorded the failure
+		return // openFeed has recorded the failure
 	}
 	q.drainFeed()
 	for i, current := range q.run() {
-		staleSince, differs := q.staleSince[i]
+		staleSince, wasStale := q.staleSince[i]
 		switch {
-		case q.dirty[i], q.results[i] == current, q.site.timing.bad:
+		case q.dirty[i], q.results[i] == current, q.site.timing.bad: // timing.bad: the location distrusts its clock
 			delete(q.staleSince, i)
 			if q.dirty[i] {
 				q.results[i] = current
 			}
-		case !differs: // a view shows commits before they are durable, and the feed reports them only afterwards
+		case !wasStale: // a view shows commits before they are durable, and the feed reports them only afterwards
 			q.staleSince[i] = q.w.now
 		case q.w.now-staleSince > maxLiveStaleness:
-			q.w.fail(check.Feeds, q.site, "live query %d was not told that its result %.200q is %.200q", i, q.results[i], current)
+			q.w.fail(check.Feeds, q.site, "live query %d was not notified that its result changed from %.200q to %.200q", i, q.results[i], current)
 			q.results[i] = current
 		}
 	}
 	clear(q.dirty)
 }
 
-// open follows the changes from now on. Earlier ones are unknown, so all queries run again.
-func (q *liveQueries) open() {
+// openFeed follows the changes from now on. Earlier ones are unknown, so all queries run again.
+func (q *liveQueries) openFeed() {
 	now, err := fabric.ParseToken("now")
 	if err == nil {
 		q.feed, err = q.site.core.ChangesOnly(now, q.matcher.HasReaders)
@@ -116,7 +116,7 @@ func (q *liveQueries) drainFeed() {
 		switch code := codeOf(err); {
 		case err == nil:
 		case code == fabric.HistoryGone:
-			q.open()
+			q.openFeed()
 			return
 		default:
 			if !errors.Is(err, context.Canceled) {
@@ -126,9 +126,9 @@ func (q *liveQueries) drainFeed() {
 		}
 		for i := range m.Changes {
 			c := &m.Changes[i]
-			change := live.Change{Collection: c.Collection, Key: c.Key, Before: c.Before, After: c.Document, Unknown: c.Before == nil}
-			if q.w.mutant == "unseen-leavers" {
-				change.Before, change.Unknown = nil, false
+			change := live.Change{Collection: c.Collection, Key: c.Key, Before: c.Before, After: c.Document, BeforeUnknown: c.Before == nil}
+			if q.w.mutant == "unseen-leavers" { // injected bug: miss the documents that leave a result
+				change.Before, change.BeforeUnknown = nil, false
 			}
 			q.matcher.Match(&change, q.markDirty)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// commit writes one document and gives what its client has seen then.
+// commit writes one document at the location p, and returns the version vector of the client's session afterwards.
 func (p *place) commit(t *testing.T, key string) clock.Vector {
 	t.Helper()
 	r, err := p.fabric.Commit(within(t), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, "c", key, parse(`{}`))}})
@@ -21,8 +21,8 @@ func (p *place) commit(t *testing.T, key string) clock.Vector {
 	return r.Vector
 }
 
-// waits wants a place to say neither that it has what a session has seen nor that it is lost.
-func (p *place) waits(t *testing.T, seen clock.Vector, why string) {
+// expectSessionBlocks checks that resuming a session with the version vector seen times out: p neither has those writes nor reports them as lost.
+func (p *place) expectSessionBlocks(t *testing.T, seen clock.Vector, why string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -31,8 +31,8 @@ func (p *place) waits(t *testing.T, seen clock.Vector, why string) {
 	}
 }
 
-// TestSessionsSurviveEviction closes out two locations with acknowledged writes that no other has: a session that has seen
-// them waits while they may still come, is told once that they are gone, and goes on.
+// TestSessionsSurviveEviction evicts two locations that have acknowledged but unreplicated writes. A session that has seen
+// those writes waits while they can still arrive, is told once that they are lost, and then continues.
 func TestSessionsSurviveEviction(t *testing.T) {
 	t.Parallel()
 	c := newCompany(t, 1, "fra", "syd", "tok", "sao")
@@ -56,7 +56,7 @@ func TestSessionsSurviveEviction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.cut(syd, sao, tok)
+	c.cut(syd, sao, tok) // isolates these locations
 	seen := kept.Max(syd.commit(t, "lost-at-syd")).Max(sao.commit(t, "lost-at-sao"))
 	var last fabric.Message
 	for len(last.Changes) == 0 || last.Changes[0].Key != "lost-at-syd" {
@@ -64,15 +64,15 @@ func TestSessionsSurviveEviction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fra.waits(t, seen, "before the eviction")
+	fra.expectSessionBlocks(t, seen, "before the eviction")
 	for _, p := range []*place{syd, sao} {
 		if err := fra.fabric.AppendMember(within(t), member.Change{Kind: member.Evict, Origin: p.fabric.Core().Self()}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	fra.waits(t, seen, "which knows of the eviction and not yet of its end")
-	tok.waits(t, seen, "which has not heard of the eviction")
-	c.cut(syd, sao)
+	fra.expectSessionBlocks(t, seen, "which knows of the eviction but not yet where the evicted logs end")
+	tok.expectSessionBlocks(t, seen, "which has not heard of the eviction")
+	c.cut(syd, sao) // reconnects tok, so that the evictions can complete
 	for _, p := range []*place{fra, tok} {
 		r, err := p.fabric.Resume(within(t), seen)
 		slices.Sort(r.Lost)
@@ -80,13 +80,13 @@ func TestSessionsSurviveEviction(t *testing.T) {
 			t.Errorf("%s: lost %v, seen %s of %s and then %s, %v", p.name, r.Lost, r.Seen, kept, seen, err)
 		}
 		if again, err := p.fabric.Resume(within(t), r.Seen); err != nil || len(again.Lost) > 0 || !again.Seen.Equal(r.Seen) {
-			t.Errorf("%s, told already: lost %v, %v", p.name, again.Lost, err)
+			t.Errorf("%s, after the loss was reported: lost %v, %v", p.name, again.Lost, err)
 		}
 		if _, err := p.fabric.Changes(last.Token, "c"); fabric.CodeOf(err) != fabric.HistoryGone {
-			t.Errorf("%s goes on with a feed whose reader has seen what is lost: %v", p.name, err)
+			t.Errorf("%s resumes a feed whose reader has seen lost writes: %v", p.name, err)
 		}
 	}
-	// The evicted location itself still has them, and says so.
+	// The evicted location still has its own writes, so it reports no loss.
 	if r, err := syd.fabric.Resume(within(t), seen.Without(sao.fabric.Core().Self())); err != nil || len(r.Lost) > 0 {
 		t.Errorf("syd: lost %v, %v", r.Lost, err)
 	}

@@ -59,14 +59,16 @@ func (f failovers) plan(enabled bool) {
 	}
 }
 
-func (f failovers) eligible(s *site) bool {
+// isEligible reports whether a failover may hit a location: it is up, faults are still being injected, it does not run on a
+// rolled-back disk (notice), and its peers have not rejected it.
+func (f failovers) isEligible(s *site) bool {
 	return s.up && !f.w.healed && !s.state.notice && s.state.rejected == 0
 }
 
 // begin injects one failover at a random location. Unless it is a planned move, it first waits for a commit to interrupt.
 func (f failovers) begin(rng *random) {
 	s := pick(rng, f.w.sites)
-	if !f.eligible(s) {
+	if !f.isEligible(s) {
 		return
 	}
 	if f.moves && s.serves() && rng.chance(40) {
@@ -80,9 +82,9 @@ func (f failovers) begin(rng *random) {
 	deadline := f.w.now + commitWaitTimeout
 	var poll func()
 	poll = func() {
-		if !hasCommits(s.flight) && f.w.now < deadline {
+		if !hasCommits(s.flight) && f.w.now < deadline { // flight holds the group commits that await their sync
 			s.later(commitPollInterval, poll)
-		} else if f.eligible(s) {
+		} else if f.isEligible(s) {
 			if f.kill(s, rng); lagging != nil {
 				s.disk = lagging
 			}
@@ -97,15 +99,15 @@ func hasCommits(groups []inFlight) bool {
 
 // drainAndMove is a planned move: new requests are refused, and the pending ones are answered first.
 func (f failovers) drainAndMove(s *site, rng *random) {
-	s.holdoff = f.w.now + 1
-	if s.seal(); !s.up {
+	s.holdoff = f.w.now + 1 // refuse new requests
+	if s.seal(); !s.up {    // write the open group commit to the store
 		return
 	}
 	if err := s.disk.Sync(); err != nil {
 		s.broke("draining", err)
 		return
 	}
-	if s.durable(len(s.flight)); f.eligible(s) {
+	if s.durable(len(s.flight)); f.isEligible(s) {
 		f.w.count.PlannedMoves++
 		f.handOver(s, rng, rng.between(1_000, 50_000))
 	}
@@ -142,7 +144,7 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	}
 	f.w.event(kind, s.index, uint64(s.host.generation), uint64(pause))
 	s.host.moving = f.moves
-	s.stopped()
+	s.stopped() // close the fabric as a crash does
 	if offset := s.timing.offset; max(offset, -offset) <= clock.DefaultMaxOffset {
 		s.timing.offset = rng.between(-700, 700)
 	}

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestTakeoversAndMoves checks promises, global subscriptions and pipelines while fabrics change machines. The run without other
-// faults never resets a stream, which would hide a session that a move has stalled.
+// TestTakeoversAndMoves checks constraints, global subscriptions and pipelines while fabrics fail over or move between the
+// machines of a location. One run has no other faults, because a connection reset would hide a replication session that a move
+// has stalled.
 func TestTakeoversAndMoves(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]Config{

@@ -9,9 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// A member writes a mark to its log when it has acted on an eviction. Bugs in this protocol show when an evicted location keeps writing,
-// and the locations that it still reaches learn of the eviction late: others then depend on its writes.
-// The anchor, the member that decides on membership, waits for the marks before it completes the eviction.
+// An eviction mark is an acknowledgement: a log entry in which a member records that it has acted on an eviction. The anchor,
+// the member that decides on membership, waits for the marks before it completes the eviction. Bugs in this protocol show when
+// an evicted location keeps writing, and the locations that it still reaches learn of the eviction late: other writes then
+// depend on its writes.
 
 // memberView is the member table that a location's replication machine sees.
 type memberView struct {
@@ -25,7 +26,7 @@ const evictionLag = 1_500_000
 // learnsEvictionsLate reports whether a location is slow: its replication machine sees an eviction only after evictionLag.
 func (s *site) learnsEvictionsLate() bool { return s.w.cfg.Torn && s.index%2 == 1 && s.w.anchor() != s }
 
-// evictTorn evicts a location that is partly cut off ("torn"): it can reach only slow locations.
+// evictTorn evicts a location during a partial network partition (Config.Torn), in which it can reach only slow locations.
 func (w *world) evictTorn(rng *random) {
 	victims := slices.DeleteFunc(w.serving(), func(s *site) bool { return !s.learnsEvictionsLate() })
 	if len(victims) < 2 {
@@ -110,6 +111,6 @@ func (s *site) markEarly(entries []codec.Entry) {
 	}
 	members := s.core.Members()
 	if self, ok := members.ByOrigin(s.self); ok && self.State == member.Joined && members.Anchor() != s.self && members.Marked(s.self) != members.Evicted() {
-		s.carryMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()}, 0)
+		s.carryMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()}, 0) // commits the mark
 	}
 }

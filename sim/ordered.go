@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// orderedReader follows all changes in the global order, at one location or at one after another.
+// orderedReader reads the globally ordered change feed, which must list the same transactions in the same order at every
+// location: that of their stamps (hybrid logical timestamps). It stays at one location, or moves between them.
 type orderedReader struct {
 	w          *world
 	rng        random
@@ -87,7 +88,7 @@ func (r *orderedReader) checkOrder(m *fabric.Message) {
 	w := r.w
 	w.count.InOrder++
 	if m.Transaction <= r.lastStamp {
-		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s", r.number, m.Transaction, r.lastStamp)
+		w.fail(check.Feeds, r.site, "reader %d received %s after %s", r.number, m.Transaction, r.lastStamp)
 	}
 	var text strings.Builder
 	for _, ch := range m.Changes {
@@ -100,14 +101,14 @@ func (r *orderedReader) checkOrder(m *fabric.Message) {
 	i, exists := slices.BinarySearchFunc(w.order.all, tx, func(a, b orderedTransaction) int { return strings.Compare(a.stamp, b.stamp) })
 	switch {
 	case exists && w.order.all[i].text != tx.text:
-		w.fail(check.Feeds, r.site, "%s is told as %q, elsewhere as %q", tx.stamp, tx.text, w.order.all[i].text)
+		w.fail(check.Feeds, r.site, "%s was received as %q, but by another reader as %q", tx.stamp, tx.text, w.order.all[i].text)
 	case i > 0 && w.order.all[i-1].stamp > r.lastStamp:
-		w.fail(check.Feeds, r.site, "reader %d is told of %s after %s, and others of %s in between", r.number, tx.stamp, r.lastStamp, w.order.all[i-1].stamp)
+		w.fail(check.Feeds, r.site, "reader %d received %s after %s, but other readers received %s in between", r.number, tx.stamp, r.lastStamp, w.order.all[i-1].stamp)
 	case !exists:
 		w.order.all = slices.Insert(w.order.all, i, tx)
 		for _, other := range w.order.readers {
 			if other.startStamp < tx.stamp && tx.stamp <= other.lastStamp {
-				w.fail(check.Feeds, other.site, "reader %d is at %s and was not told of %s", other.number, other.lastStamp, tx.stamp)
+				w.fail(check.Feeds, other.site, "reader %d is at %s but never received %s", other.number, other.lastStamp, tx.stamp)
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 
 // grantOwnership grants the pending ownership requests of other locations.
 func (s *site) grantOwnership() {
-	if !s.serves() || s.timing.bad {
+	if !s.serves() || s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	s.submit(&commit{done: func(bool, clock.Stamp) {}, judge: s.countEscrowTransfers, prepare: func() (*fabric.Prepared, error) { return s.core.Promises().PrepareGrants(s.wall()) }})
@@ -64,37 +64,38 @@ const acquireTimeout = 5_000_000
 func (c *commit) acquire(p *fabric.Prepared) {
 	s := c.s
 	if c.acquisition == nil {
-		s.w.count.Gathered++
+		s.w.count.Gathered++ // counts the transactions that had to request ownership
 		c.acquisition = &fabric.Acquisition{}
 		prepare := c.prepare
 		c.prepare = func() (*fabric.Prepared, error) {
 			p, err := prepare()
-			if err != nil || p.Lacks() || p.Empty() || p.Quiet {
+			if err != nil || p.Lacks() || p.Empty() || p.Quiet { // ownership is still missing, or there is no log entry
 				return p, err
 			}
 			return p, c.acquisition.Conclude(s.core, p)
 		}
 		done := c.done
 		c.done = func(ok bool, stamp clock.Stamp) {
-			c.release()
+			c.withdrawOwnershipRequest()
 			done(ok, stamp)
 		}
 	}
 	if !c.acquisition.Need(p, s.wall()+acquireTimeout/1000) {
-		c.await(s.w.now + acquireTimeout)
+		c.awaitOwnership(s.w.now + acquireTimeout)
 		return
 	}
 	s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(s.core, s.wall()) }, done: func(ok bool, _ clock.Stamp) {
 		if ok {
-			c.await(s.w.now + acquireTimeout)
+			c.awaitOwnership(s.w.now + acquireTimeout)
 		} else {
 			c.done(false, clock.Stamp{})
 		}
 	}})
 }
 
-// await polls until this location owns all requested resources.
-func (c *commit) await(until int64) {
+// awaitOwnership polls until this location owns all requested resources, and then retries the transaction. It gives up at the
+// time until, or earlier once fault injection has ended (healed).
+func (c *commit) awaitOwnership(until int64) {
 	s := c.s
 	ready, err := c.acquisition.Ready(s.core)
 	switch {
@@ -106,12 +107,12 @@ func (c *commit) await(until int64) {
 		s.w.count.Ungathered++
 		c.done(false, clock.Stamp{})
 	default:
-		s.later(20_000, func() { c.await(until) })
+		s.later(20_000, func() { c.awaitOwnership(until) })
 	}
 }
 
-// release withdraws the ownership request of a transaction that has ended without concluding it.
-func (c *commit) release() {
+// withdrawOwnershipRequest withdraws the ownership request of a transaction that has ended without concluding it.
+func (c *commit) withdrawOwnershipRequest() {
 	if c.acquisition.Withdraw || !c.acquisition.Requested() {
 		return
 	}
@@ -190,14 +191,14 @@ func (s *site) checkUniqueEmails() {
 	}
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	shown := map[string]string{}
+	keyByEmail := map[string]string{}
 	err := v.Each(peopleName, "", false, func(d fabric.Document) bool {
 		email, _ := value.Lazy(d.Text).Get("email")
 		if text := string(value.AppendJSON(nil, email)); !email.IsNull() {
-			if other, duplicate := shown[text]; duplicate {
+			if other, duplicate := keyByEmail[text]; duplicate {
 				s.w.ledger.CheckDuplicate(s.book(), peopleName, text, d.Key, other)
 			}
-			shown[text] = d.Key
+			keyByEmail[text] = d.Key
 		}
 		return true
 	})

@@ -74,10 +74,10 @@ func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
 	return read(view)
 }
 
-// act publishes a message or consumes some, and schedules its next call.
+// act publishes a message or consumes some, and schedules its next call. Once fault injection has ended (healed), it only consumes.
 func (k *reminderConsumer) act() {
 	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
-	if !k.s.serves() || k.s.timing.bad {
+	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() {
@@ -89,7 +89,7 @@ func (k *reminderConsumer) act() {
 		k.commit(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: k.stream, Batch: batch}}}, func(bool) {})
 		return
 	}
-	v, coll, ok := k.open()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -99,14 +99,14 @@ func (k *reminderConsumer) act() {
 	case k.committing:
 	case !owned || !k.connected || !hasResults:
 		k.term = ""
-	case k.term == stored.term || k.begin(v, coll, stored):
-		k.step(v, coll)
+	case k.term == stored.term || k.resumePartition(v, coll, stored):
+		k.deliverAndCommit(v, coll)
 	}
-	k.poll(v, coll)
+	k.pollPartitions(v, coll)
 }
 
-// begin resumes from the stored checkpoint, and reports whether that succeeded.
-func (k *reminderConsumer) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) bool {
+// resumePartition resumes from the stored checkpoint, and reports whether that succeeded.
+func (k *reminderConsumer) resumePartition(v *fabric.View, coll *fabric.Collection, stored storedPartition) bool {
 	tracker, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	if !k.ok(err) {
 		return false
@@ -118,8 +118,8 @@ func (k *reminderConsumer) begin(v *fabric.View, coll *fabric.Collection, stored
 	return k.ok(err) && k.ok(k.machine.Join(workerID, reminderWindow))
 }
 
-// messages returns the durable messages from a batch on.
-func (k *reminderConsumer) messages(v *fabric.View, coll *fabric.Collection, from uint64) (out []delivery.Message) {
+// durableMessages returns the durable messages, starting at the batch with the number from.
+func (k *reminderConsumer) durableMessages(v *fabric.View, coll *fabric.Collection, from uint64) (out []delivery.Message) {
 	durable := store{k.s}.Progress().Vector
 	k.ok(stream.EachBatch(v, coll, from, math.MaxUint64, func(_ uint64, batch []delivery.Message) bool {
 		if s := batch[0].Stamp; !durable.Covers(s) && k.core.Members().StateOf(s.Origin) == member.Joined {
@@ -131,16 +131,16 @@ func (k *reminderConsumer) messages(v *fabric.View, coll *fabric.Collection, fro
 	return out
 }
 
-// fill offers the state machine the parked messages that are due, then unread ones.
-func (k *reminderConsumer) fill(v *fabric.View, coll *fabric.Collection) {
+// offerMessages offers the state machine the parked messages that are due, then unread ones.
+func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection) {
 	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
 	_, err := k.lot.Recall(k.s.wall())
 	k.ok(err)
 	_, after, room := k.machine.Wanted()
-	unread := k.messages(v, coll, after.Number+1)
+	unread := k.durableMessages(v, coll, after.Number+1)
 	for _, m := range unread[:min(room, len(unread))] {
 		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.s.wall()), Done: !k.tracker.Wanted(m.Stamp, 0, nil)}
-		if k.s.w.mutant == "overtaken-retry" {
+		if k.s.w.mutant == "overtaken-retry" { // injected bug: bypass the parked messages of the same key
 			k.machine.Offer([]subscription.Message{offer})
 		} else {
 			k.ok(k.lot.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
@@ -148,12 +148,12 @@ func (k *reminderConsumer) fill(v *fabric.View, coll *fabric.Collection) {
 	}
 }
 
-// step handles what can be delivered, and commits the results with the checkpoint and the changes to the table of parked messages.
-func (k *reminderConsumer) step(v *fabric.View, coll *fabric.Collection) {
-	if k.fill(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
+// deliverAndCommit handles what can be delivered, and commits the results with the checkpoint and the changes to the table of parked messages.
+func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collection) {
+	if k.offerMessages(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
 		return
 	}
-	all, t, handled := k.messages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
+	all, t, handled := k.durableMessages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
 	find := func(id subscription.ID) int {
 		ref, _ := k.lot.Ref(id)
 		return slices.IndexFunc(all, func(m delivery.Message) bool { return m.ID == id || m.Ref() == ref })
@@ -219,11 +219,11 @@ func checkParked(consumers []*reminderConsumer) {
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
 			continue
 		}
-		v, coll, ok := k.open()
+		v, coll, ok := k.openStream()
 		if !ok {
 			continue
 		}
-		for _, m := range k.messages(v, coll, 0) {
+		for _, m := range k.durableMessages(v, coll, 0) {
 			parked, err := parking.ReadCopy(k, m.Ref())
 			if done := hasReminderResult(v, m.Stamp); k.ok(err) && (done == (parked != nil) || !done && m.Due < k.s.wall()-5000) {
 				k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)

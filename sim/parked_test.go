@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// TestParkedMessages has delayed and retried messages handled once and in order, through crashes, cuts, handovers and evictions.
+// TestParkedMessages checks that parked (delayed or retried) messages are handled once and in order, despite crashes, network
+// partitions, ownership changes and evictions.
 func TestParkedMessages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testsize.Of(1, 6)) {

@@ -28,7 +28,7 @@ const (
 	saleWindow      = 2000  // milliseconds
 	lateSaleAgeMs   = 5000  // the age of late messages
 	lateSaleKey     = "old" // the key of late messages
-	stepEvents      = 15    // messages in a step
+	stepEvents      = 15    // messages in a step, which is one transaction of a pipeline
 	keyedPartitions = 3     // of the pipeline that is partitioned by key
 	salesProgram    = `@App:placement('%s') @App:lateness('500 ms')
 CREATE STREAM sales (at STRING, shop STRING, item STRING, pieces LONG); CREATE TABLE prices (_key STRING, price LONG);
@@ -88,10 +88,11 @@ func (w *world) planPipelines(s *site) {
 	}
 }
 
-// act may publish, runs a step of each partition that the location owns, and schedules its next call.
+// act may publish, runs a step of each partition that the location owns, and schedules its next call. It stops publishing when
+// fault injection ends (healed).
 func (k *simPipeline) act() {
 	defer k.s.w.after(k.nextPause(), k.act)
-	if !k.s.serves() || k.s.timing.bad {
+	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	if k.resetIfRestarted() || k.parts == nil {
@@ -100,7 +101,7 @@ func (k *simPipeline) act() {
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
 		k.publish()
 	}
-	v, coll, ok := k.open()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -121,14 +122,14 @@ func (k *simPipeline) act() {
 			continue
 		}
 		if p == nil {
-			p = k.begin(v, coll, stored)
+			p = k.resumePartition(v, coll, stored)
 		}
 		if p != nil && !p.committing {
 			k.step(v, coll, p)
 		}
 	}
 	k.program.NextRound()
-	k.poll(v, coll)
+	k.pollPartitions(v, coll)
 }
 
 // publish publishes some messages, and writes the documents that they are joined with.
@@ -151,12 +152,12 @@ func (k *simPipeline) publish() {
 	k.commit(t, func(bool) {})
 }
 
-// begin continues a partition from its stored checkpoint and state.
-func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored storedPartition) *pipelinePartition {
+// resumePartition continues a partition from its stored checkpoint and state.
+func (k *simPipeline) resumePartition(v *fabric.View, coll *fabric.Collection, stored storedPartition) *pipelinePartition {
 	tracker, position, _, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
 	p := &pipelinePartition{storedPartition: stored, tracker: tracker}
 	if err == nil {
-		cursor := &pipelinerunner.Cursor{Home: k.s.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
+		cursor := &pipelinerunner.Cursor{Self: k.s.self, Declaration: fabric.SubscriptionKey(coll, k.name), SubscriptionID: k.name, StreamID: coll.ID(), Tracker: tracker, Upto: position.Upto}
 		p.processor, err = pipelinerunner.NewProcessor(v, pipelineTables{k.core.Streams().Tables(), k, stored.Name}, k.program, stored.Partition, cursor, stored.state)
 	}
 	if err != nil {
@@ -172,7 +173,7 @@ func (k *simPipeline) begin(v *fabric.View, coll *fabric.Collection, stored stor
 func (k *simPipeline) publishedUpto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
-		t = max(t, k.core.Progress(k.s.wall()).Vouched)
+		t = max(t, k.core.Progress(k.s.wall()).Vouched) // the location's own log is complete up to this time
 	}
 	return t.Millis()
 }
@@ -195,7 +196,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	if out == nil {
 		return
 	}
-	for _, faults := range out.Messages() {
+	for _, faults := range out.Messages() { // these pipelines publish nothing but dead letters
 		k.s.w.fail(check.Delivery, k.s, "the partition %s has faults: %q", p.Name, faults.Batch)
 	}
 	checkpoint, err := p.processor.Checkpoint(v)
@@ -213,7 +214,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	k.commitStep(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
 		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // the processor has decoded it
 		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
-			k.s.w.count.Converted++
+			k.s.w.count.Converted++ // the state has migrated from one record to a table
 		}
 		p.tracker, p.state = next, w.State
 		p.processor.Committed(&checkpoint, k.monotonic())
@@ -281,7 +282,7 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, final b
 		}
 	}
 	if err != nil {
-		k.s.w.fail(check.Delivery, k.s, "reading what the pipeline %s made: %v", k.name, err)
+		k.s.w.fail(check.Delivery, k.s, "reading the output of pipeline %s: %v", k.name, err)
 		return
 	}
 	k.s.w.report.Now = k.s.w.now
@@ -296,7 +297,7 @@ func (w *world) checkPipelines() {
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
 			continue
 		}
-		if v, coll, ok := k.open(); ok {
+		if v, coll, ok := k.openStream(); ok {
 			k.checkRows(v, coll, true)
 			_ = v.Close()
 		}

@@ -34,7 +34,8 @@ func (t pipelineTables) Open(v *fabric.View, id fabric.TableID) (*state.Table, e
 	return table, err
 }
 
-// keepCache is a mutant that moves the cells of a failed step to the cache, and leaves them to the partition's next processor.
+// keepCache injects a bug: it caches the changes of a failed commit as if they were committed, and passes the table to the
+// partition's next processor.
 func (k *simPipeline) keepCache(part string) {
 	if table := k.tables[part]; table != nil {
 		table.Committed()

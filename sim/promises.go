@@ -12,9 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, documents have a start and an end, and clients at all locations write one or both. During the writes a
-// location declares the check that the end is after the start. Once the check is active (known to hold at all locations), some location
-// withdraws it, and the cycle repeats.
+// This workload tests CHECK constraints, one kind of what the schema calls promises. Documents have a start and an end, and
+// clients at all locations write one or both. During the writes a location declares the check that the end is after the start.
+// Once the check is active (known to hold at all locations), some location withdraws it, and the cycle repeats.
 
 const (
 	spansName  = "spans"
@@ -23,7 +23,7 @@ const (
 
 func spansCheckName() string { return schema.NameOf(schema.Check, spansCheck) }
 
-// declarationVector is a location's vector when it first saw a declaration. Only mutants (injected bugs) use it.
+// declarationVector is a location's version vector when it first saw a declaration. Only mutants (injected bugs) use it, as site.sighting.
 type declarationVector struct {
 	declaration uint64
 	at          clock.Vector
@@ -56,13 +56,13 @@ func (s *site) compileCheck(text string) (*fabric.Predicate, error) {
 	case "halves":
 		out.Fields = out.Fields[:1]
 	case "obey-when-stable":
-		out.Holds = func(doc value.Value) bool { return !s.knownEverywhere() || p.Holds(doc) }
+		out.Holds = func(doc value.Value) bool { return !s.isDeclarationStable() || p.Holds(doc) }
 	}
 	return out, nil
 }
 
-// knownEverywhere reports whether this location knows that all others have seen the declaration.
-func (s *site) knownEverywhere() bool {
+// isDeclarationStable reports whether this location knows that all others have seen the declaration.
+func (s *site) isDeclarationStable() bool {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	coll, ok := v.Collection(spansName)
@@ -88,7 +88,7 @@ func (s *site) tamperActivation(change fabric.SchemaChange) fabric.SchemaChange 
 	return fabric.SetProperties(spansName, fabric.Properties{Extra: map[string]string{schema.ExtraActive: active.Text()}})
 }
 
-// planSpans schedules writes of spans, declarations of the check, and reads that verify it.
+// planSpans schedules writes of spans, declarations of the check, and reads that verify it, until fault injection ends (w.healed).
 func (w *world) planSpans() {
 	if !w.cfg.Checks {
 		return

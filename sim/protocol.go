@@ -24,15 +24,15 @@ type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
 // run performs the effects of a protocol. After a crash it stops without calling done.
 func (s *site) run(next stepFunc, done func(body []byte, err error)) {
-	s.runWithDeadline(math.MaxInt64, next, done)
+	s.runProtocolUntil(math.MaxInt64, next, done)
 }
 
-// runWithDeadline is run with a deadline, in virtual time, for sleeps and calls.
-func (s *site) runWithDeadline(deadline int64, next stepFunc, done func(body []byte, err error)) {
+// runProtocolUntil is run with a deadline, in microseconds of virtual time, for sleeps and calls.
+func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []byte, err error)) {
 	life, up := s.life, s.up
 	var step func(last cluster.Outcome)
 	step = func(last cluster.Outcome) {
-		if s.life != life || s.up != up {
+		if s.life != life || s.up != up { // the location has stopped or restarted
 			return
 		}
 		switch e := next(s.mono(), last).(type) {
@@ -50,14 +50,14 @@ func (s *site) runWithDeadline(deadline int64, next stepFunc, done func(body []b
 		case cluster.Append:
 			s.commitMember(e.Change, step)
 		case cluster.Flush:
-			s.seal()
+			s.seal() // write the open group commit to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
 			s.settle()
 		case cluster.Remember:
 			s.admitted[e.Name] = e.Admission
 			step(cluster.Outcome{})
 		case cluster.Await:
-			s.await(e.Stamp, step)
+			s.awaitEntry(e.Stamp, step)
 		case cluster.Gate:
 			s.applyGate(e)
 			step(cluster.Outcome{})
@@ -67,7 +67,7 @@ func (s *site) runWithDeadline(deadline int64, next stepFunc, done func(body []b
 		case cluster.Retire:
 			step(cluster.Outcome{}) // the simulated location needs no record of its former identity
 		case cluster.Drop, cluster.Empty:
-			s.emptied()
+			s.emptied() // discard the location's data
 			up = false
 			step(cluster.Outcome{})
 		}
@@ -75,20 +75,22 @@ func (s *site) runWithDeadline(deadline int64, next stepFunc, done func(body []b
 	step(cluster.Outcome{})
 }
 
-// canCommitMembers reports whether the location may commit a change of the members, which it may even while it leaves.
+// canCommitMembers reports whether the location may commit a membership change: it is a running member with a complete copy, a
+// disk that was not rolled back (notice) and a trusted clock, and its peers have not rejected it. It may do so even while it
+// leaves.
 func (s *site) canCommitMembers() bool {
 	return s.up && !s.state.needsSnapshot && s.state.rejected == 0 && !s.state.notice && s.self != 0 && s.core.Self() != 0 && !s.timing.bad
 }
 
-// commitMember commits a change of the members, and runs the callback once the change is durable or refused.
+// commitMember commits a membership change, and runs the callback once the change is durable or refused.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
-	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
+	if s.w.mutant == "early-newcomer" && change.Kind == member.Join { // an injected bug
 		s.w.member.before = s.disk.Clone()
 	}
 	stamp, err := s.appendMember(change)
 	if err != nil {
 		if s.up {
-			s.renewCeiling()
+			s.renewCeiling() // raise the durable upper bound of the clock
 		}
 		then(cluster.Outcome{Err: errBusy})
 		return
@@ -100,13 +102,13 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	s.settle()
 }
 
-// await runs the callback once an entry of another location is applied here.
-func (s *site) await(entry clock.Stamp, then func(cluster.Outcome)) {
+// awaitEntry runs the callback once an entry of another location is applied here.
+func (s *site) awaitEntry(entry clock.Stamp, then func(cluster.Outcome)) {
 	if (store{s}).Progress().Vector.At(entry.Origin) >= entry.Time {
 		then(cluster.Outcome{})
 		return
 	}
-	s.later(50_000, func() { s.await(entry, then) })
+	s.later(50_000, func() { s.awaitEntry(entry, then) })
 }
 
 // call simulates an RPC to another location. then is called exactly once, with a timeout if a message is lost.
@@ -164,7 +166,7 @@ func (s *site) runHandler(body []byte, request any, deadline int64, next stepFun
 		reply(nil, err)
 		return
 	}
-	s.runWithDeadline(deadline, next, reply)
+	s.runProtocolUntil(deadline, next, reply)
 }
 
 // fabricView is a location's fabric as the protocols see it.

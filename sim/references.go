@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This workload has two chains of references. If a parent is removed while a child is added, one chain keeps the parent and the other
-// hides the child. Clients everywhere add and remove a few documents of both.
+// This workload has two chains of references (foreign keys). If a parent is removed while a child is added, one chain keeps the
+// parent and the other hides the child. Clients everywhere add and remove a few documents of both.
 
 // links returns the references between these collections, parents first.
 func links() []check.Link {
@@ -48,7 +48,7 @@ func addReferences(name string, p *schema.Promises) {
 	}
 }
 
-// planReferences schedules writes of referring documents, and removals of referenced ones.
+// planReferences schedules writes of referring documents and removals of referenced ones, until fault injection ends (w.healed).
 func (w *world) planReferences() {
 	if !w.cfg.References {
 		return
@@ -138,7 +138,7 @@ func (s *site) writeLinked(rng random) {
 
 // removeOrphans removes the orphans (documents hidden with their parent) that this location is responsible for.
 func (s *site) removeOrphans() {
-	if !s.serves() || s.timing.bad {
+	if !s.serves() || s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
 	writes, _, err := s.core.Promises().OrphanRemovals()
@@ -159,7 +159,7 @@ func (s *site) submitRemovals(writes []fabric.Write) {
 	}
 }
 
-// readLinked compares all documents of these collections with the ledger's model.
+// readLinked compares all documents of these collections with the model in the ledger, the simulator's record of all commits.
 func (s *site) readLinked() {
 	if !s.up || !s.w.cfg.References {
 		return // the write before may have broken its disk

@@ -12,11 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionClient reads and writes persons in one session, at any member of their regions.
+// regionClient reads and writes the documents of persons in one causal session, at any member of their regions. A region is a
+// child fabric that only some locations (its members) hold, and persons move between regions.
 type regionClient struct {
-	p     *planet
-	token string
-	seen  map[*personWrite]bool
+	p          *planet
+	token      string
+	seenWrites map[*personWrite]bool
 }
 
 // checkSubject returns an error if the person (data subject) with this name is moving, has moved or was erased.
@@ -62,8 +63,8 @@ func (c *regionClient) request() {
 	p.count.SessionReads++
 	for _, w := range who.writes {
 		if fields[w.field] {
-			c.seen[w] = true
-		} else if c.seen[w] && w.hasSurvived() && !s.w.evicted(s.self) {
+			c.seenWrites[w] = true
+		} else if c.seenWrites[w] && w.hasSurvived() && !s.w.evicted(s.self) {
 			p.fail(check.Session, s, "a session has seen the write %s of %s, and does not see it now", w.field, name)
 		}
 	}
@@ -83,7 +84,7 @@ func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool
 	p.commit(s, t, func(stamp clock.Stamp, _ error) {
 		if w.stamp = stamp; !stamp.IsZero() {
 			p.members[s].salvage.recordCommit(stamp, t.Writes, true)
-			c.seen[w] = true
+			c.seenWrites[w] = true
 			c.updateToken(s, s.w.ledger.SeenBy(stamp))
 		}
 	})
@@ -99,13 +100,14 @@ func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, othe
 	return own, others
 }
 
-// canServe reports whether a member can answer the session without waiting.
+// canServe reports whether a member has applied everything that the session token requires, so that it can answer without waiting.
 func (c *regionClient) canServe(s *site) bool {
 	own, others := c.parseToken(s, c.token)
 	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
 }
 
-// updateToken merges the vector seen into the session token. At random it also fills the token, as if the session had used many other fabrics.
+// updateToken merges the version vector seen into the session token. At random it also fills the token, as if the session had
+// used many other fabrics.
 func (c *regionClient) updateToken(s *site, seen clock.Vector) {
 	const sections = 8 // the number of fabrics that a token can hold
 	own, others := c.parseToken(s, c.token)

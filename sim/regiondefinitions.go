@@ -34,18 +34,19 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 	return spec
 }
 
-// schemaDriver changes schemas in the parent fabric while clients write to its regions, and copies the changes to the regions.
-// It checks that every constraint (promise) that a member reports as active holds.
+// schemaDriver changes schemas in the parent fabric while clients write to its regions (child fabrics that only some locations
+// hold), and copies the changes to the regions. It checks that every constraint (promise) that a member reports as active
+// holds.
 type schemaDriver struct {
-	p        *planet
-	lastNote int                         // the last value of noteOption
-	versions map[string]string           // by value of noteOption: the version of the change that set it
-	newest   map[*fabric.Core]string     // the highest of them that a core has shown
-	copied   map[*site][2]*schema.Schema // the schemas of parent and region when there was last nothing to copy
+	p             *planet
+	lastNote      int                         // the last value of noteOption
+	versions      map[string]string           // by value of noteOption: the version of the change that set it
+	newestVersion map[*fabric.Core]string     // the highest of those versions that each core has had
+	copied        map[*site][2]*schema.Schema // the schemas of parent and region when there was last nothing to copy
 }
 
 func newSchemaDriver(p *planet) *schemaDriver {
-	return &schemaDriver{p: p, versions: map[string]string{}, newest: map[*fabric.Core]string{}, copied: map[*site][2]*schema.Schema{}}
+	return &schemaDriver{p: p, versions: map[string]string{}, newestVersion: map[*fabric.Core]string{}, copied: map[*site][2]*schema.Schema{}}
 }
 
 func schemaOf(core *fabric.Core) *schema.Schema {
@@ -54,6 +55,7 @@ func schemaOf(core *fabric.Core) *schema.Schema {
 	return v.Ground().Schema
 }
 
+// plan schedules the schema changes in the parent and the writes in the regions.
 func (d *schemaDriver) plan() {
 	p := d.p
 	p.repeatUntilHealed(700_000, func() {
@@ -76,7 +78,7 @@ func (d *schemaDriver) plan() {
 	})
 	p.repeatUntilHealed(60_000, func() {
 		if s := p.pickIdle(pick(&p.rng, p.regions())); s != nil {
-			d.checkPromises(s)
+			d.checkConstraints(s)
 			p.commit(s, &fabric.Transaction{Writes: []fabric.Write{d.randomWrite(s)}}, nil)
 		}
 	})
@@ -111,7 +113,7 @@ func (d *schemaDriver) declare(s *site, collection string, strong bool, invarian
 	return fabric.SetProperties(collection, fabric.Properties{Declaration: &declaration})
 }
 
-// randomWrite returns a write that may break a promise unless the member enforces it.
+// randomWrite returns a write that may violate a constraint unless the member enforces it.
 func (d *schemaDriver) randomWrite(s *site) fabric.Write {
 	rng := &d.p.rng
 	anyKey := func() string { return fmt.Sprintf("%s:%s%d", s.w.scope.region, canaryPrefix, rng.below(3)) }
@@ -148,7 +150,7 @@ func (d *schemaDriver) copySchema(s *site) bool {
 	}
 	d.checkNote(parent, parentSchema)
 	d.checkNote(s, regionSchema)
-	toRegion, toParent := p.tamperCopies(parentSchema, regionSchema, regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region), regionschema.ToParent(parentSchema, regionSchema))
+	toRegion, toParent := p.tamperSchemaCopies(parentSchema, regionSchema, regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region), regionschema.ToParent(parentSchema, regionSchema))
 	if toRegion != nil {
 		p.count.Copies++
 		s.submitSchema(toRegion)
@@ -173,13 +175,14 @@ func (d *schemaDriver) checkNote(s *site, current *schema.Schema) {
 	if _, known := d.versions[note]; !known { // the parent shows each note before any copy of it
 		d.versions[note] = c.Definition.Versions()["extra/"+noteOption]
 	}
-	if d.versions[note] < d.newest[s.core] {
+	if d.versions[note] < d.newestVersion[s.core] {
 		d.p.fail(check.Definitions, s, "a setting went back to change %s", note)
 	}
-	d.newest[s.core] = d.versions[note]
+	d.newestVersion[s.core] = d.versions[note]
 }
 
-func (d *schemaDriver) checkPromises(s *site) {
+// checkConstraints verifies that a member's documents satisfy its active constraints and the counter's bound.
+func (d *schemaDriver) checkConstraints(s *site) {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	checkAll := func(collection, promise string, holds func(doc value.Value) bool) {
@@ -190,7 +193,7 @@ func (d *schemaDriver) checkPromises(s *site) {
 		}
 		d.p.ok(s, v.Each(collection, "", false, func(doc fabric.Document) bool {
 			if !holds(parse(string(doc.Text))) {
-				d.p.fail(check.Invariants, s, "%s is %s, which breaks the active promise %s", doc.ID(), doc.Text, promise)
+				d.p.fail(check.Invariants, s, "%s is %s, which violates the active constraint %s", doc.ID(), doc.Text, promise)
 			}
 			return true
 		}))
@@ -251,11 +254,11 @@ func (d *schemaDriver) checkFinal() {
 	p := d.p
 	for _, w := range p.regions() {
 		s := w.live()[0]
-		d.checkPromises(s)
+		d.checkConstraints(s)
 		for _, c := range schemaOf(s.core).All() {
 			inParent, ok := schemaOf(p.parent.live()[0].core).Collection(c.Name)
 			if c.Definition != nil && (!ok || inParent.Placement == nil || inParent.Generation != c.Generation || !inParent.Placement.Includes(w.scope.region)) {
-				p.fail(check.Definitions, s, "the parent does not lead to the rows of %s", c.Key())
+				p.fail(check.Definitions, s, "the parent's schema does not route to the rows of %s", c.Key())
 			}
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// regionalFaults lists the faults of a run with regions.
+// regionalFaults lists the faults of a run with regions. "repeat" duplicates messages, "cut" is a network partition, and
+// "anchor" moves the role of membership coordinator to another location.
 func regionalFaults() []string {
 	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "evict", "anchor"}
 }
 
+// hasFault reports whether a fault is configured and fault injection has not ended.
 func (p *planet) hasFault(name string) bool {
 	return !p.healed && slices.Contains(p.cfg.faults(), name)
 }
@@ -47,9 +49,9 @@ func (p *planet) sitesAt(location string) (sites []*site) {
 	return sites
 }
 
-func (p *planet) isolate(location string, us int64) {
+func (p *planet) isolate(location string, durationMicros int64) {
 	for _, s := range p.sitesAt(location) {
-		s.w.isolate(s, us)
+		s.w.isolate(s, durationMicros)
 	}
 }
 
@@ -62,27 +64,27 @@ func (p *planet) crash(location string) {
 	}
 }
 
-// evict cuts a location off and evicts it from all its scopes. The location keeps writing, and rejoins when the cut ends.
-// Its regions are cut off lag microseconds after the parent, so they can keep changes that the parent loses.
-// evict reports whether the eviction has begun.
+// evict partitions a location from the network and evicts it from all its scopes. The location keeps writing, and rejoins when
+// the partition heals. Its regions are isolated lag microseconds after the parent, so they can keep changes that the parent
+// loses. evict reports whether the eviction has begun.
 func (p *planet) evict(location string, lag int64) bool {
 	sites := p.sitesAt(location)
 	blocksEviction := func(s *site) bool {
 		return s == s.w.anchor() || len(s.w.serving()) < len(s.w.sites) || s.w.evicted(s.self)
 	}
-	if !p.hasFault("evict") || p.evicting > 0 || slices.ContainsFunc(sites, blocksEviction) {
+	if !p.hasFault("evict") || p.pendingEvictions > 0 || slices.ContainsFunc(sites, blocksEviction) {
 		return false
 	}
 	isolationTime := p.rng.between(2_500_000, 6_000_000)
 	for _, s := range sites {
-		p.evicting++
+		p.pendingEvictions++
 		if s.w == p.parent || lag == 0 {
 			s.w.isolate(s, lag+isolationTime)
 		} else {
 			p.after(lag, func() { s.w.isolate(s, isolationTime) })
 		}
 		self := s.self
-		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.evicting--; p.reconnect(s, self) }) })
+		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.pendingEvictions--; p.reconnect(s, self) }) })
 	}
 	return true
 }

@@ -12,8 +12,9 @@ import (
 // stepRetryInterval is how long a member waits for the outcome of a step before it plans it again, in microseconds.
 const stepRetryInterval = 500_000
 
-// regionMember takes the place of regionschema.Copier and subject.Runner at one replica of a region. It copies schemas, and moves and erases
-// the data of persons (subjects).
+// regionMember takes the place of regionschema.Copier and subject.Runner at one replica of a region. It copies schemas, and
+// moves and erases the data of persons (subjects). In a move, the source region offers the documents to the target, which
+// imports or refuses them. After a move or an erasure, each member purges the remaining traces from its store and log.
 type regionMember struct {
 	p        *planet
 	s        *site
@@ -28,7 +29,7 @@ func newRegionMember(p *planet, s *site) *regionMember {
 	p.repeat(regionalTick, func() {
 		if p.isIdle(s) && p.definitions.copySchema(s) {
 			salvaged := m.salvage.step()
-			m.takeSteps()
+			m.advanceMovesAndErasures()
 			if salvaged && p.isIdle(s) {
 				m.purge()
 			}
@@ -65,8 +66,8 @@ func (m *regionMember) planAndCommit(hash string, next func(*subject.State) (*fa
 	}
 }
 
-// takeSteps advances each unfinished move and erasure.
-func (m *regionMember) takeSteps() {
+// advanceMovesAndErasures advances each unfinished move and erasure.
+func (m *regionMember) advanceMovesAndErasures() {
 	if !m.p.isIdle(m.s) {
 		return
 	}
@@ -91,9 +92,9 @@ func (m *regionMember) takeSteps() {
 // sendOffer sends the documents of a moving subject to a member of the target region, and commits the answer.
 func (m *regionMember) sendOffer(o subject.Offer) {
 	p := m.p
-	answered := func(a *subject.Answer) {
+	commitAnswer := func(a *subject.Answer) {
 		m.planAndCommit(o.From.Record, func(state *subject.State) (*fabric.Transaction, error) {
-			t, err := state.Answered(&o, a)
+			t, err := state.ApplyAnswer(&o, a)
 			if t != nil && a.Imported {
 				p.count.Imports++
 			} else if t != nil {
@@ -104,10 +105,10 @@ func (m *regionMember) sendOffer(o subject.Offer) {
 	}
 	target := pick(&p.rng, p.regionOf(o.To).sites)
 	p.send(m.s, target, func() {
-		p.members[target].receiveOffer(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { answered(a) }) })
+		p.members[target].receiveOffer(o, 10, func(a *subject.Answer) { p.send(target, m.s, func() { commitAnswer(a) }) })
 	})
 	if p.cfg.Mutant == "reopen-on-timeout" && !p.healed {
-		m.s.later(stepRetryInterval, func() { answered(&subject.Answer{Refusal: "timeout"}) })
+		m.s.later(stepRetryInterval, func() { commitAnswer(&subject.Answer{Refusal: "timeout"}) })
 	}
 }
 
@@ -117,8 +118,8 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 	if !p.isIdle(s) {
 		return
 	}
-	if who := p.people.findByName(o.To); !slices.Contains(who.offered, o.To) {
-		who.offered = append(who.offered, o.To)
+	if who := p.people.findByName(o.To); !slices.Contains(who.offeredNames, o.To) {
+		who.offeredNames = append(who.offeredNames, o.To)
 	}
 	decided := o
 	if p.rng.chance(25) {
@@ -166,7 +167,7 @@ func (m *regionMember) commitDecision(t *fabric.Transaction) {
 
 // propagateErasure passes an erasure on to the names (key prefixes) that its subject had in other regions.
 func (m *regionMember) propagateErasure(hash string, erasures []subject.Erasure) {
-	p, settled := m.p, map[subject.Link]bool{}
+	p, confirmed := m.p, map[subject.Link]bool{}
 	for _, e := range erasures {
 		target := pick(&p.rng, p.region(e.Region).sites)
 		p.send(m.s, target, func() {
@@ -174,8 +175,8 @@ func (m *regionMember) propagateErasure(hash string, erasures []subject.Erasure)
 				return
 			}
 			p.send(target, m.s, func() {
-				if settled[e.Link] = true; len(settled) == len(erasures) {
-					m.planAndCommit(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.Notified(hash, e.Now) })
+				if confirmed[e.Link] = true; len(confirmed) == len(erasures) {
+					m.planAndCommit(hash, func(state *subject.State) (*fabric.Transaction, error) { return state.MarkNotified(hash, e.Now) })
 				}
 			})
 		})
@@ -188,8 +189,8 @@ func (m *regionMember) eraseFormerName(e subject.Erasure) bool {
 	defer state.Close()
 	t, refusal := state.Erase(e)
 	m.commit(e.Record, t)
-	settled, err := state.IsStable(e.Record)
-	return m.p.ok(m.s, err) && settled && t == nil && refusal == nil
+	stable, err := state.IsStable(e.Record)
+	return m.p.ok(m.s, err) && stable && t == nil && refusal == nil
 }
 
 // purge makes one pass over the store for each subject whose remaining data this member must delete, and confirms the purges that are done.
@@ -200,7 +201,7 @@ func (m *regionMember) purge() {
 	m.p.ok(m.s, err)
 	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
-		m.salvage.clean()
+		m.salvage.pruneFile()
 		m.p.commit(m.s, state.Confirm(due), nil)
 	}
 	for _, t := range endings {
@@ -208,6 +209,7 @@ func (m *regionMember) purge() {
 	}
 }
 
+// runPurgePass runs one purge over the whole store, and reports whether the subject is now fully purged.
 func (m *regionMember) runPurgePass(purge subject.Purge) (done bool) {
 	s, pass := m.s, fabric.Erasure{Subjects: []string{purge.Hash}, Now: purge.Now}.Purge()
 	m.purging = true

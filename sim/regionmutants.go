@@ -46,8 +46,8 @@ func RegionMutants() []Mutant {
 	}
 }
 
-// tamperCopies changes what the copier commits in the region (down) and in the parent (up).
-func (p *planet) tamperCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
+// tamperSchemaCopies applies the mutants that alter the schema changes that are copied to the region (down) and to the parent (up).
+func (p *planet) tamperSchemaCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
 	inParent, _ := parent.Collection(accountsName)
 	inRegion, copied := region.Collection(accountsName)
 	set := func(option, text string) fabric.SchemaChange {
@@ -90,13 +90,14 @@ func (m *regionMember) tamperStep(state *subject.State, hash string, step subjec
 		return step
 	}
 	allStable := *state
-	allStable.Stable = m.s.w.ledger.Holds(m.s.book())
+	allStable.Stable = m.s.w.ledger.Holds(m.s.book()) // the version vector of all that this member has applied
 	if early, err := allStable.Step(hash); err == nil && exports == (early.Offer != nil) {
 		return early
 	}
 	return step
 }
 
+// tamperRepeatedOffer is a mutant that writes the documents of a move again although they were already imported.
 func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) {
 	if m.p.cfg.Mutant != "import-without-record" || !a.Imported {
 		return
@@ -108,9 +109,9 @@ func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) 
 	m.p.commit(m.s, t, nil)
 }
 
-// tamperPart removes links from one region's part of an erasure receipt. If the person moved there, the first link leads to the
+// tamperReceiptPart removes links from one region's part of an erasure receipt. If the person moved there, the first link leads to the
 // region that it came from. The other links lead to regions that refused it.
-func (p *planet) tamperPart(who *person, part subject.Part) subject.Part {
+func (p *planet) tamperReceiptPart(who *person, part subject.Part) subject.Part {
 	sources := min(1, len(part.Links))
 	if part.Link == subject.LinkTo(who.names[0]) {
 		sources = 0
@@ -130,31 +131,33 @@ type sparingDB struct {
 	s *site
 }
 
-type sparingBatch struct {
+type incompletePurgeBatch struct {
 	kv.Batch
 	s *site
 }
 
 // NewBatch implements kv.DB.
-func (d sparingDB) NewBatch() kv.Batch { return sparingBatch{d.DB.NewBatch(), d.s} }
+func (d sparingDB) NewBatch() kv.Batch { return incompletePurgeBatch{d.DB.NewBatch(), d.s} }
 
 // Apply implements kv.DB.
-func (d sparingDB) Apply(b kv.Batch) (kv.Pending, error) { return d.DB.Apply(b.(sparingBatch).Batch) }
+func (d sparingDB) Apply(b kv.Batch) (kv.Pending, error) {
+	return d.DB.Apply(b.(incompletePurgeBatch).Batch)
+}
 
-func (b sparingBatch) skipsDeletion(mutant string, space byte, key []byte) bool {
+func (b incompletePurgeBatch) skipsDeletion(mutant string, space byte, key []byte) bool {
 	m := b.s.w.scope.planet.members[b.s]
 	return b.s.w.mutant == mutant && m != nil && m.purging && bytes.HasPrefix(key, layout.NewKeys(fabricNumber).Space(nil, space))
 }
 
 // Delete implements kv.Batch.
-func (b sparingBatch) Delete(key []byte) {
+func (b incompletePurgeBatch) Delete(key []byte) {
 	if !b.skipsDeletion("sweep-skips-conflicts", layout.Conflicts, key) {
 		b.Batch.Delete(key)
 	}
 }
 
 // DeleteRange implements kv.Batch.
-func (b sparingBatch) DeleteRange(lower, upper []byte) {
+func (b incompletePurgeBatch) DeleteRange(lower, upper []byte) {
 	if !b.skipsDeletion("sweep-keeps-log-tail", layout.Log, lower) {
 		b.Batch.DeleteRange(lower, upper)
 		return

@@ -23,13 +23,13 @@ const (
 
 // person is a data subject: the owner of some regional documents. Its name is their key prefix, and changes with each move to another region.
 type person struct {
-	canary    string   // occurs in each of its names and values
-	names     []string // the original name, then the target name of every attempted move
-	offered   []string // the names under which a region has received its documents
-	writes    []*personWrite
-	erasing   bool // an erasure was requested
-	immediate bool // the erasure does not wait for the log's retention to pass
-	erased    bool // all regions have confirmed the erasure in a subject.Receipt
+	canary       string   // occurs in each of its names and values
+	names        []string // the original name, then the target name of every attempted move
+	offeredNames []string // the names under which a region has received its documents
+	writes       []*personWrite
+	erasing      bool // an erasure was requested
+	immediate    bool // the erasure does not wait for the log's retention to pass
+	erased       bool // all regions have confirmed the erasure in a subject.Receipt
 }
 
 // personWrite sets a field that no other write sets.
@@ -41,7 +41,7 @@ type personWrite struct {
 
 // hasSurvived reports whether the write was acknowledged and not lost in an eviction.
 func (w *personWrite) hasSurvived() bool {
-	end, closed := w.scope.ledger.End(w.stamp.Origin)
+	end, closed := w.scope.ledger.End(w.stamp.Origin) // closed: the writer's membership is over, and its log was kept up to end
 	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
 }
 
@@ -55,7 +55,7 @@ func newPopulation(p *planet) *population { return &population{p: p} }
 
 func (o *population) plan() {
 	for range 2 {
-		c := &regionClient{p: o.p, seen: map[*personWrite]bool{}}
+		c := &regionClient{p: o.p, seenWrites: map[*personWrite]bool{}}
 		o.p.repeatUntilHealed(50_000, c.request)
 	}
 	o.p.repeatUntilHealed(400_000, o.moveOrErase)
@@ -111,7 +111,8 @@ func (o *population) moveOrErase() {
 	}
 }
 
-// erase is one request for an erasure, which the caller repeats until the receipt is complete.
+// erase makes one request to erase a person, following its moves from region to region. The caller repeats it until the
+// receipt, which lists the confirmations of all regions involved, is complete.
 func (o *population) erase(who *person) {
 	p, hops := o.p, 0
 	queryRegion := func(link subject.Link, erasure *subject.Erasure) subject.Part {
@@ -137,13 +138,13 @@ func (o *population) erase(who *person) {
 	if part.State == subject.Pending {
 		return // the request has failed, or its commit is under way
 	}
-	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperPart(who, queryRegion(link, nil)) })
+	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperReceiptPart(who, queryRegion(link, nil)) })
 	if who.erased = receipt.Complete; !who.erased {
 		return
 	}
 	p.count.Receipts++
 	o.checkErased(who)
-	for _, name := range who.offered {
+	for _, name := range who.offeredNames {
 		if !slices.ContainsFunc(receipt.Regions, func(part subject.Part) bool { return part.Link == subject.LinkTo(name) }) {
 			p.fail(check.Erasure, p.regionOf(name).anchor(), "a receipt is complete without this region, which was offered %s", name)
 		}

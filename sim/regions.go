@@ -12,21 +12,21 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// planet is a run with a parent fabric and its regions, child fabrics that only some locations hold.
-// Each of these fabrics (a scope) is a world with its own members, logs and ledger. The worlds share time, trace and
-// report, and their sites of one name form a location.
+// planet is a simulation run with a parent fabric and its regions, child fabrics that only some locations hold. Each of these
+// fabrics (a scope) is simulated by a world with its own members, logs and ledger (the record of all commits, for checks). The
+// worlds share time, trace and report. A site is one replica of one scope, and the sites with the same name form a location.
 type planet struct {
 	*schedule
-	cfg         Config
-	rng         random
-	parent      *world
-	scopes      []*world // the parent, then the regions
-	healed      bool     // faults and clients have stopped
-	evicting    int      // evictions that are planned or under way
-	count       Regional
-	definitions *schemaDriver
-	people      *population
-	members     map[*site]*regionMember
+	cfg              Config
+	rng              random
+	parent           *world
+	scopes           []*world // the parent, then the regions
+	healed           bool     // faults and clients have stopped
+	pendingEvictions int      // evictions that are planned or under way
+	count            Regional
+	definitions      *schemaDriver
+	people           *population
+	members          map[*site]*regionMember
 }
 
 // scope makes a world part of a planet. It is zero in a run without regions.
@@ -80,7 +80,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 	p.parent, p.scopes = cmp.Or(p.parent, w), append(p.scopes, w)
 	w.scope, w.schedule, w.hash, w.report = scope{p, region}, p.schedule, p.parent.hash, p.parent.report
 	w.ledger = check.NewLedger(w.report)
-	w.ledger.Strong(reserved.Subjects)
+	w.ledger.Strong(reserved.Subjects) // these documents must have one writer at a time
 	w.member = membership{places: w.places(regionalLocations), founders: 1, rng: w.rng.split()}
 	for i, location := range locations {
 		s := w.addSite(fmt.Sprintf("l%02d", location), i, newDisk())
@@ -89,7 +89,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 			p.members[s] = newRegionMember(p, s)
 		}
 	}
-	err := w.foundAt(0)
+	err := w.foundAt(0) // the first location creates the fabric
 	for _, s := range w.sites {
 		if err == nil {
 			err = s.start()
@@ -185,7 +185,7 @@ func (p *planet) ok(s *site, err error) bool {
 func (p *planet) finish() {
 	p.healed = true
 	for _, w := range p.scopes {
-		w.net.quiet()
+		w.net.quiet() // end the network faults
 	}
 	report := p.parent.report
 	for step := 0; report.Count == 0; step++ {
@@ -214,7 +214,7 @@ func (p *planet) finish() {
 
 // pendingWork describes some unfinished work, or returns "".
 func (p *planet) pendingWork() string {
-	if p.evicting > 0 {
+	if p.pendingEvictions > 0 {
 		return "an eviction is under way"
 	}
 	for _, w := range p.scopes {

@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// TestRegions checks that the simulation of regions (geo-partitions) finds no violation and is deterministic.
 func TestRegions(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Regions: true, Seed: 1, Duration: 8 * time.Second}
@@ -24,7 +25,7 @@ func TestRegions(t *testing.T) {
 	}
 }
 
-// regionSeeds has a seed that catches each mutant, unless that is 1.
+// regionSeeds maps each mutant (a deliberately injected bug) to a seed that catches it. The default is 1.
 var regionSeeds = map[string]uint64{"no-report-rule": 7, "import-without-record": 7, "receipt-ignores-refusals": 7, "keep-name": 3, "remove-before-stable": 3,
 	"schema-last-writer": 4, "schema-one-way": 4, "schema-active-at-once": 4}
 
@@ -36,7 +37,8 @@ func regionProfile(mutant string) Config {
 	return cfg
 }
 
-// TestRegionMutants searches on from the known seed, because any change of the code can change every run.
+// TestRegionMutants checks that the simulator catches each mutant, and that the same seed passes without it. It tries further
+// seeds after the known one, because any code change can alter every run.
 func TestRegionMutants(t *testing.T) {
 	t.Parallel()
 	const tries = 300
@@ -56,7 +58,7 @@ func TestRegionMutants(t *testing.T) {
 				}
 				t.Logf("caught by seed %d, after %d others: %v", cfg.Seed, i, r.Violations[0])
 				if r, err := control.run(cfg); err != nil || r.Count > 0 {
-					t.Errorf("seed %d without the mistake: %v %v", cfg.Seed, r.Violations, err)
+					t.Errorf("seed %d without the mutant: %v %v", cfg.Seed, r.Violations, err)
 				}
 				return
 			}

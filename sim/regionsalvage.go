@@ -16,7 +16,7 @@ type salvager struct {
 	s           *site
 	self        clock.Origin // the location's incarnation (its identity from a join to an eviction) at the last collect
 	localWrites []localWrite // local writes that an eviction could still lose
-	file        []localWrite // what earlier incarnations had not sent
+	file        []localWrite // the writes that earlier incarnations had not replicated
 	queue       []localWrite // the part of file that is still to be committed
 	retryAt     int64
 }
@@ -58,7 +58,7 @@ func (v *salvager) step() bool {
 	return false
 }
 
-// collect finds what earlier incarnations had not sent, once the eviction has fixed where their logs end.
+// collect adds the unreplicated writes of earlier incarnations to file and queue, once the eviction has fixed where their logs end.
 func (v *salvager) collect() {
 	ledger := v.s.w.ledger
 	if _, closed := ledger.End(v.self); !closed && v.self != 0 {
@@ -74,11 +74,11 @@ func (v *salvager) collect() {
 		return closed
 	})
 	v.self = v.s.self
-	v.clean()
+	v.pruneFile()
 }
 
-// clean removes the writes of erased and moved subjects from the file.
-func (v *salvager) clean() {
+// pruneFile removes the writes of erased and moved subjects from the file.
+func (v *salvager) pruneFile() {
 	v.file = slices.DeleteFunc(v.file, func(w localWrite) bool {
 		code := codeOf(v.p.members[v.s].checkSubject(w.Key))
 		return (code == fabric.SubjectErased || code == fabric.SubjectMoved) && v.p.cfg.Mutant != "salvage-file-kept"

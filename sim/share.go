@@ -53,7 +53,7 @@ type subscriber struct {
 	scheduler       partition.Scheduler
 	claims          partition.Claims
 	waiters         map[*partition.Claim][]func() // called when the claim has finished
-	terms           int                           // the number of terms (periods of ownership of a partition) that it has generated
+	termCount       int                           // the number of terms (periods of ownership of a partition) that it has generated
 	claimCounts     map[string]int                // committed claims, by the key of the partition
 	lastCheckpoint  clock.Time                    // the time of the last checkpoint that was committed here
 	foundersKnownAt int64                         // when it first knew all locations that created the fabric (its founders)
@@ -77,8 +77,8 @@ func (k *subscriber) resetIfRestarted() bool {
 	return true
 }
 
-// open returns the stream, once the subscription is declared. The caller closes the view.
-func (k *subscriber) open() (v *fabric.View, coll *fabric.Collection, ok bool) {
+// openStream returns the stream, once the subscription is declared. The caller closes the view.
+func (k *subscriber) openStream() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	v = k.core.NewView(k.s.wall())
 	coll, ok = v.Collection(k.stream)
 	if _, hasPartitions := v.Collection(fabric.PartitionsCollection); !ok || !hasPartitions {
@@ -148,8 +148,8 @@ func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out 
 	return out
 }
 
-// poll claims (takes ownership of) the partitions that the scheduler selects, as partition.Set.Poll does.
-func (k *subscriber) poll(v *fabric.View, coll *fabric.Collection) {
+// pollPartitions claims (takes ownership of) the partitions that the scheduler selects, as partition.Set.Poll does.
+func (k *subscriber) pollPartitions(v *fabric.View, coll *fabric.Collection) {
 	now := time.Duration(k.s.mono()) * time.Millisecond
 	if !k.connected || k.core != k.s.core || !k.s.serves() || !k.scheduler.PollDue(now) {
 		return
@@ -188,7 +188,7 @@ func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p 
 // claim takes ownership of the wanted partitions, joining any claims that are in flight for them. It calls finished when all these claims have ended.
 func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 	claims := &k.claims
-	if k.s.w.mutant == "concurrent-claims" {
+	if k.s.w.mutant == "concurrent-claims" { // injected bug: ignore the claims in flight
 		claims = &partition.Claims{}
 	}
 	started, awaited := claims.Begin(k.s.self, wanted)
@@ -211,14 +211,14 @@ func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 	}
 }
 
-// commitClaim also checks that no other claim of this location wins one of the partitions during the commit.
-// The later term would lock out the consumers of the earlier one.
+// commitClaim commits a claim, which begins a new term of ownership for its partitions. It also checks that no other claim of
+// this location wins one of them during the commit: the later term would lock out the consumers of the earlier one.
 func (k *subscriber) commitClaim(c *partition.Claim) {
 	before := maps.Clone(k.claimCounts)
 	for _, p := range c.Partitions {
 		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
 	}
-	newTerm := func() string { k.terms++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.terms) }
+	newTerm := func() string { k.termCount++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.termCount) }
 	k.commit(c.Transaction(newTerm), func(ok bool) {
 		for i := 0; ok && i < len(c.Partitions); i++ {
 			key := c.Partitions[i].Key
@@ -236,8 +236,9 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	})
 }
 
-// lastStep cuts an owner of partitions off from all locations but one, the witness. It evicts the owner once the witness has the owner's last
-// checkpoint. The partitions must continue from that checkpoint.
+// lastStep injects a fault: it disconnects an owner of partitions from all locations but one, the witness, and evicts the owner
+// once the witness has the owner's last checkpoint. The partitions must continue from that checkpoint. w.lone is set meanwhile,
+// so that these faults do not overlap.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {

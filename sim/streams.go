@@ -48,7 +48,7 @@ func (g *content) messages(producer string, number int) []fabric.MessagesWrite {
 	return []fabric.MessagesWrite{{Stream: streamName, Batch: batch}, {Stream: compactedStreamName, Batch: latest}}
 }
 
-// checkCompacted compares the latest message of each key in the compacted stream with what was published.
+// checkCompacted compares the latest message of each key in the compacted stream with the ledger, the simulator's record of all commits.
 func (s *site) checkCompacted(v *fabric.View) {
 	c, ok := v.Collection(compactedStreamName)
 	if !ok {
@@ -95,7 +95,8 @@ func (s *site) checkMessages(v *fabric.View) {
 	check.StreamContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messageRetentionMs+messagesSlackMs, shown)
 }
 
-// tornMessages applies the mutants (injected bugs) that lose or duplicate batches on their way to the disk.
+// tornMessages applies the mutants (injected bugs) that lose or duplicate batches on their way to the disk. It returns the
+// value to store, or false to drop the write.
 func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
 	const kindOffset = layout.PrefixLen + 5 // the offset of the key's kind, after the collection's number; 'b' is a batch
 	if len(key) <= kindOffset || key[layout.PrefixLen] != layout.Messages || key[kindOffset] != 'b' {

@@ -10,7 +10,8 @@ import (
 // strongName is the collection of single-writer documents. Each location writes one, with its origin number as the key.
 const strongName = "sessions"
 
-// planStrong schedules writes of each location's own document, and linearizable (strong) reads of any location's document.
+// planStrong schedules writes of each location's own document, and linearizable (strong) reads of any location's document,
+// until fault injection ends (w.healed). w.strong records their history for the linearizability check.
 func (w *world) planStrong() {
 	rng := w.rng.split()
 	var last int64
@@ -24,8 +25,8 @@ func (w *world) planStrong() {
 		} else if rng.chance(40) {
 			last++
 			s.writeStrong(last)
-		} else if home := pick(&rng, w.sites); home.self != 0 {
-			s.readStrong(home.self)
+		} else if owner := pick(&rng, w.sites); owner.self != 0 {
+			s.readStrong(owner.self)
 		}
 		w.after(w.shared(&rng, 20_000, 200_000), tick)
 	}
@@ -50,13 +51,13 @@ func (s *site) writeStrong(n int64) {
 	s.submit(t)
 }
 
-// readStrong catches up with home, the only writer of a document, and then reads that document.
-func (s *site) readStrong(home clock.Origin) {
-	access := s.w.strong.Read(s.name, home.String())
-	s.waitFor(replication.Want{Fresh: true, Now: true, Of: []clock.Origin{home}}, func() {
+// readStrong waits until this location has caught up with owner, the only writer of a document, and then reads that document.
+func (s *site) readStrong(owner clock.Origin) {
+	access := s.w.strong.Read(s.name, owner.String())
+	s.waitFor(replication.Want{Fresh: true, Now: true, Of: []clock.Origin{owner}}, func() {
 		n := int64(0)
 		v := s.core.NewView(s.wall())
-		if d, found, err := v.Get(strongName, home.String()); err == nil && found {
+		if d, found, err := v.Get(strongName, owner.String()); err == nil && found {
 			if doc, err := d.Value(); err == nil {
 				got, _ := doc.Get("n")
 				n, _ = got.Int64()

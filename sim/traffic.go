@@ -60,13 +60,13 @@ func Measure(l Load) (Traffic, error) {
 		return Traffic{}, fmt.Errorf("sim: %+v: want 1 to all locations to write, a rate, a duration, and a location that is not lost", l)
 	}
 	w := newWorld(cfg)
-	if err := w.found(); err != nil {
+	if err := w.found(); err != nil { // create the fabric
 		return Traffic{}, fmt.Errorf("sim: setting up: %w", err)
 	}
 	w.until(loadConnectTime, w.stop)
 	m := &meter{w: w, durable: map[clock.Stamp]int64{}}
 	for _, s := range w.sites[:l.Writers] {
-		m.write(s, int64(1e6/l.PerSecond))
+		m.scheduleWrites(s, int64(1e6/l.PerSecond))
 	}
 	w.until(w.now+loadWarmupTime, w.stop)
 	t := m.measureSteady(l.Duration)
@@ -101,13 +101,13 @@ func (m *meter) beginPhase() {
 	m.w.meter, m.phaseCounts = m, phaseCounts{sent: make([]int, n), received: make([]int, n), appliedCount: make([]int, n), heartbeatBytes: make([]int, n), children: make([]map[int]bool, n)}
 }
 
-// write makes a location commit repeatedly, with the given mean pause.
-func (m *meter) write(s *site, pause int64) {
+// scheduleWrites makes a location commit repeatedly, with the given mean pause in microseconds, until converge sets w.healed.
+func (m *meter) scheduleWrites(s *site, pause int64) {
 	m.w.after(s.rng.between(0, 2*pause), func() {
 		if m.w.healed {
 			return
 		}
-		m.write(s, pause)
+		m.scheduleWrites(s, pause)
 		doc := value.Object(value.Member{Name: "at", Value: value.Int(m.w.now)})
 		s.submit(&commit{
 			prepare: func() (*fabric.Prepared, error) {
@@ -167,7 +167,7 @@ func (m *meter) converge(lost []*site) float64 {
 	w.until(w.now+healStep, w.stop)
 	m.beginPhase()
 	w.heal()
-	problem := w.unsettled()
+	problem := w.unsettled() // why the locations have not converged, or ""
 	for steps := 0; problem != "" && steps < healSteps; steps++ {
 		w.until(w.now+healStep, w.stop)
 		problem = w.unsettled()

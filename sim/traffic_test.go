@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// TestTraffic holds a planet with trees to what it promises. All times are virtual.
+// TestTraffic checks the bounds on bandwidth and latency in a cluster that relays logs along trees, before and after locations
+// fail. All times are virtual.
 func TestTraffic(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string]int{"one is lost": 1, "a region is lost": 6} {
@@ -15,7 +16,7 @@ func TestTraffic(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			const farthest = 400 * time.Millisecond // round trip
+			const maxRoundTrip = 400 * time.Millisecond // between the most distant locations
 			for what, holds := range map[string]bool{
 				"no violations":                           len(got.Violations) == 0,
 				"at most 40 bytes of metadata":            got.Metadata > 0 && got.Metadata <= 40,
@@ -24,7 +25,7 @@ func TestTraffic(t *testing.T) {
 				"beats under 20 KB/s":                     got.Beats > 0 && got.Beats < 20_000,
 				"tokens of at most 16 rows":               got.TokenRows > 0 && got.TokenRows <= 16,
 				"extra delay up to 40 ms":                 got.Extra.P99 > 0 && got.Extra.P99 <= 40*time.Millisecond,
-				"after the loss within a round trip":      got.ExtraLost.P99 > got.Extra.P99 && got.ExtraLost.P99 <= farthest,
+				"after the loss within a round trip":      got.ExtraLost.P99 > got.Extra.P99 && got.ExtraLost.P99 <= maxRoundTrip,
 				"hardly more transferred than was missed": got.Transferred >= 1 && got.Transferred < 1.5,
 			} {
 				if !holds {

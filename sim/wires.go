@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// topology records which pairs of locations have a link. A plan chooses the pairs; in a full mesh, plans is nil and all pairs are linked.
+// topology records which pairs of locations have a link. In a sparse mesh, replication's link planner (plans) chooses the
+// pairs. In a full mesh, plans is nil and all pairs are linked.
 type topology struct {
 	plans    *replication.Plans
 	wantedBy map[[2]int]int // by pair of indexes, the lower one first
@@ -66,16 +67,16 @@ func (n *network) setLinkWanted(a, b *site, reason int, wanted bool) {
 	n.topology.wantedBy[id] = after
 	switch {
 	case before == 0 && after != 0 && !n.link(a.index, b.index).cut && !n.link(b.index, a.index).cut:
-		n.renew(a, b)
+		n.renew(a, b) // connect them, since no network partition is in the way
 	case before != 0 && after == 0:
 		n.link(a.index, b.index).session++
 		n.link(b.index, a.index).session++
-		n.broken(a, b)
+		n.broken(a, b) // report the lost connection to each side
 		n.broken(b, a)
 	}
 }
 
-// linkByPlan links all locations as the plan of a fabric with all of them would, before they know of each other.
+// linkByPlan creates the initial links, before the locations know of each other. It uses the link plan of a fabric with all of them as members.
 func (w *world) linkByPlan() {
 	if w.net.topology.plans == nil {
 		return

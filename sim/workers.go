@@ -50,7 +50,7 @@ func (k *worker) act() {
 		return
 	}
 	defer k.s.w.after(pause, k.act)
-	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.committing {
+	if !k.s.serves() || k.s.timing.bad || k.core == k.s.core && k.committing { // timing.bad: the location distrusts its clock and refuses writes
 		return
 	}
 	if k.core != k.s.core && !k.load() {
@@ -65,7 +65,7 @@ func (k *worker) hasPending() bool {
 	if !k.s.serves() {
 		return false
 	}
-	v, coll, ok := k.view()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return false
 	}
@@ -80,8 +80,8 @@ func (k *worker) resultKey(id subscription.ID) string {
 	return fmt.Sprintf("%s-%d-%d", k.subscriptionName(), id.Number, id.Index)
 }
 
-// view returns a view and the stream, once the location has the worker's collections.
-func (k *worker) view() (v *fabric.View, coll *fabric.Collection, ok bool) {
+// openStream returns a view and the stream, once the location has the worker's collections.
+func (k *worker) openStream() (v *fabric.View, coll *fabric.Collection, ok bool) {
 	v = k.s.core.NewView(k.s.wall())
 	coll, ok = v.Collection(streamName)
 	if _, exists := v.Collection(resultsName); !exists || !ok {
@@ -100,7 +100,7 @@ func (k *worker) readPosition(v *fabric.View, coll *fabric.Collection) (p subscr
 			if p, err = subscription.DecodePosition(position.Data); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "the position of %s: %v", k.subscriptionName(), err)
 			}
-			at, valid = position, position.Passed != 0
+			at, valid = position, position.Passed != 0 // Passed, the first batch still needed, is 0 after renumbering
 		}
 		return true
 	})
@@ -112,7 +112,7 @@ func (k *worker) readPosition(v *fabric.View, coll *fabric.Collection) (p subscr
 
 // load resumes from the stored position.
 func (k *worker) load() bool {
-	v, coll, ok := k.view()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return false
 	}
@@ -133,7 +133,7 @@ func (k *worker) load() bool {
 // consume handles the available messages.
 func (k *worker) consume() {
 	k.checkResults(false)
-	v, coll, ok := k.view()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -143,7 +143,7 @@ func (k *worker) consume() {
 	var done []subscription.ID
 	failed := false
 	for d, ok := k.machine.Next(); ok; d, ok = k.machine.Next() {
-		if !k.s.w.healed && k.rng.chance(10) {
+		if !k.s.w.healed && k.rng.chance(10) { // some deliveries fail while faults are injected
 			failed = true
 			if err := k.machine.Fail(d.ID, 0); err != nil {
 				k.s.w.fail(check.Delivery, k.s, "failing %v: %v", d.ID, err)
@@ -192,7 +192,7 @@ func (k *worker) commit(done []subscription.ID) {
 	if len(position.Left) > 0 {
 		oldestNeeded = min(oldestNeeded, position.Left[0].ID.Number)
 	}
-	if k.s.w.mutant == "forgotten-readers" {
+	if k.s.w.mutant == "forgotten-readers" { // a mutant is a deliberately injected bug
 		oldestNeeded = math.MaxUint64
 	}
 	stored := []fabric.PositionWrite{{Stream: streamName, Name: k.subscriptionName(), Passed: oldestNeeded, Data: position.Append(nil)}}
@@ -226,7 +226,7 @@ func (k *worker) commit(done []subscription.ID) {
 
 // checkResults compares the results with the stored position. If final is set, every message must be acknowledged.
 func (k *worker) checkResults(final bool) {
-	v, coll, ok := k.view()
+	v, coll, ok := k.openStream()
 	if !ok {
 		return
 	}
@@ -242,7 +242,7 @@ func (k *worker) checkResults(final bool) {
 	}
 	first, _, err := v.Bounds(coll)
 	if len(p.Left) > 0 && p.Left[0].ID.Number < first && at.Skipped == 0 && k.s.w.count.Truncates == 0 {
-		k.s.w.fail(check.Delivery, k.s, "%v went before it was done, and nobody was told", p.Left[0].ID)
+		k.s.w.fail(check.Delivery, k.s, "%v was deleted before it was acknowledged, and was not counted as skipped", p.Left[0].ID)
 	}
 	if err == nil {
 		err = v.Batches(coll, 0, func(b fabric.Batch) bool {

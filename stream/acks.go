@@ -13,7 +13,8 @@ import (
 
 // PositionWriter is a delivery.Stream whose position can be part of another transaction.
 type PositionWriter interface {
-	// CommitWrites returns the writes that store a position and its parked messages. The caller calls committed if they were committed.
+	// CommitWrites returns the writes that store a position and its parked (delayed or failed) messages. The caller calls committed
+	// once the writes are committed.
 	CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error)
 }
 

@@ -59,7 +59,8 @@ func DecodeRecord(data []byte) (r Record, err error) {
 	return r, nil
 }
 
-// Cursor is a local subscription with its stored position. It implements delivery.Stream.
+// Cursor is a local subscription with its stored position. It implements delivery.Stream. All messages up to Position.Upto are
+// acknowledged, except those in Position.Left and the parked ones, which are delayed or failed messages in a separate table.
 type Cursor struct {
 	Log
 	Subscription string

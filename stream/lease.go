@@ -18,7 +18,7 @@ import (
 type PullRequest struct {
 	Max      int           // the maximum number of messages
 	MaxBytes int           // limits the total payload; the message that reaches the limit is the last one
-	Window   int           // the subscription's window if it has no consumer yet; 0 for DefaultWindow
+	Window   int           // the subscription's limit on unacknowledged messages in memory, used if it has no consumer yet; 0 for DefaultWindow
 	Lease    time.Duration // unacknowledged messages are delivered again after this time
 	Wait     time.Duration // how long to wait for the first message
 	Linger   time.Duration // see delivery.Config
@@ -77,7 +77,7 @@ func (r Receipt) Fail(delay time.Duration) error {
 // EndLease makes the consumer leave, which releases all of its messages.
 func (r Receipt) EndLease() {
 	if k := r.Consumer(); k != nil {
-		k.Leave(false)
+		k.Leave(false) // false: no failed attempt is counted
 	}
 }
 
@@ -142,7 +142,8 @@ func (l Log) Acknowledge(k *delivery.Consumer, a Acknowledgement) error {
 	return a.Apply(k, id)
 }
 
-// Apply is Log.Acknowledge for a message whose ID the caller has from LocateFor.
+// Apply is Log.Acknowledge for a message whose ID the caller got from LocateFor. It also handles a message that has since been
+// parked: stored on disk for a later delivery.
 func (a Acknowledgement) Apply(k *delivery.Consumer, id subscription.ID) (err error) {
 	held := k.Holds(id)
 	switch {

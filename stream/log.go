@@ -192,5 +192,5 @@ func (l Log) Locate(id string) (subscription.ID, error) {
 	return subscription.ID{Number: number, Index: index}, nil
 }
 
-// Producer returns the producer under which a batch with these tags is published.
+// Producer encodes the tags of a batch's messages, their internal metadata such as MQTT options, as the batch's producer name.
 func Producer(tags []delivery.Tag) codec.Producer { return delivery.Producer(tags) }

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// ParkedTable is the state table with the parked messages of a local subscription or a partition.
+// ParkedTable is the key-value state table with the parked messages of a local subscription or a partition. Parked messages are
+// delayed or failed ones, stored separately so that the subscription's position can advance past them.
 type ParkedTable struct {
 	Log        Log
 	ID         fabric.TableID
@@ -31,15 +32,15 @@ func (t ParkedTable) ReadParked(read func(*parking.View) error) error {
 
 // OpenForWrite returns the table as of view v, and sets whether it accepts more messages. It uses only the Core of t.Log.
 func (t ParkedTable) OpenForWrite(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
-	view, err := t.open(v, coll)
+	view, err := t.openForRead(v, coll)
 	if tables := t.Log.Core.Streams().Tables(); err == nil {
 		view.Accepts = tables.MayGrow(view.Table.Bytes()) && (!t.Replicated || tables.Replicates())
 	}
 	return view, err
 }
 
-// open is OpenForWrite for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
-func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
+// openForRead is OpenForWrite for readers. It leaves Accepts unset, because computing that can measure the tenant's storage again.
+func (t ParkedTable) openForRead(v *fabric.View, coll *fabric.Collection) (*parking.View, error) {
 	streams := t.Log.Core.Streams()
 	table, err := streams.Tables().Open(v, t.ID)
 	if err != nil {
@@ -56,7 +57,7 @@ func (t ParkedTable) open(v *fabric.View, coll *fabric.Collection) (*parking.Vie
 
 // Summary describes the parked messages in a view.
 func (t ParkedTable) Summary(v *fabric.View, coll *fabric.Collection) (parking.Summary, error) {
-	view, err := t.open(v, coll)
+	view, err := t.openForRead(v, coll)
 	if err != nil {
 		return parking.Summary{}, err
 	}

@@ -102,7 +102,7 @@ func CountAfter(v *fabric.View, coll *fabric.Collection, after subscription.ID) 
 			return false
 		}
 		n += max(0, int64(b.End())-max(int64(b.First), int64(after.Index)+1))
-		return b.Divided()
+		return b.Divided() // another fragment of this batch may follow
 	})
 	return n, err
 }

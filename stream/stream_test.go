@@ -22,7 +22,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// logWith returns a stream s with one batch for each text, and one message for each letter.
+// logWith returns the log of a new stream "s", with one batch for each string and one message for each of its letters.
 func logWith(t *testing.T, batches ...string) Log {
 	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 	check(t, err)
@@ -47,7 +47,7 @@ func publish(t *testing.T, f *fabric.Fabric, letters string) {
 	check(t, err)
 }
 
-// readFrom returns the payloads after a place, and the name that NewReader gives that place.
+// readFrom returns the concatenated payloads after the position from, and that position as NewReader has resolved it.
 func readFrom(t *testing.T, l Log, from string) (payloads, start string) {
 	v, in, err := l.Open()
 	check(t, err)

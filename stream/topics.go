@@ -30,7 +30,7 @@ func TopicOf(stream, key string) string {
 	return stream + "/" + key
 }
 
-// HasOwnStream reports whether a topic belongs to another stream than TopicsStream, regardless of any caller's rights.
+// HasOwnStream reports whether a topic belongs to a stream other than TopicsStream, regardless of any caller's permissions.
 func HasOwnStream(f *fabric.Fabric, topic string) bool {
 	name, _ := SplitTopic(topic, func(name string) bool {
 		in, ok := f.Collection(name)

@@ -36,7 +36,7 @@ func ContentOf(v value.Value, minLength int) Content {
 
 func (c *Content) add(s string, minLength int) {
 	eachPart(s, func(word string) {
-		if word = indexed(word); utf8.RuneCountInString(word) >= minLength {
+		if word = indexed(word); utf8.RuneCountInString(word) >= minLength { // indexed normalizes a word for the index
 			c.words = append(c.words, word)
 		}
 	}, func(run string) { c.runs = append(c.runs, run) })
@@ -91,7 +91,7 @@ func maySplit(chunk string) bool {
 	return false
 }
 
-// WordsOf returns the sorted entries of a fulltext index for a field: its words, and the fragments of its runs.
+// WordsOf returns the sorted entries of a fulltext index for a field: its words, and the n-grams of its text in scripts without spaces.
 func WordsOf(v value.Value, minLength int) []string {
 	c := ContentOf(v, minLength)
 	if len(c.runs) == 0 {

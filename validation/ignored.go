@@ -11,10 +11,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// Ignored describes a constraint of the rule that has no effect, or returns nil.
-//
-// With a custom vocabulary, the jsonschema library checks only parts of a rule against the meta-schema, and skips the keywords
-// that it cannot read. Compile must keep accepting such rules in the same draft, because they are stored.
+// Ignored describes a constraint of the rule, a JSON Schema, that has no effect, or returns nil. With a custom vocabulary, the
+// jsonschema library checks only parts of a rule against the meta-schema, and skips the keywords that it cannot read. Compile
+// must keep accepting such rules in the same draft, because they are stored.
 func (r *Rule) Ignored() error { return r.ignored }
 
 // firstDraft has the draft that introduced each constraint which draft 4 lacks.

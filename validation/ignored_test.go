@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/validation"
 )
 
-// Stored rules can have any value for a keyword.
+// A stored JSON Schema can have any value for a keyword, so malformed ones must be handled safely.
 func TestMalformedKeywordsDoNotPanic(t *testing.T) {
 	t.Parallel()
 	const values = `0 -1 1e-400 1e300 "#/definitions/x" true null [] [1,1] {} {"a":[1]}`
@@ -30,9 +30,10 @@ func TestMalformedKeywordsDoNotPanic(t *testing.T) {
 	wantCheck(t, `{"properties":{"n":{"minimum":0,"exclusiveMinimum":true,"const":2}}}`, `{"n":1}`, "at /n")
 }
 
+// Ignored names the path of a JSON Schema keyword that compiles but has no effect.
 func TestIgnoredConstraints(t *testing.T) {
 	t.Parallel()
-	for rule, place := range map[string]string{
+	for rule, wantPath := range map[string]string{
 		`{"properties":{"n":{"type":"int"}}}`:                                   "/properties/n/type",
 		`{"items":{"minimum":"5"}}`:                                             "/items/minimum",
 		`{"items":{"multipleOf":1e-400}}`:                                       "/items/multipleOf",
@@ -53,8 +54,8 @@ func TestIgnoredConstraints(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", rule, err)
 		}
-		if err := r.Ignored(); (err == nil) != (place == "") || err != nil && !strings.HasPrefix(err.Error(), "at "+place+":") {
-			t.Errorf("%s: %v, want %q", rule, err, place)
+		if err := r.Ignored(); (err == nil) != (wantPath == "") || err != nil && !strings.HasPrefix(err.Error(), "at "+wantPath+":") {
+			t.Errorf("%s: %v, want %q", rule, err, wantPath)
 		}
 	}
 }

@@ -22,8 +22,8 @@ type Rule struct {
 	largeClasses   bool  // see HasLargeClasses
 }
 
-// These constants limit the steps of a check. A step is one subschema applied, or one member or element that it inspects. A
-// rule that refers to itself several times can need exponentially many.
+// These constants limit the steps of a check. A step is the application of one subschema, or the inspection of one object
+// member or array element. A rule that refers to itself several times can need exponentially many steps.
 const (
 	baseSteps     = 100_000
 	stepsPerValue = 20 // for each value in the document
@@ -147,7 +147,7 @@ type noLoader struct{}
 
 // Load implements jsonschema.URLLoader.
 func (noLoader) Load(string) (any, error) {
-	return nil, errors.New("other documents are not loaded: put what is referred to under $defs")
+	return nil, errors.New("external schemas are not loaded: put the referenced schemas under $defs")
 }
 
 // Check returns an error that describes how a document violates the rule, one that wraps ErrUndecided, or nil.
@@ -178,7 +178,7 @@ func (r *Rule) Check(doc value.Value) (err error) {
 // maxReasonBytes bounds a reason, which may quote parts of the document.
 const maxReasonBytes = 300
 
-// firstReason returns the first reason that an error of the library has.
+// firstReason returns the first root cause in an error of the schema library, truncated to maxReasonBytes.
 func firstReason(err error) string {
 	text := err.Error()
 	var invalid *jsonschema.ValidationError

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/validation"
 )
 
-// wantCheck expects a violation that contains want, or none if want is empty.
+// wantCheck validates doc against the JSON Schema rule. It expects a violation that contains want, or none if want is empty.
 func wantCheck(t *testing.T, rule, doc, want string) {
 	t.Helper()
 	r, err := validation.Compile(parse(t, rule))
@@ -20,6 +20,7 @@ func wantCheck(t *testing.T, rule, doc, want string) {
 	}
 }
 
+// A long array whose items each try many oneOf branches stays within the validator's step limit.
 func TestLongArrayOfVariants(t *testing.T) {
 	t.Parallel()
 	var variants []string

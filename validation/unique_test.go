@@ -8,7 +8,7 @@ import (
 
 func TestUniqueItems(t *testing.T) {
 	t.Parallel()
-	var vectors []string // comparing each pair of them takes many minutes
+	var vectors []string // so many that a pairwise comparison would take minutes
 	signs := strings.NewReplacer("0", "-1,", "1", "1,")
 	for i := range 20_000 {
 		vectors = append(vectors, "["+signs.Replace(fmt.Sprintf("%015b", i))+"1]")

@@ -1,6 +1,6 @@
 // Package validation checks documents against the JSON Schema of their collection.
 //
-// A definition is what a collection has as its schema: {"rule": JSON SCHEMA, "level": ..., "message": ...}. The system
+// A definition is the schema setting of a collection: {"rule": JSON SCHEMA, "level": ..., "message": ...}. The system
 // attributes _id, _key, _rev, _from and _to are invisible to the rule.
 //
 // Guarantees: nothing outside the rule is ever loaded, neither from the network nor from files; only the meta-schemas of
@@ -23,7 +23,7 @@ import (
 
 // The limits of a definition.
 const (
-	MaxBytes = 64 << 10 // of its JSON text
+	MaxBytes = 64 << 10 // size of the JSON text
 	MaxDepth = 32       // nesting of objects and arrays
 )
 

@@ -88,7 +88,7 @@ func TestDefinitions(t *testing.T) {
 	}
 }
 
-// TestChecksAreBounded applies rules that double their work with each reference.
+// TestChecksAreBounded checks that validation stops at a step limit for schemas whose work doubles with each $ref.
 func TestChecksAreBounded(t *testing.T) {
 	t.Parallel()
 	var defs []string
@@ -97,8 +97,8 @@ func TestChecksAreBounded(t *testing.T) {
 		defs = append(defs, fmt.Sprintf(`"d%d":{"anyOf":[%s,%s]}`, i, next, next))
 	}
 	wide := `{"$ref":"#/$defs/d0","$defs":{` + strings.Join(defs, ",") + `,"d40":{"required":["none"]}}}`
-	down := `{"allOf":[{"properties":{"a":{"$ref":"#"}}},{"properties":{"a":{"$ref":"#"}}}]}`
-	for _, rule := range []string{wide, down} {
+	recursive := `{"allOf":[{"properties":{"a":{"$ref":"#"}}},{"properties":{"a":{"$ref":"#"}}}]}`
+	for _, rule := range []string{wide, recursive} {
 		r, err := validation.Compile(parse(t, rule))
 		if err != nil {
 			t.Fatal(err)
@@ -128,7 +128,7 @@ func FuzzRule(f *testing.F) {
 		}
 		r, err := validation.Compile(d.Rule)
 		if err != nil {
-			t.Fatalf("what was accepted is refused: %v", err)
+			t.Fatalf("Compile rejects a rule that Parse accepted: %v", err)
 		}
 		if v, err := value.Parse([]byte(doc), value.DefaultLimits); err == nil && v.Kind() == value.KindObject {
 			if err := r.Check(v); err != nil && err.Error() == "" {

@@ -7,16 +7,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-// bigOf is an Integer as math/big has it.
+// bigOf converts n to a big.Int.
 func bigOf(n Integer) *big.Int {
 	out, _ := new(big.Int).SetString(n.Value().Digits(), 10)
 	return out
 }
 
-// TestIntegerArithmetic compares with math/big, over numbers near the ends of the range.
+// TestIntegerArithmetic compares Integer with math/big, including results that overflow its range.
 func TestIntegerArithmetic(t *testing.T) {
 	t.Parallel()
-	least, most := new(big.Int).Lsh(big.NewInt(-1), 63), new(big.Int).SetUint64(1<<64-1)
+	minInteger, maxInteger := new(big.Int).Lsh(big.NewInt(-1), 63), new(big.Int).SetUint64(1<<64-1)
 	draw := rapid.Custom(func(t *rapid.T) Integer {
 		n := Integer{magnitude: rapid.Uint64().Draw(t, "magnitude") >> rapid.IntRange(0, 63).Draw(t, "shift")}
 		if rapid.Bool().Draw(t, "negative") && n.magnitude > 0 && n.magnitude <= 1<<63 {
@@ -28,8 +28,8 @@ func TestIntegerArithmetic(t *testing.T) {
 		n, m := draw.Draw(t, "n"), draw.Draw(t, "m")
 		x, y := bigOf(n), bigOf(m)
 		for name, c := range map[string]struct {
-			exact func(x, y *big.Int) *big.Int // nil: not whole
-			made  func(Integer) (Integer, bool)
+			exact  func(x, y *big.Int) *big.Int // returns nil if the result is not an integer
+			actual func(Integer) (Integer, bool)
 		}{
 			"plus":  {func(x, y *big.Int) *big.Int { return new(big.Int).Add(x, y) }, n.Add},
 			"minus": {func(x, y *big.Int) *big.Int { return new(big.Int).Sub(x, y) }, n.Subtract},
@@ -49,8 +49,8 @@ func TestIntegerArithmetic(t *testing.T) {
 			"negated": {func(x, _ *big.Int) *big.Int { return new(big.Int).Neg(x) }, func(Integer) (Integer, bool) { return n.Negate() }},
 		} {
 			want := c.exact(x, y)
-			got, ok := c.made(m)
-			if in := want != nil && want.Cmp(least) >= 0 && want.Cmp(most) <= 0; ok != in || ok && bigOf(got).Cmp(want) != 0 {
+			got, ok := c.actual(m)
+			if inRange := want != nil && want.Cmp(minInteger) >= 0 && want.Cmp(maxInteger) <= 0; ok != inRange || ok && bigOf(got).Cmp(want) != 0 {
 				t.Fatalf("%v %s %v is %v, %v; want %v", x, name, y, bigOf(got), ok, want)
 			}
 		}
@@ -80,7 +80,7 @@ func TestWhole(t *testing.T) {
 	}
 }
 
-// TestDoublesKeepTheirValue writes doubles with digits that, read as an integer, are the same number.
+// TestDoublesKeepTheirValue checks that a large float64 is formatted with digits that denote the same number when they are read as an exact integer.
 func TestDoublesKeepTheirValue(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

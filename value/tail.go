@@ -8,8 +8,8 @@ const tailBytes = 96
 // Members are sorted by name, so a name that begins with firstLateLetter or a later byte is probably near the end of its object.
 const firstLateLetter = 's'
 
-// takeTail looks for the last of the wanted fields from the end of an object, which saves skipping all members before
-// them. It returns the fields that are still to be looked for.
+// takeTail searches backwards from the end of a JSON object for the last wanted fields, and stores their values in dst. This
+// avoids scanning all earlier members. It returns the fields that the caller must still search for.
 func takeTail(text string, wanted []field, dst []Value) []field {
 	tail := text[len(text)-tailBytes:]
 	for end := len(tail) - 1; len(wanted) > 0; {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Members that are read from the end equal those of the parsed object, also where strings look like members.
+// Extract can find fields by scanning backwards from the end of an object. The results must match the parsed object, even if
+// strings contain text that looks like fields.
 func TestExtractFromTheEnd(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))

@@ -7,16 +7,15 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Target implements rows.Transaction. It does nothing for a caller that may not
-// write, so that such a caller cannot move a document's home (the one location
-// that may write it).
+// Target implements rows.Transaction. It announces a write to a document, which can transfer the ownership of a single-writer
+// (strong) document to this location. It therefore does nothing for a caller that may not write.
 func (t *transaction) Target(c *rows.Collection, key string) {
 	if t.rightsTo(c.Name).Right().Has(policy.Write) {
 		t.inner.Target(c, key)
 	}
 }
 
-// Confirm implements rows.Transaction.
+// Confirm implements rows.Transaction. It runs before an error is reported, and fails if that error may stem from stale or unsynced data.
 func (t *transaction) Confirm(ctx context.Context, turn rows.Turn) error {
 	return t.redactError(t.inner.Confirm(ctx, turn))
 }

@@ -19,7 +19,7 @@ func (s *snapshot) Documents(c *rows.Collection, b rows.Bounds) (rows.Cursor, er
 		return emptyCursor{}, nil
 	}
 	inner, err := s.inner.Documents(c, b)
-	if err != nil || s.All(c) {
+	if err != nil || s.SeesAll(c) {
 		return inner, err
 	}
 	return &documentCursor{Cursor: inner, snapshot: s, rights: p}, nil

@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// What a condition of a role costs beside the same filter written by hand, turn by turn in one run. The ratio is to stay
-// below 1.2 where an index serves both; a scan asks the condition twice.
+// BenchmarkRowRule compares a role's row condition with the same filter written in the query, alternating between them in one
+// run. The ratio should stay below 1.2 where both use an index; a scan evaluates the condition twice.
 func BenchmarkRowRule(b *testing.B) {
-	w := newWorld(b)
+	w := newFixture(b)
 	w.collection("orders", "owner")
 	w.fill("orders", 20_000, func(i int) string {
 		return fmt.Sprintf(`{"owner":"u%d","amount":%d,"status":"open","created":"2025-01-01T00:00:00Z","items":[{"sku":"a%d","n":1},{"sku":"b","n":2}]}`, i%200, i%977, i)
@@ -30,8 +30,8 @@ func BenchmarkRowRule(b *testing.B) {
 	engine := query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)})
 	user := value.Object(value.Member{Name: "u", Value: value.String("u7")})
 	for _, c := range []struct {
-		name, rule, hand string
-		rows             int
+		name, withRule, withFilter string
+		rows                       int
 	}{
 		{"Documents", "FOR d IN orders RETURN d", "FOR d IN orders FILTER d.owner == @u RETURN d", 100},
 		{"Projection", "FOR d IN orders SORT d.amount LIMIT 10 RETURN d.amount", "FOR d IN orders FILTER d.owner == @u SORT d.amount LIMIT 10 RETURN d.amount", 10},
@@ -40,7 +40,7 @@ func BenchmarkRowRule(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			var took [2][]time.Duration
-			ask := func(which int, r query.Request) {
+			timeQuery := func(which int, r query.Request) {
 				begun := time.Now()
 				x, err := engine.Start(b.Context(), r)
 				if err != nil {
@@ -55,10 +55,10 @@ func BenchmarkRowRule(b *testing.B) {
 				took[which] = append(took[which], time.Since(begun))
 			}
 			for b.Loop() {
-				ask(0, query.Request{Text: c.rule, Store: limited, Fabric: "f"})
-				ask(1, query.Request{Text: c.hand, Bind: user, Store: rows.Store(w.store), Fabric: "f"})
+				timeQuery(0, query.Request{Text: c.withRule, Store: limited, Fabric: "f"})
+				timeQuery(1, query.Request{Text: c.withFilter, Bind: user, Store: rows.Store(w.store), Fabric: "f"})
 			}
-			// The quarter that was fastest shows what the work takes, whatever else the machine does.
+			// Use the first quartile, which is insensitive to other load on the machine.
 			var typical [2]float64
 			for i, list := range took {
 				slices.Sort(list)

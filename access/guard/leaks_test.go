@@ -18,14 +18,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// shop is a fabric with orders of ada and bob, customers with fields that not everybody sees, and salaries.
-func shop(t *testing.T) *world {
+// newShop returns a fabric with orders of ada and bob, customers with fields that a role can hide, and salaries. The tests use
+// it to check that a guarded store leaks nothing that the caller's roles hide.
+func newShop(t *testing.T) *fixture {
 	t.Helper()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.collection("orders", "owner", "status")
 	w.collection("customers", "name", "pin")
 	w.collection("salaries", "owner")
-	w.made(fabric.CollectionSpec{Name: "bought", Type: fabric.EdgeCollection})
+	w.createCollection(fabric.CollectionSpec{Name: "bought", Type: fabric.EdgeCollection})
 	w.put("orders", "a1", `{"owner":"ada","status":"open","n":1}`)
 	w.put("orders", "a2", `{"owner":"ada","status":"sent","n":2}`)
 	w.put("orders", "b1", `{"owner":"bob","status":"open","n":3}`)
@@ -40,23 +41,23 @@ func shop(t *testing.T) *world {
 const (
 	ownOrders = `{"collections":{"orders":["read","write"],"bought":["read"]},"rows":{"orders":"d.owner == @user"}}`
 	noPins    = `{"collections":{"customers":["read","write"]},"fields":{"customers":{"hide":["pin","address.street"]}}}`
-	nobody    = `{}`
+	emptyRole = `{}`
 )
 
-// person asks as somebody.
-type person struct {
-	*world
+// querySession runs queries with one caller's rights. Nil rights allow everything.
+type querySession struct {
+	*fixture
 	engine *query.Engine
 	rights *policy.Rights
 }
 
-func (w *world) as(user string, roles ...string) *person {
+func (w *fixture) as(user string, roles ...string) *querySession {
 	w.Helper()
-	return &person{w, query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)}), rightsOf(w, `{"user":"`+user+`"}`, roles...)}
+	return &querySession{w, query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)}), rightsOf(w, `{"user":"`+user+`"}`, roles...)}
 }
 
-// ask gives the result of a query as JSON, or its error.
-func (p *person) ask(text string, bind ...value.Member) string {
+// runQuery returns the result of a query as JSON, or the text of its error.
+func (p *querySession) runQuery(text string, bind ...value.Member) string {
 	p.Helper()
 	x, err := p.engine.Start(context.Background(), query.Request{Text: text, Bind: value.Object(bind...), Fabric: "f", Store: guard.Store(p.store, p.rights)})
 	if err != nil {
@@ -70,22 +71,24 @@ func (p *person) ask(text string, bind ...value.Member) string {
 	return string(out)
 }
 
-// told checks answers: errors by a part of their text.
-func (p *person) told(pairs ...string) {
+// expectResults takes pairs of a query and its expected result. An expectation that starts with "error" matches any error that
+// contains the rest of the text.
+func (p *querySession) expectResults(pairs ...string) {
 	p.Helper()
 	for i := 0; i < len(pairs); i += 2 {
-		got, want := p.ask(pairs[i]), pairs[i+1]
+		got, want := p.runQuery(pairs[i]), pairs[i+1]
 		if got != want && (!strings.HasPrefix(want, "error") || !strings.HasPrefix(got, "error") || !strings.Contains(got, want[len("error"):])) {
 			p.Errorf("%s\n gives %s\n want  %s", pairs[i], got, want)
 		}
 	}
 }
 
+// Rows that a role hides appear in no scan, index lookup, count or traversal.
 func TestRowsOfOthersAreNowhere(t *testing.T) {
 	t.Parallel()
-	shop(t).as("ada", ownOrders).told(
+	newShop(t).as("ada", ownOrders).expectResults(
 		`FOR d IN orders SORT d.n RETURN d._key`, `"a1","a2"`,
-		`FOR d IN orders FILTER d.status == "open" RETURN d._key`, `"a1"`, // an index tells the keys
+		`FOR d IN orders FILTER d.status == "open" RETURN d._key`, `"a1"`, // the index covers the keys
 		`FOR d IN orders FILTER d.status == "open" RETURN d.status`, `"open"`, // and the values
 		`FOR d IN orders FILTER d.owner == "bob" RETURN d.owner`, ``,
 		`FOR d IN orders FILTER d.owner == null RETURN d`, ``,
@@ -100,27 +103,28 @@ func TestRowsOfOthersAreNowhere(t *testing.T) {
 
 func TestCollectionsWithoutRightsDoNotExist(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	ada := w.as("ada", ownOrders)
 	for _, text := range []string{"FOR d IN %s RETURN d", "RETURN LENGTH(%s)", "INSERT {} INTO %s", `RETURN DOCUMENT("%s/s1")`, "FOR d IN %s OPTIONS {indexHint: \"by_owner\", forceIndexHint: true} RETURN d"} {
-		is, not := ada.ask(fmt.Sprintf(text, "salaries")), ada.ask(fmt.Sprintf(text, "salariez"))
-		if is != strings.ReplaceAll(not, "salariez", "salaries") {
-			t.Errorf("%s: one that may not be read answers\n%s\nand one that is not there\n%s", text, is, not)
+		forbidden, missing := ada.runQuery(fmt.Sprintf(text, "salaries")), ada.runQuery(fmt.Sprintf(text, "salariez"))
+		if forbidden != strings.ReplaceAll(missing, "salariez", "salaries") {
+			t.Errorf("%s: a forbidden collection returns\n%s\nand a missing one returns\n%s", text, forbidden, missing)
 		}
 	}
-	ada.told(`FOR c IN _collections SORT c.name RETURN c.name`, `"bought","orders"`, `RETURN COLLECTIONS()[*].name`, `["_collections","bought","orders"]`,
+	ada.expectResults(`FOR c IN _collections SORT c.name RETURN c.name`, `"bought","orders"`, `RETURN COLLECTIONS()[*].name`, `["_collections","bought","orders"]`,
 		`FOR d IN salary RETURN d`, `error`)
-	if got := ada.ask("FOR d IN salarie RETURN d"); strings.Contains(got, "salaries") {
-		t.Errorf("a hint names what may not be read: %s", got)
+	if got := ada.runQuery("FOR d IN salarie RETURN d"); strings.Contains(got, "salaries") {
+		t.Errorf("a hint names a forbidden collection: %s", got)
 	}
-	w.as("ada", nobody).told(`FOR c IN _collections RETURN c.name`, ``, `RETURN LENGTH(orders)`, `error`)
+	w.as("ada", emptyRole).expectResults(`FOR c IN _collections RETURN c.name`, ``, `RETURN LENGTH(orders)`, `error`)
 }
 
+// Hidden fields leak through no result, filter, index or revision.
 func TestHiddenFieldsAreNowhere(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	eve := w.as("eve", noPins)
-	eve.told(
+	eve.expectResults(
 		`FOR d IN customers RETURN UNSET(d, "_rev", "_id", "_key")`, `{"address":{"city":"Bern"},"name":"Eve","stock":5}`,
 		`FOR d IN customers FILTER d.pin == 1234 RETURN 1`, ``,
 		`FOR d IN customers FILTER d.pin > 0 || d.address.street != null RETURN 1`, ``,
@@ -137,7 +141,7 @@ func TestHiddenFieldsAreNowhere(t *testing.T) {
 	}
 	again, _ := s.Collection("customers")
 	if again != c {
-		t.Error("a collection has another address each time")
+		t.Error("Collection returns a different pointer each time")
 	}
 	inner, err := w.store.Snapshot(t.Context())
 	w.check(err)
@@ -146,44 +150,44 @@ func TestHiddenFieldsAreNowhere(t *testing.T) {
 	entries, err := s.Entries(whole, whole.First("persistent", "pin"), rows.Bounds{})
 	w.check(err)
 	if entries.Next() {
-		t.Error("entries of an index over a hidden field are shown to who has the index from elsewhere")
+		t.Error("entries of an index over a hidden field are shown to a caller that took the index from an unguarded snapshot")
 	}
 	mine, _, err := s.Get(c, "c1")
 	w.check(err)
 	real, _, err := inner.Get(whole, "c1")
 	w.check(err)
 	if mine.Hash == real.Hash || mine.Stamp != real.Stamp {
-		t.Error("the revision tells the hash of what is hidden")
+		t.Error("the revision leaks a hash of hidden fields")
 	}
 }
 
-// Plans are kept by their text, and are of one engine here for all.
+// All callers share one engine, which caches plans by query text. Each must still see only its own rows.
 func TestPlansAreNotThoseOfOthers(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	ada, bob, all := w.as("ada", ownOrders), w.as("bob", ownOrders), w.as("eve", `{"fabric":["read"]}`)
 	bob.engine, all.engine = ada.engine, ada.engine
-	missing := &person{w, ada.engine, rightsOf(t, `{}`, ownOrders)}
-	root := &person{w, ada.engine, nil}
+	missing := &querySession{w, ada.engine, rightsOf(t, `{}`, ownOrders)}
+	root := &querySession{w, ada.engine, nil}
 	for range 3 {
 		for _, of := range []struct {
-			who  *person
+			who  *querySession
 			want string
 		}{{root, `"a1","a2","b1","x1"`}, {ada, `"a1","a2"`}, {bob, `"b1"`}, {all, `"a1","a2","b1","x1"`}, {missing, ``}} {
-			of.who.told(`FOR d IN orders SORT d._key RETURN d._key`, of.want)
+			of.who.expectResults(`FOR d IN orders SORT d._key RETURN d._key`, of.want)
 		}
 	}
 	if _, hits, _ := ada.engine.Plans(); hits < 10 {
-		t.Errorf("%d plans were found again", hits)
+		t.Errorf("only %d hits in the plan cache", hits)
 	}
-	if got := ada.ask(`FOR d IN orders RETURN d._key`, value.Member{Name: "caller.user", Value: value.String("bob")}); !strings.HasPrefix(got, "error") {
-		t.Errorf("a query gives an attribute of its own: %s", got)
+	if got := ada.runQuery(`FOR d IN orders RETURN d._key`, value.Member{Name: "caller.user", Value: value.String("bob")}); !strings.HasPrefix(got, "error") {
+		t.Errorf("a bind parameter could set an attribute of the caller: %s", got)
 	}
 }
 
 func TestExplainTellsNoMoreThanMayBeKnown(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	ada := w.as("ada", ownOrders)
 	explain := func() string {
 		e, err := ada.engine.Explain(t.Context(), query.Request{Text: `FOR d IN orders SORT d.n RETURN d.n`, Fabric: "f", Store: guard.Store(w.store, ada.rights), Options: query.Options{NoCache: true}}, true)
@@ -196,15 +200,15 @@ func TestExplainTellsNoMoreThanMayBeKnown(t *testing.T) {
 	}
 	w.fill("orders", 3000, func(i int) string { return fmt.Sprintf(`{"owner":"u%d","n":%d}`, i%9, i) })
 	if after := explain(); after != before {
-		t.Errorf("the plan tells how many documents others have:\n%s\n%s", before, after)
+		t.Errorf("the plan leaks how many documents others have:\n%s\n%s", before, after)
 	}
 }
 
 func TestWritesKeepToWhatIsAllowed(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	ada := w.as("ada", ownOrders)
-	ada.told(
+	ada.expectResults(
 		`UPDATE "b1" WITH {n: 9} IN orders`, `error`+`document "b1" does not exist`,
 		`REMOVE "b1" IN orders`, `error`+`document "b1" does not exist`,
 		`REMOVE "none" IN orders`, `error`+`document "none" does not exist`,
@@ -221,15 +225,15 @@ func TestWritesKeepToWhatIsAllowed(t *testing.T) {
 		`UPDATE "e1" WITH {n: 1} IN bought`, `error`+`right to write`,
 		`FOR k IN ["a1", "b1"] UPDATE k WITH {owner: "eve"} IN orders OPTIONS {ignoreErrors: true}`, ``,
 	)
-	(&person{w, ada.engine, nil}).told(`FOR d IN orders SORT d._key RETURN [d._key, d.owner, d.n]`, `["a1","ada",11],["a3","ada",3],["b1","bob",3],["x1",null,4]`)
+	(&querySession{w, ada.engine, nil}).expectResults(`FOR d IN orders SORT d._key RETURN [d._key, d.owner, d.n]`, `["a1","ada",11],["a3","ada",3],["b1","bob",3],["x1",null,4]`)
 }
 
 func TestHiddenFieldsStayAsTheyAre(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	eve := w.as("eve", noPins)
-	root := &person{w, eve.engine, nil}
-	eve.told(
+	root := &querySession{w, eve.engine, nil}
+	eve.expectResults(
 		`UPDATE "c1" WITH {pin: 1} IN customers`, `error`+`"pin" may not be written`,
 		`UPDATE "c1" WITH {address: 1} IN customers`, `error`+`something in it is hidden`,
 		`INSERT {pin: 1} INTO customers`, `error`+`"pin" may not be written`,
@@ -237,35 +241,37 @@ func TestHiddenFieldsStayAsTheyAre(t *testing.T) {
 		`REPLACE "c1" WITH {stock: 7, address: {city: "Ulm"}} IN customers RETURN UNSET(NEW, "_rev", "_id", "_key")`, `{"address":{"city":"Ulm"},"stock":7}`,
 		`UPDATE "c1" WITH {address: {zip: 1}} IN customers OPTIONS {mergeObjects: false} RETURN NEW.address`, `{"zip":1}`,
 	)
-	root.told(`FOR d IN customers RETURN UNSET(d, "_rev", "_id", "_key")`, `{"address":{"street":"x","zip":1},"pin":1234,"stock":7}`)
-	eve.told(`LET d = DOCUMENT("customers/c1") UPDATE {_key: "c1", _rev: d._rev} WITH {stock: 8} IN customers OPTIONS {ignoreRevs: false} RETURN NEW.stock`, `8`)
-	shown, now := eve.ask(`UPDATE "c1" WITH {stock: 9} IN customers RETURN NEW._rev`), eve.ask(`RETURN DOCUMENT("customers/c1")._rev`)
-	if real := root.ask(`RETURN DOCUMENT("customers/c1")._rev`); shown != now || now == real || now[:rows.StampLen] != real[:rows.StampLen] {
-		t.Errorf("revisions: %s of the write, %s of the document, %s in truth", shown, now, real)
+	root.expectResults(`FOR d IN customers RETURN UNSET(d, "_rev", "_id", "_key")`, `{"address":{"street":"x","zip":1},"pin":1234,"stock":7}`)
+	eve.expectResults(`LET d = DOCUMENT("customers/c1") UPDATE {_key: "c1", _rev: d._rev} WITH {stock: 8} IN customers OPTIONS {ignoreRevs: false} RETURN NEW.stock`, `8`)
+	shown, now := eve.runQuery(`UPDATE "c1" WITH {stock: 9} IN customers RETURN NEW._rev`), eve.runQuery(`RETURN DOCUMENT("customers/c1")._rev`)
+	if real := root.runQuery(`RETURN DOCUMENT("customers/c1")._rev`); shown != now || now == real || now[:rows.StampLen] != real[:rows.StampLen] {
+		t.Errorf("revisions: %s of the write, %s of the document, %s as root sees it", shown, now, real)
 	}
-	eve.told(`UPDATE {_key: "c1", _rev: "`+rows.FormatRev(clock.Stamp{}, 0)+`"} WITH {stock: 1} IN customers OPTIONS {ignoreRevs: false}`, `error`+`revision`)
+	eve.expectResults(`UPDATE {_key: "c1", _rev: "`+rows.FormatRev(clock.Stamp{}, 0)+`"} WITH {stock: 1} IN customers OPTIONS {ignoreRevs: false}`, `error`+`revision`)
 }
 
+// A unique violation reveals neither the key of the hidden conflicting row nor the name of the index.
 func TestErrorsDoNotTellOfOthers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.made(fabric.CollectionSpec{Name: "people", Type: fabric.DocumentCollection, Local: true})
+	w := newFixture(t)
+	w.createCollection(fabric.CollectionSpec{Name: "people", Type: fabric.DocumentCollection, Local: true})
 	_, _, err := w.f.CreateIndex(t.Context(), "people", fabric.IndexSpec{Name: "by_mail", Type: "persistent", Fields: []string{"mail"}, Unique: true})
 	w.check(err)
 	w.put("people", "secretkey", `{"mail":"a@b.c","owner":"bob"}`)
 	ada := w.as("ada", `{"collections":{"people":["read","write"]},"rows":{"people":"d.owner == @user"}}`)
-	got := ada.ask(`INSERT {mail: "a@b.c", owner: "ada"} INTO people`)
+	got := ada.runQuery(`INSERT {mail: "a@b.c", owner: "ada"} INTO people`)
 	if !strings.Contains(got, "unique") || strings.Contains(got, "secretkey") || strings.Contains(got, "by_mail") {
 		t.Error(got)
 	}
 }
 
+// A role that may write but not read a collection can only insert.
 func TestInsertingAlone(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	w.collection("log")
 	w.put("log", "k1", `{"secret":1}`)
-	w.as("ada", `{"collections":{"log":["write"]}}`).told(
+	w.as("ada", `{"collections":{"log":["write"]}}`).expectResults(
 		`INSERT {_key: "k2", a: 1} INTO log RETURN UNSET(NEW, "_rev")`, `{"_id":"log/k2","_key":"k2"}`,
 		`FOR d IN log RETURN d`, `error`+`right to read`,
 		`RETURN LENGTH(log)`, `error`+`right to read`,
@@ -276,9 +282,10 @@ func TestInsertingAlone(t *testing.T) {
 	)
 }
 
+// guard.Transaction enforces the rights on a transaction that was begun on the unguarded store.
 func TestTransactionsThatOthersBegan(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	inner, err := w.store.Begin(t.Context())
 	w.check(err)
 	tx := guard.Transaction(inner, rightsOf(t, `{"user":"ada"}`, ownOrders))
@@ -286,9 +293,9 @@ func TestTransactionsThatOthersBegan(t *testing.T) {
 	c, _ := tx.Collection("orders")
 	_, err = tx.Write(rows.Write{Op: rows.Remove, Collection: c, Key: "b1"})
 	if fabric.CodeOf(err) != fabric.NotFound {
-		t.Errorf("removing what others have: %v", err)
+		t.Errorf("removing another user's row: %v", err)
 	}
-	_, err = tx.Write(rows.Write{Op: rows.Insert, Collection: c, Document: parsed(t, `{"owner":"bob"}`)})
+	_, err = tx.Write(rows.Write{Op: rows.Insert, Collection: c, Document: mustParse(t, `{"owner":"bob"}`)})
 	var denied *policy.DeniedError
 	if !errors.As(err, &denied) || !strings.Contains(err.Error(), "orders") {
 		t.Errorf("writing for others: %v", err)
@@ -296,42 +303,44 @@ func TestTransactionsThatOthersBegan(t *testing.T) {
 	w.check(tx.Commit(t.Context(), rows.CommitOptions{}))
 }
 
+// A caller sees a graph without the collections that it may not read.
 func TestGraphsHaveWhatExists(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
-	w.made(fabric.CollectionSpec{Name: "_graphs", Type: fabric.DocumentCollection, System: true})
-	w.made(fabric.CollectionSpec{Name: "paid", Type: fabric.EdgeCollection})
+	w := newShop(t)
+	w.createCollection(fabric.CollectionSpec{Name: "_graphs", Type: fabric.DocumentCollection, System: true})
+	w.createCollection(fabric.CollectionSpec{Name: "paid", Type: fabric.EdgeCollection})
 	w.put("_graphs", "shop", `{"edgeDefinitions":[{"collection":"bought","from":["customers"],"to":["orders"]},{"collection":"paid","from":["customers"],"to":["salaries"]}],"orphanCollections":["salaries"]}`)
 	w.put("_graphs", "pay", `{"edgeDefinitions":[{"collection":"paid","from":["customers"],"to":["salaries"]}]}`)
 	w.put("paid", "p1", `{"_from":"customers/c1","_to":"salaries/s1"}`)
 	const some = `{"fabric":["read"],"collections":{"salaries":[],"paid":[]}}`
-	w.as("ada", some).told(
+	w.as("ada", some).expectResults(
 		`FOR v IN 1..1 OUTBOUND "customers/c1" GRAPH "shop" SORT v.n RETURN v._key`, `"a1","b1"`,
 		`FOR v IN 1..1 OUTBOUND "customers/c1" GRAPH "pay" RETURN v`, `error`,
 		`FOR g IN _graphs RETURN g._key`, ``,
 	)
-	w.as("ada", `{"fabric":["read"]}`).told(`FOR g IN _graphs SORT g._key RETURN g._key`, `"pay","shop"`)
+	w.as("ada", `{"fabric":["read"]}`).expectResults(`FOR g IN _graphs SORT g._key RETURN g._key`, `"pay","shop"`)
 }
 
+// A role can restrict a time series by its keys. If it filters or hides values, reading the points is refused.
 func TestTimeSeriesInPart(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.made(fabric.CollectionSpec{Name: "load", Type: fabric.DocumentCollection, Series: &series.Declaration{Keys: []string{"host"}, Time: "at", Values: []string{"cpu"}}})
+	w := newFixture(t)
+	w.createCollection(fabric.CollectionSpec{Name: "load", Type: fabric.DocumentCollection, Series: &series.Declaration{Keys: []string{"host"}, Time: "at", Values: []string{"cpu"}}})
 	for i, host := range []string{"a", "b", "a"} {
-		_, err := w.f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "load", "", parsed(t, fmt.Sprintf(`{"host":%q,"at":%d,"cpu":%d}`, host, 1_700_000_000_000+i, i)))}})
+		_, err := w.f.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, "load", "", mustParse(t, fmt.Sprintf(`{"host":%q,"at":%d,"cpu":%d}`, host, 1_700_000_000_000+i, i)))}})
 		w.check(err)
 	}
-	w.as("a", `{"rows":{"load":"d.host == @user"}}`).told(
+	w.as("a", `{"rows":{"load":"d.host == @user"}}`).expectResults(
 		`FOR p IN load SORT p.at RETURN p.cpu`, `0,2`, `RETURN LENGTH(load)`, `2`, `FOR p IN load FILTER p.host == "b" RETURN p`, ``)
-	w.as("a", `{"rows":{"load":"d.cpu > 0"}}`).told(`FOR p IN load RETURN p`, `error`+`cannot be shown in part`)
-	w.as("a", `{"fields":{"load":{"hide":["cpu"]}}}`).told(`FOR p IN load RETURN p`, `error`+`cannot be shown in part`, `RETURN LENGTH(load)`, `3`)
+	w.as("a", `{"rows":{"load":"d.cpu > 0"}}`).expectResults(`FOR p IN load RETURN p`, `error`+`cannot be shown in part`)
+	w.as("a", `{"fields":{"load":{"hide":["cpu"]}}}`).expectResults(`FOR p IN load RETURN p`, `error`+`cannot be shown in part`, `RETURN LENGTH(load)`, `3`)
 }
 
-// A condition may name fields that are hidden: then no plan asks it, and no index serves it.
+// A row condition may refer to hidden fields. That part of it is still enforced, but appears in no query plan and uses no index.
 func TestConditionsOverHiddenFields(t *testing.T) {
 	t.Parallel()
-	ada := shop(t).as("ada", `{"rows":{"orders":"d.owner == @user AND d.status == 'open'"},"fields":{"orders":{"hide":["owner"]}}}`)
-	ada.told(`FOR d IN orders RETURN [d._key, d.owner]`, `["a1",null]`, `FOR d IN orders FILTER d.status == "open" RETURN d.status`, `"open"`)
+	ada := newShop(t).as("ada", `{"rows":{"orders":"d.owner == @user AND d.status == 'open'"},"fields":{"orders":{"hide":["owner"]}}}`)
+	ada.expectResults(`FOR d IN orders RETURN [d._key, d.owner]`, `["a1",null]`, `FOR d IN orders FILTER d.status == "open" RETURN d.status`, `"open"`)
 	e, err := ada.engine.Explain(t.Context(), query.Request{Text: `FOR d IN orders RETURN d.n`, Fabric: "f", Store: guard.Store(ada.store, ada.rights)}, false)
 	ada.check(err)
 	if strings.Contains(e.Text, "owner") || !strings.Contains(e.Text, "by_status") {
@@ -339,14 +348,14 @@ func TestConditionsOverHiddenFields(t *testing.T) {
 	}
 }
 
-// The figures of a query do not grow with what others have.
+// The statistics and profile of a query do not depend on how many rows are hidden from the caller.
 func TestFiguresTellNothingOfOthers(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShop(t)
 	ada := w.as("ada", `{"collections":{"orders":["read"],"plain":["read"]},"rows":{"orders":"d.owner == @user","plain":"d.owner == @user"}}`)
 	w.collection("plain")
 	w.put("plain", "a", `{"owner":"ada","n":1}`)
-	figures := func(profile int) (out string) {
+	queryStats := func(profile int) (out string) {
 		for _, text := range []string{"FOR d IN orders RETURN d", "FOR d IN orders FILTER d.n > 0 RETURN d.n", "FOR d IN plain FILTER d.n > 0 SORT d.n RETURN d.n", "FOR d IN plain COLLECT AGGREGATE s = SUM(d.n) RETURN s",
 			"RETURN LENGTH(plain)", "FOR d IN orders FILTER d.status == 'open' LIMIT 1 RETURN d"} {
 			x, err := ada.engine.Start(t.Context(), query.Request{Text: text, Fabric: "f", Store: guard.Store(w.store, ada.rights), Options: query.Options{NoCache: true, FullCount: true, Profile: profile}})
@@ -370,14 +379,14 @@ func TestFiguresTellNothingOfOthers(t *testing.T) {
 		}
 		return out
 	}
-	before, profiled := figures(0), figures(2)
+	before, profiled := queryStats(0), queryStats(2)
 	for _, name := range []string{"orders", "plain"} {
 		w.fill(name, 9000, func(i int) string { return fmt.Sprintf(`{"owner":"u%d","status":"open","n":%d}`, i%9, i) })
 	}
-	if after := figures(0); after != before {
+	if after := queryStats(0); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}
-	if after := figures(2); after != profiled {
+	if after := queryStats(2); after != profiled {
 		t.Errorf("profiles before:\n%s\nafter:\n%s", profiled, after)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func parsed(t testing.TB, text string) value.Value {
+func mustParse(t testing.TB, text string) value.Value {
 	t.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
@@ -26,10 +26,10 @@ func parsed(t testing.TB, text string) value.Value {
 	return v
 }
 
-// rule is a condition, and the same in Go.
+// rule is the row condition of a role, with an equivalent predicate in Go.
 type rule struct {
-	text  string
-	holds func(doc value.Value) bool
+	text    string
+	matches func(doc value.Value) bool
 }
 
 func field(doc value.Value, name string) (value.Value, bool) {
@@ -86,14 +86,14 @@ func rules() []rule {
 	}
 }
 
-// caller is what random roles allow: for documents by the rules, and in hidden by the fields.
+// caller pairs the rights of generated roles with a reference model of the documents and fields that they reveal.
 type caller struct {
-	rights *policy.Rights
-	seen   func(collection string, doc value.Value) (value.Value, bool)
+	rights      *policy.Rights
+	visiblePart func(collection string, doc value.Value) (value.Value, bool)
 }
 
-// chosen makes a caller that sees some of items, groups and plain, and all of the rest.
-func chosen(t *testing.T, seed int) caller {
+// generateCaller returns a caller that sees a part of the collections items, groups and points, and all of the others.
+func generateCaller(t *testing.T, seed int) caller {
 	t.Helper()
 	list := rules()
 	items, groups := list[seed%len(list)], list[seed/3%len(list)]
@@ -116,9 +116,9 @@ func chosen(t *testing.T, seed int) caller {
 			for _, name := range hidden {
 				doc = doc.Without(name)
 			}
-			return doc, items.holds(doc) || seed%3 == 0 && second.holds(doc)
+			return doc, items.matches(doc) || seed%3 == 0 && second.matches(doc)
 		case "groups":
-			return doc, groups.holds(doc)
+			return doc, groups.matches(doc)
 		case "points":
 			host, _ := doc.Get("host")
 			return doc, host.Str() != "b"
@@ -127,11 +127,11 @@ func chosen(t *testing.T, seed int) caller {
 	}}
 }
 
-type fixed struct{ env.Clock }
+type fixedClock struct{ env.Clock }
 
-func (fixed) WallMs() int64 { return querytest.NowMs }
+func (fixedClock) WallMs() int64 { return querytest.NowMs }
 
-func ask(ctx context.Context, e *query.Engine, store rows.Store, q querytest.Generated) (list []value.Value, plan string, err error) {
+func explainAndRun(ctx context.Context, e *query.Engine, store rows.Store, q querytest.Generated) (list []value.Value, plan string, err error) {
 	var members []value.Member
 	for name, v := range q.Bind {
 		members = append(members, value.Member{Name: name, Value: v})
@@ -154,51 +154,51 @@ func ask(ctx context.Context, e *query.Engine, store rows.Store, q querytest.Gen
 	return list, shown.Text, err
 }
 
-// A query over what a caller may see gives the same as one over a store that holds nothing else. One engine serves all
-// callers, so that plans of others must be told apart.
+// A query on a guarded store returns the same rows as on a store that holds only the visible data. All callers share one
+// engine, so its plan cache must distinguish them.
 func TestQueriesSeeWhatIsAllowed(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	e := query.New(query.Config{Clock: fixed{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})
-	cover, faults := querytest.NewCoverage(), 0
+	e := query.New(query.Config{Clock: fixedClock{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})
+	cover, failures := querytest.NewCoverage(), 0
 	for i := range 21 {
 		d, err := querytest.NewDataset(uint64(i) + 99)
 		if err != nil {
 			t.Fatal(err)
 		}
-		who := chosen(t, i)
-		alone := d.Data.Select(who.seen)
+		who := generateCaller(t, i)
+		visibleOnly := d.Data.Select(who.visiblePart)
 		for j := range 25 {
 			q := querytest.Generate(uint64(1000*i+j), d, cover)
-			mine, other := alone, d.Data
+			filtered, full := visibleOnly, d.Data
 			if q.Writes {
-				mine, other = alone.Clone(), d.Data.Clone()
+				filtered, full = visibleOnly.Clone(), d.Data.Clone()
 			}
-			want := querytest.Naive(ctx, mine, q.Text, q.Bind)
-			got, plan, err := ask(ctx, e, guard.Store(other, who.rights), q)
-			what := ""
+			want := querytest.Naive(ctx, filtered, q.Text, q.Bind)
+			got, plan, err := explainAndRun(ctx, e, guard.Store(full, who.rights), q)
+			mismatch := ""
 			var denied *policy.DeniedError
 			switch {
 			case errors.As(err, &denied) && q.Writes, q.Writes && strings.Contains(q.Text, "ignoreErrors"):
-				continue // a write that is not allowed there
+				continue // the caller's roles may forbid this write
 			case (err == nil) != (want.Err == nil):
-				what = fmt.Sprintf("error %v instead of %v", err, want.Err)
+				mismatch = fmt.Sprintf("error %v instead of %v", err, want.Err)
 			case err == nil:
-				what = querytest.Difference(q, want.Rows, got)
+				mismatch = querytest.Difference(q, want.Rows, got)
 			}
-			if what == "" && q.Writes && err == nil {
-				what = changes(ctx, mine, other.Select(who.seen))
+			if mismatch == "" && q.Writes && err == nil {
+				mismatch = diffStores(ctx, filtered, full.Select(who.visiblePart))
 			}
-			if what != "" && faults < 4 {
-				faults++
-				t.Errorf("caller %d, query %d: %s\nwith %v\n%s\n%s", i, j, q.Text, q.Bind, what, plan)
+			if mismatch != "" && failures < 4 {
+				failures++
+				t.Errorf("caller %d, query %d: %s\nwith %v\n%s\n%s", i, j, q.Text, q.Bind, mismatch, plan)
 			}
 		}
 	}
 }
 
-// changes compares what two stores have become.
-func changes(ctx context.Context, a, b *memory.Data) string {
+// diffStores describes the first difference between two stores, or returns "".
+func diffStores(ctx context.Context, a, b *memory.Data) string {
 	for _, name := range []string{"items", "groups", "plain", "links"} {
 		q, bind := `FOR x IN @@c RETURN UNSET(x, "_rev")`, map[string]value.Value{"@c": value.String(name)}
 		x, y := querytest.Naive(ctx, a, q, bind), querytest.Naive(ctx, b, q, bind)

@@ -53,14 +53,14 @@ func (s *snapshot) Series(c *rows.Collection, q rows.SeriesQuery) (rows.PointCur
 // pointCursor iterates over the visible series.
 type pointCursor struct {
 	rows.PointCursor
-	p *policy.Collection
-	c *rows.Collection
+	rights     *policy.Collection
+	collection *rows.Collection
 }
 
 // Next implements rows.PointCursor.
 func (x *pointCursor) Next() bool {
 	for x.PointCursor.Next() {
-		if seriesVisible(x.p, x.c, x.Keys()) {
+		if seriesVisible(x.rights, x.collection, x.Keys()) {
 			return true
 		}
 	}
@@ -83,14 +83,14 @@ func (s *snapshot) Rollups(c *rows.Collection, q rows.SeriesQuery, bucket int64)
 // rollupCursor iterates over the roll-ups of the visible series.
 type rollupCursor struct {
 	rows.RollupCursor
-	p *policy.Collection
-	c *rows.Collection
+	rights     *policy.Collection
+	collection *rows.Collection
 }
 
 // Next implements rows.RollupCursor.
 func (x *rollupCursor) Next() bool {
 	for x.RollupCursor.Next() {
-		if seriesVisible(x.p, x.c, x.Keys()) {
+		if seriesVisible(x.rights, x.collection, x.Keys()) {
 			return true
 		}
 	}

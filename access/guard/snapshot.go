@@ -13,24 +13,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// snapshot filters a snapshot by a caller's rights.
+// snapshot filters a snapshot by a caller's rights: it hides the collections, documents and fields that the caller may not read.
 type snapshot struct {
 	inner     rows.Snapshot
 	rights    *policy.Rights
-	rightsErr error // the memberships could not be looked up, so all reads and writes fail
+	rightsErr error // the lookup of a policy.Membership failed, so all reads and writes fail
 	mu        sync.Mutex
 	redacted  map[*rows.Collection]*rows.Collection // collections without the indexes of hidden fields
 }
 
 var _ query.Limited = (*snapshot)(nil)
 
-// Settle implements rows.Snapshot.
+// Settle implements rows.Snapshot. It waits until the snapshot's data is durable.
 func (s *snapshot) Settle(ctx context.Context) error { return s.inner.Settle(ctx) }
 
 // Close implements rows.Snapshot.
 func (s *snapshot) Close() error { return s.inner.Close() }
 
-// Shape implements query.Limited.
+// Shape implements query.Limited. Callers with the same shape can share a query plan.
 func (s *snapshot) Shape() string { return s.rights.Shape() }
 
 // Parameters implements query.Limited.
@@ -60,8 +60,8 @@ func (s *snapshot) rightsTo(name string) *policy.Collection {
 // hasAnyRight reports whether the caller has any right to a collection.
 func (s *snapshot) hasAnyRight(name string) bool { return s.rightsTo(name).Right() != 0 }
 
-// All implements query.Limited. It reports whether the caller sees all of a collection.
-func (s *snapshot) All(c *rows.Collection) bool {
+// SeesAll implements query.Limited. It reports whether the caller sees all of a collection.
+func (s *snapshot) SeesAll(c *rows.Collection) bool {
 	return !strings.HasPrefix(c.Name, "_") && s.rightsTo(c.Name).SeesAll()
 }
 
@@ -167,7 +167,7 @@ func (s *snapshot) Get(c *rows.Collection, key string) (rows.Row, bool, error) {
 	if err := s.checkRead(c); err != nil {
 		return rows.Row{}, false, err
 	}
-	if s.All(c) {
+	if s.SeesAll(c) {
 		return s.inner.Get(c, key)
 	}
 	return s.get(c, s.rightsTo(c.Name), key)

@@ -50,12 +50,12 @@ func (s *snapshot) countPoints(c *rows.Collection) (int64, error) {
 	return n, cursor.Close()
 }
 
-// Within implements rows.Statistics.
+// Within implements rows.Statistics. It counts the visible index entries within bounds, up to limit.
 func (s *snapshot) Within(c *rows.Collection, x *rows.Index, b rows.Bounds, limit int) (int, error) {
 	if err := s.checkRead(c); err != nil {
 		return 0, err
 	}
-	if s.All(c) {
+	if s.SeesAll(c) {
 		return s.inner.Within(c, x, b, limit)
 	}
 	cursor, err := s.Entries(c, x, b)
@@ -76,7 +76,7 @@ func (s *snapshot) Within(c *rows.Collection, x *rows.Index, b rows.Bounds, limi
 // Distinct implements rows.Statistics. For a partly visible collection it returns a
 // constant, which reveals nothing.
 func (s *snapshot) Distinct(c *rows.Collection, x *rows.Index) ([]float64, error) {
-	if s.All(c) {
+	if s.SeesAll(c) {
 		return s.inner.Distinct(c, x)
 	}
 	out := make([]float64, max(2, len(x.Fields)))

@@ -18,7 +18,8 @@ type transaction struct {
 	region Region
 }
 
-// newTransaction refreshes the memberships in r. If that fails, the reads and writes of the transaction return the error.
+// newTransaction refreshes the memberships in r (attributes that roles look up in collections). If that fails, the reads and
+// writes of the transaction return the error.
 func newTransaction(inner rows.Transaction, r *policy.Rights, region Region) *transaction {
 	r, err := r.Current()
 	return &transaction{snapshot: snapshot{inner: inner, rights: r, rightsErr: err}, inner: inner, region: region}
@@ -32,10 +33,10 @@ func (t *transaction) Commit(ctx context.Context, c rows.CommitOptions) error {
 	return t.redactError(t.inner.Commit(ctx, c))
 }
 
-// Revise implements rows.Transaction.
+// Revise implements rows.Transaction. After the commit, it replaces the revision placeholders in a JSON text.
 func (t *transaction) Revise(text []byte) []byte { return t.inner.Revise(text) }
 
-// Again implements rows.Transaction.
+// Again implements rows.Transaction. It begins the retry of the transaction, with the same guard.
 func (t *transaction) Again(ctx context.Context) (rows.Transaction, error) {
 	inner, err := t.inner.Again(ctx)
 	if err != nil {
@@ -65,7 +66,7 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 		return rows.Written{}, withCollection(err, w.Collection)
 	}
 	written, err := t.inner.Write(w)
-	if err != nil || w.Untold {
+	if err != nil || w.Untold { // Untold: the caller needs neither the old nor the new document
 		return rows.Written{Key: written.Key}, t.redactError(err)
 	}
 	return rows.Written{Key: written.Key, Old: replyDocument(p, written.Old), New: replyDocument(p, written.New)}, nil

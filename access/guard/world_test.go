@@ -13,14 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// world is a fabric with its store of rows.
-type world struct {
+// fixture is an in-memory fabric with the unguarded row store through which queries read it.
+type fixture struct {
 	testing.TB
 	f     *fabric.Fabric
 	store *rowset.Store
 }
 
-func newWorld(t testing.TB) *world {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	db := memory.New(memory.Options{})
 	f, err := fabric.Open(fabric.Config{Name: "test", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1}})
@@ -33,64 +33,64 @@ func newWorld(t testing.TB) *world {
 			t.Error(err)
 		}
 	})
-	w := &world{t, f, rowset.New(f, rowset.Options{})}
+	w := &fixture{t, f, rowset.New(f, rowset.Options{})}
 	w.check(f.Create(context.Background(), member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: "here", Address: "a:1"}))
 	return w
 }
 
-func (w *world) check(err error) {
+func (w *fixture) check(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-// collection makes a collection with a persistent index on each of some fields.
-func (w *world) collection(name string, indexed ...string) {
+// collection creates a collection with a persistent index on each of the given fields.
+func (w *fixture) collection(name string, indexed ...string) {
 	w.Helper()
-	w.made(fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection})
+	w.createCollection(fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection})
 	for _, field := range indexed {
 		_, _, err := w.f.CreateIndex(context.Background(), name, fabric.IndexSpec{Name: "by_" + field, Type: "persistent", Fields: []string{field}})
 		w.check(err)
 	}
 }
 
-func (w *world) made(spec fabric.CollectionSpec) {
+func (w *fixture) createCollection(spec fabric.CollectionSpec) {
 	w.Helper()
 	_, err := w.f.CreateCollection(context.Background(), spec, nil)
 	w.check(err)
 }
 
-func (w *world) put(collection, key, text string) {
+func (w *fixture) put(collection, key, text string) {
 	w.Helper()
-	_, err := w.f.Commit(context.Background(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, collection, key, parsed(w, text))}})
+	_, err := w.f.Commit(context.Background(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, collection, key, mustParse(w, text))}})
 	w.check(err)
 }
 
-func (w *world) fill(collection string, n int, doc func(i int) string) {
+func (w *fixture) fill(collection string, n int, doc func(i int) string) {
 	w.Helper()
 	for i := 0; i < n; {
 		var t fabric.Transaction
 		for ; i < n && len(t.Writes) < 1000; i++ {
-			t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, collection, fmt.Sprintf("k%06d", i), parsed(w, doc(i))))
+			t.Writes = append(t.Writes, fabric.NewWrite(fabric.Upsert, collection, fmt.Sprintf("k%06d", i), mustParse(w, doc(i))))
 		}
 		_, err := w.f.Commit(context.Background(), t)
 		w.check(err)
 	}
 }
 
-// rightsOf makes rights of roles and attributes given as JSON.
+// rightsOf builds rights from caller attributes and roles, all given as JSON.
 func rightsOf(t testing.TB, attributes string, roles ...string) *policy.Rights {
 	t.Helper()
 	var list []policy.Role
 	for _, text := range roles {
-		r, err := policy.ParseRole(parsed(t, text))
+		r, err := policy.ParseRole(mustParse(t, text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		list = append(list, r)
 	}
-	r, err := policy.Make(list, parsed(t, attributes))
+	r, err := policy.Make(list, mustParse(t, attributes))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// MaxAge is how long after its issue a token is accepted at most, so that a revocation need not be kept for ever.
+// MaxAge is the maximum age of an accepted token, so that a revocation need not be kept for ever.
 const MaxAge = 30 * 24 * time.Hour
 
 const (

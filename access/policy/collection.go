@@ -18,7 +18,7 @@ type Collection struct {
 	seesAll       bool     // every document, with every field
 	changesAll    bool     // no row condition or field rule restricts writes
 	everHidden    *mask    // fields that are hidden in at least some documents
-	memberships   []string // the IDs of the memberships that row conditions use
+	memberships   []string // the IDs of the looked-up attributes (see Membership) that row conditions use
 	// seesDocument, if set, also hides documents by their key or content.
 	seesDocument func(key string, doc value.Value) bool
 }
@@ -112,7 +112,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 // ShowStored is Show for a stored row, which has no system attributes. It copies only if it
 // hides a field.
 func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
-	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsOf(doc.Text, doc.Collection.Name, doc.Key) })
+	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsStored(doc.Text, doc.Collection.Name, doc.Key) })
 	ok = ok && (c.seesDocument == nil || c.seesDocument(string(doc.Key), value.Lazy(doc.Text)))
 	out := *doc
 	if !ok || hidden == nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Membership is an entry of "memberships": an attribute whose value is the array SELECT Select FROM Collection WHERE Where.
+// Membership is an entry of "memberships" in a role: an attribute of the caller that is looked up in a collection, such as the
+// caller's teams. Its value is the array SELECT Select FROM Collection WHERE Where.
 type Membership struct {
 	// ID is a hash of the definition, because two roles may give one name to different memberships. It also names the bind parameter.
 	ID         string

@@ -14,13 +14,13 @@ var subscripts = regexp.MustCompile(`(\[[^\[\]]*\])+$`)
 
 // fieldPath is the interpretation of a field name in a role.
 type fieldPath struct {
-	path     value.Path // without brackets, and cut before a wildcard
-	expands  bool       // it has [*] or []
-	selects  bool       // it has an index or a filter in brackets
-	wildcard bool       // it has the name *
+	path            value.Path // without brackets, and cut before a wildcard
+	hasBrackets     bool       // it has brackets, such as [*] or []
+	selectsElements bool       // it has an index or a filter in brackets
+	wildcard        bool       // it has the name *
 }
 
-// readFieldPath interprets a path as people write it in queries. A name between backticks is taken literally.
+// readFieldPath interprets a path in the syntax of queries. A name between backticks is taken literally.
 func readFieldPath(text string, literal value.Path) fieldPath {
 	var f fieldPath
 	for _, name := range literal {
@@ -30,8 +30,8 @@ func readFieldPath(text string, literal value.Path) fieldPath {
 				break
 			}
 			brackets := subscripts.FindString(name)
-			f.selects = f.selects || strings.Trim(brackets, "[*]") != ""
-			f.expands = f.expands || brackets != ""
+			f.selectsElements = f.selectsElements || strings.Trim(brackets, "[*]") != ""
+			f.hasBrackets = f.hasBrackets || brackets != ""
 			if name = strings.TrimSuffix(name, brackets); name == "" {
 				continue
 			}
@@ -56,11 +56,11 @@ func (p *parser) parseHide(v value.Value, f *fieldRules) (derived []value.Path, 
 		switch {
 		case parsed.wildcard || len(parsed.path) == 0:
 			f.addDefect(p, "%q has a wildcard, which a role cannot match; name each field, or the object that holds them", text)
-		case parsed.selects:
+		case parsed.selectsElements:
 			f.addDefect(p, "%q picks elements of an array, but a field is hidden in all of them or in none; write %q", text, parsed.path.String())
-		case parsed.expands && slices.Contains(systemFields, parsed.path[0]):
+		case parsed.hasBrackets && slices.Contains(systemFields, parsed.path[0]):
 			f.addDefect(p, "%q belongs to the document itself and is not allowed here", parsed.path[0])
-		case parsed.expands:
+		case parsed.hasBrackets:
 			texts[i] = value.String(parsed.path.String())
 		}
 		if len(parsed.path) == 0 {
@@ -77,7 +77,7 @@ func (p *parser) parseChange(v value.Value, f *fieldRules) value.Value {
 	f.change, v = p.paths(v, "_key", "_id", "_rev")
 	for i, literal := range f.change {
 		text := v.Items()[i].Str()
-		if read := readFieldPath(text, literal); read.expands || read.wildcard {
+		if read := readFieldPath(text, literal); read.hasBrackets || read.wildcard {
 			f.addDefect(p, "%q has brackets or a wildcard; name a field, or a whole array", text)
 		}
 	}

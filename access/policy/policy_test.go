@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func parsed(t testing.TB, text string) value.Value {
+func mustParse(t testing.TB, text string) value.Value {
 	t.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
@@ -18,41 +18,41 @@ func parsed(t testing.TB, text string) value.Value {
 	return v
 }
 
-// rights of a caller whose name is ada, with roles given as JSON.
+// rights returns the rights of the user ada with the roles given as JSON.
 func rights(t testing.TB, roles ...string) *policy.Rights {
 	t.Helper()
 	var list []policy.Role
 	for _, text := range roles {
-		r, err := policy.ParseRole(parsed(t, text))
+		r, err := policy.ParseRole(mustParse(t, text))
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 		list = append(list, r)
 	}
-	made, err := policy.Make(list, parsed(t, `{"user":"ada","tenant":"acme","secret":1}`))
+	made, err := policy.Make(list, mustParse(t, `{"user":"ada","tenant":"acme","secret":1}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return made
 }
 
-const whole = `{"fabric":["read"],"collections":{"orders":["read","write"],"*":["read"]},"workers":{"report":["run"]},` +
+const sampleRole = `{"fabric":["read"],"collections":{"orders":["read","write"],"*":["read"]},"workers":{"report":["run"]},` +
 	`"fields":{"customers":{"hide":["password","address.street"],"change":["stock"]}},"rows":{"orders":"d.owner == @user"},"operations":{"deny":["exportCollection"]}}`
 
 func TestRolesComeBackAsTheyWere(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{whole, `{}`, `{"collections":{"orders":["write"]}}`} {
-		r, err := policy.ParseRole(parsed(t, text))
+	for _, text := range []string{sampleRole, `{}`, `{"collections":{"orders":["write"]}}`} {
+		r, err := policy.ParseRole(mustParse(t, text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !value.Identical(r.Value(), parsed(t, text)) {
+		if !value.Identical(r.Value(), mustParse(t, text)) {
 			t.Errorf("%s came back as %s", text, r.Value())
 		}
 	}
-	r, err := policy.ParseRole(parsed(t, `{"collections":{"orders":"read"}}`))
+	r, err := policy.ParseRole(mustParse(t, `{"collections":{"orders":"read"}}`))
 	if err != nil || r.Value().String() != `{"collections":{"orders":["read"]}}` {
-		t.Errorf("a right by itself: %s, %v", r.Value(), err)
+		t.Errorf("a single right without an array: %s, %v", r.Value(), err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestRolesThatAreRefused(t *testing.T) {
 		`{"operations":{"alow":[]}}`:                     "operations.alow",
 		`{"operations":{"deny":[1]}}`:                    "operations.deny",
 	} {
-		if _, err := policy.ParseRole(parsed(t, text)); err == nil || !strings.Contains(err.Error(), why) {
+		if _, err := policy.ParseRole(mustParse(t, text)); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v, want %q", text, err, why)
 		}
 	}
@@ -91,7 +91,7 @@ func TestRightsOfCollectionsAndWorkers(t *testing.T) {
 		role string
 		want map[string]policy.Right
 	}{
-		{whole, map[string]policy.Right{"orders": read | write, "orders:events": read | write, "customers": read, "x": read, "_graphs": read}},
+		{sampleRole, map[string]policy.Right{"orders": read | write, "orders:events": read | write, "customers": read, "x": read, "_graphs": read}},
 		{`{"collections":{"*":["read"],"salaries":[]}}`, map[string]policy.Right{"x": read, "salaries": 0, "_graphs": 0}},
 		{`{"fabric":["read","write"]}`, map[string]policy.Right{"x": read | write, "_graphs": read}},
 		{`{"fabric":["admin"],"collections":{"x":[]}}`, map[string]policy.Right{"x": read | write | admin | run, "_graphs": read | write | admin | run}},
@@ -106,15 +106,15 @@ func TestRightsOfCollectionsAndWorkers(t *testing.T) {
 			}
 		}
 	}
-	r := rights(t, whole)
+	r := rights(t, sampleRole)
 	if r.Worker("report") != run || r.Worker("other") != read|run || r.Fabric() != read {
 		t.Errorf("workers %q %q, fabric %q", r.Worker("report"), r.Worker("other"), r.Fabric())
 	}
 	if r.AllowsOperation("exportCollection") || !r.AllowsOperation("listCollections") {
 		t.Error("denied operations are allowed, or others are not")
 	}
-	var every *policy.Rights
-	if c := every.Collection("x"); !c.Whole() || !c.Right().Has(admin) || !every.AllowsOperation("x") || every.Fingerprint() != "" || !every.Worker("x").Has(run) {
+	var unrestricted *policy.Rights
+	if c := unrestricted.Collection("x"); !c.Whole() || !c.Right().Has(admin) || !unrestricted.AllowsOperation("x") || unrestricted.Fingerprint() != "" || !unrestricted.Worker("x").Has(run) {
 		t.Error("nil rights do not allow everything")
 	}
 }
@@ -136,12 +136,12 @@ func TestWhatIsShown(t *testing.T) {
 		{[]string{`{"rows":{"c":"d.owner != @none"}}`}, `{"owner":"bob"}`, ``},
 	} {
 		c := rights(t, of.roles...).Collection("c")
-		doc := parsed(t, of.doc)
+		doc := mustParse(t, of.doc)
 		got, ok := c.Show(doc)
 		stored, storedOK := c.ShowStored(&rows.Row{Collection: &rows.Collection{Name: "c"}, Text: value.AppendJSON(nil, doc), Key: []byte("k")})
 		if ok != (of.want != "") || ok != storedOK {
 			t.Errorf("%v: %s is seen: %v and %v", of.roles, of.doc, ok, storedOK)
-		} else if want := parsed(t, "["+of.want+"]").Items(); ok && (!value.Identical(got, want[0]) || string(stored.Text) != want[0].String()) {
+		} else if want := mustParse(t, "["+of.want+"]").Items(); ok && (!value.Identical(got, want[0]) || string(stored.Text) != want[0].String()) {
 			t.Errorf("%v: %s is seen as %s and %s", of.roles, of.doc, got, stored.Text)
 		}
 	}
@@ -173,7 +173,7 @@ func TestWhatMayBeChanged(t *testing.T) {
 		{stock, `null`, `{"stock":1,"_key":"k"}`, ""},
 		{`{"collections":{"c":["read"]}}`, `null`, `{}`, "the right to write"},
 	} {
-		err := rights(t, of.role).Collection("c").Change(parsed(t, of.old), parsed(t, of.next))
+		err := rights(t, of.role).Collection("c").Change(mustParse(t, of.old), mustParse(t, of.next))
 		if (err == nil) != (of.why == "") || err != nil && !strings.Contains(err.Error(), of.why) {
 			t.Errorf("%s to %s: %v, want %q", of.old, of.next, err, of.why)
 		}
@@ -183,7 +183,7 @@ func TestWhatMayBeChanged(t *testing.T) {
 func TestHiddenFieldsAreKept(t *testing.T) {
 	t.Parallel()
 	c := rights(t, `{"collections":{"c":["read","write"]},"fields":{"c":{"hide":["pin","address.street","items.cost"]}}}`).Collection("c")
-	old := parsed(t, `{"pin":1,"a":1,"address":{"city":"Bern","street":"x"},"items":[{"cost":1,"n":2}]}`)
+	old := mustParse(t, `{"pin":1,"a":1,"address":{"city":"Bern","street":"x"},"items":[{"cost":1,"n":2}]}`)
 	for next, want := range map[string]string{
 		`{"items":[{"n":2}]}`:                          `{"pin":1,"address":{"street":"x"},"items":[{"cost":1,"n":2}]}`,
 		`{"address":{"city":"Ulm"},"items":[{"n":2}]}`: `{"pin":1,"address":{"city":"Ulm","street":"x"},"items":[{"cost":1,"n":2}]}`,
@@ -193,9 +193,9 @@ func TestHiddenFieldsAreKept(t *testing.T) {
 		`{"items":[]}`:                `"items" may not be replaced`,
 		`{}`:                          `"items" may not be replaced`,
 	} {
-		got, err := c.KeepHidden(old, parsed(t, next))
+		got, err := c.KeepHidden(old, mustParse(t, next))
 		if want[0] == '{' {
-			if err != nil || !value.Identical(got, parsed(t, want)) {
+			if err != nil || !value.Identical(got, mustParse(t, want)) {
 				t.Errorf("%s became %s, %v", next, got, err)
 			}
 		} else if err == nil || !strings.Contains(err.Error(), want) {
@@ -206,25 +206,25 @@ func TestHiddenFieldsAreKept(t *testing.T) {
 
 func TestFingerprints(t *testing.T) {
 	t.Parallel()
-	role, err := policy.ParseRole(parsed(t, `{"rows":{"c":"d.owner == @user"}}`))
+	role, err := policy.ParseRole(mustParse(t, `{"rows":{"c":"d.owner == @user"}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	of := func(attributes string) *policy.Rights {
-		r, err := policy.Make([]policy.Role{role, role}, parsed(t, attributes))
+	rightsWith := func(attributes string) *policy.Rights {
+		r, err := policy.Make([]policy.Role{role, role}, mustParse(t, attributes))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r
 	}
-	ada, bob, again, nobody := of(`{"user":"ada"}`), of(`{"user":"bob"}`), of(`{"user":"ada","other":1}`), of(`{}`)
+	ada, bob, again, nobody := rightsWith(`{"user":"ada"}`), rightsWith(`{"user":"bob"}`), rightsWith(`{"user":"ada","other":1}`), rightsWith(`{}`)
 	if ada.Fingerprint() != again.Fingerprint() || ada.Fingerprint() == bob.Fingerprint() || ada.Shape() != bob.Shape() || ada.Shape() == nobody.Shape() {
-		t.Error("fingerprints are not those of the rights")
+		t.Error("want a fingerprint that depends on the values of the used attributes, and a shape that depends only on their presence")
 	}
 }
 
 func FuzzParseRole(f *testing.F) {
-	f.Add(whole)
+	f.Add(sampleRole)
 	f.Add(`{"rows":{"*":"NOT (d.a[0] IN [d.b, @c]) OR d.x[* FILTER CURRENT.y > 1].z ANY == @user"}}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		v, err := value.Parse([]byte(text), value.DefaultLimits)
@@ -259,7 +259,7 @@ func BenchmarkShow(b *testing.B) {
 	}
 }
 
-// What each request pays: to find out that a caller may read a whole collection.
+// BenchmarkCheck measures the check that every request makes: whether the caller may read a whole collection.
 func BenchmarkCheck(b *testing.B) {
 	r := rights(b, `{"collections":{"orders":["read"],"other":["read","write"]},"rows":{"other":"d.owner == @user"}}`)
 	b.ReportAllocs()

@@ -75,15 +75,15 @@ func topicAttributes(roles []Role, attributes value.Value) string {
 
 // Memberships returns what must be looked up for the caller. The rules that use a membership allow nothing before its lookup.
 func (r *Rights) Memberships() []Membership {
-	if r == nil || r.unresolved == nil {
+	if r == nil || r.resolveInputs == nil {
 		return nil
 	}
-	return r.unresolved.memberships
+	return r.resolveInputs.memberships
 }
 
 // Resolve computes rights from the looked-up memberships: one array for each Membership.ID. Rules that use a missing one allow nothing.
 func (r *Rights) Resolve(values map[string]value.Value) *Resolved {
-	out := &Resolved{rights: build(r.unresolved.roles, r.unresolved.attributes, values), digests: map[string]string{}}
+	out := &Resolved{rights: build(r.resolveInputs.roles, r.resolveInputs.attributes, values), digests: map[string]string{}}
 	for _, id := range slices.Sorted(maps.Keys(values)) {
 		sum := sha256.Sum256(value.AppendJSON([]byte(id), values[id]))
 		out.digests[id] = hex.EncodeToString(sum[:])
@@ -144,10 +144,10 @@ func (r *Rights) RolesFingerprint() string {
 	if r.Memberships() == nil {
 		return r.Fingerprint()
 	}
-	return r.limitedFingerprint() + r.unresolved.key
+	return r.limitedFingerprint() + r.resolveInputs.key
 }
 
-// SameTopics reports whether two states of the same memberships allow the same MQTT topics.
+// SameTopics reports whether two versions of a caller's rights, which differ only in the values of memberships, allow the same MQTT topics.
 func (r *Rights) SameTopics(other *Rights) bool {
 	return r == nil || r.resolved == nil || other.resolved != nil && r.resolved.topics == other.resolved.topics
 }

@@ -15,8 +15,8 @@ import (
 // Catalog describes the contents of a fabric for the review of a role.
 type Catalog struct {
 	Collections  []string // includes streams
-	Workers      []string // query workers, functions and pipelines
-	TopicsStream string   // has the MQTT topics whose first level names no other stream
+	Workers      []string // saved queries, functions and pipelines
+	TopicsStream string   // stores the MQTT topics whose first level names no other stream
 	// MissingFields returns those of the paths that no document of a sample has, and the size of the sample.
 	MissingFields func(collection string, paths []value.Path) (missing []value.Path, sample int)
 	Operations    Operations
@@ -26,7 +26,7 @@ type Catalog struct {
 	Strict bool
 }
 
-// Review is what an administrator should know about a role beyond its text.
+// Review is the result of linting a role: its mistakes, and the effects that its text does not show.
 type Review struct {
 	// Defects are restrictions that cannot work as written. They keep a new role from being stored; in a stored role they
 	// restrict more than they say.
@@ -211,13 +211,13 @@ func (r *Role) unconfirmedCollections() []string {
 }
 
 // NeedsSchema reports whether WithoutMisspelt can have an effect.
-func (r *Rights) NeedsSchema() bool { return r != nil && len(r.unconfirmed) > 0 }
+func (r *Rights) NeedsSchema() bool { return r != nil && len(r.maybeMisspelt) > 0 }
 
 // WithoutMisspelt withdraws the rights to each collection that a stored role
 // meant to restrict but misspelt. New roles with that defect are refused.
 func (r *Rights) WithoutMisspelt(exists func(collection string) bool, collections func() []string) *Rights {
 	var withdrawn []string
-	for _, u := range r.unconfirmed {
+	for _, u := range r.maybeMisspelt {
 		if exists(u.collection) {
 			continue
 		}

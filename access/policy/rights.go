@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Rights holds what a caller may do in one fabric. Nil allows everything.
+// Rights holds what a caller may do in one fabric: the union of its roles. Nil allows everything. Roles can depend on
+// memberships, which are attributes that are looked up in a collection, such as the caller's teams; see resolve.go.
 type Rights struct {
 	fabric        Right
 	collections   map[string]*Collection
@@ -19,17 +20,17 @@ type Rights struct {
 	workers       map[string]Right
 	defaultWorker Right           // saved queries, functions and pipelines that no role names
 	denied        map[string]bool // by operation ID
-	unconfirmed   []restriction   // restrictions whose collection may be misspelt
+	maybeMisspelt []restriction   // restrictions whose collection may be misspelt
 	attributes    value.Value
 	parameters    value.Value // the attributes under their names as bind parameters
-	shape         string
+	shape         string      // see Shape
 	fingerprint   string
 	limit         *Limit                 // may be nil
 	streams       *Rights                // nil if streams have the rights of collections
 	isStream      func(name string) bool // nil without streams
 	topics        []topicGrant
 	topicStreams  *topicStreams  // nil unless the caller is an MQTT client with patterns
-	unresolved    *resolveInputs // nil without memberships
+	resolveInputs *resolveInputs // nil without memberships
 	resolved      *Resolved      // nil until the memberships are looked up
 	source        Source         // nil if the memberships are frozen
 }
@@ -37,7 +38,7 @@ type Rights struct {
 // Make combines a caller's roles. attributes is the object that row conditions read.
 func Make(roles []Role, attributes value.Value) (*Rights, error) {
 	r := build(roles, attributes, nil)
-	r.unresolved = newResolveInputs(roles, attributes)
+	r.resolveInputs = newResolveInputs(roles, attributes)
 	r.computeDigests(roles)
 	return r, nil
 }
@@ -54,7 +55,7 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 			r.collections[name] = nil
 		}
 		for _, name := range role.unconfirmedCollections() {
-			r.unconfirmed = append(r.unconfirmed, restriction{role, name})
+			r.maybeMisspelt = append(r.maybeMisspelt, restriction{role, name})
 		}
 		for name := range role.workers {
 			r.workers[name] = 0
@@ -135,13 +136,13 @@ func (r *Rights) Collection(name string) *Collection {
 		return unrestricted
 	}
 	if r.topicStreams != nil {
-		return r.addTopics(name, r.byName(name))
+		return r.addTopics(name, r.withoutTopics(name))
 	}
-	return r.byName(name)
+	return r.withoutTopics(name)
 }
 
-// byName returns the rights to a collection without those from topic patterns.
-func (r *Rights) byName(name string) *Collection {
+// withoutTopics returns the rights to a collection without those from topic patterns.
+func (r *Rights) withoutTopics(name string) *Collection {
 	isStream := r.isStream != nil && r.isStream(name)
 	if publisher, ok := rows.PublisherOf(name); ok {
 		if isStream && !r.streams.granted(name).right.Has(Read) {
@@ -190,6 +191,7 @@ func (r *Rights) Fingerprint() string {
 	return r.limitedFingerprint()
 }
 
+// limitedFingerprint returns the fingerprint of the roles and attributes, with a suffix once the Limit has withdrawn more rights.
 func (r *Rights) limitedFingerprint() string {
 	if r.limit != nil && r.limit.Tightened() { // feeds that were opened with these rights must end
 		return r.fingerprint + "-tightened"

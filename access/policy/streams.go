@@ -21,7 +21,7 @@ func (r *Rights) WithStreamLookup(isStream func(name string) bool) *Rights {
 	return &out
 }
 
-// granted returns the roles' rights to a name, before limits.
+// granted returns the rights that the roles give to a collection or stream, before a Limit withdraws any.
 func (r *Rights) granted(name string) *Collection {
 	c, named := r.collections[name]
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// topicRule is an entry of "topics" in a role.
+// topicRule is an entry of "topics" in a role: an MQTT topic filter in which a level @NAME stands for an attribute of the caller.
 type topicRule struct {
 	pattern string
 	right   Right // Read to subscribe, Write to publish
@@ -218,12 +218,12 @@ func (r *Rights) topicRight(stream string) (right Right) {
 
 // MayPublish reports whether the caller may publish a topic to a stream, by its right to the whole stream or by a pattern.
 func (r *Rights) MayPublish(stream, topic string) bool {
-	return r == nil || r.allowedByPattern(Write, stream, topic) || r.byName(stream).WritesAll()
+	return r == nil || r.allowedByPattern(Write, stream, topic) || r.withoutTopics(stream).WritesAll()
 }
 
 // MaySubscribe reports whether the caller may read all that a filter matches in a stream, by its right to the whole stream or by one pattern.
 func (r *Rights) MaySubscribe(stream, filter string) bool {
-	return r == nil || r.allowedByPattern(Read, stream, filter) || r.byName(stream).Whole()
+	return r == nil || r.allowedByPattern(Read, stream, filter) || r.withoutTopics(stream).Whole()
 }
 
 func (r *Rights) allowedByPattern(right Right, stream, filter string) bool {
@@ -235,7 +235,7 @@ func (r *Rights) allowedByPattern(right Right, stream, filter string) bool {
 	return false
 }
 
-// reviewTopics warns of patterns that do not do what they seem to.
+// reviewTopics warns of patterns that a right to the whole stream makes ineffective, and of malformed attribute placeholders.
 func (r *Role) reviewTopics(out *Review, fallback string) {
 	for _, rule := range r.topics {
 		levels := strings.Split(rule.pattern, "/")

@@ -10,11 +10,11 @@ import (
 // deviceRights returns the rights of an MQTT client in a fabric where every name is a stream.
 func deviceRights(t *testing.T, role, attributes string) *policy.Rights {
 	t.Helper()
-	r, err := policy.ParseRole(parsed(t, role))
+	r, err := policy.ParseRole(mustParse(t, role))
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := policy.Make([]policy.Role{r}, parsed(t, attributes))
+	made, err := policy.Make([]policy.Role{r}, mustParse(t, attributes))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestMistakesInPatterns(t *testing.T) {
 		`{"fabric":["write"],"topics":{"a/@d":["subscribe"]}}`: "",
 	} {
 		var got string
-		if r, err := policy.ParseRole(parsed(t, role)); err != nil {
+		if r, err := policy.ParseRole(mustParse(t, role)); err != nil {
 			got = err.Error()
 		} else {
 			got = strings.Join(r.Review(policy.Catalog{TopicsStream: "mqtt"}).Warnings, "; ")

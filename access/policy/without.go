@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Without returns the same rights except to some collections, which then do not exist for the caller.
+// Without returns a copy of the rights with no access to the given collections, which then do not exist for the caller.
 func (r *Rights) Without(collections []string) *Rights {
 	if len(collections) == 0 {
 		return r

@@ -66,8 +66,8 @@ func (c claims) marksUnverified(email string) bool {
 
 // withholds reports whether the provider has a claim that it did not send, as Entra ID does with more than 200 groups.
 func (c claims) withholds(path string) bool {
-	elsewhere, _ := c["_claim_names"].(map[string]any)
-	for name := range elsewhere {
+	distributedClaims, _ := c["_claim_names"].(map[string]any)
+	for name := range distributedClaims {
 		if path == name || strings.HasPrefix(path, name+".") {
 			return true
 		}
@@ -107,6 +107,7 @@ func fetchUserInfo(ctx context.Context, o *oidc.Provider, token *oauth2.Token, s
 	return all, nil
 }
 
+// person builds a Person from the claims. It drops an unverified e-mail address, or fails if the address is the user name.
 func (p *Provider) person(s claimSources) (out Person, err error) {
 	out = Person{Issuer: p.cfg.Issuer, ClientID: p.cfg.ClientID, Subject: s[0].text("sub"),
 		Name: textOf(s.find(p.cfg.User)), Email: textOf(s.find("email")), DisplayName: textOf(s.find("name"))}

@@ -18,11 +18,11 @@ import (
 
 type object = map[string]any
 
-// TestClaimsOfRealProviders has the shapes of claims that the named providers document.
+// TestClaimsOfRealProviders signs in with claims in the forms that the named OpenID Connect providers document.
 func TestClaimsOfRealProviders(t *testing.T) {
 	t.Parallel()
-	at := providertest.New(t)
-	overage := object{"groups": nil, "roles": []string{"Reader"}, "_claim_names": object{"groups": "src1"}, "_claim_sources": object{"src1": object{"endpoint": at.URL + "/groups"}}}
+	server := providertest.New(t)
+	overage := object{"groups": nil, "roles": []string{"Reader"}, "_claim_names": object{"groups": "src1"}, "_claim_sources": object{"src1": object{"endpoint": server.URL + "/groups"}}}
 	keycloak := object{"realm_access": object{"roles": []string{"staff"}}, "resource_access": object{"shop.web": object{"roles": []string{"till"}}}}
 	for _, c := range []struct {
 		name, user, groups string
@@ -56,9 +56,9 @@ func TestClaimsOfRealProviders(t *testing.T) {
 		{name: "not yet valid", user: "email", token: object{"nbf": time.Now().Add(time.Hour).Unix()}, refusal: "not before"},
 		{name: "no nonce", user: "email", token: object{"nonce": nil}, refusal: "nonce"},
 	} {
-		at.SetTokenClaims(c.token)
-		at.SetUserInfo(c.info)
-		p, err := signIn(t, client(at, func(cfg *provider.Config) { cfg.User, cfg.Groups = c.user, c.groups }), nil)
+		server.SetTokenClaims(c.token)
+		server.SetUserInfo(c.info)
+		p, err := signIn(t, client(server, func(cfg *provider.Config) { cfg.User, cfg.Groups = c.user, c.groups }), nil)
 		if c.refusal != "" && (!errors.Is(err, provider.ErrRefused) || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("%s: %+v, %v; want the refusal %q", c.name, p, err, c.refusal)
 		}
@@ -70,17 +70,17 @@ func TestClaimsOfRealProviders(t *testing.T) {
 
 func TestOutagesDifferFromBadTokens(t *testing.T) {
 	t.Parallel()
-	at := providertest.New(t)
-	p := client(at, nil)
+	server := providertest.New(t)
+	p := client(server, nil)
 	for _, c := range []struct {
 		path   string
 		status int
 	}{{"/keys", http.StatusServiceUnavailable}, {"/keys", http.StatusOK}, {"/token", http.StatusTooManyRequests}, {"/token", http.StatusBadGateway}} {
-		at.Break(c.path, c.status, "<p>maintenance")
+		server.Break(c.path, c.status, "<p>maintenance")
 		if _, err := signIn(t, p, nil); !errors.Is(err, provider.ErrUnavailable) {
 			t.Errorf("%s answers %d: %v, want an outage", c.path, c.status, err)
 		}
-		at.Break(c.path, 0, "")
+		server.Break(c.path, 0, "")
 	}
 	if _, err := signIn(t, p, func(_ *provider.Attempt, a *provider.Callback) { a.Error = "temporarily_unavailable" }); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("the provider reports its outage: %v", err)
@@ -101,7 +101,7 @@ func TestOutagesDifferFromBadTokens(t *testing.T) {
 			return text + "." + base64.RawURLEncoding.EncodeToString(make([]byte, 256)), err
 		},
 	} {
-		at.SetSigner(sign)
+		server.SetSigner(sign)
 		if _, err := signIn(t, p, nil); !errors.Is(err, provider.ErrRefused) {
 			t.Errorf("%s: %v, want a refusal", name, err)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-func client(at *providertest.Provider, change func(*provider.Config)) *provider.Provider {
-	cfg := provider.Config{Issuer: at.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, Scopes: []string{"email"},
+func client(server *providertest.Provider, change func(*provider.Config)) *provider.Provider {
+	cfg := provider.Config{Issuer: server.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, Scopes: []string{"email"},
 		User: "email", Groups: "groups", Redirect: "http://127.0.0.1:1/back", Env: env.Real()}
 	if change != nil {
 		change(&cfg)
@@ -24,7 +24,7 @@ func client(at *providertest.Provider, change func(*provider.Config)) *provider.
 	return provider.New(cfg)
 }
 
-// visit is what a browser does between Begin and End.
+// visit acts as the browser between Begin and End: it opens the authorization URL and returns the parameters of the redirect.
 func visit(t *testing.T, address string) provider.Callback {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
@@ -40,8 +40,8 @@ func visit(t *testing.T, address string) provider.Callback {
 	if err != nil || res.StatusCode != http.StatusFound {
 		t.Fatalf("the provider answers %d %v", res.StatusCode, err)
 	}
-	said := back.Query()
-	return provider.Callback{State: said.Get("state"), Code: said.Get("code")}
+	params := back.Query()
+	return provider.Callback{State: params.Get("state"), Code: params.Get("code")}
 }
 
 func signIn(t *testing.T, p *provider.Provider, change func(*provider.Attempt, *provider.Callback)) (provider.Person, error) {
@@ -59,29 +59,29 @@ func signIn(t *testing.T, p *provider.Provider, change func(*provider.Attempt, *
 
 func TestSignIn(t *testing.T) {
 	t.Parallel()
-	at := providertest.New(t)
-	got, err := signIn(t, client(at, nil), nil)
+	server := providertest.New(t)
+	got, err := signIn(t, client(server, nil), nil)
 	if err != nil || got.Name != "ana@example.org" || got.DisplayName != "Ana" || !slices.Equal(got.Groups, []string{"everybody", "makers"}) {
 		t.Errorf("%+v %v", got, err)
 	}
-	at.SetTokenClaims(map[string]any{"email": nil, "email_verified": nil, "groups": nil})
-	at.SetUserInfo(map[string]any{"sub": "1", "email": "ana@example.com", "groups": "makers"})
-	got, err = signIn(t, client(at, nil), nil)
+	server.SetTokenClaims(map[string]any{"email": nil, "email_verified": nil, "groups": nil})
+	server.SetUserInfo(map[string]any{"sub": "1", "email": "ana@example.com", "groups": "makers"})
+	got, err = signIn(t, client(server, nil), nil)
 	if err != nil || got.Name != "ana@example.com" || !slices.Equal(got.Groups, []string{"makers"}) {
-		t.Errorf("with claims that only the bearer is told: %+v %v", got, err)
+		t.Errorf("with claims that only the UserInfo endpoint returns: %+v %v", got, err)
 	}
-	at.SetUserInfo(map[string]any{"sub": "2", "email": "ana@example.com"})
-	if got, err = signIn(t, client(at, nil), nil); err == nil {
+	server.SetUserInfo(map[string]any{"sub": "2", "email": "ana@example.com"})
+	if got, err = signIn(t, client(server, nil), nil); err == nil {
 		t.Errorf("with claims of somebody else: %+v", got)
 	}
 }
 
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	at := providertest.New(t)
+	server := providertest.New(t)
 	for _, tt := range []struct {
 		name   string
-		says   map[string]any
+		claims map[string]any
 		change func(*provider.Attempt, *provider.Callback)
 		want   string
 	}{
@@ -96,41 +96,41 @@ func TestRefusals(t *testing.T) {
 		{"missing claim", map[string]any{"email": nil}, nil, `did not send the claim "email"`},
 		{"not verified", map[string]any{"email_verified": false}, nil, "has not verified the e-mail address ana@example.org"},
 	} {
-		at.SetTokenClaims(tt.says)
-		at.SetUserInfo(map[string]any{"sub": "1"})
-		got, err := signIn(t, client(at, nil), tt.change)
+		server.SetTokenClaims(tt.claims)
+		server.SetUserInfo(map[string]any{"sub": "1"})
+		got, err := signIn(t, client(server, nil), tt.change)
 		if !errors.Is(err, provider.ErrRefused) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %+v %v, want %q", tt.name, got, err, tt.want)
 		}
 	}
 }
 
-// later is a clock that a test sets.
-type later struct {
+// offsetClock is a clock that a test can move ahead.
+type offsetClock struct {
 	env.Clock
-	by time.Duration
+	offset time.Duration
 }
 
-func (c *later) Monotonic() time.Duration { return c.Clock.Monotonic() + c.by }
+func (c *offsetClock) Monotonic() time.Duration { return c.Clock.Monotonic() + c.offset }
 
-// A provider that was away when it was first needed is asked again, but not by everybody at once.
+// A provider that was down at first use is tried again, but only after a delay.
 func TestProviderComesBack(t *testing.T) {
 	t.Parallel()
-	at, clock := providertest.New(t), &later{Clock: env.RealClock()}
-	p := client(at, func(c *provider.Config) { c.Env.Clock = clock })
+	server, clock := providertest.New(t), &offsetClock{Clock: env.RealClock()}
+	p := client(server, func(c *provider.Config) { c.Env.Clock = clock })
 	begin := func() error {
 		_, _, err := p.Begin(context.WithoutCancel(t.Context()))
 		return err
 	}
-	at.SetDown(true)
+	server.SetDown(true)
 	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("a provider that is down: %v", err)
 	}
-	at.SetDown(false)
+	server.SetDown(false)
 	if err := begin(); !errors.Is(err, provider.ErrUnavailable) {
 		t.Errorf("asked again at once: %v", err)
 	}
-	clock.by = time.Minute
+	clock.offset = time.Minute
 	if err := begin(); err != nil {
 		t.Errorf("a provider that is back: %v", err)
 	}

@@ -1,8 +1,8 @@
 // Package apply changes a fabric to match a definition: the declared collections, roles, functions and other objects of an application.
 //
-// It reads the fabric into a definition (read.go), brings the declared one into the same normal form (normalize.go), and plans the
-// steps between the two (plan.go). Each step calls the same API method (verb) as a client's request. All steps first run on an empty copy of
-// the fabric in memory (rehearsal.go), so the checks of the verbs apply before anything changes.
+// It reads the fabric into a definition (read.go), brings the declared one into the same normal form (normalize.go), and plans
+// the steps between the two (plan.go). Each step calls the same API method (verb) as a client's request. A dry run on an empty
+// in-memory copy of the fabric (dryrun.go) comes first, so that the API's checks apply before anything changes.
 //
 // No plan is stored. Every request plans again from what the fabric holds, which also finishes an interrupted apply.
 //
@@ -36,7 +36,7 @@ type Application struct {
 	budget time.Duration
 }
 
-// readOperations reveal the same objects as a diff or pull, so a role that denies one of them also denies the verbs of this package.
+// readOperations reveal the same objects as a diff or pull, so a role that denies one of them also denies the operations of this package.
 var readOperations = []string{"listCollections", "getCollectionProperties", "listIndexes", "listGraphs", "listStreams", "listSubscriptions", "listRoles", "showRole",
 	"listWorkers", "getWorker", "listDeployments", "getDeployment", "listPipelines", "getPipeline", "listSecrets", "listIssuers", "getSubjectLimits", "getSite", "listRegions"}
 
@@ -75,7 +75,7 @@ type Difference struct {
 	Changes   []definition.Change  `json:"changes"`
 	Problems  []definition.Problem `json:"problems"`
 	Unmanaged []definition.Object  `json:"unmanaged"`
-	// Adopted lists the declared objects that exist, and that no apply has declared yet.
+	// Adopted lists the declared objects that already exist but are unmanaged. The apply takes them over.
 	Adopted []definition.Object `json:"adopted,omitempty"`
 	// UpToDate is the version of the definition, if the fabric runs on a follower machine and already matches. The client then skips the apply,
 	// which would move the fabric to the location's owner machine and end its connections.
@@ -106,12 +106,12 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the rehearsal cannot detect this, because its copy has no older locations
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the dry run cannot detect this, because its copy has no older locations
 		if err := f.Require(ctx, feature.Regions); err != nil {
 			return nil, api.AsError(err)
 		}
 	}
-	return p, p.rehearse(ctx)
+	return p, p.checkByDryRun(ctx)
 }
 
 // compare plans the steps towards a definition.
@@ -226,7 +226,7 @@ type execution struct {
 	progress *Progress
 }
 
-// errUnfinished is the result of a step that the next request continues.
+// errUnfinished means that a step ran out of time, and that the next request continues it.
 var errUnfinished = errors.New("the step has used up its time")
 
 func (p *plan) execute(ctx context.Context, run *execution) (Result, error) {

@@ -23,13 +23,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An apply of an invalid, impossible or destructive application definition fails before it changes the fabric.
 func TestRefusedBeforeAnyChange(t *testing.T) {
 	t.Parallel()
 	const (
-		twins    = `"seed":{"a":[{"_key":"x","n":1},{"_key":"y","n":1}]}`
-		source   = `CREATE STREAM s (n INT); `
-		copying  = `"pipelines":{"p":{"program":"` + source + `INSERT INTO o SELECT n FROM s;"}}`
-		counting = `"pipelines":{"p":{"program":"` + source + `INSERT INTO o SELECT count() AS c FROM s WINDOW TUMBLING_TIME(%d sec);"}}`
+		duplicateSeed = `"seed":{"a":[{"_key":"x","n":1},{"_key":"y","n":1}]}`
+		source        = `CREATE STREAM s (n INT); `
+		copying       = `"pipelines":{"p":{"program":"` + source + `INSERT INTO o SELECT n FROM s;"}}`
+		counting      = `"pipelines":{"p":{"program":"` + source + `INSERT INTO o SELECT count() AS c FROM s WINDOW TUMBLING_TIME(%d sec);"}}`
 	)
 	for _, c := range []struct{ before, after, want string }{
 		{``, `"collections":{"a":{"indexs":[]}}`, `collections.a.indexs: unknown member`},
@@ -55,21 +56,21 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{``, `"functions":{"f":{"code":"x","stream":"s"}}`, `functions.f: `},
 		{``, `"secrets":["given","absent"]`, `secrets.absent: `},
 		{``, `"migrations":[{"name":"m","language":"c8ql","code":"INSERT {} INTO a"}]`, `migrations.0: `},
-		{``, twins, `seed.a: `},
-		{``, `"collections":{"a":{"schema":{"required":["m"]}}},` + twins, `seed.a.0: `},
-		{``, `"collections":{"a":{"invariants":{"unique":[["n"]]}}},` + twins, `seed.a.1: `},
+		{``, duplicateSeed, `seed.a: `},
+		{``, `"collections":{"a":{"schema":{"required":["m"]}}},` + duplicateSeed, `seed.a.0: `},
+		{``, `"collections":{"a":{"invariants":{"unique":[["n"]]}}},` + duplicateSeed, `seed.a.1: `},
 		{``, `"collections":{"a":{"invariants":{"reference":{"up":"a"}}}},"seed":{"a":[{"_key":"x","up":"y"}]}`, `seed.a.0: up refers to a/y`},
 		{``, `"files":{"../x":""}`, `files: `},
 		{`"collections":{"a":{}}`, `"collections":{"a":{"type":"edge"}}`, `collections.a.type: type cannot be altered`},
 		{`"collections":{"a":{}}`, `"streams":{"a":{}}`, `kind cannot be altered`},
 		{`"collections":{"a":{"strong":true}}`, `"collections":{"a":{"strong":{"home":"collection"}}}`, `collections.a.strong: `},
 		{`"collections":{"a":{"invariants":{"increasing":["n"]}}}`, `"collections":{"a":{}}`, `cannot be altered`},
-		{`"collections":{"a":{}},` + twins, `"collections":{"a":{"invariants":{"unique":[["n"]]}}}`, `unique(n) is broken`},
-		{`"collections":{"a":{}},` + twins, `"collections":{"a":{"crdt":{"n":{"type":"counter","min":5}}}}`, `collections.a`},
+		{`"collections":{"a":{}},` + duplicateSeed, `"collections":{"a":{"invariants":{"unique":[["n"]]}}}`, `unique(n) is broken`},
+		{`"collections":{"a":{}},` + duplicateSeed, `"collections":{"a":{"crdt":{"n":{"type":"counter","min":5}}}}`, `collections.a`},
 		{`"roles":{"r":{}},"functions":{"f":{"code":"x","roles":["r"]}}`, `"functions":{"f":{"code":"x","roles":["r"]}}`, `functions.f.roles: it needs the role "r"`},
 		{`"collections":{"a":{"isLocal":true}},"migrations":[{"name":"m","language":"c8ql","code":"FOR i IN 1..2 INSERT {n: 1} INTO a"}]`,
 			`"collections":{"a":{"isLocal":true,"indexes":[{"fields":["n"],"unique":true}]}}`, `have the same value`},
-		{`"collections":{"a":{}},` + twins, `"collections":{"b":{},"a":{"invariants":{"reference":{"n":"b"}}}}`, `refers to the new collection`},
+		{`"collections":{"a":{}},` + duplicateSeed, `"collections":{"b":{},"a":{"invariants":{"reference":{"n":"b"}}}}`, `refers to the new collection`},
 		{`"streams":{"o":{}},` + copying, copying, `pipelines.p: it needs`},
 
 		{``, `"regions":{"EU":{"locations":["fra"]}}`, `regions.EU: region name`},
@@ -78,7 +79,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{``, placedA, `has no regions`},
 		{``, `"collections":{"a":{"placement":{}}}`, `collections.a.placement: a placement is one of`},
 		{``, regionEU + `,"streams":{"s":{"placement":{"here":["us"]}}}`, `streams.s: region not found`},
-		{``, placedInEU + "," + twins, `seed data is global`},
+		{``, placedInEU + "," + duplicateSeed, `seed data is global`},
 		{``, placedInEU + migrationOf(`FOR d IN a RETURN d`), `migrations.0: "a" is stored in regions`},
 		{``, placedInEU + migrationOf(`INSERT {} INTO a`), `only global data`},
 		{``, placedInEU + `,"streams":{"a:events":{"subscriptions":{"x":{}}}}`, `its own subscriptions`},
@@ -94,14 +95,14 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 		{`"collections":{"a":{}}`, ``, `remove collection a: all its documents`},
 		{`"collections":{"a":{"strong":true}}`, `"collections":{"a":{}}`, `it withdraws strong`},
 		{`"collections":{"a":{"events":true}}`, `"collections":{"a":{}}`, `a:events are lost`},
-		{`"collections":{"a":{"events":true}},` + twins, `"collections":{"a":{"events":true}},"streams":{"a:events":{"retention":"1h"}}`, `older than 1h`},
-		{`"collections":{"a":{}},` + twins, `"collections":{"a":{"indexes":[{"type":"ttl","fields":["n"]}]}}`, `existing documents expire`},
+		{`"collections":{"a":{"events":true}},` + duplicateSeed, `"collections":{"a":{"events":true}},"streams":{"a:events":{"retention":"1h"}}`, `older than 1h`},
+		{`"collections":{"a":{}},` + duplicateSeed, `"collections":{"a":{"indexes":[{"type":"ttl","fields":["n"]}]}}`, `existing documents expire`},
 		{`"streams":{"s":{"subscriptions":{"x":{}}}}`, `"streams":{"s":{}}`, `remove subscription s/x`},
 		{`"secrets":["given"]`, ``, `its value is lost`},
 		{fmt.Sprintf(counting, 1), fmt.Sprintf(counting, 2), `update pipeline p: the windows`},
 	} {
 		t.Run(c.want, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			w.must(errorOf(w.apply(w.declare("{" + c.before + "}"))))
 			before, status := w.pull(), w.status()
 			_, err := w.apply(w.declare("{" + c.after + "}"))
@@ -114,7 +115,7 @@ func TestRefusedBeforeAnyChange(t *testing.T) {
 
 func TestMigrationsRunBetweenOldAndNewConstraints(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.must(errorOf(w.apply(w.declare(`{"collections":{"old":{},"a":{"invariants":{"check":["n == 1"]}}},
 		"seed":{"a":[{"_key":"x","n":1},{"_key":"y","n":1}],"old":[{"_key":"x","n":2},{"_key":"y","n":3}]}}`))))
 	r := w.declare(`{"collections":{"a":{"schema":{"required":["m"]},"invariants":{"unique":[["n"]]}}},"migrations":[
@@ -130,15 +131,17 @@ func TestMigrationsRunBetweenOldAndNewConstraints(t *testing.T) {
 
 func TestStoredRuleWithIgnoredConstraint(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	const rule = `{"items":{"type":"int"}}`
 	w.must(errorOf(w.service.CreateCollection(t.Context(), w.rootCall(), api.CollectionRequest{Name: "a", Schema: w.json(`{"rule":` + rule + `}`), RestoreSchema: true})))
 	w.must(errorOf(w.apply(w.declare(`{"collections":{"a":{"waitForSync":true,"schema":` + rule + `}}}`))))
 }
 
+// At no step of an apply may a role see all rows of a collection that the old or the new definition restricts. The identity is
+// that of a ticket, which has fewer rights than its user (Less).
 func TestNoStepExposesARestrictedCollection(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	const project = `{"collections":{%q:{}},"seed":{%[1]q:[{"_key":"x"}]},"roles":{"r":{"fabric":["read"],"rows":{%[1]q:"d.public == true"}}}}`
 	w.must(errorOf(w.apply(w.declare(fmt.Sprintf(project, "wages")))))
 	scope := access.Scope{Fabric: w.name, Roles: []string{"r"}, Attributes: value.Object()}
@@ -158,7 +161,7 @@ func TestNoStepExposesARestrictedCollection(t *testing.T) {
 
 func TestWidenedRoleDoesNotGainRemovedCollections(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.must(errorOf(w.apply(w.declare(`{"collections":{"wages":{}},"roles":{"old":{}}}`))))
 	r := w.declare(`{"roles":{"old":{"fabric":["read"]},"new":{"fabric":["read"]}}}`)
 	r.AllowDestructive = true
@@ -173,9 +176,10 @@ func TestWidenedRoleDoesNotGainRemovedCollections(t *testing.T) {
 	w.wantUnchanged(r)
 }
 
+// An apply waits until the role changes of the previous apply have been replicated to this location.
 func TestApplyWaitsForTheRolesOfTheLastOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.must(errorOf(w.apply(w.declare(`{"roles":{"r":{}}}`))))
 	if position, err := applylock.Load(w.fabric, rolesPositionName); err != nil || position == nil {
 		t.Fatalf("the position is not stored: %v", err)
@@ -197,7 +201,7 @@ func TestApplyWaitsForTheRolesOfTheLastOne(t *testing.T) {
 
 func TestDriftAndUnmanagedObjects(t *testing.T) {
 	t.Parallel()
-	w, ctx := newWorld(t), t.Context()
+	w, ctx := newFixture(t), t.Context()
 	r := w.declare(`{"collections":{"a":{}},"streams":{"s":{}},"functions":{"f":{"code":"x","stream":"s"}}}`)
 	w.must(errorOf(w.apply(r)))
 	c, verbs := w.rootCall(), functions.Of(w.service)
@@ -233,7 +237,7 @@ func TestDriftAndUnmanagedObjects(t *testing.T) {
 
 func TestWarningsAboutMisspellings(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	text := string(encode(w.diff(w.declare(`{"collections":{"a":{"schema":{"requried":["n"],"properties":{"item":{"anyOf":[{"minimun":1,"maximum":2}]}}}}},
 		"roles":{"r":{"collections":{"a":["read"]},"rows":{"a":"d.t IN @team"},"memberships":{"teams":{"collection":"a","where":{"_key":"@user"},"select":"t"}}}}}`))))
 	if strings.Count(text, "warning: ") != 3 || !regexp.MustCompile("minimum.*required.*@teams").MatchString(text) {
@@ -255,11 +259,11 @@ func TestStoredRecord(t *testing.T) {
 
 func TestReferencePage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	page, err := os.ReadFile("../../docs/reference/definition.md")
 	w.must(err)
 	for _, example := range regexp.MustCompile("(?s)```json(.*?)```").FindAllSubmatch(page, -1) {
-		w := newWorldOfThree(t)
+		w := newThreeLocationFixture(t)
 		r := w.declare(string(example[1]))
 		w.must(errorOf(w.apply(r)))
 		w.wantUnchanged(r)
@@ -273,7 +277,7 @@ func TestReferencePage(t *testing.T) {
 
 func TestStoredPipelineWithAMistakeCanBeStopped(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	const text = "CREATE STREAM s (k STRING); CREATE STREAM o WITH (stream = 'x') AS SELECT k FROM s"
 	declare := func(program string, active bool) Request {
 		return w.declare(fmt.Sprintf(`{"pipelines":{"p":{"program":%q,"active":%t}}}`, program, active))
@@ -294,7 +298,7 @@ func TestStoredPipelineWithAMistakeCanBeStopped(t *testing.T) {
 
 func TestConflictRuleMustBeAString(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	_, err := w.apply(w.declare(`{"collections":{"a":{},"b":{"invariants":{"reference":{"f":{"collection":"a","onConflict":true}}}}}}`))
 	if !strings.Contains(fmt.Sprint(err), "onConflict is true") {
 		t.Error(err)

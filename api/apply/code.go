@@ -17,7 +17,7 @@ import (
 
 const runAsCaller = "caller"
 
-// functionOf returns the normal form of a version of a function.
+// functionOf converts a deployed function to normal form, which omits defaults so that it can be compared with its declaration.
 func functionOf(fn *functions.Deployment, code, sourceMap string) definition.Function {
 	const defaultAttempts = 5
 	out := definition.Function{Code: code, SourceMap: sourceMap, Language: fn.Language, Stream: fn.Stream, Schedule: fn.Schedule, Attempts: omitDefault(fn.Attempts, defaultAttempts),
@@ -37,6 +37,8 @@ func deployRequest(name string, f definition.Function) functions.DeployRequest {
 		Limits: function.Limits(f.Limits), Action: f.Action, Strict: f.Strict}
 }
 
+// planFunctions adds the steps that turn the deployed functions (p.have) into the declared ones (p.want). A step that loses
+// data gives the reason in Destructive.
 func (p *plan) planFunctions(ctx context.Context) {
 	droppedBacklog := func(name string) string {
 		if have := p.have.Functions[name]; have.Stream != "" && have.Stream != p.want.Functions[name].Stream {
@@ -118,7 +120,7 @@ func (p *plan) planMaterialized() {
 		p.planIndexes("materialized", name, have.Indexes, want.Indexes, phaseMaterializedIndexes)
 	}
 	for _, s := range planRemovals(p, kindMaterialized, "materialized", p.have.Materialized, p.want.Materialized) {
-		if hasKey(p.have.Collections, s.Name) { // the verb would drop the documents
+		if hasKey(p.have.Collections, s.Name) { // DropCollection would drop the documents
 			p.problems.addf(s.path, "a collection of the same name was created concurrently: apply again when the query has been renamed")
 		}
 		s.setRun(phaseRemoveDerived, "dropCollection", func(ctx context.Context, t *target) error {
@@ -166,7 +168,7 @@ func (p *plan) planPipelines() {
 		}
 		s.setRun(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
 			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
-			if !t.rehearsal { // the copy has only one location
+			if !t.isDryRun { // the dry run's copy has only one location
 				r.Locations = orEmpty(want.Locations)
 			}
 			return errorOf(pipelines.Of(t.service).Deploy(ctx, t.call, r))

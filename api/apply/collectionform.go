@@ -19,7 +19,7 @@ import (
 // extraConsistency is the key in Collection.Extra under which package api stores the default consistency level of a collection.
 const extraConsistency = "consistency"
 
-// collectionOf returns the normal form of a stored collection.
+// collectionOf converts a stored collection to normal form, which omits defaults so that it can be compared with its declaration.
 func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out := definition.Collection{Local: coll.Local, Placement: placementOf(coll.Placement), CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
 		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires,
@@ -124,6 +124,8 @@ func shortSchema(text string) (value.Value, error) {
 	return s, err
 }
 
+// promisesOf parses the declared constraints (promises) of a collection. Promises.Home is the rule that picks the single
+// writing location of each document; it is empty unless the collection is strong.
 func promisesOf(c definition.Collection) (schema.Promises, error) {
 	promises, err := schema.ParseInvariants(valueOf(c.Invariants))
 	if err != nil {
@@ -149,6 +151,7 @@ func normalPromises(c definition.Collection) schema.Promises {
 	return promises
 }
 
+// setPromises writes constraints into a declaration, in normal form.
 func setPromises(c *definition.Collection, p schema.Promises) {
 	c.Strong, c.WaitForSync = value.Null(), c.WaitForSync && !p.RequiresSync()
 	if p.Strong() {

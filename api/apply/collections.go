@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// planCollections adds the steps that turn the existing collections (p.have) into the declared ones (p.want), with their
+// indexes and constraints (called promises).
 func (p *plan) planCollections() {
 	created := map[string]bool{}
 	for _, name := range sortedKeys(p.want.Collections) {
@@ -45,7 +47,8 @@ func operationFor(c definition.Collection, general, keyValue string) string {
 	return general
 }
 
-// dropCollection first withdraws the references of other removed collections, which may form a cycle.
+// dropCollection drops a collection. It first removes the foreign keys of the other removed collections that refer to it,
+// because they may form a cycle.
 func dropCollection(ctx context.Context, t *target, name string, removed map[string]bool) error {
 	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
 	for _, child := range t.call.Fabric.Schema().Referring(name) {
@@ -112,7 +115,8 @@ func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	p.setProperties(phaseRemoveData, name, tight, want)
 }
 
-// keptPromises returns the current promises that are still declared, and refuses the changes that promises do not allow.
+// keptPromises returns the current constraints that are still declared, and reports a problem for each that cannot be altered
+// in place. Home is the rule that picks the single writing location in a strong collection.
 func (p *plan) keptPromises(name string, have, want schema.Promises) schema.Promises {
 	const twoApplies = "cannot be altered: withdraw it in one apply, and declare it again in the next"
 	if !want.Strong() {
@@ -175,9 +179,9 @@ func (p *plan) checkNewFields(ctx context.Context, name string, to definition.Co
 	return errorOf(f.Core().PrepareSchema(fabric.SetProperties(name, fabric.Properties{CRDT: to.CRDT, Declaration: &d}), p.target.service.Now()))
 }
 
-// checkDocuments refuses promises that existing documents break.
+// checkDocuments refuses constraints that existing documents violate.
 func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Promises) error {
-	// Seed data may yet bring the documents that a new reference needs.
+	// Skip the references whose targets the seed data may still insert.
 	next.Reference = slices.DeleteFunc(next.Reference, func(r schema.Reference) bool { return p.seeds[r.Collection] > 0 })
 	f := p.target.call.Fabric
 	for _, r := range next.Reference {

@@ -44,13 +44,14 @@ const (
 	filesName  = "public"
 )
 
-// contents is a definition in normal form: defaults are left out, and equal objects have equal JSON.
+// contents holds the objects of a fabric (collections, roles, functions, ...), either as declared or as read from it. It is in
+// normal form: defaults are left out, and equal objects have equal JSON.
 type contents struct {
 	definition.Definition
 	Digests map[string]string `json:"digests,omitempty"` // hashes of the static files; Files is set only in declared contents
 
-	implicit map[string]bool // collections and streams that the database creates for other objects
-	outputs  map[string]bool // collections and streams that pipelines name, and create if they are missing
+	autoCreated     map[string]bool // collections and streams that the database creates for other objects
+	pipelineTargets map[string]bool // collections and streams that pipelines name, and create if they are missing
 }
 
 func object(kind, name string) definition.Object { return definition.Object{Kind: kind, Name: name} }

@@ -42,12 +42,13 @@ func (p *plan) addProblems(found []migration.Problem) {
 	}
 }
 
+// migrate runs batches of a migration until it is done or the request's time is used up. A dry run only checks the names in a C8QL query.
 func (p *plan) migrate(ctx context.Context, t *target, m migration.Migration) error {
 	// A migration has all rights in the fabric, like a function without roles. They may exceed those of the caller.
 	if !p.target.call.Rights.AllowsOperation("deployFunction") {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation deployFunction, which migrations need")
 	}
-	if t.rehearsal {
+	if t.isDryRun {
 		if m.Language != "c8ql" {
 			return nil
 		}
@@ -96,7 +97,7 @@ func (p *plan) planSeed() error {
 	}
 	p.add(definition.Create, object(kindSeed, "documents"), []string{"seed"}, details).setRun(phaseData, "", func(ctx context.Context, t *target) error {
 		return t.runOperation("insertDocuments", "", func() error {
-			if t.rehearsal { // see checkSeed
+			if t.isDryRun { // see checkSeed
 				return nil
 			}
 			_, done, err := t.migrations().Seed(ctx, p.run.lock, seed, p.run.until-t.service.Monotonic())
@@ -109,8 +110,8 @@ func (p *plan) planSeed() error {
 	return nil
 }
 
-// checkSeed inserts the seed data into the rehearsal's copy, after all steps. It reports the first invalid document of each collection.
-func (r *rehearsal) checkSeed(ctx context.Context) error {
+// checkSeed inserts the seed data into the dry run's copy, after all steps. It reports the first invalid document of each collection.
+func (r *dryRun) checkSeed(ctx context.Context) error {
 	p, t := r.plan, r.copy
 	if len(p.seeds) == 0 {
 		return nil

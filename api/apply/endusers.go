@@ -15,8 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planRoles changes each role in up to three steps, so that no collection is exposed during the apply (see denyCollections): the old role
-// without the new collections, the declared role without those being removed, and the declared role without those left at other locations.
+// planRoles updates each role in up to three steps, so that no collection is exposed during the apply (see denyCollections).
+// First the old role is denied the new collections. Then the declared role is stored, but denied the collections that are being
+// removed. After their removal, it is denied only the unreplicated ones that other locations still have.
 func (p *plan) planRoles() {
 	set := func(stepPhase phase, action, name string, role definition.Role, details []string) {
 		p.add(action, object(kindRole, name), []string{"roles", name}, details).setRun(stepPhase, "setRole", func(ctx context.Context, t *target) error {
@@ -27,13 +28,13 @@ func (p *plan) planRoles() {
 		return p.want.kindOf(name) != "" && (p.newlyPlaced[name] || !p.target.mayHoldData(name))
 	}
 	removed := map[string]value.Value{}
-	for _, name := range slices.Concat(sortedKeys(p.have.Collections), sortedKeys(p.have.Streams), sortedKeys(p.have.Materialized), sortedKeys(p.leftElsewhere)) {
-		if p.leftElsewhere[name] || p.want.kindOf(name) == "" && p.managed[object(p.have.kindOf(name), name)] {
+	for _, name := range slices.Concat(sortedKeys(p.have.Collections), sortedKeys(p.have.Streams), sortedKeys(p.have.Materialized), sortedKeys(p.remoteLeftovers)) {
+		if p.remoteLeftovers[name] || p.want.kindOf(name) == "" && p.managed[object(p.have.kindOf(name), name)] {
 			removed[name] = value.Array()
 		}
 	}
 	isRemoved := func(name string) bool { return hasKey(removed, name) }
-	isLeftElsewhere := func(name string) bool { return p.leftElsewhere[name] }
+	isLeftover := func(name string) bool { return p.remoteLeftovers[name] }
 	for _, name := range sortedKeys(p.want.Roles) {
 		have, want := p.have.Roles[name], p.want.Roles[name]
 		restricted := have
@@ -41,12 +42,12 @@ func (p *plan) planRoles() {
 			restricted = definition.Role{Collections: removed}
 		}
 		stages := []definition.Role{have, denyCollections(have, want, isNew),
-			denyCollections(want, restricted, isRemoved), denyCollections(want, restricted, isLeftElsewhere)}
-		for i, in := range []phase{phaseStructure, phaseRoles, phaseFinalRoles} {
-			if in == phaseRoles && !hasKey(p.have.Roles, name) {
-				set(in, definition.Create, name, stages[i+1], nil)
+			denyCollections(want, restricted, isRemoved), denyCollections(want, restricted, isLeftover)}
+		for i, stepPhase := range []phase{phaseStructure, phaseRoles, phaseFinalRoles} {
+			if stepPhase == phaseRoles && !hasKey(p.have.Roles, name) {
+				set(stepPhase, definition.Create, name, stages[i+1], nil)
 			} else if !equalJSON(stages[i], stages[i+1]) {
-				set(in, definition.Update, name, stages[i+1], differences(stages[i], stages[i+1]))
+				set(stepPhase, definition.Update, name, stages[i+1], differences(stages[i], stages[i+1]))
 			}
 		}
 	}
@@ -63,8 +64,9 @@ func coversAllCollections(r definition.Role) bool {
 	return !r.Fabric.IsNull() || hasKey(r.Collections, "*")
 }
 
-// denyCollections returns a role without access to the selected collections that only the other role names. A right to all collections would
-// otherwise expose a new one until its restriction is stored, and a removed one until it is gone.
+// denyCollections returns role with an explicit denial for each selected collection that other names and role does not. A
+// wildcard right would otherwise expose a new collection until its restriction is stored, and a removed one until it is
+// dropped.
 func denyCollections(role, other definition.Role, selected func(collection string) bool) definition.Role {
 	namedCollections := func(r definition.Role) []string {
 		return slices.Concat(sortedKeys(r.Collections), sortedKeys(r.Fields), sortedKeys(r.Rows))
@@ -84,7 +86,8 @@ func denyCollections(role, other definition.Role, selected func(collection strin
 	return role
 }
 
-// planIssuers does not leave its checks to the rehearsal, because storing an issuer contacts the provider.
+// planIssuers plans the changes of trusted token issuers. It validates them itself instead of in the dry run, because storing
+// an issuer contacts the provider.
 func (p *plan) planIssuers() {
 	stored, err := convert[map[string]api.Issuer](p.have.Issuers)
 	p.problems.add(err, "issuers")
@@ -112,8 +115,8 @@ func (p *plan) planIssuers() {
 	}
 }
 
-// planSite plans the limits of end users and the static files. A removal is a Put of the empty value.
-func (p *plan) planSite() {
+// planLimitsAndFiles plans the limits of end users and the static files. A removal is a Put of the empty value.
+func (p *plan) planLimitsAndFiles() {
 	have, want := p.have, p.want
 	for _, s := range append(planUpserts(p, kindLimits, "subjectLimits", have.limits(), want.limits()), planRemovals(p, kindLimits, "subjectLimits", have.limits(), want.limits())...) {
 		s.path, s.liveOnly = s.path[:1], true

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
-// graphOf returns the normal form of a graph.
+// graphOf returns a graph in the sorted normal form in which definitions are compared. Orphans are the vertex collections that
+// are in no edge definition.
 func graphOf(g api.Graph) (out definition.Graph) {
 	for _, e := range g.Edges {
 		out.Edges = append(out.Edges, definition.EdgeDefinition{Collection: e.Collection, From: sortedSet(e.From), To: sortedSet(e.To)})
@@ -41,6 +42,7 @@ func edgesOf(g definition.Graph) map[string]definition.EdgeDefinition {
 	return out
 }
 
+// planGraphs adds the steps that turn the existing graphs (p.have) into the declared ones (p.want).
 func (p *plan) planGraphs() {
 	for _, s := range planRemovals(p, kindGraph, "graphs", p.have.Graphs, p.want.Graphs) {
 		s.setRun(phaseRemoveDerived, "dropGraph", func(ctx context.Context, t *target) error { return t.service.DropGraph(ctx, t.call, s.Name, false) })
@@ -83,13 +85,14 @@ func conflictingGraph(g definition.Graph, others map[string]definition.Graph) (f
 	return first
 }
 
-// alterGraph reads the graph again, because replacing an edge definition changes all graphs that have it.
+// alterGraph edits a graph until it matches want. It reads the graph again first, because replacing an edge definition changes
+// all graphs that share it.
 func alterGraph(ctx context.Context, t *target, name string, want definition.Graph) error {
 	s, c := t.service, t.call
 	g, err := s.Graph(ctx, c, name)
-	edit := func(id string, verb func() (api.Graph, error)) {
+	edit := func(id string, do func() (api.Graph, error)) {
 		if err == nil {
-			err = t.runOperation(id, c.FabricName, func() (err error) { g, err = verb(); return err })
+			err = t.runOperation(id, c.FabricName, func() (err error) { g, err = do(); return err })
 		}
 	}
 	before, after := edgesOf(graphOf(g)), edgesOf(want)

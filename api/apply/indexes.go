@@ -72,6 +72,9 @@ func indexObject(collection string, x definition.Index) definition.Object {
 // isConstraint reports whether an index decides which documents a collection can hold.
 func isConstraint(x definition.Index) bool { return x.Unique || x.Type == schema.TTL }
 
+// planIndexes adds the steps that turn the existing indexes of a collection (have) into the declared ones (want). section is
+// the part of the definition that declares the collection. A declared index without a name matches an existing one by its
+// settings.
 func (p *plan) planIndexes(section, collection string, have, want []definition.Index, stepPhase phase) {
 	type identity struct {
 		object definition.Object

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// This file handles the parts of an apply that involve other locations and machines.
+// This file handles the parts of an apply (the change of a fabric to match its declared definition) that involve other locations and machines.
 
 // catchUpTimeout bounds each wait for the writes of other locations.
 const catchUpTimeout = 5 * time.Second
@@ -56,10 +56,10 @@ func (t *target) hasLinkDown(ctx context.Context) bool {
 	return err != nil || slices.ContainsFunc(state.Links, func(l api.Link) bool { return l.State != "up" })
 }
 
-// newLivePlan is newPlan for the real fabric, which remembers earlier applies.
+// newLivePlan is newPlan for the real fabric, as opposed to a dry run's copy. stored records which objects earlier applies manage.
 func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	p := newPlan(t, have, want, stored.Managed)
-	p.stored, p.local, p.leftElsewhere = stored, have.localObjects(), map[string]bool{}
+	p.stored, p.local, p.remoteLeftovers = stored, have.localObjects(), map[string]bool{}
 	for _, o := range stored.Local[t.service.Local().Name] {
 		if p.local[o] {
 			p.managed[o] = true
@@ -75,7 +75,7 @@ func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	for _, location := range t.otherLocations() {
 		for _, o := range stored.Local[location] {
 			if (o.Kind == kindCollection || o.Kind == kindStream) && want.kindOf(o.Name) == "" {
-				p.leftElsewhere[o.Name] = true
+				p.remoteLeftovers[o.Name] = true
 			}
 		}
 	}
@@ -84,15 +84,15 @@ func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
-	if p.newlyPlaced[sourceCollection(name)] { // mayHoldData assumes that every placed collection has rows
+	if p.newlyPlaced[sourceCollection(name)] { // mayHoldData assumes that every collection in regions has rows
 		return false
 	}
 	return p.target.mayHoldData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
-// rolesPositionName is the key for the system fabric's version vector after the last change of a role or region. Those
-// replicate independently of the apply lock, so the next lock holder waits for this vector before it compares a definition with
-// them.
+// rolesPositionName is the key under which an apply stores the system fabric's version vector after each change of a role or
+// region. Roles and regions replicate independently of the apply lock, so the next lock holder waits for this vector before it
+// reads them.
 const rolesPositionName = "roles"
 
 func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) error {
@@ -126,7 +126,8 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	return nil
 }
 
-// catchUpOnDelegate reports whether this machine runs the fabric in place of the location's owner machine, and has caught up with all locations.
+// catchUpOnDelegate waits for the writes of all locations if this machine is a delegate: a follower that runs the fabric for
+// the location's leader. It reports whether it is one and has caught up.
 func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 	if routes := t.service.Routes; routes == nil || !routes.Follower() || t.hasLinkDown(ctx) {
 		return false
@@ -136,7 +137,7 @@ func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 	return t.migrations().Synchronize(ctx) == nil && t.awaitRoles(ctx) == nil
 }
 
-// hasApplied reports whether an apply of a plan would change nothing, not even the record.
+// hasApplied reports whether applying a plan would change nothing, not even the stored record of the last apply.
 func (t *target) hasApplied(p *plan) bool {
 	if len(p.steps) > 0 || len(p.problems) > 0 || !bytes.Equal(p.encodeRecord(p.want.objects()), encode(p.stored)) {
 		return false
@@ -161,7 +162,7 @@ func (t *target) pin(ctx context.Context) (unpin func(), err error) {
 	return unpin, nil
 }
 
-// rolesFabric returns the fabric that stores the roles of all others.
+// rolesFabric returns the system fabric of the operator's tenant, which stores the roles of all fabrics.
 func (t *target) rolesFabric() (*fabric.Fabric, error) {
 	return t.service.Planet().Fabric(t.service.Access().Home(), api.SystemFabric)
 }

@@ -18,20 +18,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// oracle compares a generated definition with what the ordinary verbs show. It uses none of the package's reading, normalising
-// and planning, because a member that those drop is also missing from both sides of a diff.
+// oracle compares a generated application definition with what the ordinary API reports about the fabric. It does not use this
+// package's code for reading, normalising and planning, because a field which that code drops would be missing from both sides
+// of a diff.
 type oracle struct {
-	*world
-	d              *definition.Definition
-	declared, held []string
+	*fixture
+	d                *definition.Definition
+	declared, actual []string
 }
 
-func (o *oracle) declares(facts ...any) { o.declared = append(o.declared, fmt.Sprintln(facts...)) }
-func (o *oracle) holds(facts ...any)    { o.held = append(o.held, fmt.Sprintln(facts...)) }
+func (o *oracle) addDeclared(facts ...any) { o.declared = append(o.declared, fmt.Sprintln(facts...)) }
+func (o *oracle) addActual(facts ...any)   { o.actual = append(o.actual, fmt.Sprintln(facts...)) }
 
-func (w *world) wantHeld(d *definition.Definition) {
+func (w *fixture) wantFabricMatches(d *definition.Definition) {
 	w.t.Helper()
-	o := &oracle{world: w, d: d}
+	o := &oracle{fixture: w, d: d}
 	o.placements()
 	o.collections()
 	o.streams()
@@ -39,51 +40,51 @@ func (w *world) wantHeld(d *definition.Definition) {
 	o.functions()
 	o.endUsers()
 	slices.Sort(o.declared)
-	if slices.Sort(o.held); !slices.Equal(o.declared, o.held) {
-		w.t.Errorf("declared:\n%s\nheld:\n%s", o.declared, o.held)
+	if slices.Sort(o.actual); !slices.Equal(o.declared, o.actual) {
+		w.t.Errorf("declared:\n%s\nactual:\n%s", o.declared, o.actual)
 	}
 }
 
 func (o *oracle) placements() {
 	for name, r := range o.d.Regions {
-		o.declares("region", name, sortedSet(r.Locations), cmp.Or(r.Outside, "refuse"), sortedSet(r.Public))
+		o.addDeclared("region", name, sortedSet(r.Locations), cmp.Or(r.Outside, "refuse"), sortedSet(r.Public))
 	}
 	regions := api.Regions{Service: o.service, Call: o.rootCall()}
 	for _, r := range regions.List() {
 		if !isGeneratedShard(r.Name, definition.Region{}) {
-			o.holds("region", r.Name, r.Locations, r.Outside, sortedSet(r.Public))
+			o.addActual("region", r.Name, r.Locations, r.Outside, sortedSet(r.Public))
 		}
 	}
-	held := regions.Placements()
+	actual := regions.Placements()
 	for _, name := range slices.Concat(sortedKeys(o.d.Collections), sortedKeys(o.d.Streams)) {
-		o.declares("placement", name, string(encode(cmp.Or(o.d.Collections[name].Placement, o.d.Streams[name].Placement))))
-		o.holds("placement", name, string(encode(held[name])))
+		o.addDeclared("placement", name, string(encode(cmp.Or(o.d.Collections[name].Placement, o.d.Streams[name].Placement))))
+		o.addActual("placement", name, string(encode(actual[name])))
 	}
 }
 
-func (o *oracle) indexes(parent string, declared []definition.Index, held []fabric.IndexSpec) {
+func (o *oracle) indexes(parent string, declared []definition.Index, actual []fabric.IndexSpec) {
 	for _, x := range declared {
-		o.declares("index", parent, cmp.Or(x.Type, "persistent"), x.Fields, x.Unique, x.Sparse, x.GeoJSON, x.ExpireAfter, max(x.MinLength, 2))
-		if x.Name != "" && !slices.ContainsFunc(held, func(h fabric.IndexSpec) bool { return h.Name == x.Name }) {
+		o.addDeclared("index", parent, cmp.Or(x.Type, "persistent"), x.Fields, x.Unique, x.Sparse, x.GeoJSON, x.ExpireAfter, max(x.MinLength, 2))
+		if x.Name != "" && !slices.ContainsFunc(actual, func(h fabric.IndexSpec) bool { return h.Name == x.Name }) {
 			o.t.Errorf("%s lacks the index %s", parent, x.Name)
 		}
 	}
-	for _, x := range held {
-		o.holds("index", parent, x.Type, x.Fields, x.Unique, x.Sparse && (x.Type == "persistent" || x.Type == "hash"), x.GeoJSON, x.ExpireAfter, max(x.MinLength, 2))
+	for _, x := range actual {
+		o.addActual("index", parent, x.Type, x.Fields, x.Unique, x.Sparse && (x.Type == "persistent" || x.Type == "hash"), x.GeoJSON, x.ExpireAfter, max(x.MinLength, 2))
 	}
 }
 
 func (o *oracle) collections() {
 	for name, c := range o.d.Collections {
 		strong := c.Strong.Bool() || c.Strong.Kind() == value.KindObject
-		o.declares("collection", name, c.Type == "edge", c.Type == "keyvalue", !c.TimeSeries.IsNull(), c.Local, c.Events, c.Expiration, c.AllowAsync,
+		o.addDeclared("collection", name, c.Type == "edge", c.Type == "keyvalue", !c.TimeSeries.IsNull(), c.Local, c.Events, c.Expiration, c.AllowAsync,
 			c.WaitForSync || strong || len(c.Invariants.Unique) > 0, c.Consistency, cmp.Or(c.KeyOptions.Type, "traditional"), c.KeyOptions.Offset, sortedKeys(c.CRDT))
-		o.declares("promises", name, strong, sortedSet(slices.Concat(c.Invariants.Unique...)), sortedSet(c.Invariants.Check), sortedKeys(c.Invariants.Reference))
+		o.addDeclared("promises", name, strong, sortedSet(slices.Concat(c.Invariants.Unique...)), sortedSet(c.Invariants.Check), sortedKeys(c.Invariants.Reference))
 		level, hasLevel := c.Schema.Get("level")
 		if rule, _ := c.Schema.Get("rule"); hasLevel {
-			o.declares("schema", name, rule, level.Str())
+			o.addDeclared("schema", name, rule, level.Str())
 		} else if !c.Schema.IsNull() {
-			o.declares("schema", name, c.Schema, "strict")
+			o.addDeclared("schema", name, c.Schema, "strict")
 		}
 	}
 	v := o.fabric.View()
@@ -92,16 +93,16 @@ func (o *oracle) collections() {
 		if c.Stream != nil || c.Derived || c.Name[0] == '_' {
 			continue
 		}
-		o.holds("collection", c.Name, c.Type == fabric.EdgeCollection, c.Model == api.ModelKV, c.Series != nil, c.Local, c.Events, c.Expires, c.AllowAsync,
+		o.addActual("collection", c.Name, c.Type == fabric.EdgeCollection, c.Model == api.ModelKV, c.Series != nil, c.Local, c.Events, c.Expires, c.AllowAsync,
 			c.WaitForSync, c.Extra["consistency"], cmp.Or(c.Keys.Type, "traditional"), c.Keys.Offset, sortedKeys(membersOf(c.Declared.Value())))
 		var references []string
 		for _, r := range c.Promises.Reference {
 			references = append(references, r.Field)
 		}
-		o.holds("promises", c.Name, c.Promises.Strong(), sortedSet(slices.Concat(c.Promises.Unique...)), sortedSet(c.Promises.Check), sortedSet(references))
+		o.addActual("promises", c.Name, c.Promises.Strong(), sortedSet(slices.Concat(c.Promises.Unique...)), sortedSet(c.Promises.Check), sortedSet(references))
 		if text := c.Extra[schema.ExtraSchema]; text != "" {
 			stored := membersOf(o.json(text))
-			o.holds("schema", c.Name, stored["rule"], stored["level"].Str())
+			o.addActual("schema", c.Name, stored["rule"], stored["level"].Str())
 		}
 		var indexes []fabric.IndexSpec
 		for _, x := range c.Indexes {
@@ -118,16 +119,16 @@ func (o *oracle) streams() {
 	for _, name := range []string{"clicks", "mails", "pulses", "people:events"} {
 		s, declared := o.d.Streams[name]
 		if declared || name == "people:events" && o.d.Collections["people"].Events {
-			o.declares("stream", name, cmp.Or(retentions[s.Retention], 72*time.Hour), s.Compact)
+			o.addDeclared("stream", name, cmp.Or(retentions[s.Retention], 72*time.Hour), s.Compact)
 		}
 		for reader, x := range s.Subscriptions {
-			o.declares("subscription", name, reader, x.Type, x.Scope, x.Attempts, x.AckTimeout, x.Private)
+			o.addDeclared("subscription", name, reader, x.Type, x.Scope, x.Attempts, x.AckTimeout, x.Private)
 		}
 		c, exists := o.fabric.Collection(name)
 		if !exists {
 			continue
 		}
-		o.holds("stream", name, cmp.Or(c.Stream.Retention, 72*time.Hour), c.Stream.Compact != 0)
+		o.addActual("stream", name, cmp.Or(c.Stream.Retention, 72*time.Hour), c.Stream.Compact != 0)
 		if c.Placement != nil {
 			continue
 		}
@@ -135,7 +136,7 @@ func (o *oracle) streams() {
 		o.must(err)
 		for _, x := range list {
 			if strings.HasSuffix(x.Name, "Reader") {
-				o.holds("subscription", name, x.Name, x.Type, cmp.Or(x.Scope, "local"), x.Attempts, x.AckTimeout, x.Private)
+				o.addActual("subscription", name, x.Name, x.Type, cmp.Or(x.Scope, "local"), x.Attempts, x.AckTimeout, x.Private)
 			}
 		}
 	}
@@ -145,47 +146,47 @@ func (o *oracle) queries() {
 	for name, g := range o.d.Graphs {
 		vertices := g.Orphans
 		for _, e := range g.Edges {
-			o.declares("edges", name, e.Collection, sortedSet(e.From), sortedSet(e.To))
+			o.addDeclared("edges", name, e.Collection, sortedSet(e.From), sortedSet(e.To))
 			vertices = slices.Concat(vertices, e.From, e.To)
 		}
-		o.declares("graph", name, sortedSet(vertices))
+		o.addDeclared("graph", name, sortedSet(vertices))
 	}
 	graphs, err := o.service.Graphs(o.t.Context(), o.rootCall())
 	o.must(err)
 	for _, g := range graphs {
 		for _, e := range g.Edges {
-			o.holds("edges", g.Name, e.Collection, sortedSet(e.From), sortedSet(e.To))
+			o.addActual("edges", g.Name, e.Collection, sortedSet(e.From), sortedSet(e.To))
 		}
-		o.holds("graph", g.Name, sortedSet(g.Vertices()))
+		o.addActual("graph", g.Name, sortedSet(g.Vertices()))
 	}
 	for name, q := range o.d.Queries {
-		o.declares("query", name, q.Query, q.Parameters)
+		o.addDeclared("query", name, q.Query, q.Parameters)
 	}
 	queries, err := o.service.SavedQueries(o.t.Context(), o.rootCall())
 	o.must(err)
 	for _, q := range queries {
-		o.holds("query", q.Name, q.Text, membersOf(q.Parameter))
+		o.addActual("query", q.Name, q.Text, membersOf(q.Parameter))
 	}
 	for name, m := range o.d.Materialized {
-		o.declares("materialized", name, m.Query)
+		o.addDeclared("materialized", name, m.Query)
 	}
 	for name, m := range matview.Definitions(o.fabric) {
-		o.holds("materialized", name, m.Query)
+		o.addActual("materialized", name, m.Query)
 		o.indexes(name, o.d.Materialized[name].Indexes, m.Indexes)
 	}
 	for name, p := range o.d.Pipelines {
-		o.declares("pipeline", name, p.Program, p.Active != nil && !*p.Active)
+		o.addDeclared("pipeline", name, p.Program, p.Active != nil && !*p.Active)
 	}
 	pipelines, err := pipelinerunner.List(o.fabric)
 	o.must(err)
 	for _, p := range pipelines {
-		o.holds("pipeline", p.Name, p.Text, p.Stopped)
+		o.addActual("pipeline", p.Name, p.Text, p.Stopped)
 	}
 }
 
 func (o *oracle) functions() {
 	for name, f := range o.d.Functions {
-		o.declares("function", name, f.Code, cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
+		o.addDeclared("function", name, f.Code, cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
 			f.Roles == nil, f.Roles, sortedSet(f.Secrets), f.Public, f.Limits, f.Strict, f.Action)
 	}
 	deployed, err := functions.Of(o.service).List(o.t.Context(), o.rootCall())
@@ -193,49 +194,49 @@ func (o *oracle) functions() {
 	for _, f := range deployed {
 		code, err := f.Code(o.t.Context(), o.fabric)
 		o.must(err)
-		o.holds("function", f.Name, code.Text(), cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
+		o.addActual("function", f.Name, code.Text(), cmp.Or(f.Language, "js"), cmp.Or(f.Schedule, f.Stream), cmp.Or(f.Attempts, 5),
 			f.Roles == nil, f.Roles, sortedSet(f.Secrets), f.Public, f.Limits, f.Strict, f.Action)
 	}
 	for _, name := range o.d.Secrets {
-		o.declares("secret", name)
+		o.addDeclared("secret", name)
 	}
 	secrets, err := functions.Of(o.service).Secrets(o.rootCall())
 	o.must(err)
 	for _, s := range secrets {
-		o.holds("secret", s.Name)
+		o.addActual("secret", s.Name)
 	}
 }
 
 func (o *oracle) endUsers() {
 	ctx, c := o.t.Context(), o.rootCall()
 	for name, r := range o.d.Roles {
-		o.declares("role", name, r.Rows, r.Fields, r.Workers)
+		o.addDeclared("role", name, r.Rows, r.Fields, r.Workers)
 		for collection, rights := range r.Collections {
-			o.declares("right", name, collection, rights.Len())
+			o.addDeclared("right", name, collection, rights.Len())
 		}
 	}
 	roles, err := o.access.Roles(o.tenant, o.name)
 	o.must(err)
 	for _, r := range roles {
 		if rules := membersOf(r.Rules); !access.IsBuiltInRole(r.Name) {
-			o.holds("role", r.Name, membersOf(rules["rows"]), membersOf(rules["fields"]), membersOf(rules["workers"]))
+			o.addActual("role", r.Name, membersOf(rules["rows"]), membersOf(rules["fields"]), membersOf(rules["workers"]))
 			for _, m := range rules["collections"].Members() {
-				o.holds("right", r.Name, m.Name, m.Value.Len())
+				o.addActual("right", r.Name, m.Name, m.Value.Len())
 			}
 		}
 	}
 	for name, i := range o.d.Issuers {
-		o.declares("issuer", name, i.Issuer, i.Audience, sortedSet(i.Roles), i.Attributes)
+		o.addDeclared("issuer", name, i.Issuer, i.Audience, sortedSet(i.Roles), i.Attributes)
 	}
 	issuers, err := api.EndUsers{Service: o.service, Call: c}.Issuers()
 	o.must(err)
 	for name, i := range issuers {
-		o.holds("issuer", name, i.Issuer, i.Audience, sortedSet(i.Roles), i.Attributes)
+		o.addActual("issuer", name, i.Issuer, i.Audience, sortedSet(i.Roles), i.Attributes)
 	}
 	limits, err := o.service.SubjectLimits.Get(ctx, c)
 	o.must(err)
 	files, err := o.service.Sites.ReadAll(ctx, c)
 	o.must(err)
-	o.declares("site", o.d.SubjectLimits, o.d.Files)
-	o.holds("site", limits, files)
+	o.addDeclared("site", o.d.SubjectLimits, o.d.Files)
+	o.addActual("site", limits, files)
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// placementOf converts a placement to its form in a definition. A placement is the rule that assigns each row of a "placed"
+// collection or stream to a region (a geo-partition): by a field (By), by the location that receives the write (Here), or by a
+// hash.
 func placementOf(p *region.Placement) *definition.Placement {
 	if p == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// phase orders the steps. Within a phase they keep the order in which they were planned.
+// phase orders the steps of a plan. Within a phase they keep the order in which they were planned.
 type phase int
 
 const (
@@ -46,9 +46,9 @@ type step struct {
 	phase     phase
 	operation string // the id under which run is authorised and audited; empty if run calls target.runOperation itself
 	run       func(context.Context, *target) error
-	// liveOnly keeps a rehearsal from calling run, because the plan has checked the step in another way.
+	// liveOnly keeps the dry run from calling run, because the plan has checked the step in another way.
 	liveOnly bool
-	// check, unless nil, tests on the real fabric what an empty copy cannot show.
+	// check, unless nil, runs the checks that need the real fabric, because the dry run's copy has no data.
 	check func(context.Context) error
 }
 
@@ -65,11 +65,11 @@ type plan struct {
 	secrets    map[string]string
 	version    string // a hash of the declared definition
 
-	stored        *record                    // nil for the copy of a rehearsal
-	local         map[definition.Object]bool // the present and the declared objects that are not replicated
-	leftElsewhere map[string]bool            // local collections and streams that are no longer declared, and that other locations still have
-	newlyPlaced   map[string]bool            // the placed collections and streams that this apply creates, in any of its requests
-	partialView   bool                       // a location is unreachable, and may have data in collections that are empty here
+	stored          *record                    // the record of the last apply; nil in a dry run
+	local           map[definition.Object]bool // the present and the declared objects that are not replicated
+	remoteLeftovers map[string]bool            // unreplicated collections and streams that are no longer declared, and that other locations still have
+	newlyPlaced     map[string]bool            // the geo-partitioned collections and streams that this apply creates, in any of its requests
+	partialView     bool                       // a location is unreachable, and may have data in collections that are empty here
 
 	steps         []*step
 	problems      problems
@@ -99,7 +99,7 @@ func (p *plan) planObjects(ctx context.Context) {
 	p.planFunctions(ctx)
 	p.planRoles()
 	p.planIssuers()
-	p.planSite()
+	p.planLimitsAndFiles()
 	slices.SortStableFunc(p.steps, func(a, b *step) int { return cmp.Compare(a.phase, b.phase) })
 	slices.SortFunc(p.unmanaged, compareObjects)
 }
@@ -148,7 +148,7 @@ func (p *plan) classifyUndeclared(o definition.Object) bool {
 	case o.Kind == kindStream && isEventStream(o.Name): // it is removed by turning off the events of its collection
 	case p.managed[o]:
 		return true
-	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.implicit[o.Name] || p.have.outputs[o.Name]):
+	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.autoCreated[o.Name] || p.have.pipelineTargets[o.Name]):
 	default:
 		p.unmanaged = append(p.unmanaged, o)
 	}

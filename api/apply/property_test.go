@@ -23,8 +23,9 @@ func requestOf(d *definition.Definition) Request {
 	return Request{Definition: valueOf(d), Secrets: definitiontest.Secrets(d), AllowDestructive: true}
 }
 
-// TestRandomProjects applies A and then B. The fabric must then hold B and equal one that has only seen B, unless B is refused before any change.
-// Two of three runs interrupt an apply: that of B, or of a third project before it.
+// TestRandomProjects applies random definitions A and then B. Unless B is refused before any change, the fabric must then match
+// B and equal a fabric to which only B was applied. Two of three runs first interrupt an apply, either of B or of a third
+// definition.
 func TestRandomProjects(t *testing.T) {
 	t.Parallel()
 	provider := httptest.NewServer(http.NotFoundHandler())
@@ -39,9 +40,9 @@ func TestRandomProjects(t *testing.T) {
 				definitiontest.AddRegions(rng, d, "fra", "lon", "nyc")
 				return d
 			}
-			w, first, second := newWorldOfThree(t), project(), project()
+			w, first, second := newThreeLocationFixture(t), project(), project()
 			w.must(errorOf(w.apply(requestOf(first))))
-			w.wantHeld(first)
+			w.wantFabricMatches(first)
 			b := requestOf(second)
 			if seed%3 > 0 {
 				w.interrupt([]Request{b, requestOf(project())}[seed%3-1], rng.IntN(25), rng.IntN(2) == 0)
@@ -50,21 +51,21 @@ func TestRandomProjects(t *testing.T) {
 				refused++
 				return
 			}
-			w.wantHeld(second)
+			w.wantFabricMatches(second)
 			w.wantUnchanged(b)
 			if s := w.status(); s.State != "applied" || len(s.Drift) > 0 {
 				t.Errorf("status: %s", encode(s))
 			}
-			fresh := newWorldOfThree(t)
+			fresh := newThreeLocationFixture(t)
 			fresh.must(errorOf(fresh.apply(b)))
 			if got, want := comparablePull(w), comparablePull(fresh); !equalJSON(got, want) {
 				t.Errorf("after A and B: %s\nafter B alone: %s", encode(got), encode(want))
 			}
 			pulled := requestOf(w.pull())
 			w.wantUnchanged(pulled)
-			w.wantHeld(second)
-			if d := newWorldOfThree(t).diff(pulled); len(d.Problems) > 0 {
-				t.Errorf("the pull does not fit an empty fabric: %v", d.Problems)
+			w.wantFabricMatches(second)
+			if d := newThreeLocationFixture(t).diff(pulled); len(d.Problems) > 0 {
+				t.Errorf("the pulled definition cannot be applied to an empty fabric: %v", d.Problems)
 			}
 		})
 	}
@@ -73,15 +74,15 @@ func TestRandomProjects(t *testing.T) {
 	}
 }
 
-// interrupt stops an apply before or after one of its verbs.
-func (w *world) interrupt(r Request, verbs int, after bool) {
+// interrupt lets an apply run the given number of API operations, and fails it at the next one. If after is set, that operation takes effect first.
+func (w *fixture) interrupt(r Request, operations int, after bool) {
 	_, err := w.apply(r, func(a *Application) {
 		do := a.live.runOperation
 		a.live.runOperation = func(id, resource string, verb func() error) (err error) {
-			if verbs--; verbs >= 0 || after {
+			if operations--; operations >= 0 || after {
 				err = do(id, resource, verb)
 			}
-			if err == nil && verbs < 0 {
+			if err == nil && operations < 0 {
 				return api.Fail(api.ShuttingDown, "")
 			}
 			return err
@@ -95,7 +96,7 @@ func (w *world) interrupt(r Request, verbs int, after bool) {
 }
 
 // applyOrRefuse reports whether a definition was applied.
-func (w *world) applyOrRefuse(r Request) bool {
+func (w *fixture) applyOrRefuse(r Request) bool {
 	before, status := w.pull(), w.status()
 	_, err := w.apply(r)
 	if err != nil && (!strings.Contains(err.Error(), "cannot be altered") || !equalJSON(before, w.pull()) || !equalJSON(status, w.status())) {
@@ -104,8 +105,9 @@ func (w *world) applyOrRefuse(r Request) bool {
 	return err == nil
 }
 
-// comparablePull leaves out what depends on the history: the outputs of removed pipelines and functions, unused shards, and the names of indexes.
-func comparablePull(w *world) *definition.Definition {
+// comparablePull returns the fabric's current definition without the parts that depend on earlier applies: the outputs of
+// removed pipelines and functions, unused shards, and the names of indexes.
+func comparablePull(w *fixture) *definition.Definition {
 	d := w.pull()
 	maps.DeleteFunc(d.Regions, isGeneratedShard)
 	maps.DeleteFunc(d.Streams, func(name string, _ definition.Stream) bool {
@@ -122,11 +124,12 @@ func comparablePull(w *world) *definition.Definition {
 	return d
 }
 
-// A continued apply plans again, and must not find a step destructive that its first request did not.
+// An apply that spans several requests plans again in each. A step that was not destructive in the first plan must not become
+// destructive in a later one.
 func TestOneStepPerRequest(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](1, 20) {
-		w, r := newWorld(t), requestOf(definitiontest.Random(rand.New(rand.NewPCG(seed, 1))))
+		w, r := newFixture(t), requestOf(definitiontest.Random(rand.New(rand.NewPCG(seed, 1))))
 		r.AllowDestructive = false
 		if done, err := w.apply(r, oneStepPerRequest); err != nil {
 			t.Fatalf("seed %d: %v, after %v", seed, err, done)
@@ -137,7 +140,7 @@ func TestOneStepPerRequest(t *testing.T) {
 
 func BenchmarkApply(b *testing.B) {
 	for _, objects := range []int{50, 500} {
-		w := newWorld(b)
+		w := newFixture(b)
 		d := definition.Definition{Collections: map[string]definition.Collection{}, Functions: map[string]definition.Function{}, Roles: map[string]definition.Role{},
 			Queries: map[string]definition.Query{}, Pipelines: map[string]definition.Pipeline{}}
 		for i := range objects / 5 {

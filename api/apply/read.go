@@ -22,13 +22,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// target is a fabric that is read and changed: the real one, or the copy of a rehearsal.
+// target is the fabric that an apply reads and changes: the real one, or the in-memory copy of a dry run.
 type target struct {
-	service   *api.Service
-	call      *api.Call
-	rehearsal bool
-	copying   bool // set while the real fabric's objects are being copied into the rehearsal
-	// runOperation runs verb under an operation id, so that role denials, limits and the audit log apply to it.
+	service  *api.Service
+	call     *api.Call
+	isDryRun bool
+	copying  bool // set while the real fabric's objects are being copied for the dry run
+	// runOperation runs an API call (verb) under an operation id, so that role denials, limits and the audit log apply to it.
 	runOperation func(id, resource string, verb func() error) error
 }
 
@@ -48,7 +48,7 @@ func (t *target) admit(id string) error {
 	if !t.call.Rights.AllowsOperation(id) {
 		return api.Fail(api.Forbidden, "a role of the caller denies the operation %s", id)
 	}
-	if operation.Find(id).Grows() {
+	if operation.Find(id).MayGrowStorage() {
 		return t.runnerEnv().CheckGrowth()
 	}
 	return nil
@@ -64,7 +64,7 @@ func (t *target) perform(ctx context.Context, s *step) error {
 		resource = t.call.FabricName
 	}
 	return t.runOperation(s.operation, resource, func() error {
-		if t.rehearsal && s.liveOnly {
+		if t.isDryRun && s.liveOnly {
 			return nil
 		}
 		return s.run(ctx, t)
@@ -89,9 +89,9 @@ func (t *target) collections() []fabric.Collection {
 	return v.Collections()
 }
 
-// read returns what the fabric holds.
+// read returns the fabric's current objects, in the normal form of a definition.
 func (t *target) read(ctx context.Context) (*contents, error) {
-	c := &contents{implicit: map[string]bool{stream.TopicsStream: true}, outputs: map[string]bool{}}
+	c := &contents{autoCreated: map[string]bool{stream.TopicsStream: true}, pipelineTargets: map[string]bool{}}
 	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
 		if err := part(ctx, c); err != nil {
 			return nil, api.AsError(err)
@@ -104,7 +104,7 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 	c.Collections, c.Streams, c.Graphs = map[string]definition.Collection{}, map[string]definition.Stream{}, map[string]definition.Graph{}
 	for _, coll := range t.collections() {
 		switch {
-		case coll.Derived || strings.HasPrefix(coll.Name, "_"):
+		case coll.Derived || strings.HasPrefix(coll.Name, "_"): // materialized queries and system collections
 			continue
 		case coll.Stream != nil:
 			c.Streams[coll.Name], err = t.readStream(ctx, &coll)
@@ -115,7 +115,7 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 			return err
 		}
 		if optIn := coll.Name == stream.LogStream || coll.Name == stream.MetricStream; isEventStream(coll.Name) || !optIn && len(stream.Sources(&coll)) > 0 {
-			c.implicit[coll.Name] = true
+			c.autoCreated[coll.Name] = true
 		}
 	}
 	graphs, err := t.service.Graphs(ctx, t.call)
@@ -172,7 +172,7 @@ func (t *target) readFunctions(ctx context.Context, c *contents) error {
 			return err
 		}
 		c.Functions[fn.Name] = functionOf(&fn, text, code.SourceMap)
-		c.implicit[fn.Name+trigger.ScheduleSuffix] = hasKey(c.Streams, fn.Name+trigger.ScheduleSuffix)
+		c.autoCreated[fn.Name+trigger.ScheduleSuffix] = hasKey(c.Streams, fn.Name+trigger.ScheduleSuffix)
 	}
 	secrets, err := t.functions().Secrets(t.call)
 	for _, s := range secrets {
@@ -188,9 +188,9 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: nilIfTrue(!d.Stopped), Locations: d.LocationNames()}
 		for _, name := range pipelineTargets(d.Name, d.Text) {
 			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) {
-				c.implicit[name] = true
+				c.autoCreated[name] = true
 			}
-			c.outputs[strings.TrimSuffix(name, rows.EventsOf(""))] = true
+			c.pipelineTargets[strings.TrimSuffix(name, rows.EventsOf(""))] = true
 		}
 	}
 	return err

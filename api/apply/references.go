@@ -49,7 +49,7 @@ func danglingReferences(ctx context.Context, t *target, c *contents) (found prob
 	}
 	for name, p := range c.Pipelines {
 		d := pipelinerunner.Definition{Name: name, Text: p.Program}
-		provided := func(target string) bool { return c.implicit[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
+		provided := func(target string) bool { return c.autoCreated[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
 		require(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
 		require(kindQuery, d.Grant().Queries, "pipelines", name)
 		require(kindSecret, d.Secrets(), "pipelines", name)
@@ -101,7 +101,7 @@ func reviewRoles(t *target, c *contents) (found problems) {
 		}
 		for section, entries := range map[string]map[string]value.Value{"collections": r.Collections, "fields": r.Fields, "rows": r.Rows} {
 			for collection := range entries {
-				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.implicit[collection] && c.kindOf(collection) == "" {
+				if collection != "*" && !strings.HasPrefix(collection, "_") && !c.autoCreated[collection] && c.kindOf(collection) == "" {
 					found.addf([]string{"roles", name, section, collection}, "the collection or stream %q is not declared", collection)
 				}
 			}

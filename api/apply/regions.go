@@ -53,7 +53,9 @@ func regionChange(from, to definition.Region) regional.Change {
 	return change
 }
 
-// regionPlanner adds the steps for regions to a plan.
+// regionPlanner adds the steps that turn the existing regions (plan.have) into the declared ones (plan.want). A region is a
+// geo-partition of the fabric that only some locations store, and a placement assigns the rows of a collection to regions. The
+// policy Outside says which data may pass through other locations.
 type regionPlanner struct {
 	plan       *plan
 	locations  []string                         // the fabric's locations
@@ -72,16 +74,16 @@ func (r regionPlanner) addSteps(ctx context.Context) {
 	r.locations, r.placements = p.target.locations(ctx), final.placements()
 	r.shards = shardsOf(r.placements)
 	for _, s := range planUpserts(p, kindRegion, "regions", p.have.Regions, p.want.Regions) {
-		r.put(s)
+		r.planUpsert(s)
 		if r.shards[s.Name] && policyOf(p.want.Regions[s.Name]) != region.Forward {
 			s.warnf("it is a shard, and without outside: forward only its members answer for its rows")
 		}
 	}
-	r.remove()
+	r.planDrops()
 }
 
-// remove drops the regions that are no longer declared, except for shards that are in use.
-func (r regionPlanner) remove() {
+// planDrops drops the regions that are no longer declared, except for shards that are in use.
+func (r regionPlanner) planDrops() {
 	p := r.plan
 	removable := maps.Clone(p.have.Regions)
 	maps.DeleteFunc(removable, func(name string, _ definition.Region) bool { return r.shards[name] })
@@ -97,8 +99,8 @@ func (r regionPlanner) remove() {
 	}
 }
 
-// put completes the step that creates or updates a region.
-func (r regionPlanner) put(s *step) {
+// planUpsert completes the step that creates or updates a region.
+func (r regionPlanner) planUpsert(s *step) {
 	p := r.plan
 	have, want := p.have.Regions[s.Name], p.want.Regions[s.Name]
 	change := regionChange(have, want)
@@ -114,7 +116,7 @@ func (r regionPlanner) put(s *step) {
 	} else {
 		s.warnAboutExposure(have, want)
 		s.setRun(phaseRegions, "updateRegion", func(ctx context.Context, t *target) error {
-			if change.Locations != nil && !p.target.call.Identity.Root() { // a rehearsal calls the verb as root
+			if change.Locations != nil && !p.target.call.Identity.Root() { // checked here, because a dry run calls Update as root
 				return api.Fail(api.Forbidden, "only the user root may change the locations of region %s", s.Name)
 			}
 			return t.regions().Update(ctx, s.Name, change)
@@ -166,8 +168,8 @@ func (c *contents) omitImpliedShards(locations []string, managed map[definition.
 	})
 }
 
-// checkPipelines deploys the pipelines of the copy again if regions change, because a policy may forbid what an unchanged one exports.
-func (r *rehearsal) checkPipelines(ctx context.Context, declared map[string]definition.Pipeline) {
+// checkPipelines redeploys the pipelines in the dry run's copy if regions change, because a new policy may forbid what an unchanged pipeline exports.
+func (r *dryRun) checkPipelines(ctx context.Context, declared map[string]definition.Pipeline) {
 	if !slices.ContainsFunc(r.plan.steps, func(s *step) bool { return s.phase == phaseRegions }) {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
+// Fragments of application definitions. A region is a subset of a fabric's locations, and a placed collection stores each row in one region.
 const (
 	regionEU     = `"regions":{"eu":{"locations":["fra"]}}`
 	placedA      = `"collections":{"a":{"placement":{"by":"region"},"events":true}}`
@@ -20,15 +21,16 @@ func migrationOf(query string) string {
 	return `,"migrations":[{"name":"m","language":"c8ql","code":"` + query + `"}]`
 }
 
-func newWorldOfThree(t testing.TB) *world {
-	w := newWorld(t)
+func newThreeLocationFixture(t testing.TB) *fixture {
+	w := newFixture(t)
 	w.others = []string{"lon", "nyc"}
 	return w
 }
 
+// The plan of an apply states where a change of a region copies, deletes or exposes data.
 func TestExposureIsInThePlan(t *testing.T) {
 	t.Parallel()
-	w := newWorldOfThree(t)
+	w := newThreeLocationFixture(t)
 	w.must(errorOf(w.apply(w.declare("{" + placedInEU + "}"))))
 	before := w.pull()
 	for _, c := range []struct{ settings, want string }{
@@ -47,7 +49,7 @@ func TestExposureIsInThePlan(t *testing.T) {
 
 func TestImpliedShards(t *testing.T) {
 	t.Parallel()
-	w := newWorldOfThree(t)
+	w := newThreeLocationFixture(t)
 	w.must(errorOf(w.apply(w.declare(`{"regions":{"s1of2":{"locations":["lon"],"outside":"forward"}},` + shardedCarts + `}`))))
 	w.wantUnchanged(w.declare("{" + shardedCarts + "}"))
 	if s, pulled := w.status(), sortedKeys(w.pull().Regions); len(s.Drift)+len(s.Unmanaged) > 0 || !slices.Equal(pulled, []string{"s1of2"}) {
@@ -57,7 +59,7 @@ func TestImpliedShards(t *testing.T) {
 
 func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.declare("{" + regionEU + `,"collections":{"a":{"placement":{"here":["eu"]},"events":true,"indexes":[{"type":"ttl","fields":["at"]}]}},
 		"materialized":{"m":{"query":"FOR d IN a COLLECT n = d.n WITH COUNT INTO c RETURN {n, c}","indexes":[{"fields":["n"]}]}},
 		"streams":{"a:events":{"retention":"1h"}},"functions":{"f":{"code":"x","stream":"a:events"}},"queries":{"q":{"query":"FOR d IN a RETURN d"}}}`)
@@ -70,9 +72,11 @@ func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 	}
 }
 
+// A migration that computes the name of a placed collection at run time must fail. It would otherwise read the parent fabric,
+// which has none of the rows.
 func TestMigrationNeverSeesAnEmptyParent(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	_, err := w.apply(w.declare("{" + placedInEU + migrationOf(`RETURN DOCUMENT(CONCAT('a/eu:', RAND()))`) + "}"))
 	if !strings.Contains(fmt.Sprint(err), "only global") || len(w.status().Migrations) > 0 {
 		t.Errorf("%v, with %v", err, w.status().Migrations)
@@ -86,7 +90,7 @@ func TestRecordWithRegions(t *testing.T) {
 	if r, err := decodeRecord([]byte(sample)); err != nil || string(encode(r)) != sample {
 		t.Errorf("%s: %v", encode(r), err)
 	}
-	w := newWorld(t)
+	w := newFixture(t)
 	for i, text := range []string{`"collections":{"b":{}}`, regionEU + `,"collections":{"b":{}}`} {
 		w.must(errorOf(w.apply(w.declare("{" + text + "}"))))
 		if r, err := loadRecord(w.fabric); err != nil || r.Format != i+1 {

@@ -18,9 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// scratchLocation is a location in memory with one fabric, which also holds its roles. It runs no triggers and no pipelines.
+// scratchLocation is the throwaway in-memory location on which an apply does its dry run. It has one fabric, which also holds
+// its roles. It runs no triggers and no pipelines.
 type scratchLocation struct {
-	api.Planet // nil: the verbs of an apply call only the methods below
+	api.Planet // the interface to all locations; nil, because an apply calls only the methods below
 
 	tenant, name string
 	self         api.Location
@@ -62,7 +63,7 @@ func compileCheck(text string) (*fabric.Predicate, error) {
 	return &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}, nil
 }
 
-// rootCall returns a call with all rights, to which no limit of the tenant applies.
+// rootCall returns a call with all rights. No tenant limit applies to it, because Home marks it as the operator's.
 func (l *scratchLocation) rootCall() *api.Call {
 	return &api.Call{Identity: access.Identity{Tenant: l.tenant, User: access.RootUser, Home: true}, Tenant: l.tenant, FabricName: l.name, Fabric: l.fabric}
 }

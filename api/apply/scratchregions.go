@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// scratchRegions is the directory of a scratchLocation. Its regions have settings, but no fabrics.
+// scratchRegions is the fake directory of regions (geo-partitions of a fabric) for the dry run of an apply. Its regions have
+// settings, but no storage.
 type scratchRegions struct {
 	location *scratchLocation
 
@@ -55,7 +56,8 @@ func (*scratchRegions) Open(_ context.Context, ref regional.Ref) (*fabric.Fabric
 	return nil, api.Fail(api.WrongScope, "an apply does not reach the rows of region %s", ref.Region)
 }
 
-// Call implements regional.Directory. The verbs of an apply only ask about definitions, and an empty region reports no objection.
+// Call implements regional.Directory. An apply only asks regions to check or describe definitions, and the empty reply means
+// that they found no problem.
 func (*scratchRegions) Call(context.Context, regional.Ref, string, []byte) ([]byte, error) {
 	return []byte("{}"), nil
 }

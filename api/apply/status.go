@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Status describes the last apply, and how the fabric has changed since.
+// Status describes the last apply of a definition to the fabric, and how the fabric has drifted since.
 type Status struct {
 	Version    string              `json:"version"`
 	AppliedAt  int64               `json:"appliedAt"` // Unix milliseconds
@@ -73,10 +73,10 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 		}
 	}
 	maps.DeleteFunc(have.Streams, func(name string, s definition.Stream) bool {
-		return have.implicit[name] && !needed[object(kindStream, name)] && equalJSON(s, definition.Stream{Local: s.Local})
+		return have.autoCreated[name] && !needed[object(kindStream, name)] && equalJSON(s, definition.Stream{Local: s.Local})
 	})
 	maps.DeleteFunc(have.Collections, func(name string, _ definition.Collection) bool {
-		return have.implicit[name] && !needed[object(kindCollection, name)]
+		return have.autoCreated[name] && !needed[object(kindCollection, name)]
 	})
 	for _, c := range have.Collections {
 		omitDerivedNames(c.Indexes)
@@ -91,7 +91,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 const (
 	recordName   = "definition"
 	recordFormat = 1
-	// regionsFormat is for records with regions or placements, which an older version would drop from them.
+	// regionsFormat marks records with regions or placements, so that an older version refuses them instead of dropping those fields.
 	regionsFormat = 2
 )
 
@@ -100,11 +100,11 @@ type record struct {
 	Format   int      `json:"format"`
 	Version  string   `json:"version"`
 	Contents contents `json:"contents"` // see contents.withCodeDigests
-	// Managed lists the objects that an apply removes unless it declares them.
+	// Managed lists the objects that applies have declared. The next apply removes those that it omits.
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.
 	Local map[string][]definition.Object `json:"local,omitempty"`
-	// NewlyPlaced lists the placed collections and streams that an unfinished apply creates.
+	// NewlyPlaced lists the geo-partitioned collections and streams that an unfinished apply creates.
 	NewlyPlaced []string `json:"newlyPlaced,omitempty"`
 }
 

@@ -47,12 +47,14 @@ func normalizeSubscription(parent, name string, s definition.Subscription) defin
 	return s
 }
 
+// planStreams adds the steps that turn the existing streams and subscriptions (p.have) into the declared ones (p.want). The
+// change stream of a collection (its publisher) exists as long as that collection has events turned on.
 func (p *plan) planStreams() {
 	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections)
 	declared := map[string]definition.Stream{}
 	for name := range p.have.Streams {
 		if publisher, ok := rows.PublisherOf(name); ok && collections[publisher].Events && p.managed[object(kindStream, name)] {
-			declared[name] = definition.Stream{} // it outlasts its declaration, and returns to the defaults
+			declared[name] = definition.Stream{} // an undeclared change stream stays, with default settings
 		}
 	}
 	maps.Copy(declared, p.want.Streams)

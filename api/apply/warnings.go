@@ -16,7 +16,8 @@ func (s *step) warnf(format string, args ...any) {
 	s.Details = append(s.Details, "warning: "+fmt.Sprintf(format, args...))
 }
 
-// warnAboutLocalSteps marks the steps that do not reach the other locations, including those that are still joining a new fabric.
+// warnAboutLocalSteps warns of steps that change unreplicated objects, and so take effect only here. It does nothing unless the
+// fabric has other locations, counting those that are still joining.
 func (t *target) warnAboutLocalSteps(ctx context.Context, steps []*step, local map[definition.Object]bool) {
 	if state, _ := t.service.MeshState(ctx, t.call); len(state.Joining)+len(t.otherLocations()) == 0 {
 		return
@@ -78,7 +79,8 @@ func (s *step) warnAboutKeywords(schema value.Value) {
 
 var ruleParameter = regexp.MustCompile(`\B@\w+`)
 
-// warnAboutParameters finds misspelt memberships, which a row rule takes for attributes of the caller.
+// warnAboutParameters finds misspelt names of memberships (attributes that a role looks up in a collection). A row rule would
+// silently treat them as ordinary attributes of the caller.
 func (s *step) warnAboutParameters(rules string, memberships []string) {
 	for _, parameter := range sortedSet(ruleParameter.FindAllString(rules, -1)) {
 		name := parameter[1:]

@@ -15,37 +15,37 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// world is a location in memory that accepts all code. The tests of the gateway load real functions.
-type world struct {
+// fixture is an in-memory location whose dry-run function runner accepts any code. The tests of the gateway load real functions.
+type fixture struct {
 	*scratchLocation
 	t testing.TB
 }
 
 const rootKey = "demo.root.secret"
 
-func newWorld(t testing.TB) *world {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	machine := env.Real()
-	l, err := openScratch(t.Context(), "demo", "shop", api.Location{Name: "fra"}, api.Config{Env: machine, Functions: &rehearsalRunner{},
+	l, err := openScratch(t.Context(), "demo", "shop", api.Location{Name: "fra"}, api.Config{Env: machine, Functions: &dryRunRunner{},
 		Queries: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}), Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(l.close)
-	w := &world{l, t}
+	w := &fixture{l, t}
 	w.must(errorOf(l.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})))
 	return w
 }
 
-func (w *world) must(err error) {
+func (w *fixture) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// request runs a verb through the request path.
-func request[T any](w *world, verb func(*Application, context.Context) (T, error)) (out T, err error) {
+// request calls a method of Application as root, through Service.Do like a real request.
+func request[T any](w *fixture, verb func(*Application, context.Context) (T, error)) (out T, err error) {
 	r := api.Request{Operation: operation.Find("applyApplication"), Resource: w.name, Call: &api.Call{}, Envelope: &api.Envelope{Authorization: "apikey " + rootKey, Fabric: w.name}}
 	err = w.service.Do(w.t.Context(), &r, func(ctx context.Context, r *api.Request) error {
 		a, err := Of(w.service, r)
@@ -57,8 +57,8 @@ func request[T any](w *world, verb func(*Application, context.Context) (T, error
 	return out, err
 }
 
-// apply repeats a request until it is done. Each setup may change the application first.
-func (w *world) apply(r Request, setups ...func(*Application)) (changes []definition.Change, err error) {
+// apply sends requests until the apply is complete. The setups can adjust the Application before each request.
+func (w *fixture) apply(r Request, setups ...func(*Application)) (changes []definition.Change, err error) {
 	for {
 		out, err := request(w, func(a *Application, ctx context.Context) (Result, error) {
 			a.budget = time.Hour // the machine's speed must not decide where a request ends
@@ -75,40 +75,41 @@ func (w *world) apply(r Request, setups ...func(*Application)) (changes []defini
 
 func oneStepPerRequest(a *Application) { a.budget = 0 }
 
-func (w *world) diff(r Request) Difference {
+func (w *fixture) diff(r Request) Difference {
 	w.t.Helper()
 	d, err := request(w, func(a *Application, ctx context.Context) (Difference, error) { return a.Diff(ctx, r) })
 	w.must(err)
 	return d
 }
 
-func (w *world) pull() *definition.Definition {
+// pull returns a definition that describes the current state of the fabric.
+func (w *fixture) pull() *definition.Definition {
 	w.t.Helper()
 	d, err := request(w, (*Application).Pull)
 	w.must(err)
 	return d
 }
 
-func (w *world) status() Status {
+func (w *fixture) status() Status {
 	w.t.Helper()
 	s, err := request(w, (*Application).Status)
 	w.must(err)
 	return s
 }
 
-func (w *world) json(text string) value.Value {
+func (w *fixture) json(text string) value.Value {
 	w.t.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	w.must(err)
 	return v
 }
 
-func (w *world) declare(text string) Request {
+func (w *fixture) declare(text string) Request {
 	w.t.Helper()
 	return Request{Definition: w.json(text), Secrets: map[string]string{"given": "a value of some length"}}
 }
 
-func (w *world) wantUnchanged(r Request) {
+func (w *fixture) wantUnchanged(r Request) {
 	w.t.Helper()
 	if changes, err := w.apply(r); err != nil || len(changes) > 0 {
 		w.t.Fatalf("applying %s changes %s: %v", r.Definition, encode(changes), err)

@@ -186,7 +186,7 @@ func (l *Lock) Check(ctx context.Context) error {
 	return l.WithoutRenewals(func() error { return l.transact(ctx, l.Fence) })
 }
 
-// Finish records the applied version and frees the lock. An apply that has changed nothing leaves the time and the user of the last one.
+// Finish records the applied version and frees the lock. If the apply changed nothing, the recorded time and user stay those of the previous apply.
 func (l *Lock) Finish(ctx context.Context, version string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// location is an in-memory fabric for tests of the lock: a lease that lets only one apply of an application definition run at a time.
 type location struct {
 	*testing.T
 	fabric *fabric.Fabric

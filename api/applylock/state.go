@@ -21,10 +21,10 @@ const (
 	partBytes        = 1 << 20
 )
 
-// record is the content of the lock. Times are Unix milliseconds.
+// record is the stored state of the lock that allows one apply of a definition at a time. Times are Unix milliseconds.
 type record struct {
 	// Updates is a counter that makes every migration batch change the record. A location that returns after an eviction recommits
-	// its unreplicated transactions, and this write makes a batch fail if another apply has repeated it since.
+	// its unreplicated transactions; this write makes such a batch fail if another apply has run it again in the meantime.
 	Updates int64 `json:"updates"`
 
 	Token      string `json:"token"`  // identifies the last apply
@@ -125,7 +125,7 @@ func (l *Lock) Store(ctx context.Context, name string, data []byte) error {
 	})
 }
 
-// Load returns the bytes of Store as this location knows them, or nil. They are current for the holder of the lock.
+// Load returns the local copy of the bytes that Lock.Store saved, or nil. They are current for the holder of the lock.
 func Load(fab *fabric.Fabric, name string) (data []byte, err error) {
 	v := fab.View()
 	defer func() { _ = v.Close() }()
@@ -139,7 +139,7 @@ func Load(fab *fabric.Fabric, name string) (data []byte, err error) {
 }
 
 func readRecord(tx *fabric.Tx) (r record, err error) {
-	tx.Target(reserved.Application, lockKey)
+	tx.Target(reserved.Application, lockKey) // so that the transaction detects a stale read even if it writes nothing
 	_, err = get(tx.View(), reserved.Application, lockKey, &r)
 	return r, err
 }

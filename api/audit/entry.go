@@ -18,7 +18,7 @@ const Collection = reserved.Audit
 // Entry records one operation or refusal. Empty fields are not stored.
 type Entry struct {
 	Tenant, User, Key string
-	Ticket            bool
+	Ticket            bool   // the credential was a short-lived scoped token
 	Subject           string // the device, if the credential names one
 	Operation         string
 	Of                string // the tenant that was acted on, if it is not the caller's

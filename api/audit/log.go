@@ -51,14 +51,14 @@ type Log struct {
 	processID             string // makes the keys of this process unique
 	written, failed, lost atomic.Uint64
 	commits               atomic.Uint64
-	relay                 atomic.Pointer[Relay] // nil except on a follower
+	relay                 atomic.Pointer[Relay] // set on a follower machine, which sends its entries to the location's leader
 
 	mu            sync.Mutex
 	queue         []*record         // not written yet
 	coalescing    map[Entry]*record // entries of this minute in which repeats are counted
 	minute        int64             // the minute of those entries
 	refusalBudget int               // how many more distinct refusals may be logged
-	lastSeq       uint64            // the sequence number of the last record, which ends its key
+	lastSeq       uint64            // the sequence number of the last record; the last part of its key
 	running       bool              // the writer's goroutine is running
 	closed        bool
 	failing       map[string]time.Duration // tenants whose last commit failed, with the time of the retry
@@ -70,7 +70,7 @@ type Log struct {
 	cancel        context.CancelFunc
 	writer        sync.WaitGroup
 
-	reportMu       sync.Mutex // a writer that ends may still report when the next one has begun
+	reportMu       sync.Mutex // an exiting writer may still be reporting when the next one starts
 	reported       uint64     // lost entries that were reported
 	reportedMinute int64
 }

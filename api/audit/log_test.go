@@ -15,17 +15,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-var errAway = errors.New("away")
+var errUnavailable = errors.New("away")
 
-// world is a log over a fabric that can be away.
-type world struct {
+// fixture is an audit log whose fabric a test can make unavailable.
+type fixture struct {
 	*Log
-	fabric  *fabric.Fabric
-	away    atomic.Bool
-	reports atomic.Int64
+	fabric      *fabric.Fabric
+	unavailable atomic.Bool
+	reports     atomic.Int64
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	e := env.Real()
 	f, err := fabric.Open(fabric.Config{Name: "_system", DB: memory.New(memory.Options{}), Env: e, Options: fabric.Options{Number: 1}})
@@ -35,17 +35,17 @@ func newWorld(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{fabric: f}
+	w := &fixture{fabric: f}
 	w.Log = New(Config{Clock: e.Clock, Location: "fra", Retention: time.Hour, Report: func(uint64, error) { w.reports.Add(1) }, System: func(string) (*fabric.Fabric, error) {
-		if w.away.Load() {
-			return nil, errAway
+		if w.unavailable.Load() {
+			return nil, errUnavailable
 		}
 		return f, nil
 	}})
 	return w
 }
 
-func (w *world) end(t *testing.T) {
+func (w *fixture) shutdown(t *testing.T) {
 	t.Helper()
 	w.Close()
 	if err := w.fabric.Close(); err != nil {
@@ -53,7 +53,7 @@ func (w *world) end(t *testing.T) {
 	}
 }
 
-func (w *world) read(t *testing.T) []value.Value {
+func (w *fixture) read(t *testing.T) []value.Value {
 	t.Helper()
 	w.Flush(t.Context())
 	v := w.fabric.View()
@@ -64,8 +64,8 @@ func (w *world) read(t *testing.T) []value.Value {
 	return list
 }
 
-func count(of value.Value) int64 {
-	v, _ := of.Get("count")
+func eventCount(entry value.Value) int64 {
+	v, _ := entry.Get("count")
 	n, _ := v.Int64()
 	return max(n, 1)
 }
@@ -74,11 +74,11 @@ func count(of value.Value) int64 {
 func TestFlood(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end(t)
-		const minutes, each = 5, 3000
+		w := newFixture(t)
+		defer w.shutdown(t)
+		const minutes, perMinute = 5, 3000
 		for range minutes {
-			for i := range each {
+			for i := range perMinute {
 				w.Record(Entry{Status: 401, Operation: "getDocument", Address: fmt.Sprintf("10.0.%d.%d", i/250, i%250)})
 			}
 			w.Flush(t.Context())
@@ -86,21 +86,21 @@ func TestFlood(t *testing.T) {
 		}
 		list, sum := w.read(t), int64(0)
 		for _, e := range list {
-			sum += count(e)
+			sum += eventCount(e)
 		}
-		if most := Burst + (minutes+1)*(Refill+1); len(list) > most || len(list) < Burst || sum != minutes*each {
-			t.Errorf("%d entries, at most %d, of %d refusals", len(list), most, sum)
+		if maxEntries := Burst + (minutes+1)*(Refill+1); len(list) > maxEntries || len(list) < Burst || sum != minutes*perMinute {
+			t.Errorf("%d entries, at most %d, of %d refusals", len(list), maxEntries, sum)
 		}
 	})
 }
 
-// Entries wait until they can be written, in memory that is bounded, and what is lost is counted and said.
+// Entries wait in a bounded queue until they can be written. Dropped entries are counted and reported.
 func TestUnwritten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end(t)
-		w.away.Store(true)
+		w := newFixture(t)
+		defer w.shutdown(t)
+		w.unavailable.Store(true)
 		for i := range maxQueued + 300 {
 			w.Record(Entry{Status: 200, Operation: "createUser", Name: fmt.Sprint(i)})
 		}
@@ -108,7 +108,7 @@ func TestUnwritten(t *testing.T) {
 		if n := w.reports.Load(); n < 25 || n > 32 {
 			t.Errorf("%d reports in half an hour", n)
 		}
-		w.away.Store(false)
+		w.unavailable.Store(false)
 		time.Sleep(retryDelay)
 		list, c := w.read(t), w.Counters()
 		if uint64(len(list)) != c.Written || c.Lost == 0 || c.Failed == 0 || len(list)+int(c.Lost) != maxQueued+300 {
@@ -122,39 +122,39 @@ func TestUnwritten(t *testing.T) {
 	})
 }
 
-// Close writes what is left, with its counts; what cannot be written then is lost, and said.
+// Close flushes the pending entries with their counts. Entries that it cannot write are counted as lost and reported.
 func TestClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		for range 5 {
 			w.Record(Entry{Status: 403, User: "ann"})
 		}
 		w.Close()
-		if list := w.read(t); len(list) != 1 || count(list[0]) != 5 {
+		if list := w.read(t); len(list) != 1 || eventCount(list[0]) != 5 {
 			t.Errorf("left: %v", list)
 		}
 		w.Record(Entry{Status: 200})
 		if c := w.Counters(); c.Lost != 1 {
-			t.Errorf("after the end: %+v", c)
+			t.Errorf("after Close: %+v", c)
 		}
-		w.end(t)
-		w = newWorld(t)
-		w.away.Store(true)
+		w.shutdown(t)
+		w = newFixture(t)
+		w.unavailable.Store(true)
 		w.Record(Entry{Status: 200})
-		w.end(t)
+		w.shutdown(t)
 		if c := w.Counters(); c.Lost != 1 || w.reports.Load() == 0 {
-			t.Errorf("away at the end: %+v, %d reports", c, w.reports.Load())
+			t.Errorf("fabric unavailable during Close: %+v, %d reports", c, w.reports.Load())
 		}
 	})
 }
 
-// Entries end after their time, and without any nothing runs.
+// Entries expire after the retention period, and the writer goroutine stops when it is idle.
 func TestAge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end(t)
+		w := newFixture(t)
+		defer w.shutdown(t)
 		if list := w.read(t); len(list) != 0 {
 			t.Errorf("at first: %v", list)
 		}
@@ -165,26 +165,26 @@ func TestAge(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		w.mu.Lock()
 		if w.running {
-			t.Error("the writer goes on")
+			t.Error("the idle writer is still running")
 		}
 		w.mu.Unlock()
 		time.Sleep(time.Hour)
 		if list := w.read(t); len(list) != 0 {
-			t.Errorf("after its time: %v", list)
+			t.Errorf("after the retention period: %v", list)
 		}
 	})
 }
 
-// A tenant whose fabric takes no entries costs the others none.
+// A tenant whose fabric is unavailable does not cause the loss of other tenants' entries.
 func TestOneTenantAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end(t)
+		w := newFixture(t)
+		defer w.shutdown(t)
 		find := w.cfg.System
 		w.cfg.System = func(tenant string) (*fabric.Fabric, error) {
 			if tenant == "full" {
-				return nil, errAway
+				return nil, errUnavailable
 			}
 			return find(tenant)
 		}
@@ -198,7 +198,7 @@ func TestOneTenantAway(t *testing.T) {
 		w.Record(Entry{Tenant: "other", Status: 200, Operation: "createUser"})
 		time.Sleep(time.Second)
 		if c := w.Counters(); c.Written != 1 {
-			t.Errorf("while one tenant is away: %+v", c)
+			t.Errorf("while one tenant is unavailable: %+v", c)
 		}
 		w.Record(Entry{Tenant: "full", Status: 200})
 		w.Record(Entry{Tenant: "other", Status: 200, Operation: "removeUser"})

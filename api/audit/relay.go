@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Batch is what a follower sends to the owner of its location.
+// Batch holds the audit entries that a follower machine sends to the leader (owner) of its location, which alone writes the log.
 type Batch struct {
 	Entries []relayedEntry
 	Now     time.Duration // on the follower's monotonic clock, because its wall clock may be wrong
-	Lost    uint64        // entries that found no room since the last batch
+	Lost    uint64        // entries dropped since the last batch because the queue was full
 }
 
 type relayedEntry struct {
@@ -37,7 +37,7 @@ func (l *Log) StartRelay() *Relay {
 	return r
 }
 
-// record bounds refusals as the log does, so that a flood of them displaces no other entry.
+// record queues an entry. Like the log, it limits distinct refusals, so that a flood of them displaces no other entry.
 func (r *Relay) record(e Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
+// A follower machine relays its audit entries to the owner (the leader of the location), which stores them in order and with their counts.
 func TestRelayKeepsOrderAndCounts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		owner, follower := newWorld(t), newWorld(t)
-		defer owner.end(t)
-		defer follower.end(t)
+		owner, follower := newFixture(t), newFixture(t)
+		defer owner.shutdown(t)
+		defer follower.shutdown(t)
 		relay := follower.StartRelay()
 		follower.Record(Entry{Status: 200, Operation: "first"})
 		time.Sleep(time.Second)
@@ -25,10 +26,10 @@ func TestRelayKeepsOrderAndCounts(t *testing.T) {
 		_ = relay.Send(func(b Batch) error { owner.Merge(b); return nil })
 		list, sum := owner.read(t), int64(0)
 		for _, e := range list {
-			sum += count(e)
+			sum += eventCount(e)
 		}
 		if len(list) != Burst+4 || sum != 2*maxQueued+3 || len(follower.read(t)) != 0 {
-			t.Fatalf("%d entries count %d", len(list), sum)
+			t.Fatalf("%d entries represent %d events", len(list), sum)
 		}
 		for at, want := range map[int]string{0: "first", 1: "second", len(list) - 1: "last"} {
 			if got, _ := list[at].Get("operation"); got.Str() != want {

@@ -178,7 +178,7 @@ func (r *Registry) commit(f *fabric.Fabric, keys []string, records map[string]in
 	return err
 }
 
-// admit returns the keys that the collection has room for. Clients with a record keep it, however many new ones come.
+// admit returns the keys that the collection has room for. Existing records can always be updated; new ones are dropped at the limit.
 func (r *Registry) admit(f *fabric.Fabric, keys []string) (admitted []string, err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }() // closing only frees memory

@@ -22,7 +22,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newCall returns a call in a fabric that has one member, or two.
+// newCall returns a call in a fabric that has one location, or two if shared is set.
 func newCall(t *testing.T, shared bool) *api.Call {
 	t.Helper()
 	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
@@ -38,10 +38,10 @@ func newCall(t *testing.T, shared bool) *api.Call {
 // lateClock is the clock of a location that is behind.
 type lateClock struct {
 	env.Clock
-	by time.Duration
+	lag time.Duration
 }
 
-func (c lateClock) WallMs() int64 { return c.Clock.WallMs() - c.by.Milliseconds() }
+func (c lateClock) WallMs() int64 { return c.Clock.WallMs() - c.lag.Milliseconds() }
 
 func newRegistry(t *testing.T, late time.Duration) *Registry {
 	r := New(lateClock{env.RealClock(), late}, slog.New(slog.DiscardHandler))
@@ -49,6 +49,7 @@ func newRegistry(t *testing.T, late time.Duration) *Registry {
 	return r
 }
 
+// register records a new connection of an MQTT client, waits for the write, and returns the timestamp of the connection.
 func register(r *Registry, c *api.Call, client string) int64 {
 	defer r.Flush(c)
 	return r.Register(c, client)

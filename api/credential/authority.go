@@ -47,8 +47,9 @@ func newTrustStore() *trustStore {
 	return t
 }
 
-// Load replaces the certificates of the authority, in PEM, and its files of revocation lists, each in PEM or DER. It changes nothing if
-// it fails. A list stays in force after its next update is due, so that a location that is cut off does not lock out its devices.
+// Load replaces the certificates of the authority, in PEM, and its files of revocation lists, each in PEM or DER. It changes
+// nothing if it fails. A list stays in force after its next update is due, so that a network partition does not lock out a
+// location's devices.
 func (a *Authority) Load(certificates []byte, listFiles ...[]byte) error {
 	t := newTrustStore()
 	blocks, err := pemBlocks(certificates, "CERTIFICATE")

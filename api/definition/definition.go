@@ -1,7 +1,8 @@
 // Package definition describes everything that a fabric holds as one JSON value, and the results of comparing it with a fabric.
 // It is pure. Package api/apply checks and applies definitions.
 //
-// A placed collection or stream has a Placement. The compatible API is the part of the HTTP API that serves the clients of another service.
+// A placed collection or stream is geo-partitioned: its Placement assigns each row to a Region. The compatible API is the part
+// of the HTTP API that serves the clients of another service.
 //
 // The struct tags are the one source of Decode and Schema: doc describes a member, enum lists its values, and a member
 // without omitempty or omitzero is required.
@@ -28,7 +29,7 @@ type Definition struct {
 	Files         map[string][]byte        `json:"files,omitempty" doc:"Static files by path, in base64."`
 }
 
-// Region declares a region.
+// Region declares a geo-partition: a set of locations that alone store some rows of the fabric.
 type Region struct {
 	Locations []string `json:"locations" doc:"The locations that store its rows."`
 	Outside   string   `json:"outside,omitempty" enum:"refuse aggregates forward" doc:"What other locations may do with its data; refuse by default."`

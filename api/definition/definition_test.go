@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func parsed(t *testing.T, text string) value.Value {
+func mustParse(t *testing.T, text string) value.Value {
 	t.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
@@ -20,7 +20,7 @@ func parsed(t *testing.T, text string) value.Value {
 
 func TestDecodeAgreesWithSchema(t *testing.T) {
 	t.Parallel()
-	rule, err := validation.Compile(parsed(t, string(Schema())))
+	rule, err := validation.Compile(mustParse(t, string(Schema())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestDecodeAgreesWithSchema(t *testing.T) {
 		`{"secrets":[null]}`:                            "secrets.0: want a value of type string",
 		`{"functions":{"f":{"code":"x","roles":null}}}`: "functions.f.roles: want a list",
 	} {
-		v := parsed(t, text)
+		v := mustParse(t, text)
 		d, problems := Decode(v)
 		if err := rule.Check(v); (err == nil) != (want == "") {
 			t.Errorf("%s: the schema says %v", text, err)
@@ -46,7 +46,7 @@ func TestDecodeAgreesWithSchema(t *testing.T) {
 			if len(problems) != 1 || !strings.HasPrefix(problems[0].String(), want) {
 				t.Errorf("%s: %v, want %s", text, problems, want)
 			}
-		} else if again, err := json.Marshal(d); err != nil || problems != nil || !value.Equal(parsed(t, string(again)), v) {
+		} else if again, err := json.Marshal(d); err != nil || problems != nil || !value.Equal(mustParse(t, string(again)), v) {
 			t.Errorf("%s became %s: %v, %v", text, again, problems, err)
 		}
 	}

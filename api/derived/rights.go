@@ -41,7 +41,8 @@ func Restrict(f *fabric.Fabric, rights *policy.Rights) *policy.Rights {
 	return rights.WithLimit(&policy.Limit{Withdrawn: l.withdrawnRights, Tightened: l.hasTightened, Copies: l.fieldCopies})
 }
 
-// find looks a collection up in a fabric, and then in its parent, whose collections a regional call can read.
+// find looks a collection up in a fabric. If the fabric is a region (a geo-partition of another one), it falls back to the
+// parent, whose collections the region's calls can read.
 func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
 	coll, ok := f.Collection(name)
 	if !ok && f.Scope.Region != "" {

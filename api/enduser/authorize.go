@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// Authorize refuses the operations that a ticket or provider token may not run although its roles allow them.
+// Authorize applies two extra checks to tickets (short-lived scoped tokens) and provider tokens, beyond their roles. An end
+// user needs the admin right for diagnostics, and administering a fabric needs a location that can check revocations.
 func (r *Registry) Authorize(id *access.Identity, op *operation.Spec) error {
 	switch {
-	case op.Diagnostic && id.User == access.EndUser: // anybody can become a guest
+	case op.Diagnostic && id.User == access.EndUser: // anybody may be able to sign up as an end user
 		return r.requireAdmin(id)
 	case op.Right == operation.Admin && op.Scope == operation.OfFabric && !op.Data:
 		return r.requireRevocationCheck(id)
@@ -34,7 +35,7 @@ func (r *Registry) requireAdmin(id *access.Identity) error {
 // requireRevocationCheck refuses a ticket whose revocation cannot be checked, because this location has no copy of its fabric. Roles and settings
 // are stored outside the fabric, so a revoked ticket could otherwise change them here.
 func (r *Registry) requireRevocationCheck(id *access.Identity) error {
-	if err := r.Check(id, "", nil); !errors.Is(err, ErrNotHere) {
+	if err := r.Check(id, "", nil); !errors.Is(err, ErrFabricNotLocal) {
 		return err
 	}
 	name := id.ScopeFabric()

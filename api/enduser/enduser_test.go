@@ -26,7 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// location has the fabric shop, which trusts the issuer a. Requests reach the provider without a network.
+// location is a Registry with one fabric, "shop", which trusts the token issuer "a". Requests reach the mock provider without a network.
 type location struct {
 	*Registry
 	t        testing.TB
@@ -91,7 +91,7 @@ func (l *location) authenticate(token string) (access.Identity, error) {
 	return id, err
 }
 
-// expect wants success for an empty refusal.
+// expect checks that authentication fails with an error that contains refusal, or succeeds if refusal is empty.
 func (l *location) expect(token, refusal string) {
 	l.t.Helper()
 	if _, err := l.authenticate(token); (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
@@ -112,16 +112,16 @@ func inVirtualTime(t *testing.T, test func(*location)) {
 func TestBadTokens(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
-		now, good := time.Now(), l.token()
+		now, validToken := time.Now(), l.token()
 		for refusal, claims := range map[string]map[string]any{"expired": {"exp": now.Unix()}, "not valid yet": {"nbf": now.Unix() + 600}, "iat and exp": {"exp": "soon"},
 			`audience "blog"`: {"aud": "blog"}, `issuer "b"`: {"iss": "b"}, "claim sub": {"sub": "", "Sub": "x"}, "at most": {"x": strings.Repeat("x", 20_000)}} {
 			l.expect(l.provider.Token(now, "ann", claims), refusal)
 		}
 		l.expect(new(issuertest.Provider).Token(now, "ann", map[string]any{"iss": l.provider.URL}), "signature")
 		l.expect("ey.ey.ey", "not a valid JWT")
-		l.expect(good, "")
+		l.expect(validToken, "")
 		time.Sleep(time.Hour)
-		l.expect(good, "expired")
+		l.expect(validToken, "expired")
 	})
 }
 
@@ -148,6 +148,7 @@ func TestRotation(t *testing.T) {
 	})
 }
 
+// Stored signing keys remain usable after a restart while the provider is unreachable.
 func TestKeysOutlastACutAndARestart(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
@@ -191,8 +192,8 @@ func TestRecordsOfOtherLocations(t *testing.T) {
 		if l.fabric = l.open("second"); !strings.Contains(l.Check(&id, "", nil).Error(), "earlier fabric") {
 			l.t.Error("the ticket outlives its fabric")
 		}
-		if l.fabric = nil; !errors.Is(l.Check(&id, "", nil), ErrNotHere) {
-			l.t.Error("a location without the fabric vouches for the ticket")
+		if l.fabric = nil; !errors.Is(l.Check(&id, "", nil), ErrFabricNotLocal) {
+			l.t.Error("a location without the fabric accepts the ticket")
 		}
 	})
 }

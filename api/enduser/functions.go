@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FunctionCall is the call of a function that issues a ticket.
+// FunctionCall describes a running function that issues a ticket: a short-lived token for an end user, whose name is its subject.
 type FunctionCall struct {
 	Tenant, FabricName string
 	Fabric             *fabric.Fabric
@@ -21,19 +21,19 @@ type FunctionCall struct {
 	RevokedCaller      bool             // the call itself has revoked the subject of its caller
 }
 
-// Issue implements tickets.issue. The ticket survives a revocation that the transaction has made before.
+// Issue implements tickets.issue. A revocation made earlier in the same transaction does not invalidate the new ticket.
 func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, error) {
 	scope, life, err := c.readOptions(options)
 	if err != nil {
 		return value.Null(), err
 	}
 	subject := scope.Subject()
-	o := origin{After: map[string]int64{}}
+	o := provenance{After: map[string]int64{}}
 	renewal := c.Caller != nil && c.Caller.Name() == subject
 	if !renewal || c.Caller.User != access.EndUser {
 		err = r.checkSubjectAvailable(c, subject)
 	}
-	if err == nil && renewal { // a renewal must not outlive a revocation that came during the call, or the caller's issuer
+	if err == nil && renewal { // a renewed ticket is invalidated by a revocation during the call, or by a change of the caller's issuer
 		o, err = r.inherit(c.Caller)
 	}
 	if _, inherited := o.After[subject]; err == nil && (!inherited || c.RevokedCaller) {

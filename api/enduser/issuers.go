@@ -23,7 +23,7 @@ const (
 	keysPrefix    = "keys:"
 )
 
-// trustedIssuer is an issuer in a snapshot.
+// trustedIssuer is an identity provider whose tokens a fabric accepts, with its cached signing keys.
 type trustedIssuer struct {
 	issuer.Definition
 	name     string
@@ -47,8 +47,8 @@ func versionedDocument(name string, v value.Value) value.Value {
 	return value.Object(value.Member{Name: "version", Value: value.Int(formatVersion)}, value.Member{Name: name, Value: v})
 }
 
-// memberOf reads a member of a stored document.
-func memberOf(doc fabric.Document, name string) (value.Value, error) {
+// versionedField reads a field of a stored document, after checking the document's format version.
+func versionedField(doc fabric.Document, name string) (value.Value, error) {
 	content, err := doc.Value()
 	if err != nil {
 		return content, err
@@ -77,7 +77,7 @@ func readAll[T any](f *fabric.Fabric, prefix, member string) (map[string]T, erro
 		}
 		var item T
 		var text value.Value
-		if text, decodeErr = memberOf(doc, member); decodeErr == nil {
+		if text, decodeErr = versionedField(doc, member); decodeErr == nil {
 			decodeErr = json.Unmarshal([]byte(text.Str()), &item)
 		}
 		all[strings.Clone(name)] = item

@@ -100,8 +100,8 @@ func (k *keyRing) current(ctx context.Context, f *fabric.Fabric) *issuer.Keys {
 	return k.keys.Load()
 }
 
-// refresh starts a fetch unless one is under way or has ended within the interval. It waits until that fetch has lasted for wait, so a
-// provider that hangs delays only the first requests.
+// refresh starts a fetch unless one is running or has ended within interval. The timeout wait counts from the start of that
+// fetch, so a provider that hangs delays only the first requests.
 func (k *keyRing) refresh(ctx context.Context, f *fabric.Fabric, interval, wait time.Duration) error {
 	clock := k.registry.cfg.Clock
 	k.mu.Lock()

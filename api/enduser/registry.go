@@ -57,7 +57,7 @@ type Registry struct {
 	lastSnapshot atomic.Uint64 // the number of the newest snapshot
 
 	mu      sync.Mutex      // for adding to fabrics and fetches
-	ctx     context.Context // of fetches, which outlive the request that starts them
+	ctx     context.Context // for key fetches, which outlive the request that starts them
 	stop    context.CancelFunc
 	fetches sync.WaitGroup
 }

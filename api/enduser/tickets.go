@@ -19,21 +19,24 @@ import (
 )
 
 const (
-	revocationTTL   = issuer.MaxAge + access.MaxScopeLifetime // outlasts every credential that a revocation invalidates
-	maxSubjectBytes = 4 << 10
-	maxOriginBytes  = 8 << 10
-	systemFabric    = "_system" // cannot be dropped
+	revocationTTL      = issuer.MaxAge + access.MaxScopeLifetime // outlasts every credential that a revocation invalidates
+	maxSubjectBytes    = 4 << 10
+	maxProvenanceBytes = 8 << 10
+	systemFabric       = "_system" // cannot be dropped
 )
 
-// ErrNotHere means that a ticket's revocation cannot be checked, because this location does not hold its fabric.
-var ErrNotHere = errors.New("this location does not hold the fabric of the ticket, so it cannot tell whether that is revoked")
+// ErrFabricNotLocal means that the revocation of a ticket (a short-lived scoped token) cannot be checked, because this location
+// does not hold its fabric.
+var ErrFabricNotLocal = errors.New("this location does not hold the fabric of the ticket, so it cannot tell whether that is revoked")
 
-// origin is the content of access.Identity.Origin: what a credential depends on besides its signature.
-type origin struct {
+// provenance is the content of access.Identity.Origin. It records the fabric, issuer and revocation state under which a
+// credential was issued; a later change to any of them invalidates the credential.
+type provenance struct {
 	Fabric   string `json:"fabric,omitempty"` // see fabricID
 	Issuer   string `json:"issuer,omitempty"`
-	Revision string `json:"revision,omitempty"`
-	// After has a time for the subject of the credential and of each ancestor. A later revocation of any of them invalidates the credential.
+	Revision string `json:"revision,omitempty"` // a hash of the issuer's definition
+	// After maps the subject (end user) of the credential, and of each credential that it derives from, to a time in Unix
+	// milliseconds. A later revocation of any of them invalidates the credential.
 	After map[string]int64 `json:"after,omitempty"`
 }
 
@@ -43,11 +46,11 @@ func fabricID(f *fabric.Fabric) string {
 	return hashOf(fmt.Sprintf("%s %d", members.Fabric(), members.Created().Time))[:16]
 }
 
-type ticketKey struct{ tenant, scope, origin string }
+type ticketKey struct{ tenant, scope, provenance string }
 
-// ticket is the cached, decoded form of an identity's scope and origin.
+// ticket is the cached, decoded form of an identity's scope and provenance.
 type ticket struct {
-	origin           origin
+	provenance       provenance
 	fabricName       string
 	acceptedSnapshot atomic.Uint64 // the number of the last snapshot that accepted the ticket; a pointer would keep old ones in memory
 }
@@ -58,12 +61,12 @@ func (r *Registry) decode(id *access.Identity) (*ticket, error) {
 		return t, nil
 	}
 	scope, err := id.TicketScope()
-	t := &ticket{fabricName: scope.Fabric, origin: origin{After: map[string]int64{}}}
+	t := &ticket{fabricName: scope.Fabric, provenance: provenance{After: map[string]int64{}}}
 	if subject := scope.Subject(); subject != "" {
-		t.origin.After[subject] = 0
+		t.provenance.After[subject] = 0
 	}
 	if err == nil && id.Origin != "" {
-		err = json.Unmarshal([]byte(id.Origin), &t.origin)
+		err = json.Unmarshal([]byte(id.Origin), &t.provenance)
 	}
 	if err != nil {
 		return nil, unauthorized("the ticket is malformed: %v", err)
@@ -73,13 +76,13 @@ func (r *Registry) decode(id *access.Identity) (*ticket, error) {
 }
 
 // Check refuses a ticket or provider token whose subject was revoked, or whose issuer was removed or changed. Other credentials
-// pass. name and f are the request's fabric; f may be nil. Check returns ErrNotHere if this location lacks the ticket's fabric.
+// pass. name and f are the request's fabric; f may be nil. Check returns ErrFabricNotLocal if this location lacks the ticket's fabric.
 func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) error {
 	if !id.IsTicket() {
 		return nil
 	}
 	t, err := r.decode(id)
-	if err != nil || len(t.origin.After) == 0 {
+	if err != nil || len(t.provenance.After) == 0 {
 		return err
 	}
 	if f != nil && name != t.fabricName && id.User == access.EndUser {
@@ -89,19 +92,19 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 		f, err = r.cfg.Fabric(id.Tenant, t.fabricName)
 	}
 	if err != nil || !f.Here() {
-		return ErrNotHere
+		return ErrFabricNotLocal
 	}
 	current, err := r.snapshotOf(f)
 	if err != nil || t.acceptedSnapshot.Load() == current.number {
 		return err
 	}
-	if err = t.origin.check(f, current); err == nil {
+	if err = t.provenance.check(f, current); err == nil {
 		t.acceptedSnapshot.Store(current.number)
 	}
 	return err
 }
 
-func (o *origin) check(f *fabric.Fabric, s *snapshot) error {
+func (o *provenance) check(f *fabric.Fabric, s *snapshot) error {
 	if o.Fabric != "" && o.Fabric != fabricID(f) {
 		return unauthorized("the ticket is for an earlier fabric of this name: sign in again")
 	}
@@ -138,26 +141,26 @@ func revokedAt(view *fabric.View, subject string) (int64, error) {
 	if err != nil || !found {
 		return 0, err
 	}
-	member, err := memberOf(doc, "at")
+	member, err := versionedField(doc, "at")
 	at, _ := member.Int64()
 	return at, err
 }
 
-// inherit returns a copy of the origin of a credential.
-func (r *Registry) inherit(parent *access.Identity) (origin, error) {
+// inherit returns a copy of a credential's provenance, for a ticket that derives from it.
+func (r *Registry) inherit(parent *access.Identity) (provenance, error) {
 	if !parent.IsTicket() {
-		return origin{After: map[string]int64{}}, nil
+		return provenance{After: map[string]int64{}}, nil
 	}
 	t, err := r.decode(parent)
 	if err != nil {
-		return origin{}, err
+		return provenance{}, err
 	}
-	o := t.origin
+	o := t.provenance
 	o.After = maps.Clone(o.After)
 	return o, nil
 }
 
-// OriginOf returns the Scope.Origin of a ticket that the parent credential issues.
+// OriginOf returns the encoded provenance (Scope.Origin) of a ticket that the parent credential issues.
 func (r *Registry) OriginOf(f *fabric.Fabric, parent *access.Identity, scope access.Scope) (string, error) {
 	subject := scope.Subject()
 	o, err := r.inherit(parent)
@@ -181,7 +184,7 @@ func (r *Registry) OriginOf(f *fabric.Fabric, parent *access.Identity, scope acc
 		return "", nil
 	}
 	text := jsonText(o)
-	if len(text) > maxOriginBytes {
+	if len(text) > maxProvenanceBytes {
 		return "", errcode.Fail(errcode.BadParameter, "the ticket derives from too many others: issue it with the first credential")
 	}
 	return text, nil
@@ -195,7 +198,7 @@ func checkSubject(subject string) error {
 	return nil
 }
 
-// PrepareRevocations creates the collection that Revoke writes. It fails while a location would not enforce revocations.
+// PrepareRevocations creates the collection that Revoke writes. It fails while any location runs a version that does not enforce revocations.
 func PrepareRevocations(ctx context.Context, f *fabric.Fabric) error {
 	return reserved.Ensure(ctx, f, reserved.Revocations)
 }

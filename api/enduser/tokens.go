@@ -21,13 +21,13 @@ func TokenOf(authorization string) string {
 	return ""
 }
 
-// Credential is a provider token with the fabric that it was sent to.
+// Credential is the JWT of an external identity provider, with the fabric that it was sent to.
 type Credential struct {
 	Tenant, Fabric, Token string
 	// Device is set for MQTT. Its gateway checks the expiry itself, because it must publish the will message of a connection whose token has expired.
 	Device bool
-	// Followed is set on a machine with a read-only copy of the fabric. It cannot store fetched keys, so it refuses a token with an unknown key.
-	Followed bool
+	// ReadReplica is set on a machine with a read-only copy of the fabric. It cannot store fetched keys, so it refuses a token with an unknown key.
+	ReadReplica bool
 }
 
 type tokenKey struct{ tenant, fabric, token string }
@@ -41,7 +41,7 @@ type verifiedToken struct {
 	keys             *issuer.Keys
 }
 
-// Identify verifies a provider token, and returns its identity and expiry. The caller must also call Check.
+// Identify verifies a provider token, and returns its identity and expiry. The caller must also call Check, which enforces revocations.
 func (r *Registry) Identify(ctx context.Context, c Credential) (id access.Identity, expires time.Time, err error) {
 	f, err := r.cfg.Fabric(c.Tenant, c.Fabric)
 	var current *snapshot
@@ -97,7 +97,7 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c 
 			c.Fabric, token.Issuer, strings.Join(token.Audience, " "))
 	}
 	t := s.issuers[i]
-	keys, err := t.ring.verifySignature(ctx, f, token, !c.Followed)
+	keys, err := t.ring.verifySignature(ctx, f, token, !c.ReadReplica)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c 
 	scope := access.Scope{Fabric: c.Fabric}
 	scope.Roles, scope.Attributes = t.Map(token)
 	subject := scope.Subject()
-	scope.Origin = jsonText(origin{Fabric: fabricID(f), Issuer: t.name, Revision: t.revision, After: map[string]int64{subject: token.Issued.UnixMilli() - 1}})
+	scope.Origin = jsonText(provenance{Fabric: fabricID(f), Issuer: t.name, Revision: t.revision, After: map[string]int64{subject: token.Issued.UnixMilli() - 1}})
 	id, err := access.Visitor{Tenant: strings.Clone(c.Tenant), Scope: scope}.Identify(r.cfg.Access())
 	if err != nil && errcode.From(err).Code == errcode.BadParameter {
 		err = unauthorized("the claims of the token do not fit the issuer %s: %v", t.name, err)

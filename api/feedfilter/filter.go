@@ -17,8 +17,8 @@ import (
 // before the change.
 type Filter struct {
 	rights *policy.Rights
-	// replay is set for feeds whose reader knows only what they deliver: feeds from the start. If the previous state of a
-	// document is no longer known, such a feed decides by what it has shown.
+	// replay is set for a feed that starts at the beginning, so that its reader has seen only what it delivers. If the previous
+	// state of a document is no longer known, such a feed uses shown instead.
 	replay      bool
 	shown       map[uint64]struct{} // for a replay: hashes of the collection and the key
 	undecidable bool                // the filter lacked the history to decide on a change, so the feed must end

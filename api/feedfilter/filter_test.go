@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A caller is told that a document which it has seen is gone, also when that had changed in between, and never the hash of
-// what it does not see.
+// A feed reports a removal when a document that the caller has seen is deleted or becomes hidden, even if it changed in
+// between. The removal never carries the hash of hidden content.
 func TestFeedsTellWhatIsGone(t *testing.T) {
 	t.Parallel()
 	role, err := policy.ParseRole(value.Lazy([]byte(`{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)))
@@ -38,7 +38,7 @@ func TestFeedsTellWhatIsGone(t *testing.T) {
 		}
 		_, hash, ok := fabric.ParseRev(ch.Rev)
 		if got != step.want || got == "remove" && (hash != 0 || !ok || ch.Document != nil) || ch.Operations != nil && got != "" || strings.Contains(string(ch.Document), "bob") && got != "" {
-			t.Errorf("step %d, %s %s: told as %q with %s, want %q", i, step.kind, step.document, got, ch.Rev, step.want)
+			t.Errorf("step %d, %s %s: reported as %q with %s, want %q", i, step.kind, step.document, got, ch.Rev, step.want)
 		}
 	}
 }

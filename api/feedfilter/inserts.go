@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Effect is what a write does to the view of a reader.
+// Effect classifies a write relative to a reader's view: the set of documents that its roles let it see.
 type Effect uint8
 
 // The effects of a write.
@@ -56,8 +56,9 @@ func (n *Inserts) Apply(ch *fabric.FeedChange) (visible bool, effect Effect) {
 	return true, effect
 }
 
-// effectOf classifies one write. The changelog forgets a document's previous state, but remembers if it had none. An ordered
-// feed has no states once a transaction has left memory, or if it changed nothing at this location; then its operations decide.
+// effectOf classifies one write. ch.Before and ch.After are nil if unknown, and empty if the document was absent. The changelog
+// drops previous states over time, but remembers absence. An ordered feed has no states for a transaction that is no longer in
+// memory, or that changed nothing at this location; the write's operations then decide.
 func (n *Inserts) effectOf(ch *fabric.FeedChange) Effect {
 	f := n.filter
 	noChange := ch.After != nil && len(ch.After) == 0 && ch.Before != nil && len(ch.Before) == 0

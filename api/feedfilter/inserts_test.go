@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A write counts as an insert when it makes the document visible to the reader of the feed, even if the document existed before.
 func TestInsertsFollowTheViewOfTheReader(t *testing.T) {
 	t.Parallel()
 	role, err := policy.ParseRole(value.Lazy([]byte(`{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)))

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// digestSeparator precedes the digest of memberships in a token. The tokens of a fabric do not contain it.
+// digestSeparator precedes the digest of memberships in a feed's resume token. The tokens that package fabric generates never contain it.
 const digestSeparator = "~"
 
 // Memberships ties a feed and its tokens to its reader's memberships: lists for row rules, such as the reader's teams. When they change,

@@ -44,7 +44,8 @@ type Config struct {
 	Go func(work func(context.Context))
 }
 
-// Forwarder decides, for one fabric that is being copied to this location, where requests run. It is safe for concurrent use.
+// Forwarder decides where requests run while a fabric is being copied to this location: at a holder (another location with a
+// complete copy), or here once the local copy has caught up. It is safe for concurrent use.
 type Forwarder struct {
 	cfg  Config
 	idle atomic.Bool // the local copy serves everything, and there is nothing to wait for
@@ -53,7 +54,7 @@ type Forwarder struct {
 	began         time.Duration // monotonic, like all times here
 	installed     chan struct{} // closed when the snapshot is in place
 	switched      bool          // requests have switched to the local copy
-	replyVector   clock.Vector  // covers all forwarded replies; nil once the local copy covers them
+	replyVector   clock.Vector  // the version vector of all forwarded replies; nil once the local copy covers it
 	catchUpTarget clock.Vector  // replyVector as of targetSetAt; the local copy takes over if it gets there within maxSwitchLag
 	targetSetAt   time.Duration
 	pins          map[uint64]pin // by the hash of a lease or an idempotency key
@@ -145,9 +146,9 @@ func (f *Forwarder) MustForward(ctx context.Context, a Affinity) bool {
 // AwaitForwardedReplies waits until the local copy has everything that forwarded replies have shown. A request calls it before it runs here.
 func (f *Forwarder) AwaitForwardedReplies(ctx context.Context) error {
 	f.mu.Lock()
-	answered := f.replyVector
+	replyVector := f.replyVector
 	f.mu.Unlock()
-	return f.cfg.Fabric.Await(ctx, answered)
+	return f.cfg.Fabric.Await(ctx, replyVector)
 }
 
 // trySwitch switches to the local copy if that has caught up, and reports whether it serves. The caller holds the lock.
@@ -186,9 +187,9 @@ func (f *Forwarder) isInstalled() bool {
 
 // hasApplied reports whether the local copy has applied v. Unlike a comparison of vectors, it ignores entries that were lost with an evicted location.
 func (f *Forwarder) hasApplied(v clock.Vector) bool {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel()
-	return f.cfg.Fabric.Await(ended, v) == nil
+	cancelled, cancel := context.WithCancel(context.Background())
+	cancel() // so that Await checks without waiting
+	return f.cfg.Fabric.Await(cancelled, v) == nil
 }
 
 // pinnedHolder finds the holder that a request is bound to. The caller holds the lock.

@@ -16,23 +16,25 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// stillClock moves only when a test says so.
-type stillClock struct {
+// manualClock advances only when a test sets it.
+type manualClock struct {
 	env.Clock
 	now time.Duration
 }
 
-func (c *stillClock) Monotonic() time.Duration { return c.now }
+func (c *manualClock) Monotonic() time.Duration { return c.now }
 
-// rig is a forwarder whose holders, near and far, answer as a test says.
+// rig is a Forwarder with two scripted holders, "near" and "far". A holder is a location with a complete copy of the fabric.
+// The Forwarder sends requests to holders until the local copy is installed and has caught up, and then switches to running
+// them locally.
 type rig struct {
 	*Forwarder
-	t     *testing.T
-	clock *stillClock
-	fails map[string]error
-	seen  clock.Vector // of each reply
-	asked []string
-	last  call
+	t             *testing.T
+	clock         *manualClock
+	holderErrors  map[string]error
+	seen          clock.Vector // the version vector in each reply
+	calledHolders []string
+	lastCall      call
 }
 
 func newRig(t *testing.T) *rig {
@@ -45,7 +47,7 @@ func newRig(t *testing.T) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, clock: &stillClock{Clock: env.RealClock()}, fails: map[string]error{}}
+	r := &rig{t: t, clock: &manualClock{Clock: env.RealClock()}, holderErrors: map[string]error{}}
 	r.Forwarder = New(Config{ID: "shop", Fabric: local, System: local, Clock: r.clock, Call: r.call,
 		Holders: func() []mesh.Peer { return []mesh.Peer{{Name: "near"}, {Name: "far"}} },
 		Go:      func(func(context.Context)) {}})
@@ -54,18 +56,18 @@ func newRig(t *testing.T) *rig {
 }
 
 func (r *rig) call(_ context.Context, to mesh.Peer, body []byte) ([]byte, error) {
-	r.asked, r.last = append(r.asked, to.Name), call{}
-	if err := errors.Join(decode(body, &r.last), r.fails[to.Name]); err != nil {
+	r.calledHolders, r.lastCall = append(r.calledHolders, to.Name), call{}
+	if err := errors.Join(decode(body, &r.lastCall), r.holderErrors[to.Name]); err != nil {
 		return nil, err
 	}
 	return encode(&Reply{Status: 200, Seen: r.seen})
 }
 
-// send forwards a request, and names the holders that were asked.
+// send forwards a request and returns the names of the holders that were called.
 func (r *rig) send(a Affinity, readOnly bool) (asked string, err error) {
-	r.asked = nil
+	r.calledHolders = nil
 	_, err = r.Forward(r.t.Context(), a, &Request{ReadOnly: readOnly})
-	return strings.Join(r.asked, " "), err
+	return strings.Join(r.calledHolders, " "), err
 }
 
 var errLost = errors.New("connection reset")
@@ -87,24 +89,25 @@ func TestOnlyWhatIsSafeGoesToTheNextHolder(t *testing.T) {
 		{&mesh.CallError{Code: "failed"}, false, "near", ErrInDoubt},
 	} {
 		r := newRig(t)
-		r.fails["near"] = c.failure
+		r.holderErrors["near"] = c.failure
 		if asked, err := r.send(Affinity{Key: "k"}, c.readOnly); asked != c.asked || !errors.Is(err, c.err) {
 			t.Errorf("after %v, read-only %t: asked %q, %v; want %q, %v", c.failure, c.readOnly, asked, err, c.asked, c.err)
 		}
 	}
 }
 
+// The retry of a write with an unknown outcome goes to the same holder, which knows its idempotency key.
 func TestWriteInDoubtStaysWithItsHolder(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}
-	r.fails["near"] = errLost
+	r.holderErrors["near"] = errLost
 	if _, err := r.send(a, false); !errors.Is(err, ErrInDoubt) {
 		t.Fatal(err)
 	}
 	r.Installed()
-	r.fails["near"] = mesh.ErrUnsent
+	r.holderErrors["near"] = mesh.ErrUnsent
 	if !r.MustForward(t.Context(), a) || r.MustForward(t.Context(), Affinity{Key: "other"}) {
-		t.Error("only the repeat has to be forwarded")
+		t.Error("want the retry forwarded, and no other request")
 	}
 	if asked, err := r.send(a, false); asked != "near" || err == nil || errors.Is(err, ErrLocal) {
 		t.Errorf("the repeat went to %q: %v", asked, err)
@@ -118,19 +121,20 @@ func TestWriteInDoubtStaysWithItsHolder(t *testing.T) {
 func TestEarlierVersionsLeaveTheLocationNotReady(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.fails["near"], r.fails["far"] = &mesh.CallError{Code: codeUnknown}, &mesh.CallError{Code: codeUnknown}
+	r.holderErrors["near"], r.holderErrors["far"] = &mesh.CallError{Code: codeUnknown}, &mesh.CallError{Code: codeUnknown}
 	r.probe(t.Context(), r.candidates())
 	r.clock.now += holderListTTL
 	if _, err := r.send(Affinity{}, false); r.Serving() || err == nil || !strings.Contains(err.Error(), "earlier version") {
 		t.Errorf("serving %t, %v", r.Serving(), err)
 	}
-	delete(r.fails, "far")
+	delete(r.holderErrors, "far")
 	r.clock.now += holderListTTL
 	if r.probe(t.Context(), r.candidates()); !r.Serving() {
 		t.Error("a holder that was upgraded is not found")
 	}
 }
 
+// A forwarded call carries the version vector of earlier replies, so that the holder can catch up before it answers.
 func TestHolderIsToldWhatWasAnswered(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -140,8 +144,8 @@ func TestHolderIsToldWhatWasAnswered(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !r.last.Seen.Equal(r.seen) || !r.last.System.Equal(r.cfg.System.Seen()) {
-		t.Errorf("the holder waits for %v and %v", r.last.Seen, r.last.System)
+	if !r.lastCall.Seen.Equal(r.seen) || !r.lastCall.System.Equal(r.cfg.System.Seen()) {
+		t.Errorf("the holder waits for %v and %v", r.lastCall.Seen, r.lastCall.System)
 	}
 }
 
@@ -157,7 +161,7 @@ func TestSwitchComesWhenTheCopyIsCloseBehind(t *testing.T) {
 	arrive := write()
 	r.Installed()
 	if r.Local() {
-		t.Fatal("it switched with nothing of the replies")
+		t.Fatal("it switched before the copy had any write that the replies reflect")
 	}
 	r.clock.now += maxSwitchLag
 	arrive()
@@ -172,10 +176,10 @@ func TestSwitchComesWhenTheCopyIsCloseBehind(t *testing.T) {
 	if !r.Local() || r.Idle() {
 		t.Fatalf("half a second behind: local %t, idle %t", r.Local(), r.Idle())
 	}
-	ended, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if r.AwaitForwardedReplies(ended) == nil {
-		t.Error("a local request does not wait for the rest")
+	if r.AwaitForwardedReplies(cancelled) == nil {
+		t.Error("a local request does not wait for the remaining entries")
 	}
 }
 
@@ -190,12 +194,12 @@ func TestHolderDeclines(t *testing.T) {
 	}}
 	held.RefuseWrites("test", "no writes")
 	ahead := clock.VectorOf(clock.Row{Origin: 1, Time: held.Seen().At(1) + 1<<40})
-	ended, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, c := range []struct {
-		from string
-		call call
-		says string
+		from       string
+		call       call
+		wantReason string
 	}{
 		{"tok", call{Fabric: "shop", Request: &Request{ReadOnly: true}}, ""},
 		{"tok", call{Fabric: "shop", Request: &Request{}}, "no writes"},
@@ -206,13 +210,13 @@ func TestHolderDeclines(t *testing.T) {
 	} {
 		body, err := encode(&c.call)
 		if err == nil {
-			_, err = h.Answer(ended, c.from, body)
+			_, err = h.Answer(cancelled, c.from, body)
 		}
-		if (err == nil) != (c.says == "") || err != nil && (!isNotExecuted(err) || !strings.Contains(failureReason(err), c.says)) {
-			t.Errorf("%+v from %s: %v, want %q", c.call, c.from, err, c.says)
+		if (err == nil) != (c.wantReason == "") || err != nil && (!isNotExecuted(err) || !strings.Contains(failureReason(err), c.wantReason)) {
+			t.Errorf("%+v from %s: %v, want %q", c.call, c.from, err, c.wantReason)
 		}
 	}
-	if _, err := h.Answer(ended, "tok", []byte("noise")); !isNotExecuted(err) {
+	if _, err := h.Answer(cancelled, "tok", []byte("noise")); !isNotExecuted(err) {
 		t.Errorf("a malformed call: %v", err)
 	}
 }
@@ -222,11 +226,11 @@ func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}
 	if !r.MustForward(t.Context(), a) {
-		t.Fatal("the request runs here before the copy")
+		t.Fatal("the request runs locally before the copy is installed")
 	}
 	r.Installed()
 	if r.MustForward(t.Context(), a) {
-		t.Fatal("the repeat is forwarded after the copy")
+		t.Fatal("the retry is forwarded after the copy is installed")
 	}
 	if asked, err := r.send(a, false); asked != "" || !errors.Is(err, ErrLocal) {
 		t.Errorf("the request went to %q, and its repeat ran here: %v", asked, err)
@@ -236,12 +240,12 @@ func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
 func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}
-	r.fails["near"] = errLost
+	r.holderErrors["near"] = errLost
 	if _, err := r.send(a, false); !errors.Is(err, ErrInDoubt) {
 		t.Fatal(err)
 	}
 	r.Installed()
-	r.fails["near"] = mesh.ErrUnsent
+	r.holderErrors["near"] = mesh.ErrUnsent
 	r.clock.now += keyTTL - time.Minute
 	if _, err := r.send(a, false); err == nil || errors.Is(err, ErrLocal) {
 		t.Fatalf("a repeat within the key's life: %v", err)
@@ -252,12 +256,12 @@ func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
 	}
 }
 
-// The holder remembers a key from the commit on, which may be long after the request was sent.
+// The holder's retention of an idempotency key starts at the commit, which may be long after the request was sent.
 func TestKeyOfASlowWriteLastsFromItsReply(t *testing.T) {
 	t.Parallel()
 	for _, failure := range []error{nil, errLost} {
 		r, a := newRig(t), Affinity{Key: "k"}
-		r.fails["near"] = failure
+		r.holderErrors["near"] = failure
 		r.cfg.Call = func(ctx context.Context, to mesh.Peer, body []byte) ([]byte, error) {
 			r.clock.now += keyTTL / 2
 			return r.call(ctx, to, body)

@@ -40,7 +40,7 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, holderCatchUpTimeout)
 	defer cancel()
-	if system.Await(waitCtx, c.System) != nil || local.Await(waitCtx, c.Seen) != nil {
+	if system.Await(waitCtx, c.System) != nil || local.Await(waitCtx, c.Seen) != nil { // catch up with the caller's version vectors
 		return nil, decline("it lacks entries that %s has seen", from)
 	}
 	_, members := local.Known()

@@ -35,7 +35,7 @@ type Reply struct {
 	Status int
 	Header map[string][]string
 	Body   []byte
-	Seen   clock.Vector // covers what the request has read and written
+	Seen   clock.Vector // the version vector of what the request has read and written
 	Lease  string       // the id of the cursor or transaction that the request has opened
 }
 

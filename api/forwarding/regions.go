@@ -20,7 +20,8 @@ const (
 // nearestTTL is how long requests with new idempotency keys go to the same member before the directory chooses again.
 const nearestTTL = 30 * time.Second
 
-// Regions sends requests to the members of regions. It is safe for concurrent use.
+// Regions sends requests to the members of regions. A region is a child fabric that only some locations, its members, store.
+// Regions is safe for concurrent use.
 type Regions struct {
 	directory regional.Directory
 	location  string
@@ -28,7 +29,8 @@ type Regions struct {
 
 	mu      sync.Mutex
 	nearest map[regional.Ref]nearestMember
-	// keys has the member that got each idempotency key, by the hash of the key. Another member may not have the write yet, and would repeat it.
+	// keys maps the hash of each idempotency key to the member that received it. A retry at another member, which may not have the
+	// write yet, would run it twice.
 	keys, olderKeys map[uint64]keyBinding
 	rotatedAt       time.Duration
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// oneMemberUp is a directory whose other members are unreachable.
+// oneMemberUp is a stub directory in which only one location of a region is reachable.
 type oneMemberUp struct {
 	regional.Directory
 	up      string

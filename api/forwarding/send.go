@@ -92,7 +92,7 @@ func failureReason(err error) string {
 func (f *Forwarder) callHolder(ctx context.Context, holder mesh.Peer, r *Request) (*Reply, error) {
 	c := call{Fabric: f.cfg.ID, Request: r}
 	if self, _ := f.cfg.System.Membership(); f.cfg.System.Seen().At(self) != 0 {
-		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)})
+		c.System = clock.VectorOf(clock.Row{Origin: self, Time: f.cfg.System.Seen().At(self)}) // the holder must first apply this location's own changes to users and rights
 	}
 	f.mu.Lock()
 	c.Seen = f.replyVector

@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkAction refuses an action in a language that cannot wait.
+// checkAction refuses an action in WebAssembly, which cannot await. An action is a function that can wait for other services,
+// and so runs several transactions instead of one.
 func checkAction(d *DeployRequest) error {
 	if d.Action && d.Language == function.WebAssembly {
 		return api.Fail(api.BadParameter, "an action is written in JavaScript or TypeScript: deploy a module in WebAssembly without action")
@@ -33,7 +34,7 @@ func (h *functionHost) id() string {
 	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.repeatKey)
 }
 
-// beginAction makes h the host of an action, which passes host calls on to the host of each transaction.
+// beginAction makes h the host of an action. The action delegates its database calls to a separate host for each of its transactions.
 func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]byte) error) (err error) {
 	runtime := h.service.Compute
 	h.action, err = runtime.Actions.Begin(h.ctx, action.Config{Tenant: h.call.Tenant, ID: h.id(), Hosts: h.function.Hosts, Sender: runtime.Sender,
@@ -57,7 +58,7 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	}
 	if idempotent.keyHash != "" {
 		_, err := s.RunTx(h.ctx, c, stream.Acks{}, func() (err error) {
-			result, err = idempotent.find(c)
+			result, err = idempotent.storedResult(c)
 			return err
 		})
 		if err != nil || result != nil {
@@ -67,11 +68,11 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	r, err := Of(s).invoke(h.action.Context(), c, fn, event, h)
 	if err != nil {
 		e := api.AsError(reply.Translate(err, fn.Name))
-		e.Message = redactor.Text(e.Message)
+		e.Message = redactor.MaskText(e.Message)
 		e.InDoubt = e.Undecided() // clients must not repeat it without a key
 		err = e
-	} else if keepErr := h.storeResult(idempotent, r.Value); keepErr != nil {
-		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + keepErr.Error()})
+	} else if storeErr := h.storeResult(idempotent, r.Value); storeErr != nil {
+		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + storeErr.Error()})
 	}
 	s.Compute.Log(c.Tenant, c.FabricName).Record(fn, s.Now(), &r, err)
 	return r.Value, err
@@ -87,7 +88,7 @@ func (h *functionHost) storeResult(idempotent idempotentCall, result []byte) err
 		kept = &content
 	}
 	_, err := h.service.RunTx(h.ctx, h.call, stream.Acks{}, func() error {
-		if stored, err := idempotent.find(h.call); err != nil || stored != nil { // a repeat at another location has finished first
+		if stored, err := idempotent.storedResult(h.call); err != nil || stored != nil { // a repeat at another location has finished first
 			return err
 		}
 		return idempotent.store(h.call, kept, h.service.Now())
@@ -103,7 +104,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte)
 		if h.depth > 0 {
 			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
 		}
-		err := do(action.Tx{Ask: inner.Ask, Pending: tx.Pending})
+		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending})
 		h.subject = inner.subject
 		return cmp.Or(inner.conflict, err)
 	})
@@ -130,7 +131,7 @@ func (h *functionHost) trialTransaction(do func(action.Tx) error) (func([]byte) 
 	before, savepoint := *h.trial, h.call.Savepoint()
 	defer savepoint.Release()
 	h.requests = 0
-	err := do(action.Tx{Ask: h.Ask, Pending: h.call.Tx().Pending})
+	err := do(action.Tx{HostCall: h.Ask, HasPlaceholder: h.call.Tx().Pending})
 	if err == nil {
 		err = h.call.CheckWrites()
 	}

@@ -30,26 +30,26 @@ func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte)
 	return f.call(ctx, c, &fn, invocationBy(c), event)
 }
 
-func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, origin invocation, event []byte) ([]byte, error) {
+func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy invocation, event []byte) ([]byte, error) {
 	if len(event) > program.MaxEventBytes {
 		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
 	}
 	idempotent := idempotentCallOf(c, fn, event)
-	if fn.Action {
+	if fn.Action { // it runs its own transactions, and can wait for other services
 		if c.Detach != nil { // a closed tab must not stop an action between a payment and its record
 			ctx = c.Detach()
 		}
-		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: origin, repeatKey: idempotent.keyHash}
+		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, repeatKey: idempotent.keyHash}
 		return host.callAction(event, idempotent)
 	}
 	var r quickjs.Result
 	revise, err := f.transact(ctx, c, fn, stream.Acks{}, func(host *functionHost) error {
-		stored, err := idempotent.find(c)
+		stored, err := idempotent.storedResult(c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err
 		}
-		host.invocation, host.repeatKey = origin, idempotent.keyHash
+		host.invocation, host.repeatKey = invokedBy, idempotent.keyHash
 		if r, err = f.invoke(ctx, c, fn, event, host); err != nil {
 			return err
 		}
@@ -59,10 +59,10 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, origin inv
 	if err != nil {
 		return nil, reply.Redact(err, fn.Name, c.MayReadWorker(fn.Name))
 	}
-	return revise(r.Value), nil
+	return revise(r.Value), nil // fills in the revisions that the commit assigned
 }
 
-// invoke runs a function once, in the transaction that the call has joined.
+// invoke loads a deployed function and runs it once under a trace span, in the call's open transaction.
 func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []byte, host *functionHost) (quickjs.Result, error) {
 	code := program.New(c.Tenant, c.FabricName, fn, func(ctx context.Context) (function.Code, error) { return fn.Code(ctx, c.Fabric) })
 	span := tracing.FromContext(ctx).Child(tracing.Internal, "function", fn.Name)
@@ -75,7 +75,7 @@ func (f Verbs) invoke(ctx context.Context, c *api.Call, fn *Deployment, event []
 	return r, err
 }
 
-// run runs code once, in the transaction that the call has joined.
+// run runs code once in the call's open transaction, meters its processor time, and redacts secrets from its logs and error.
 func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, event []byte, host *functionHost) (quickjs.Result, error) {
 	if err := host.checkCaller(); err != nil {
 		return quickjs.Result{}, err

@@ -23,12 +23,13 @@ func RunnerEnv(s *api.Service, tenant, name string, f *fabric.Fabric, streams *p
 		Clock: s.Compute.Clock, Rand: s.Compute.Rand, Log: s.Compute.Logger.With("fabric", name), Tracer: s.Tracer}
 }
 
-// CallEnv is RunnerEnv for a verb, which can declare subscriptions but consumes none.
+// CallEnv is RunnerEnv for an API request, which can declare subscriptions but consumes none.
 func CallEnv(s *api.Service, c *api.Call) compute.Env {
 	return RunnerEnv(s, c.Tenant, c.FabricName, c.Fabric, nil)
 }
 
-// database implements compute.Database. It adds transactions, in which functions can run, to the verbs of background work.
+// database implements compute.Database for the background tasks (runners) that drive triggers and pipelines. It extends
+// api.RunnerVerbs with transactions in which functions can run.
 type database struct {
 	*api.RunnerVerbs
 	service *api.Service
@@ -49,6 +50,7 @@ func (d *database) Transact(ctx context.Context, options compute.TxOptions, do f
 	})
 }
 
+// CallAction runs an action, a function that commits its own transactions, and then acknowledges its message.
 func (d *database) CallAction(ctx context.Context, options compute.TxOptions, call compute.Invocation) error {
 	return d.Admit(ctx, options, func(ctx context.Context, c *api.Call, acks stream.Acks) error {
 		host := &functionHost{ctx: ctx, service: d.service, call: c, function: options.As, invocation: invocation{trigger: call.Trigger, subject: call.Subject}, depth: call.Depth, repeatKey: call.Message}
@@ -89,7 +91,7 @@ func (t *runnerTx) RunSinkQuery(ctx context.Context, name string, bind value.Val
 	return b.Rows, b.More, err
 }
 
-// CallFunction does not log a failure in a batch, because the consumer runs that message again alone.
+// CallFunction runs the function for one message. It does not log a failure in a batch, because the consumer retries that message alone.
 func (t *runnerTx) CallFunction(ctx context.Context, call compute.Invocation) error {
 	fn := t.host.function
 	t.host.depth, t.host.invocation, t.host.repeatKey = call.Depth, invocation{trigger: call.Trigger, subject: call.Subject}, call.Message

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/trigger"
 )
 
-// Worker returns the verbs for the faults and requests of a function.
+// Worker returns the operations on a function's faults (the messages that it failed to handle) and outgoing HTTP requests.
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := CallEnv(s, c)
 	return api.NewWorker(env, c, func(ctx context.Context) (faults.Owner, []api.RequestDelivery, error) {

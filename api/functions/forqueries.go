@@ -11,16 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// ForQueries is a user-defined function that only queries can call. AQL clients
+// QueryFunction is a user-defined function that only queries can call. AQL clients
 // register such functions.
-type ForQueries = function.QueryFunction
+type QueryFunction = function.QueryFunction
 
-// maxQueryFunctionNameBytes limits the name of a function for queries, including its
-// namespaces.
+// maxQueryFunctionNameBytes limits the name of a query function, including its namespaces.
 const maxQueryFunctionNameBytes = 200
 
-// Register stores a function for queries. created reports that there was none of this name.
-func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (created bool, err error) {
+// Register stores a user-defined query function. created is false if it replaced one of the same name.
+func (f Verbs) Register(ctx context.Context, c *api.Call, fn *QueryFunction) (created bool, err error) {
 	if err := c.RequireAdmin(); err != nil {
 		return false, err
 	}
@@ -44,7 +43,7 @@ func (f Verbs) Register(ctx context.Context, c *api.Call, fn *ForQueries) (creat
 	if err != nil {
 		return false, reply.Translate(err, fn.Name)
 	}
-	c.Observe(seen)
+	c.Observe(seen) // the caller's session token now covers this commit
 	return created, nil
 }
 
@@ -61,8 +60,9 @@ func (f Verbs) Unregister(ctx context.Context, c *api.Call, name string, group b
 	return n, nil
 }
 
-// Registered lists the functions for queries of a namespace, or all if that is empty, by name. Callers who do not administer the fabric see none.
-func (f Verbs) Registered(c *api.Call, namespace string) ([]ForQueries, error) {
+// Registered lists the query functions of a namespace, or all if namespace is empty, sorted by name. Callers who do not
+// administer the fabric see none.
+func (f Verbs) Registered(c *api.Call, namespace string) ([]QueryFunction, error) {
 	if c.RequireAdmin() != nil {
 		return nil, nil
 	}

@@ -30,7 +30,7 @@ import (
 // Verbs implements the operations on functions: JavaScript, TypeScript or WebAssembly that is stored in a fabric and runs at its locations.
 type Verbs struct{ service *api.Service }
 
-// Of returns the verbs of functions of a location.
+// Of returns the function operations of a service.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
 // Deployment is a version of a function.
@@ -41,8 +41,8 @@ func (f Verbs) Run(ctx context.Context, env compute.Env) {
 	trigger.Run(ctx, env, f.service.Compute.Log(env.Tenant, env.Name))
 }
 
-// DeployRequest is a function to be deployed. The caller needs the right admin of the fabric, and so may give the function any rights in
-// it: those of the roles, or all when Roles is nil.
+// DeployRequest describes a function to deploy. The caller must administer the fabric, and so may grant the function any
+// permissions in it: those of Roles, or all if Roles is nil.
 type DeployRequest struct {
 	Name, Source string
 	Language     string // js (the default), ts for TypeScript, or wasm for a module in base64
@@ -61,7 +61,7 @@ type DeployRequest struct {
 	SourceMap    string // the source map, if Source is a bundle
 }
 
-// version returns the version that a checked request deploys for a user.
+// version builds the Deployment of a validated request, with user as its deployer.
 func (d *DeployRequest) version(user string) Deployment {
 	fn := Deployment{Name: d.Name, User: user, Roles: d.Roles, Stream: d.Stream, Schedule: d.Schedule, Hosts: d.Hosts, Secrets: d.Secrets, Language: d.Language, Public: d.Public,
 		Strict: d.Strict, Action: d.Action, RunAsCaller: d.RunAsCaller, Tickets: d.Tickets, Limits: d.Limits, MapDigest: function.DigestMap(d.SourceMap)}
@@ -107,7 +107,7 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 	if err != nil {
 		return fn, reply.Translate(err, d.Name)
 	}
-	c.Observe(seen)
+	c.Observe(seen) // the caller's session token now covers this commit
 	return fn, f.subscribe(ctx, c, &fn)
 }
 
@@ -186,7 +186,7 @@ type loadOnlyHost struct{}
 func (loadOnlyHost) Ask(string, []byte) []byte { return nil }
 func (loadOnlyHost) Alive()                    {}
 
-// List returns the functions of the fabric that the caller may read, by name.
+// List returns the functions that the caller may read, sorted by name. Permissions call a function a worker.
 func (f Verbs) List(_ context.Context, c *api.Call) ([]Deployment, error) {
 	all, err := function.All(c.Fabric)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// functionHost implements the methods that a function calls, in the transaction that its call has joined.
+// functionHost serves the host calls of a running function: the database methods that its code calls from the sandbox. They all
+// run in the transaction of the function call.
 type functionHost struct {
 	invocation
 	ctx      context.Context
@@ -40,8 +41,8 @@ type functionHost struct {
 func (h *functionHost) Alive() {}
 
 const (
-	maxAnswerBytes  = 8 << 20 // limits the result of one method
-	maxFunctionRows = 100_000 // limits the result of one query
+	maxHostResultBytes = 8 << 20 // limits the result of one method
+	maxFunctionRows    = 100_000 // limits the result of one query
 )
 
 // Ask implements quickjs.Host. It runs one host call, and returns the result as JSON or an encoded quickjs.Failure.
@@ -59,11 +60,11 @@ func (h *functionHost) Ask(method string, arguments []byte) []byte {
 		} else if err == nil {
 			h.service.Compute.Log(h.call.Tenant, h.call.FabricName).CountHostCall(h.function, method, list.Items())
 		}
-		if err == nil && len(answer) <= maxAnswerBytes {
+		if err == nil && len(answer) <= maxHostResultBytes {
 			return answer
 		}
 		if err == nil {
-			err = api.Fail(api.ResourceLimit, "a function gets at most %d bytes at once, not %d: read less, or let a query compute more", maxAnswerBytes, len(answer))
+			err = api.Fail(api.ResourceLimit, "a function gets at most %d bytes at once, not %d: read less, or let a query compute more", maxHostResultBytes, len(answer))
 		}
 	}
 	e := api.AsError(err)
@@ -101,7 +102,7 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 	case "publish":
 		return nil, h.publish(args[0].Str(), args[1], args[2])
 	case "request":
-		return nil, h.request(args[0].Str(), args[1])
+		return nil, h.queueRequest(args[0].Str(), args[1])
 	case "insert", "upsert":
 		return h.write(api.Operation{Kind: method, Collection: args[0].Str(), Document: args[1]})
 	case "remove":

@@ -30,15 +30,16 @@ func idempotentCallOf(c *api.Call, fn *Deployment, event []byte) idempotentCall 
 	}
 	key, call := c.Idempotency, fn.Name+" "+string(event)
 	if c.Identity.User == access.EndUser {
-		// A renewed token may have other claims. Its repeat must not take effect again, or get a result that was made for the earlier rights.
+		// A renewed token may carry different claims. A retry with it must neither run again nor get a result that was computed under
+		// the earlier permissions.
 		bearer := c.Identity.Bearer()
 		key, call = strconv.Quote(c.Identity.Name())+strings.TrimPrefix(key, bearer), bearer+" "+call
 	}
 	return idempotentCall{keyHash: hash(key), eventHash: hash(call)}
 }
 
-// find returns the result of the first call, or nil if this is the first.
-func (r idempotentCall) find(c *api.Call) ([]byte, error) {
+// storedResult returns the result of the first call, or nil if this is the first.
+func (r idempotentCall) storedResult(c *api.Call) ([]byte, error) {
 	if r.keyHash == "" {
 		return nil, nil
 	}
@@ -51,11 +52,11 @@ func (r idempotentCall) find(c *api.Call) ([]byte, error) {
 		return nil, err
 	}
 	if eventHash, _ := content.Get("event"); eventHash.Str() != r.eventHash {
-		return nil, api.Fail(api.IdempotencyReused, "the first call with this key was of another function or action, or had another event or other params, or its caller had other roles or attributes")
+		return nil, api.Fail(api.IdempotencyReused, "the first call with this key differed in its function, action, event or params, or in the caller's roles or attributes")
 	}
 	result, kept := content.Get("result")
 	if !kept {
-		return nil, api.Fail(api.IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept, or went with an erasure: read the data instead", maxReplyBytes)
+		return nil, api.Fail(api.IdempotencyReused, "the transaction with this key is committed, but its result had more than %d bytes and was not kept, or was deleted when personal data was erased: read the data instead", maxReplyBytes)
 	}
 	return value.AppendJSON([]byte{}, result), nil
 }
@@ -66,7 +67,7 @@ func (r idempotentCall) storeResult(c *api.Call, result []byte, nowMs int64) err
 		return nil
 	}
 	if len(result) > maxReplyBytes {
-		return api.Fail(api.FunctionFailed, "the result has %d bytes: in a call with an Idempotency-Key, which keeps it, at most %d are possible", len(result), maxReplyBytes)
+		return api.Fail(api.FunctionFailed, "the result has %d bytes: a call with an Idempotency-Key stores its result, which is limited to %d", len(result), maxReplyBytes)
 	}
 	content, err := value.Parse(result, value.DefaultLimits)
 	if err != nil {

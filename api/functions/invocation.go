@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// invocation says why a function runs and for whom. Nothing in it comes from the event.
+// invocation describes what triggered a function call and who made it. None of it is taken from the event.
 type invocation struct {
 	trigger value.Value
-	subject string           // in a region, the person (data subject) who owns the message, or the first key that the call names
-	caller  *access.Identity // nil unless a credential has called the function
-	// revokedCaller says that the call has revoked its own caller. The transactions of an action share it.
+	subject string           // in a region, the person whose data the call handles: the owner of the message, or else of the first key that the call uses
+	caller  *access.Identity // nil unless the call is authenticated
+	// revokedCaller is set once the call has revoked its own caller's tickets. The transactions of an action share it.
 	revokedCaller *bool
 }
 
@@ -56,5 +56,5 @@ func checkEventStream(c *api.Call, fn *Deployment, event []byte) error {
 	if eventStream, _ := value.Lazy(event).Get("stream"); eventStream.Str() != stream {
 		return nil
 	}
-	return api.Fail(api.Forbidden, "the function could take an event with the stream %s for one of its timers: leave out `stream`", errcode.Quote(stream))
+	return api.Fail(api.Forbidden, "the function could mistake an event with the stream %s for one of its timers: leave out `stream`", errcode.Quote(stream))
 }

@@ -55,7 +55,7 @@ type Stats struct {
 // because it takes time to count and is the same at all locations.
 func (f Verbs) Stats(ctx context.Context, c *api.Call, fn *Deployment, backlog bool) (Stats, error) {
 	out := Stats{Counts: f.service.Compute.Log(c.Tenant, c.FabricName).Counts(fn.Name)}
-	out.BlockedReason = f.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
+	out.BlockedReason = f.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Function, Name: fn.Name})
 	out.FaultMessages = api.CountFaults(c, fn.Name+trigger.FaultsSuffix)
 	out.Connections = f.service.Compute.Log(c.Tenant, c.FabricName).Connections(fn, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
 	if fn.Stream == "" || !backlog || !scope.RunsConsumers(c.Fabric, fn.Stream) {

@@ -19,7 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Migrations connects one request of an apply to packages applylock and migration. The caller must administer the fabric.
+// Migrations runs the data migrations and seed inserts of an apply, the request that makes a fabric match an application's
+// definition. It adapts one API call to packages applylock and migration. The caller must administer the fabric.
 type Migrations struct {
 	Service *api.Service
 	Call    *api.Call
@@ -37,7 +38,7 @@ func (m Migrations) Lock(ctx context.Context, token string) (lock *applylock.Loc
 	return lock, held, err
 }
 
-// Pending returns the migrations of a list that are not finished, and the problems of the list. It changes nothing.
+// Pending returns the unfinished migrations in list, and any problems found in list. It changes nothing.
 func (m Migrations) Pending(ctx context.Context, list []migration.Migration) ([]migration.Migration, []migration.Problem, error) {
 	if err := m.Call.RequireAdmin(); err != nil {
 		return nil, nil, err
@@ -144,7 +145,7 @@ func (t *migrationTx) Query(text string, bind value.Value) ([]value.Value, error
 	switch {
 	case err != nil:
 		return nil, err
-	case b.More || len(b.Rows) > maxAnswerBytes:
+	case b.More || len(b.Rows) > maxHostResultBytes:
 		return nil, api.Fail(api.ResourceLimit, "the query returns too much for one batch: limit its rows, or return only keys")
 	}
 	rows, err := value.Parse([]byte("["+string(b.Rows)+"]"), value.Limits{Bytes: len(b.Rows) + 2})

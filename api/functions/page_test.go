@@ -23,7 +23,7 @@ const (
 	functionTypes = "../../cmd/selvedge/templates/selvedge.d.ts"
 )
 
-// bytesText writes a limit as people say it.
+// bytesText formats a size in KiB or MiB.
 func bytesText(n int) string {
 	if n >= 1<<20 {
 		return fmt.Sprint(n>>20, " MiB")
@@ -31,7 +31,7 @@ func bytesText(n int) string {
 	return fmt.Sprint(n>>10, " KiB")
 }
 
-// methodsPage is the documentation of what functions can use.
+// methodsPage generates the reference page of the methods and limits of functions.
 func methodsPage() string {
 	var b strings.Builder
 	b.WriteString(`# Methods and limits of functions
@@ -65,7 +65,7 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 	b.WriteString("\n## Limits\n\nA function that goes beyond a limit is stopped, and the call fails.\n\n| | |\n| --- | --- |\n")
 	for _, l := range [][2]any{
 		{"processor time of a call, without the database", limits.Time}, {"memory", bytesText(limits.Memory)}, {"event, result, and arguments of one method", bytesText(limits.Result)},
-		{"result of a call with an `Idempotency-Key`", bytesText(maxReplyBytes)}, {"what one method returns", bytesText(maxAnswerBytes)}, {"calls of methods", limits.HostCalls},
+		{"result of a call with an `Idempotency-Key`", bytesText(maxReplyBytes)}, {"what one method returns", bytesText(maxHostResultBytes)}, {"calls of methods", limits.HostCalls},
 		{"requests to other servers of a transaction", fmt.Sprint(maxRequests, ", with ", bytesText(requests.MaxBodyBytes), " each")}, {"rows of a query", maxFunctionRows},
 		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerOwner, "; more wait")},
 		{"log of a call", fmt.Sprint(quickjs.MaxLogLines, " lines, ", bytesText(quickjs.MaxLogBytes))}, {"code", fmt.Sprint(bytesText(function.MaxSourceBytes), "; of a bundle ", bytesText(function.MaxBundleBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
@@ -92,7 +92,7 @@ func TestFunctionsPageIsCurrent(t *testing.T) {
 	before, rest, _ := strings.Cut(string(types), begin)
 	_, after, found := strings.Cut(rest, end)
 	if !found {
-		t.Fatalf("%s has no place for the declarations", functionTypes)
+		t.Fatalf("%s has no markers for the generated declarations", functionTypes)
 	}
 	for file, want := range map[string]string{functionsPage: methodsPage(), functionTypes: before + begin + binding.Types() + end + after} {
 		if *rewrite {

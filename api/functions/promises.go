@@ -10,11 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// runFunctionTx is RunTx for code that can catch errors. Promises (the
-// constraints of collections) are checked at the commit, so that a transaction
-// need only be valid at its end. When the commit is refused, the code runs
-// again, and the write that breaks the promise throws. If the code does not
-// catch that error, it fails with the refusal of the commit.
+// runFunctionTx is RunTx for code that can catch errors. Collection constraints ("promises") are checked at commit, so a
+// transaction need only be valid at its end. If the commit violates one, the code runs again and the offending write throws. If
+// the code does not catch that error, the call fails with the error of the commit.
 func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	var refusals fabric.Refusals
 	for {
@@ -37,7 +35,8 @@ func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream
 	}
 }
 
-// atomicQuery runs a query of a function. One that breaks a promise is undone as a whole, so that the function can catch the error and continue.
+// atomicQuery runs a query for a function. A query that violates a constraint is rolled back as a whole, so that the function
+// can catch the error and continue.
 func (h *functionHost) atomicQuery(r *api.QueryRequest) (api.Batch, error) {
 	if h.trial != nil && h.function.Action { // trialTransaction has a savepoint, and they do not nest
 		return h.service.Query(h.ctx, h.call, r)
@@ -45,13 +44,13 @@ func (h *functionHost) atomicQuery(r *api.QueryRequest) (api.Batch, error) {
 	savepoint := h.call.Savepoint()
 	defer savepoint.Release()
 	b, err := h.service.Query(h.ctx, h.call, r)
-	if err != nil && breaksPromise(api.AsError(err).Code) {
+	if err != nil && isConstraintViolation(api.AsError(err).Code) {
 		savepoint.Rollback()
 	}
 	return b, err
 }
 
-func breaksPromise(code api.Code) bool {
+func isConstraintViolation(code api.Code) bool {
 	switch code {
 	case api.UniqueViolated, api.OutOfBounds, api.InvariantBroken, api.ReferenceMissing, api.StillReferenced, api.NotRaised, api.Sealed:
 		return true

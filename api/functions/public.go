@@ -31,5 +31,5 @@ func (f Verbs) CallPublic(ctx context.Context, r *api.Request, name string, read
 	return answer, r.Confirm(ctx, true) // a function may write with any HTTP method
 }
 
-// PublicReply is what a public function answers.
+// PublicReply is the HTTP response of a public function.
 type PublicReply = reply.Public

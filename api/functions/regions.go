@@ -8,12 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkScope refuses a method that reaches beyond the region or parent fabric in which the call runs. It also records the first data subject
-// (the person to whom regional rows belong) whose key the call names.
+// checkScope refuses a host call that reaches outside the scope in which the function runs. A scope is either a region (a child
+// fabric that only some locations store) or its parent, whose collections are called global. checkScope also records the data
+// subject (the person who owns regional rows) of the first key that the function uses.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
 	if f.Scope.Region == "" && method != "publish" {
-		return nil // the transaction refuses placed collections, and notes their region for scripts
+		return nil // the transaction itself refuses regional collections, and records their region for scripts
 	}
 	writes, key := true, ""
 	switch method {
@@ -48,7 +49,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	return err
 }
 
-// recordSubject files the call's later requests, timers and exports under the data subject of a key, unless the call already has a subject.
+// recordSubject attributes the call's later requests, timers and exports to the data subject of key, unless the call already has a subject.
 func (h *functionHost) recordSubject(key string) {
 	if regionName := h.call.Fabric.Scope.Region; regionName != "" && h.subject == "" {
 		h.subject = scope.Subject(regionName, key)

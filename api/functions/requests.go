@@ -37,8 +37,8 @@ func checkHosts(c *api.Call, d *DeployRequest) error {
 	return nil
 }
 
-// request publishes a request, to be sent when the transaction is committed.
-func (h *functionHost) request(address string, options value.Value) error {
+// queueRequest publishes a request, to be sent when the transaction is committed.
+func (h *functionHost) queueRequest(address string, options value.Value) error {
 	r, err := h.parseRequest(address, options)
 	if err != nil || h.trial != nil {
 		return err
@@ -47,7 +47,7 @@ func (h *functionHost) request(address string, options value.Value) error {
 	if err != nil {
 		return err
 	}
-	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.Request(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
+	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkRights refuses options that need a caller where there is none, or that would exceed the rights of the function.
+// checkRights refuses RunAsCaller where there is no caller or the function has permissions of its own, and ticket roles that
+// the function itself lacks.
 func (d *DeployRequest) checkRights() error {
 	switch {
 	case d.RunAsCaller && (d.Public || d.Stream != "" || d.Schedule != ""):
@@ -34,7 +35,7 @@ func (h *functionHost) checkCaller() error {
 	return nil
 }
 
-// ticket implements tickets.issue and tickets.revoke.
+// ticket implements tickets.issue and tickets.revoke. A ticket is a short-lived access token for an end user.
 func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error) {
 	if len(h.function.Tickets) == 0 {
 		return nil, api.Fail(api.Forbidden, "the function may not issue or revoke tickets: deploy it with their roles in `tickets`")
@@ -49,7 +50,7 @@ func (h *functionHost) ticket(method string, args []value.Value) ([]byte, error)
 		*h.revokedCaller = true
 	}
 	err := h.service.EndUserRegistry().Revoke(tx, args[0].Str())
-	if h.trial != nil { // a trial may precede the first deployment, which creates the collection
+	if h.trial != nil { // a dry run may precede the first deployment, which creates the collection
 		err = errcode.Ignore(err, api.CollectionNotFound)
 	}
 	return nil, err

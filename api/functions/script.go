@@ -50,7 +50,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	var r quickjs.Result
 	var targetRegion string // the region in which the script has to run instead
 	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
-		stored, err := idempotent.find(c)
+		stored, err := idempotent.storedResult(c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
 			return err

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Secret is a value that functions may read. No verb returns its Value.
+// Secret is a value that functions may read. No API operation returns its Value.
 type Secret = function.Secret
 
 const (
@@ -39,7 +39,7 @@ func (f Verbs) SetSecret(ctx context.Context, c *api.Call, name, text string) er
 	if err != nil {
 		return function.SecretError(err, name)
 	}
-	c.Observe(seen)
+	c.Observe(seen) // the caller's session token now covers this commit
 	return nil
 }
 
@@ -117,13 +117,13 @@ func redactResult(redactor *function.Redactor, r *quickjs.Result, err error) err
 	}
 	r.Logs = slices.Clone(r.Logs)
 	for i := range r.Logs {
-		r.Logs[i].Text = redactor.Text(r.Logs[i].Text)
+		r.Logs[i].Text = redactor.MaskText(r.Logs[i].Text)
 	}
 	if thrown := (*quickjs.Error)(nil); errors.As(err, &thrown) {
 		redacted := *thrown
-		redacted.Message, redacted.Stack = redactor.Text(thrown.Message), redactor.Text(thrown.Stack)
+		redacted.Message, redacted.Stack = redactor.MaskText(thrown.Message), redactor.MaskText(thrown.Stack)
 		if r := thrown.Reply; r != nil {
-			redacted.Reply = &quickjs.Reply{Status: r.Status, Code: redactor.Text(r.Code), Data: redactor.Text(r.Data)}
+			redacted.Reply = &quickjs.Reply{Status: r.Status, Code: redactor.MaskText(r.Code), Data: redactor.MaskText(r.Data)}
 		}
 		return &redacted
 	}

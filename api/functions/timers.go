@@ -62,7 +62,7 @@ func (h *functionHost) timer(method string, args []value.Value) ([]byte, error) 
 	}
 	t := function.Timer{Due: max(due, 1), Value: args[1], Subject: h.subject} // an event time of 0 would mean none
 	set := h.function.SetTimer(&t, now, h.service.Compute.Rand.Uint64())
-	if _, exists := h.call.Fabric.Collection(function.Timers); exists || h.trial == nil { // a trial may precede the first deployment, which creates the collection
+	if _, exists := h.call.Fabric.Collection(function.Timers); exists || h.trial == nil { // a dry run may precede the first deployment, which creates the collection
 		if _, err := tx.Write(set); err != nil {
 			return nil, api.AsError(err)
 		}

@@ -38,7 +38,7 @@ const maxTrialBytes = 1 << 20
 // recordWrite adds a call of a method to the trial, unless the method only reads.
 func (h *functionHost) recordWrite(method string, arguments []byte) error {
 	m, t := binding.Find(method), h.trial
-	if binding.IsProperty(method) || m != nil && m.Reads {
+	if binding.IsProperty(method) || m != nil && m.ReadOnly {
 		return nil
 	}
 	if t.bytes += len(arguments) + 64; t.bytes > maxTrialBytes {
@@ -46,7 +46,7 @@ func (h *functionHost) recordWrite(method string, arguments []byte) error {
 		return nil
 	}
 	redactor, err := h.redactor()
-	t.Writes = append(t.Writes, TriedWrite{method, []byte(redactor.Text(string(arguments)))})
+	t.Writes = append(t.Writes, TriedWrite{method, []byte(redactor.MaskText(string(arguments)))})
 	return err
 }
 
@@ -109,4 +109,4 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 }
 
 // errTrialRollback rolls back the transaction of a successful trial.
-var errTrialRollback = errors.New("nothing of a trial is written")
+var errTrialRollback = errors.New("a dry run is always rolled back")

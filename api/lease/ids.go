@@ -19,6 +19,7 @@ func Place(id string) (region, location string) {
 	return region, location
 }
 
+// suffix returns ".REGION.LOCATION" if the owner's fabric is a region, else "". A Book is the registry of leased items that issues the ids.
 func (b *Book[T]) suffix(owner Owner) string {
 	if _, name := region.SplitFabric(owner.Fabric); name != "" {
 		return "." + name + "." + b.Location

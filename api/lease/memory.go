@@ -2,10 +2,10 @@ package lease
 
 import "sync"
 
-// Memory counts the bytes that the leased items of one kind hold, by tenant. It is safe for concurrent use.
+// Memory tracks, per tenant, the bytes held by one kind of leased item, such as cursors. It is safe for concurrent use.
 type Memory struct {
 	mu    sync.Mutex
-	Limit int64 // bytes of one tenant; set before the first use
+	Limit int64 // in bytes per tenant; set before the first use
 	bytes map[string]int64
 }
 

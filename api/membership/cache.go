@@ -33,7 +33,7 @@ type table struct {
 	observed atomic.Uint64                     // the Order of the last changelog record that observe has applied; 0 if unknown
 }
 
-// fieldIndex indexes entries by the first term of their memberships, to find those that a changed document affects.
+// fieldIndex indexes entries by the first Where condition of their memberships, to find those that a changed document affects.
 type fieldIndex struct {
 	term    policy.Term
 	entries map[string]map[*entry]struct{} // by the encoded value
@@ -151,7 +151,7 @@ func (t *table) clear() {
 	}
 }
 
-// observe is the fabric.Observer of the table.
+// observe is the table's fabric.Observer. It invalidates the entries that a changelog record affects, or all entries if r is nil.
 func (t *table) observe(r *changelog.Record) {
 	t.cache.mu.Lock()
 	defer t.cache.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits for one membership of one caller.
+// A membership is a list of values that a role looks up in a collection, such as the caller's teams. These limits apply to one
+// membership of one caller.
 const (
 	maxItems = 100_000 // documents that are read, and values
 	maxBytes = 16 << 20
@@ -49,12 +50,13 @@ func (c Collection) Check(m *policy.Membership) error {
 	if c.Unsuitable {
 		return fmt.Errorf("%q is placed, local, a stream, a time series or a materialized query; keep memberships in a replicated collection", m.Collection)
 	}
-	if termOf(m, "_key") != nil || slices.ContainsFunc(c.Indexes, func(x fabric.IndexSpec) bool { return prefixOf(m, &x) != nil }) {
+	if termOf(m, "_key") != nil || slices.ContainsFunc(c.Indexes, func(x fabric.IndexSpec) bool { return indexPrefix(m, &x) != nil }) {
 		return nil
 	}
 	return fmt.Errorf(`no index of %q serves "where"; create a persistent index on %q`, m.Collection, m.Where[0].Field)
 }
 
+// termOf returns the membership's Where condition on field, or nil.
 func termOf(m *policy.Membership, field string) *policy.Term {
 	for i := range m.Where {
 		if m.Where[i].Field == field {
@@ -64,9 +66,9 @@ func termOf(m *policy.Membership, field string) *policy.Term {
 	return nil
 }
 
-// prefixOf returns the leading values of the index entries of a membership. It returns nil if the index may lack some of its documents,
-// or does not tell callers apart.
-func prefixOf(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Value) {
+// indexPrefix returns the prefix under which index x lists the documents of a membership. It returns nil if the index may omit
+// some of them, or does not distinguish callers.
+func indexPrefix(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Value) {
 	if x.Type == schema.Edge || x.Type == schema.Geo || x.Type == schema.Fulltext || x.Type == schema.TTL {
 		return nil
 	}
@@ -142,7 +144,7 @@ func (l *lookup) run() (possible bool, err error) {
 	var longest []value.Value
 	for i := range l.collection.Indexes {
 		x := &l.collection.Indexes[i]
-		if prefix := prefixOf(l.membership, &x.IndexSpec); x.Ready && len(prefix) > len(longest) {
+		if prefix := indexPrefix(l.membership, &x.IndexSpec); x.Ready && len(prefix) > len(longest) {
 			best, longest = x, prefix
 		}
 	}
@@ -154,7 +156,7 @@ func (l *lookup) run() (possible bool, err error) {
 
 // scan reads one document at a time, whereas View.Lookup would hold all of them in memory.
 func (l *lookup) scan(x *fabric.Index, prefix []value.Value) error {
-	ground := l.view.Ground()
+	ground := l.view.Ground() // low-level access to the view's store snapshot and key layout
 	space := ground.Keys.IndexSpace(nil, x.Number)
 	lower := slices.Concat(space, index.Prefix(prefix))
 	it, err := ground.Reader.Scan(lower, layout.End(lower))

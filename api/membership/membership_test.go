@@ -22,6 +22,8 @@ import (
 
 const byUser = `"where":{"user":"@user"},"select":"team"`
 
+// role returns a role with the membership "teams": a caller attribute that is looked up in the collection "members", and that
+// the row condition can use.
 func role(lookup, condition string) string {
 	return `{"memberships":{"teams":{"collection":"members",` + lookup + `}},"rows":{"notes":"` + condition + `"}}`
 }
@@ -36,7 +38,7 @@ type fixture struct {
 	fabric   *fabric.Fabric
 	cache    membership.Cache
 	resolver *membership.Resolver
-	applied  atomic.Pointer[func()] // runs when the store shows a batch, before observers do
+	applied  atomic.Pointer[func()] // runs once a batch is visible in the store, before observers are notified
 }
 
 func newFixture(t testing.TB) *fixture {
@@ -84,7 +86,7 @@ func (x *fixture) put(key, doc string) {
 	x.commit(fabric.NewWrite(fabric.Upsert, "members", key, x.parse(doc)))
 }
 
-// caller has an attribute "teams", which a membership of that name must hide.
+// caller returns the rights of a user with the given roles. The user has an attribute "teams", which a membership of that name must shadow.
 func (x *fixture) caller(user string, rules ...string) *policy.Rights {
 	var roles []policy.Role
 	for _, text := range rules {
@@ -99,8 +101,8 @@ func (x *fixture) caller(user string, rules ...string) *policy.Rights {
 	return rights
 }
 
-// visible lists those of the teams a to d whose notes the caller sees now.
-func visible(rights *policy.Rights) (teams string) {
+// visibleTeams lists the teams, out of a to d, whose notes the caller can currently see.
+func visibleTeams(rights *policy.Rights) (teams string) {
 	rights, err := rights.Current()
 	if err != nil {
 		return err.Error()
@@ -115,7 +117,7 @@ func visible(rights *policy.Rights) (teams string) {
 
 func (x *fixture) expect(rights *policy.Rights, want string) {
 	x.t.Helper()
-	if got := visible(rights); got != want {
+	if got := visibleTeams(rights); got != want {
 		x.t.Errorf("sees the teams %q, want %q", got, want)
 	}
 }
@@ -154,7 +156,7 @@ func TestLookups(t *testing.T) {
 		{"incomplete index", "", []string{role(`"where":{"owner":"@user"},"select":"_key"`, notIn)}},
 		{"no collection", "", []string{strings.Replace(role(byUser, notIn), `"members"`, `"none"`, 1)}},
 	} {
-		if got := visible(x.caller("ann", c.roles...)); got != c.want {
+		if got := visibleTeams(x.caller("ann", c.roles...)); got != c.want {
 			t.Errorf("%s: sees %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -204,6 +206,7 @@ func TestRevocationCountsAsSoonAsTheStoreShowsIt(t *testing.T) {
 	x.applied.Store(nil)
 }
 
+// Memberships also stay current on a follower machine, which has a read-only view of the fabric.
 func TestFollowedFabric(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t)
@@ -264,13 +267,13 @@ func BenchmarkMillionMemberships(b *testing.B) {
 		x.must(err)
 		b.Run("cached/"+name, func(b *testing.B) {
 			for b.Loop() {
-				visible(rights)
+				visibleTeams(rights)
 			}
 		})
 		b.Run("changed/"+name, func(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				x.put(user, fmt.Sprintf(`{"user":%q,"team":"n%d"}`, user, i))
-				visible(rights)
+				visibleTeams(rights)
 			}
 		})
 	}

@@ -24,8 +24,9 @@ func (t *Tenant) charge(b Budget, work time.Duration) time.Duration {
 	return b.Charge(work)
 }
 
-// Turn returns the turn for a query of the request, or nil if it is not metered. With throttle, the query slows down to the rate of the
-// budget once that is used up. A part (see BeginPart) is never slowed down, because other callers may share its result.
+// Turn returns the handle through which a query of the request shares processor cores, or nil if the request is not metered.
+// With throttle, a query that has exhausted the budget slows down to the budget's rate. Work started by BeginPart is never
+// throttled, because other callers may share its result.
 func (w *Work) Turn(throttle bool) rows.Turn {
 	switch {
 	case w.Tenant == nil:
@@ -43,7 +44,7 @@ type budgetTurn struct {
 	throttle bool
 }
 
-// GiveWay implements rows.Turn.
+// GiveWay implements rows.Turn. It charges the work done so far and yields the core. A throttled query that is over budget also sleeps.
 func (t *budgetTurn) GiveWay(ctx context.Context, since time.Duration) time.Duration {
 	next, wait := t.giveWay(ctx, t.budget, since)
 	if wait == 0 || !t.throttle {

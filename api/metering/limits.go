@@ -12,7 +12,7 @@ type Limits struct {
 	RequestsPerMinute  int64
 	ProcessorPerMinute int64 // milliseconds
 	Streams            int64 // long-lived requests, such as feeds and WebSockets, that are open at once
-	EgressPerDay       int64 // bytes of answers
+	EgressPerDay       int64 // bytes of responses
 	Fabrics            int64 // besides _system
 	Collections        int64 // per fabric
 }
@@ -91,7 +91,7 @@ const day = 24 * time.Hour
 // periods holds the rate limits of one tenant.
 type periods struct{ requests, processor, egress period }
 
-// Spent is what counts against the limits of a tenant now.
+// Spent is a tenant's current usage of each limit.
 type Spent struct {
 	StoredBytes, Requests, ProcessorMs, Streams, Egress int64
 }
@@ -110,7 +110,7 @@ func (t *Tenant) Spent() (s Spent) {
 // RestoreEgress adds the bytes that were sent to the tenant today before this
 // location started.
 func (t *Tenant) RestoreEgress(bytes int64) {
-	t.Spent()
+	t.Spent() // starts the current period, to which add applies
 	t.egress.add(bytes)
 }
 
@@ -224,7 +224,7 @@ func (m *Meter) CheckGrowth(name string) error {
 	if t == nil {
 		return nil
 	}
-	t.background.Add(1) // makes Measure look again: a connected consumer can store delayed messages without any request
+	t.background.Add(1) // triggers a new measurement: a connected consumer can store delayed messages without any request
 
 	if t.storedBytes.Load() == 0 { // background work starts before plans can be read, and measurements start afterwards
 		return nil
@@ -237,9 +237,9 @@ func (m *Meter) CheckGrowth(name string) error {
 
 // Measure updates the stored bytes of the tenants that may have written since the last call, and starts the periods that are due.
 func (m *Meter) Measure(stored func(tenant string) int64) {
-	m.setEpoch()
+	m.syncWallClock()
 	m.Each(func(t *Tenant) {
-		t.Spent()
+		t.Spent() // starts the periods that are due
 		written := t.requests[Writes].Load() + t.requests[Queries].Load() + t.requests[Calls].Load() + t.background.Load()
 		now := m.Now()
 		if written == t.measuredWrites.Load() || now < t.nextMeasurement {
@@ -258,14 +258,14 @@ const (
 	measureInterval = 10 * time.Second
 )
 
-// setEpoch follows adjustments of the wall clock.
-func (m *Meter) setEpoch() {
+// syncWallClock recomputes the offset of Unix time from the monotonic clock, to pick up adjustments of the wall clock.
+func (m *Meter) syncWallClock() {
 	if m.UnixMs != nil {
 		m.epoch.Store(int64(time.Duration(m.UnixMs())*time.Millisecond - m.Now()))
 	}
 }
 
-// RestoreEgress counts what a tenant was sent today before this location started. It ignores a tenant that the meter does not know.
+// RestoreEgress adds the bytes that were sent to a tenant today before this location started. It ignores unknown tenants.
 func (m *Meter) RestoreEgress(tenant string, bytes int64) {
 	m.Each(func(t *Tenant) {
 		if t.Name == tenant {

@@ -9,63 +9,64 @@ import (
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		limits Limits
-		class  Class
-		want   string
-		again  time.Duration // until one more request is let in
+		limits     Limits
+		class      Class
+		want       string
+		retryAfter time.Duration // time until the next request is admitted
 	}{
 		{Limits{RequestsPerMinute: 3}, Reads, "requests-per-minute: 3 of 3 requests are used", 50 * time.Second},
 		{Limits{ProcessorPerMinute: 30}, Queries, "processor-per-minute: 30 of 30 milliseconds are used", 50 * time.Second},
 		{Limits{EgressPerDay: 300}, Reads, "egress-per-day: 300 of 300 bytes are used", 23*time.Hour + 59*time.Minute + 50*time.Second},
 		{Limits{Streams: 3}, Streams, "streams: 3 of 3 streams are used", 0},
 	} {
-		h := &hand{now: 48*time.Hour + 10*time.Second}
-		b := h.book(2)
+		h := &manualClock{now: 48*time.Hour + 10*time.Second}
+		b := h.newMeter(2)
 		b.Limits = func(string) *Limits { return &test.limits }
 		var open [3]Work
 		for i := range open {
 			if err := b.Begin(t.Context(), &open[i], "one", test.class); err != nil {
 				t.Fatal(err)
 			}
-			open[i].Tenant.Sent(100)
+			open[i].Tenant.AddBytesOut(100)
 			if test.class != Streams {
 				h.now += 10 * time.Millisecond
 				b.End(&open[i])
 			}
 		}
 		h.now = h.now.Truncate(time.Second)
-		for range 2 { // what is refused does not count
+		for range 2 { // refused requests do not count against the limit
 			var w Work
 			var e *LimitError
-			if err := b.Begin(t.Context(), &w, "one", test.class); !errors.As(err, &e) || e.Error() != test.want || e.RetryAfter != test.again {
+			if err := b.Begin(t.Context(), &w, "one", test.class); !errors.As(err, &e) || e.Error() != test.want || e.RetryAfter != test.retryAfter {
 				t.Errorf("%v %+v, want %s", err, e, test.want)
 			}
 			b.End(&w)
 		}
-		h.now += test.again
+		h.now += test.retryAfter
 		b.End(&open[0])
-		let := 0 // in the next period it is as many again
-		for ; let < 10; let++ {
+		admitted := 0 // the next period has the full allowance again
+		for ; admitted < 10; admitted++ {
 			var w Work
 			if b.Begin(t.Context(), &w, "one", test.class) != nil {
 				break
 			}
 			defer b.End(&w)
-			w.Tenant.Sent(100)
+			w.Tenant.AddBytesOut(100)
 			h.now += 10 * time.Millisecond
 			if test.class != Streams {
 				b.End(&w)
 			}
 		}
-		if want := map[bool]int{false: 3, true: 1}[test.class == Streams]; let != want {
-			t.Errorf("%s: %d more are let in later, want %d", test.want, let, want)
+		if want := map[bool]int{false: 3, true: 1}[test.class == Streams]; admitted != want {
+			t.Errorf("%s: %d more are admitted later, want %d", test.want, admitted, want)
 		}
 	}
 }
 
+// The daily limit resets at midnight of the wall clock.
 func TestDaysAreThoseOfTheClock(t *testing.T) {
 	t.Parallel()
-	h := &hand{now: time.Hour}
+	h := &manualClock{now: time.Hour}
 	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, Limits: func(string) *Limits { return &Limits{EgressPerDay: 100} },
 		UnixMs: func() int64 { return (22*time.Hour + h.now).Milliseconds() }}) // it is eleven in the evening
 	var stream Work
@@ -73,7 +74,7 @@ func TestDaysAreThoseOfTheClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.End(&stream)
-	stream.Tenant.Sent(40)
+	stream.Tenant.AddBytesOut(40)
 	if err := stream.CheckEgress(); err != nil {
 		t.Error(err)
 	}
@@ -90,8 +91,8 @@ func TestDaysAreThoseOfTheClock(t *testing.T) {
 
 func TestStoredBytesRefuseWhatGrows(t *testing.T) {
 	t.Parallel()
-	h := &hand{now: time.Hour}
-	b := h.book(2)
+	h := &manualClock{now: time.Hour}
+	b := h.newMeter(2)
 	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
 	h.request(t, b, "one", Writes, time.Millisecond)
 	b.Measure(func(string) int64 { return 100 })
@@ -110,29 +111,30 @@ func TestStoredBytesRefuseWhatGrows(t *testing.T) {
 	b.Measure(func(string) int64 { t.Error("measured again though nothing was written"); return 0 })
 }
 
-// Only a tenant that takes long to measure is left out the next time.
+// Measure skips a tenant in the next round only if measuring its storage was slow.
 func TestMeasuringRests(t *testing.T) {
 	t.Parallel()
 	for took, want := range map[time.Duration]int{90 * time.Millisecond: 2, time.Second: 1} {
-		h := &hand{now: time.Hour}
-		b, measured := h.book(2), 0
+		h := &manualClock{now: time.Hour}
+		b, measured := h.newMeter(2), 0
 		for range 2 {
 			h.request(t, b, "one", Writes, time.Millisecond)
 			b.Measure(func(string) int64 { measured++; h.now += took; return 1 })
 		}
 		if measured != want {
-			t.Errorf("what takes %v was measured %d times, want %d", took, measured, want)
+			t.Errorf("a tenant that takes %v to measure was measured %d times, want %d", took, measured, want)
 		}
 	}
 }
 
+// A tenant's plan (its set of limits) is looked up once per plan version.
 func TestAPlanIsAskedForOnceATurn(t *testing.T) {
 	t.Parallel()
-	h := &hand{now: time.Hour}
-	turn, asked, plan := uint64(1), 0, &Limits{RequestsPerMinute: 2}
-	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, PlanVersion: func() uint64 { return turn },
-		Plan: func(string) *Limits { asked++; return plan }, Limits: func(string) *Limits { return &Limits{RequestsPerMinute: 4} }})
-	let := func() (n int) {
+	h := &manualClock{now: time.Hour}
+	version, lookups, plan := uint64(1), 0, &Limits{RequestsPerMinute: 2}
+	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, PlanVersion: func() uint64 { return version },
+		Plan: func(string) *Limits { lookups++; return plan }, Limits: func(string) *Limits { return &Limits{RequestsPerMinute: 4} }})
+	countAdmitted := func() (n int) {
 		for range 10 {
 			var w Work
 			if b.Begin(t.Context(), &w, "one", Reads) == nil {
@@ -142,18 +144,18 @@ func TestAPlanIsAskedForOnceATurn(t *testing.T) {
 		}
 		return n
 	}
-	if n := let(); n != 2 || asked != 1 {
-		t.Errorf("%d requests are let in and the plan is asked for %d times, want 2 and once", n, asked)
+	if n := countAdmitted(); n != 2 || lookups != 1 {
+		t.Errorf("%d requests are admitted and the plan is looked up %d times, want 2 and once", n, lookups)
 	}
-	turn, plan = 2, nil
-	if n := let(); n != 2 || asked != 2 {
-		t.Errorf("without a plan %d more are let in, after %d questions, want 2 and 2", n, asked)
+	version, plan = 2, nil
+	if n := countAdmitted(); n != 2 || lookups != 2 {
+		t.Errorf("without a plan %d more are admitted, after %d lookups, want 2 and 2", n, lookups)
 	}
 }
 
 func TestBackgroundWorkIsMeasuredAndStopsAtTwiceTheLimit(t *testing.T) {
 	t.Parallel()
-	b := (&hand{now: time.Hour}).book(2)
+	b := (&manualClock{now: time.Hour}).newMeter(2)
 	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
 	for _, stored := range []int64{199, 200, 0} {
 		var w Work
@@ -168,7 +170,7 @@ func TestBackgroundWorkIsMeasuredAndStopsAtTwiceTheLimit(t *testing.T) {
 
 func TestGrowthWithoutRequestsIsMeasured(t *testing.T) {
 	t.Parallel()
-	b := (&hand{now: time.Hour}).book(2)
+	b := (&manualClock{now: time.Hour}).newMeter(2)
 	b.Limits = func(string) *Limits { return &Limits{StoredBytes: 100} }
 	var w Work
 	if err := b.Begin(t.Context(), &w, "one", Streams); err != nil {
@@ -186,7 +188,7 @@ func TestGrowthWithoutRequestsIsMeasured(t *testing.T) {
 // Background work starts before a location can read plans.
 func TestGrowthNeedsNoPlanBeforeTheFirstMeasurement(t *testing.T) {
 	t.Parallel()
-	b := (&hand{now: time.Hour}).book(2)
+	b := (&manualClock{now: time.Hour}).newMeter(2)
 	b.PlanVersion = func() uint64 { t.Error("the version of the plans was read"); return 1 }
 	b.Plan = func(string) *Limits { t.Error("a plan was read"); return nil }
 	var w Work
@@ -199,7 +201,7 @@ func TestGrowthNeedsNoPlanBeforeTheFirstMeasurement(t *testing.T) {
 
 func TestHugeProcessorLimit(t *testing.T) {
 	t.Parallel()
-	b := new(hand).book(2)
+	b := new(manualClock).newMeter(2)
 	b.Limits = func(string) *Limits { return &Limits{ProcessorPerMinute: 9999999999999} }
 	var w Work
 	defer b.End(&w)

@@ -32,7 +32,8 @@ func (p *periods) inPeriod(unix time.Duration, c *Counters) (used rates) {
 
 func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.epoch.Load()) }
 
-// Report is what tenants have used at a follower since its last report.
+// Report is the tenants' usage on a follower since its last report. In a location with several machines, one (the owner) keeps
+// the totals, and the others (followers) report to it so that limits hold across machines.
 type Report struct {
 	Unix    time.Duration
 	Tenants map[string]increment

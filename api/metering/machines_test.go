@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// location is an owner, machine 0, with followers whose wall clocks are wrong.
+// location simulates the meters of a location with several machines. Machine 0 is the owner (the leader); the others are
+// followers whose wall clocks are wrong.
 type location struct {
-	hand
+	manualClock
 	t         *testing.T
 	limits    Limits
 	machines  []*Meter
@@ -16,7 +17,7 @@ type location struct {
 }
 
 func newLocation(t *testing.T, limits Limits) *location {
-	l := &location{hand: hand{now: 2*day + 10*time.Second}, t: t, limits: limits}
+	l := &location{manualClock: manualClock{now: 2*day + 10*time.Second}, t: t, limits: limits}
 	for range 3 {
 		l.addMachine()
 	}
@@ -24,7 +25,7 @@ func newLocation(t *testing.T, limits Limits) *location {
 }
 
 func (l *location) addMachine() {
-	m := l.book(2)
+	m := l.newMeter(2)
 	m.Limits = func(string) *Limits { return &l.limits }
 	if l.machines = append(l.machines, m); len(l.machines) > 1 {
 		f := l.machines[0].AddFollower()
@@ -42,7 +43,7 @@ func throughJSON[T any](t *testing.T, in T) (out T) {
 	return out
 }
 
-// exchange makes two rounds, after which each follower knows the usage of the others.
+// exchange runs two rounds of usage reports, after which each follower knows the usage of the other machines.
 func (l *location) exchange() {
 	for range 2 {
 		for i, f := range l.followers {
@@ -52,15 +53,15 @@ func (l *location) exchange() {
 	}
 }
 
-// want makes a request of 10 ms and 100 bytes at some machines. Streams stay open.
-func (l *location) want(admitted bool, class Class, machines ...int) {
+// wantAdmitted makes a request of 10 ms and 100 bytes at each given machine, and checks whether it is admitted. Streams stay open.
+func (l *location) wantAdmitted(admitted bool, class Class, machines ...int) {
 	l.t.Helper()
 	for _, i := range machines {
 		var w Work
 		err := l.machines[i].Begin(l.t.Context(), &w, "one", class)
 		if err == nil {
 			err = w.CheckStorage()
-			w.Tenant.Sent(100)
+			w.Tenant.AddBytesOut(100)
 			l.now += 10 * time.Millisecond
 		}
 		if (err == nil) != admitted {
@@ -77,19 +78,19 @@ func TestRatesHoldAcrossMachines(t *testing.T) {
 	for _, limits := range []Limits{{RequestsPerMinute: 4}, {ProcessorPerMinute: 40}, {EgressPerDay: 400}} {
 		l := newLocation(t, limits)
 		for range 2 {
-			l.want(true, Reads, 0, 1, 2)
+			l.wantAdmitted(true, Reads, 0, 1, 2)
 			l.exchange()
-			l.want(true, Reads, 1)
-			l.want(false, Reads, 1)
+			l.wantAdmitted(true, Reads, 1)
+			l.wantAdmitted(false, Reads, 1)
 			l.exchange()
 			l.addMachine()
-			l.want(false, Reads, 0, 1, 2, 3)
+			l.wantAdmitted(false, Reads, 0, 1, 2, 3)
 			l.now += day
 		}
-		l.want(true, Reads, 1, 1, 1, 1)
-		l.now += day // before they are reported
+		l.wantAdmitted(true, Reads, 1, 1, 1, 1)
+		l.now += day // the period ends before these requests are reported
 		l.exchange()
-		l.want(true, Reads, 0, 1, 2)
+		l.wantAdmitted(true, Reads, 0, 1, 2)
 		l.exchange()
 		if got := l.machines[0].add("one").Used(); got.Requests[Reads] != 15 || got.Out != 1500 || got.Processor != 150*time.Millisecond {
 			t.Errorf("the owner has counted %+v", got)
@@ -104,35 +105,35 @@ func TestRatesHoldAcrossMachines(t *testing.T) {
 func TestUsageDuringAnExchangeCounts(t *testing.T) {
 	t.Parallel()
 	l := newLocation(t, Limits{RequestsPerMinute: 3})
-	l.want(true, Reads, 0, 1)
+	l.wantAdmitted(true, Reads, 0, 1)
 	totals := l.followers[0].Exchange(l.machines[1].Report())
-	l.want(true, Reads, 1)
+	l.wantAdmitted(true, Reads, 1)
 	l.machines[1].Apply(totals)
-	l.want(false, Reads, 1)
+	l.wantAdmitted(false, Reads, 1)
 }
 
 func TestStreamsEndWithTheirMachine(t *testing.T) {
 	t.Parallel()
 	l := newLocation(t, Limits{Streams: 2})
-	l.want(true, Streams, 1, 2)
+	l.wantAdmitted(true, Streams, 1, 2)
 	l.exchange()
-	l.machines[0].Forget(0)
-	l.want(false, Streams, 0, 1, 2)
+	l.machines[0].EvictIdle(0)
+	l.wantAdmitted(false, Streams, 0, 1, 2)
 	l.followers[1].Close()
 	l.exchange()
-	l.want(true, Streams, 1)
-	l.want(false, Streams, 1)
+	l.wantAdmitted(true, Streams, 1)
+	l.wantAdmitted(false, Streams, 1)
 }
 
 func TestFollowersLearnStorageAndRemoval(t *testing.T) {
 	t.Parallel()
 	l := newLocation(t, Limits{StoredBytes: 10})
-	for _, forget := range []func(){func() { l.machines[0].Drop("one") }, func() { l.exchange(); l.machines[0].Forget(0) }} {
-		l.want(true, Writes, 1)
+	for _, forget := range []func(){func() { l.machines[0].Drop("one") }, func() { l.exchange(); l.machines[0].EvictIdle(0) }} {
+		l.wantAdmitted(true, Writes, 1)
 		l.exchange()
 		l.machines[0].Measure(func(string) int64 { return 20 })
 		l.exchange()
-		l.want(false, Writes, 0, 1, 2)
+		l.wantAdmitted(false, Writes, 0, 1, 2)
 		if l.machines[2].CheckGrowth("one") == nil {
 			t.Error("background work may store more")
 		}

@@ -79,7 +79,7 @@ type Meter struct {
 func New(c Config) *Meter {
 	m := &Meter{Config: c, followers: map[*Follower]bool{}}
 	m.byName.Store(&map[string]*Tenant{})
-	m.setEpoch()
+	m.syncWallClock()
 	return m
 }
 
@@ -96,8 +96,8 @@ type Tenant struct {
 	measuredWrites    atomic.Uint64 // writes and background turns at the last measurement
 	nextMeasurement   time.Duration // the earliest time of the next measurement; only Measure uses it
 	plan              atomic.Pointer[cachedPlan]
-	lastRequestCount  uint64        // requests at the last Forget
-	lastActive        time.Duration // when Forget last saw new requests
+	lastRequestCount  uint64        // requests at the last EvictIdle
+	lastActive        time.Duration // when EvictIdle last saw new requests
 	periods
 	tenantState
 	meter *Meter
@@ -130,11 +130,11 @@ func (t *Tenant) Used() (u Counters) {
 
 func (t *Tenant) openStreams() int64 { return t.streams.Load() + t.streamsElsewhere.Load() }
 
-// Received counts bytes of a request.
-func (t *Tenant) Received(bytes int) { t.bytesIn.Add(uint64(bytes)) }
+// AddBytesIn counts bytes of a request.
+func (t *Tenant) AddBytesIn(bytes int) { t.bytesIn.Add(uint64(bytes)) }
 
-// Sent counts bytes of a reply.
-func (t *Tenant) Sent(bytes int) { t.bytesOut.Add(uint64(bytes)) }
+// AddBytesOut counts bytes of a reply.
+func (t *Tenant) AddBytesOut(bytes int) { t.bytesOut.Add(uint64(bytes)) }
 
 // Each calls f for every tenant that is known.
 func (m *Meter) Each(f func(*Tenant)) {
@@ -176,8 +176,8 @@ func (m *Meter) addAll(names iter.Seq[string]) map[string]*Tenant {
 	return all
 }
 
-// Forget drops the tenants that have been idle for a time and have nothing open.
-func (m *Meter) Forget(idle time.Duration) {
+// EvictIdle forgets the tenants that have had no request for the duration idle and have nothing open.
+func (m *Meter) EvictIdle(idle time.Duration) {
 	now := m.Now()
 	m.exchangeMu.Lock()
 	defer m.exchangeMu.Unlock()

@@ -8,14 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// hand is a clock that is set by hand.
-type hand struct{ now time.Duration }
+// manualClock advances only when a test sets it.
+type manualClock struct{ now time.Duration }
 
-func (h *hand) book(cores int) *Meter {
+func (h *manualClock) newMeter(cores int) *Meter {
 	return New(Config{Cores: cores, Now: func() time.Duration { return h.now }, Timer: env.RealClock().Timer})
 }
 
-func (h *hand) request(t *testing.T, b *Meter, tenant string, class Class, took time.Duration) {
+func (h *manualClock) request(t *testing.T, b *Meter, tenant string, class Class, took time.Duration) {
 	t.Helper()
 	var w Work
 	if err := b.Begin(t.Context(), &w, tenant, class); err != nil {
@@ -28,16 +28,16 @@ func (h *hand) request(t *testing.T, b *Meter, tenant string, class Class, took 
 
 func TestRequestsAreCounted(t *testing.T) {
 	t.Parallel()
-	h := &hand{now: time.Hour}
-	b := h.book(2)
+	h := &manualClock{now: time.Hour}
+	b := h.newMeter(2)
 	h.request(t, b, "one", Reads, time.Millisecond)
 	h.request(t, b, "one", Writes, 2*time.Millisecond)
 	var stream, waiting Work
 	if err := errors.Join(b.Begin(t.Context(), &stream, "one", Streams), b.Begin(t.Context(), &waiting, "two", Writes)); err != nil {
 		t.Fatal(err)
 	}
-	stream.Tenant.Sent(10)
-	stream.Tenant.Received(5)
+	stream.Tenant.AddBytesOut(10)
+	stream.Tenant.AddBytesIn(5)
 	paused := waiting.Pause()
 	h.now += time.Second
 	waiting.Resume(t.Context(), paused, time.Millisecond)
@@ -56,8 +56,8 @@ func TestRequestsAreCounted(t *testing.T) {
 
 func TestTheIdleAreForgotten(t *testing.T) {
 	t.Parallel()
-	h := &hand{now: time.Hour}
-	b := h.book(2)
+	h := &manualClock{now: time.Hour}
+	b := h.newMeter(2)
 	h.request(t, b, "done", Reads, time.Millisecond)
 	var open Work
 	if err := b.Begin(t.Context(), &open, "open", Streams); err != nil {
@@ -67,11 +67,11 @@ func TestTheIdleAreForgotten(t *testing.T) {
 		b.Each(func(*Tenant) { n++ })
 		return n
 	}
-	if b.Forget(time.Minute); known() != 2 {
+	if b.EvictIdle(time.Minute); known() != 2 {
 		t.Errorf("%d tenants are known after a request, want 2", known())
 	}
 	h.now += time.Minute
-	if b.Forget(time.Minute); known() != 1 {
+	if b.EvictIdle(time.Minute); known() != 1 {
 		t.Errorf("%d tenants are known after a minute, want the one with a stream", known())
 	}
 	h.request(t, b, "done", Reads, time.Millisecond)
@@ -85,14 +85,14 @@ func BenchmarkRequest(b *testing.B) {
 	all := &Limits{StoredBytes: 1 << 40, RequestsPerMinute: 1 << 40, ProcessorPerMinute: 1 << 40, EgressPerDay: 1 << 40}
 	for name, limits := range map[string]*Limits{"unlimited": nil, "limited": all} {
 		b.Run(name, func(b *testing.B) {
-			book := New(Config{Cores: 2, Now: func() time.Duration { return time.Since(start) }, PlanVersion: func() uint64 { return 1 }, Plan: func(string) *Limits { return limits }})
+			meter := New(Config{Cores: 2, Now: func() time.Duration { return time.Since(start) }, PlanVersion: func() uint64 { return 1 }, Plan: func(string) *Limits { return limits }})
 			b.ReportAllocs()
 			for b.Loop() {
 				var w Work
-				if err := book.Begin(b.Context(), &w, "one", Reads); err != nil {
+				if err := meter.Begin(b.Context(), &w, "one", Reads); err != nil {
 					b.Fatal(err)
 				}
-				book.End(&w)
+				meter.End(&w)
 			}
 		})
 	}

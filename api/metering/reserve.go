@@ -4,7 +4,7 @@ package metering
 // may not use that reserve, so that they cannot lock out the tenant's other callers.
 func withoutReserve(limit int64) int64 { return limit - limit/4 }
 
-// CheckReserve fails with *LimitError if only the reserve is left of a tenant's requests, processor time or egress. It counts nothing.
+// CheckReserve fails with *LimitError if a tenant has used all but the reserve of its request, processor or egress limit. It records no usage.
 func (m *Meter) CheckReserve(name string) error {
 	t := m.enter(name)
 	defer t.inProgress.Add(-1)
@@ -16,7 +16,7 @@ func (m *Meter) CheckReserve(name string) error {
 		ProcessorPerMinute: withoutReserve(l.ProcessorPerMinute), EgressPerDay: withoutReserve(l.EgressPerDay)})
 }
 
-// CheckEgressReserve fails with *LimitError if only the reserve is left of the tenant's egress.
+// CheckEgressReserve fails with *LimitError if the tenant has used all but the reserve of its egress limit.
 func (t *Tenant) CheckEgressReserve() error {
 	l := t.limits()
 	if l == nil {

@@ -38,8 +38,8 @@ func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) er
 	return err
 }
 
-// BeginSpeculative is Begin for a request that may yet be left to another machine. It counts only at Accept, but the tenant is
-// charged for its processor time in any case.
+// BeginSpeculative is Begin for a request that may still be forwarded to another machine. The request is counted only by
+// Accept, but the tenant pays for its processor time either way.
 func (m *Meter) BeginSpeculative(ctx context.Context, w *Work, name string, class Class) error {
 	*w = Work{Tenant: m.enter(name), class: class, since: m.Now()}
 	if err := w.checkLimits(); err != nil {

@@ -57,8 +57,8 @@ func (m *Migration) digest() string {
 
 var namePattern = regexp.MustCompile(`^[\w.-]{1,100}$`)
 
-// Pending returns the migrations of a list that are not finished. It passes those in JavaScript and TypeScript to load, whose errors
-// are problems unless they are transient. Finished migrations may be absent from the list.
+// Pending returns the unfinished migrations in list, which may omit finished ones. It validates JavaScript and TypeScript
+// migrations with load. A transient error of load is returned as err, and any other as a Problem.
 func Pending(list []Migration, started []applylock.Checkpoint, load func(*Migration) error) (pending []Migration, problems []Problem, err error) {
 	positions := map[string]int{}
 	for i, m := range slices.Backward(list) {

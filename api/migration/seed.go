@@ -21,7 +21,7 @@ import (
 // seedBatchBytes ends a batch of large documents early.
 const seedBatchBytes = 1 << 20
 
-// seedDocument is a document that no apply has seeded yet.
+// seedDocument is a document of an application's initial (seed) data that no deployment has inserted yet.
 type seedDocument struct {
 	collection, key string
 	content         value.Value
@@ -36,7 +36,7 @@ func (d *seedDocument) markerKey() string {
 	return "seed:" + hex.EncodeToString(sum[:16])
 }
 
-// PendingSeed counts, by collection, the documents that no apply has seeded yet.
+// PendingSeed counts, by collection, the seed documents that have not been inserted yet.
 func PendingSeed(fab *fabric.Fabric, seed map[string][]json.RawMessage) (map[string]int, []Problem, error) {
 	pending, problems, err := findUnseeded(fab, seed)
 	counts := map[string]int{}
@@ -97,8 +97,8 @@ func (d *seedDocument) isSeeded(v *fabric.View, collectionID string) (bool, erro
 	return seededInto.Str() == collectionID, err
 }
 
-// Seed seeds batches of documents until none is left or the budget is spent, but at least one. It returns their number by collection.
-// A document that exists stays as it is, and counts as seeded.
+// Seed inserts batches of seed documents until none is left or the time budget is spent; it runs at least one batch. It returns
+// the number of documents by collection. An existing document is left unchanged and counts as seeded.
 func (r *Runner) Seed(ctx context.Context, seed map[string][]json.RawMessage, budget time.Duration) (seeded map[string]int, done bool, err error) {
 	pending, problems, err := findUnseeded(r.Fabric, seed)
 	if len(problems) > 0 {

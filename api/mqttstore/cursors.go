@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// addMissingCursors gives migrated sessions a cursor at the end of each stream that their filters cover but earlier versions
-// did not read for them. A session would otherwise read such a stream from its beginning. The cursors stay dormant until the
-// client connects and its rights are known.
+// addMissingCursors completes MQTT sessions that are converted from an earlier storage format. It adds a cursor at the end of
+// each stream that a session's topic filters cover but for which it has no position; otherwise the session would replay that
+// stream from the start. The cursors stay dormant (they retain no messages) until the client connects and its permissions are
+// known.
 func (s *Store) addMissingCursors(sessions map[string]*legacySession) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.service.Limits().Deadline)
 	defer cancel()
@@ -39,7 +40,7 @@ func (s *Store) streamsWithoutCursor(old *legacySession) (out []Stream) {
 		if strings.HasPrefix(sub.Filter, "$share/") {
 			continue
 		}
-		out = append(out, slices.DeleteFunc(s.Covered(sub.Filter), func(stream Stream) bool {
+		out = append(out, slices.DeleteFunc(s.StreamsForFilter(sub.Filter), func(stream Stream) bool {
 			known := seen[stream.ID]
 			seen[stream.ID] = true
 			return known

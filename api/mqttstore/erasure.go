@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// erasedKeys reports whether a message key belongs to a data subject (a person) whose data was erased. It is nil outside regions.
-//
-// An erasure rewrites the records of all sessions. A connected session still has the subject in memory, so its writes leave it out too.
+// erasedKeys reports whether a message key belongs to a data subject (a person) whose data was erased. It is nil unless the
+// fabric is a region (a geo-partition). An erasure rewrites the stored records of all sessions, but a connected session still
+// has the subject's keys in memory, so its later writes must filter them out too.
 type erasedKeys func(key string) bool
 
 func erasedIn(f *fabric.Fabric) erasedKeys {
@@ -55,6 +55,7 @@ func eraseFromProgress(data []byte, subjects *fabric.SubjectSet) ([]byte, error)
 	return encodeProgress(&p, h, keysOf(subjects)), nil
 }
 
+// encodeHead encodes a session's metadata record, without the subscriptions that name an erased subject.
 func encodeHead(h head, erased erasedKeys) []byte {
 	if erased != nil {
 		h.Subscriptions = slices.DeleteFunc(slices.Clone(h.Subscriptions), func(s Subscription) bool { return erased.matchesFilter(s.Filter) })
@@ -69,7 +70,7 @@ func (erased erasedKeys) matchesFilter(filter string) bool {
 	return erased != nil && first != "$share" && (erased(first) || erased(rest))
 }
 
-// filterScans leaves out the scans for erased subjects. A scan that has stopped at such a subject begins again.
+// filterScans drops the retained-message scans whose filter names an erased subject. A scan whose resume key belongs to such a subject restarts.
 func (erased erasedKeys) filterScans(all []Scan) (kept []Scan) {
 	for _, s := range all {
 		if erased != nil && erased(s.After) {

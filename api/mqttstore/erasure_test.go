@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
+// The erasure of a data subject (a person) removes that person's keys, filters and messages from stored MQTT sessions, and keeps those of others.
 func TestErasersRemoveOnlyTheirSubjects(t *testing.T) {
 	t.Parallel()
 	var h head
@@ -32,6 +33,6 @@ func TestErasersRemoveOnlyTheirSubjects(t *testing.T) {
 		records[eraser.Prefix] = after
 	}
 	if left, _, err := decodeProgress(records[progressPrefix]); err != nil || len(left.Flights) != len(p.Flights) {
-		t.Errorf("the flights are %v, %v", left.Flights, err)
+		t.Errorf("the in-flight messages are %v, %v", left.Flights, err)
 	}
 }

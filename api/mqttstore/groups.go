@@ -33,12 +33,12 @@ var ErrNotDeclared = errors.New("the global group could not be declared")
 
 // GroupRequest is a request to join a group (an MQTT shared subscription) in one stream.
 type GroupRequest struct {
-	Stream        Stream
-	Group, Filter string
-	Window        int    // the most messages that the member holds unacknowledged
-	Create        bool   // the subscription of the group is created if it does not exist
-	Since         int64  // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
-	Like          string // a stream name; a new subscription is global if the group's subscription in that stream is global
+	Stream         Stream
+	Group, Filter  string
+	Window         int    // the most messages that the member holds unacknowledged
+	Create         bool   // the subscription of the group is created if it does not exist
+	Since          int64  // where a new subscription begins, in Unix milliseconds; 0 for the end of the stream
+	TemplateStream string // a stream name; a new subscription is global if the group's subscription in that stream is global
 }
 
 // groupName names the subscription of a group. The name is that of the group, so that consumers over HTTP can join. If the filter covers only a
@@ -72,7 +72,7 @@ type Group struct {
 	name   string
 	window int
 	local  *api.StreamConsumer    // nil if the subscription is global
-	pulled []stream.LeasedMessage // of a global subscription, not yet returned by Next
+	pulled []stream.LeasedMessage // leased from a global subscription and not yet returned by Next
 	freed  chan struct{}          // signalled when inFlight has decreased
 
 	mu       sync.Mutex
@@ -137,14 +137,14 @@ func (s *Store) findGroup(c *api.Call, streamName string, r *GroupRequest) (stri
 	return distinct, nil, nil
 }
 
-// declareIfGlobal declares a new subscription as global if the group is global in the stream GroupRequest.Like, and reports
-// whether it is. After a failure the caller must not fall back to a local subscription: it would stay, and the group would get
-// each message at every location.
+// declareIfGlobal declares a new subscription as global if the group is global in GroupRequest.TemplateStream, and reports
+// whether it is. After a failure the caller must not fall back to a local subscription: it would persist, and the group would
+// get each message at every location.
 func (s *Store) declareIfGlobal(ctx context.Context, c *api.Call, r *GroupRequest, request *api.ConsumerRequest) (bool, error) {
-	if r.Like == r.Stream.Name || r.Stream.local {
+	if r.TemplateStream == r.Stream.Name || r.Stream.local {
 		return false, nil
 	}
-	_, like, err := s.findGroup(c, r.Like, r)
+	_, like, err := s.findGroup(c, r.TemplateStream, r)
 	if err != nil && api.AsError(err).Status >= http.StatusInternalServerError {
 		return false, err
 	}
@@ -173,14 +173,14 @@ func (g *Group) Next(ctx context.Context) (*GroupMessage, error) {
 	if err == nil {
 		return &GroupMessage{Message: g.message(m.Message), group: g, receipt: m.Receipt}, nil
 	}
-	if _, exists := g.store.StreamOf(g.stream.ID); !exists {
+	if _, exists := g.store.StreamByID(g.stream.ID); !exists {
 		return nil, ErrGone
 	}
 	return nil, translate(err)
 }
 
 func (g *Group) message(m delivery.Message) Message {
-	if m.ID.Recalled() {
+	if m.ID.Recalled() { // a delayed or retried message that was stored outside the stream
 		return g.stream.recalledMessage(&m, g.store.clock.WallMs())
 	}
 	return g.stream.message(&m)
@@ -207,11 +207,11 @@ func (g *Group) pull(ctx context.Context) error {
 	room := g.window - g.inFlight
 	g.mu.Unlock()
 	if room == 0 {
-		return g.wait(ctx, groupLease)
+		return g.waitForWindow(ctx, groupLease)
 	}
 	got, err := api.ConsumersOf(g.store.service).Pull(ctx, g.call, api.PullRequest{Stream: g.stream.Name, Subscription: g.name, Max: room, Lease: groupLease, Wait: pullTimeout})
 	if err != nil && api.AsError(err).Code == api.SubscriptionInUse {
-		return g.wait(ctx, pullRetryInterval)
+		return g.waitForWindow(ctx, pullRetryInterval)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -224,7 +224,7 @@ func (g *Group) pull(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (g *Group) wait(ctx context.Context, limit time.Duration) error {
+func (g *Group) waitForWindow(ctx context.Context, limit time.Duration) error {
 	timer := g.store.clock.Timer(limit)
 	defer timer.Stop()
 	select {
@@ -247,7 +247,7 @@ func (g *Group) Leave() {
 	}
 }
 
-// Done acknowledges the message. That becomes durable in the background.
+// Done acknowledges the message. The acknowledgement becomes durable in the background.
 func (m *GroupMessage) Done() {
 	if k := m.receipt.Consumer(); k != nil {
 		_ = k.Done(m.receipt.ID) // it fails if the message has gone to another consumer

@@ -23,7 +23,7 @@ func memberKey(streamName, session string) string {
 	return memberPrefix + streamName + idSeparator + session
 }
 
-// covers reports whether a filter can have topics in a stream.
+// covers reports whether the subscription's filter can match topics of a stream.
 func (s *Subscription) covers(streamName string) bool {
 	filter := s.Filter
 	if s.isShared() {
@@ -159,7 +159,8 @@ func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, po
 	return nil
 }
 
-// positionIn returns the last message of a stream that the session has passed. It is the beginning after a snapshot has renumbered the batches.
+// positionIn returns the last message of a stream that the session has read. If a snapshot has since renumbered the stream's
+// batches, it returns the start of the stream.
 func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
 	i := slices.IndexFunc(p.Cursors, func(c Cursor) bool { return c.Stream == in.ID })
 	if i >= 0 && p.Cursors[i].numbering == in.numbering {
@@ -168,7 +169,7 @@ func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
 	return after, i >= 0
 }
 
-// countUndelivered counts the messages of a stream that the session has passed and its client has not received.
+// countUndelivered counts the messages of a stream that the session has read but its client has not received: those in flight or deferred.
 func (p *Progress) countUndelivered(in *Stream) (count int64) {
 	for i := range p.Flights {
 		if f := &p.Flights[i]; f.Stream == in.ID && !f.Released && !f.Shared {
@@ -210,12 +211,12 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		next, p := n.head, &n.Progress
 		next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool {
-			covered := s.Covered(sub.Filter) // unless the first level is a wildcard, the last stream has the filter's topics
+			covered := s.StreamsForFilter(sub.Filter) // unless the first level is a wildcard, the last stream has the filter's topics
 			first, _, _ := strings.Cut(sub.Filter, "/")
 			moved := !sub.isShared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == in.ID
 			return sub.Stream == streamName || moved
 		})
-		var w write
+		var w writeBatch
 		if len(next.Subscriptions) == 0 {
 			n.remove(&w)
 			return s.commit(&w)
@@ -258,7 +259,7 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 		}
 		defer closeView(v)
 		target := in.log.Cursor(name)
-		if err = in.log.Fabric.Settle(ctx, v.Number()); err == nil {
+		if err = in.log.Fabric.Settle(ctx, v.Number()); err == nil { // waits until the view is durable
 			err = target.Seek(v, coll, to)
 		}
 		if err != nil {
@@ -272,6 +273,6 @@ func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
 				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: in.numbering, seen: target.Done}, nil
 			}
 		}
-		return n.save(&write{}, nil, p, true)
+		return n.save(&writeBatch{}, nil, p, true)
 	})
 }

@@ -22,7 +22,7 @@ type legacyFilter struct {
 	Left    int64           `json:"left"`    // as head.DisconnectedAt
 }
 
-// legacyPacketIDs is the number of packet ids, from 1, that those versions used for QoS 2. They did not store which ones the client held.
+// legacyPacketIDs is the number of packet ids, from 1, that earlier versions used for QoS 2. They did not record which ids were in use.
 const legacyPacketIDs = 64
 
 // legacySession collects the subscriptions of one session.
@@ -44,7 +44,7 @@ func (s *Store) migrate() error {
 	if err != nil {
 		return translate(err)
 	}
-	var w write
+	var w writeBatch
 	for _, name := range slices.Sorted(maps.Keys(sessions)) {
 		old := sessions[name]
 		if slices.ContainsFunc(old.head.Subscriptions, func(s Subscription) bool { return s.QoS == 2 }) {
@@ -52,7 +52,7 @@ func (s *Store) migrate() error {
 				old.progress.Flights = append(old.progress.Flights, Flight{PacketID: id + 1, QoS: 2, Sent: true, Released: true})
 			}
 		}
-		if stale, err := s.load(name); err == nil && stale.Present { // the location has run an earlier version in between
+		if stale, err := s.load(name); err == nil && stale.Present { // left over from before a downgrade
 			stale.remove(&w)
 		}
 		if _, err := (&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true); err != nil {
@@ -63,7 +63,7 @@ func (s *Store) migrate() error {
 			if err := s.commit(&w); err != nil {
 				return err
 			}
-			w = write{}
+			w = writeBatch{}
 		}
 	}
 	return s.commit(&w)
@@ -91,6 +91,8 @@ func (s *Store) legacySessions() (map[string]*legacySession, error) {
 	return sessions, nil
 }
 
+// addLegacy adds the stored subscription p to the session of the same name: its topic filters, its read position and its
+// unacknowledged messages (Position.Left).
 func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in *fabric.Collection, p *fabric.Position) error {
 	var filter legacyFilter
 	record, err := stream.DecodeRecord(p.Data)
@@ -99,7 +101,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 		return nil
 	}
 	if json.Unmarshal([]byte(record.Spec.Filter), &filter) != nil {
-		return nil // without such a filter it is a subscription that only has the name of a session
+		return nil // an ordinary subscription that is merely named like a session
 	}
 	old := sessions[p.Name]
 	if old == nil {

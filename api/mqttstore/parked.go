@@ -25,8 +25,8 @@ const parkedVersion = 1
 // maxChangedBytes limits the bytes that a session parks or recalls (reads back when due) between two commits.
 const maxChangedBytes = 1 << 20
 
-// Parked has the messages that a session has set aside before they were due. Its changes are committed with the next Progress, so the caller
-// must store a Progress between two calls of Recall for the same stream.
+// Parked holds the delayed messages that a session has set aside until they are due. Its changes are committed with the next
+// Progress, so the caller must store a Progress between two calls of Recall for the same stream.
 type Parked struct {
 	tables       map[string]tableSummary // as stored, by Stream.ID
 	changes      map[string]*tableChange // by Stream.ID
@@ -67,8 +67,8 @@ func (p *Parked) pendingChange(s *Stream) *tableChange {
 // Full reports whether the changes have to be committed before further ones are made.
 func (p *Parked) Full() bool { return p.changedBytes >= maxChangedBytes }
 
-// Due returns when the first stored message of a stream is due, in Unix milliseconds.
-func (p *Parked) Due(streamID string) (at int64, found bool) {
+// NextDue returns when the first stored message of a stream is due, in Unix milliseconds.
+func (p *Parked) NextDue(streamID string) (at int64, found bool) {
 	table, found := p.tables[streamID]
 	if !found {
 		return 0, false
@@ -143,8 +143,8 @@ func decodeCell(key, data []byte) (delivery.Message, error) {
 	return m, errors.Join(err, r.Done())
 }
 
-// recalledMessage converts a message that was parked, so that a session can load it again. It gets back its place in the stream, or carries
-// its content if it has outlived the retention.
+// recalledMessage converts a parked message so that a session can reload it by its Ref. The Ref points at the original in the
+// stream, or embeds the content if the original has outlived the retention period.
 func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
 	out := s.message(m)
 	coll, ok := s.log.Fabric.Collection(s.Name)
@@ -159,7 +159,7 @@ func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
 }
 
 // stageParked adds the changes to a write, and drops the tables of streams without a cursor. It returns the state after the commit.
-func (n *Session) stageParked(w *write, cursors []Cursor) (Parked, error) {
+func (n *Session) stageParked(w *writeBatch, cursors []Cursor) (Parked, error) {
 	p := &n.Parked
 	if len(p.tables)+len(p.changes) == 0 {
 		return Parked{}, nil
@@ -212,12 +212,12 @@ func (s *tableSummary) apply(table *state.Table, cells []state.Cell) {
 }
 
 // setParkedTables stores a list of tables, and drops the session's other tables.
-func (n *Session) setParkedTables(w *write, tables map[string]tableSummary) {
+func (n *Session) setParkedTables(w *writeBatch, tables map[string]tableSummary) {
 	for id := range n.Parked.tables {
 		if _, kept := tables[id]; kept {
 			continue
 		}
-		s, exists := n.store.StreamOf(id) // a dropped stream takes its tables with it
+		s, exists := n.store.StreamByID(id) // dropping a stream also drops its tables
 		if coll, ok := n.store.fabric.Collection(s.Name); exists && ok {
 			w.cells = append(w.cells, fabric.CellsWrite{Table: parkedTable(coll, n.name), Drop: true})
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// The stored format of parked messages, which a session sets aside until they are due, must not change. Each message is a cell:
+// one key and value of a state table.
 func TestParkedMessagesKeepTheirFormat(t *testing.T) {
 	t.Parallel()
 	const sample = `
@@ -44,7 +46,7 @@ func FuzzParked(f *testing.F) {
 		_, _ = decodeCell(key, data)
 		if tables, err := decodeParked(data); err == nil {
 			for id := range tables {
-				(&Parked{tables: tables}).Due(id)
+				(&Parked{tables: tables}).NextDue(id)
 			}
 		}
 	})

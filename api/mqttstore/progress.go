@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Progress is the part of a session that changes with each delivery. It refers to messages, and copies only those that have outlived the retention.
+// Progress is the part of an MQTT session that changes with each delivery. It stores references to messages, and copies only
+// those that have outlived their stream's retention period.
 type Progress struct {
 	LastID   uint16 // the packet id that was assigned last
 	Cursors  []Cursor
@@ -33,13 +34,13 @@ type Flight struct {
 	PacketID    uint16
 	QoS         byte
 	Retain      bool
-	Sent        bool  // the client may have got the PUBLISH
+	Sent        bool  // the client may have received the PUBLISH
 	Released    bool  // the client has sent PUBREC, so only PUBREL is repeated
-	Shared      bool  // the message also belongs to a group until the client acknowledges it
+	Shared      bool  // the message also belongs to a shared subscription until the client acknowledges it
 	Identifiers []int // the subscription identifiers of MQTT 5
 }
 
-// Deferral is a message before the cursor that is still to be delivered, and is not Parked.
+// Deferral is a message behind the cursor that still awaits delivery and has not been copied to the session's Parked tables.
 type Deferral struct {
 	Ref
 	Due int64 // Unix milliseconds
@@ -48,8 +49,8 @@ type Deferral struct {
 // Scan is an unfinished delivery of a stream's retained messages to a new subscription. It continues after the key After.
 type Scan struct{ Filter, Stream, After string }
 
-// holds has, for each stream, the first batch that a session still needs. Retention keeps that batch and all later ones.
-type holds map[holdScope]uint64
+// retentionHolds maps each stream to the first batch of messages that a session still needs. Retention keeps that batch and all later ones.
+type retentionHolds map[holdScope]uint64
 
 // holdScope is a stream with one numbering of its batches. Installing a snapshot begins a new numbering.
 type holdScope struct {
@@ -57,8 +58,8 @@ type holdScope struct {
 	numbering uint32
 }
 
-func holdsOf(p *Progress) holds {
-	out := holds{}
+func holdsOf(p *Progress) retentionHolds {
+	out := retentionHolds{}
 	add := func(scope holdScope, number uint64) {
 		if held, ok := out[scope]; !ok || number < held {
 			out[scope] = number
@@ -66,7 +67,7 @@ func holdsOf(p *Progress) holds {
 	}
 	for i := range p.Cursors {
 		if c := &p.Cursors[i]; !c.Dormant {
-			add(holdScope{c.Stream, c.numbering}, c.Next())
+			add(holdScope{c.Stream, c.numbering}, c.NextBatch())
 		}
 	}
 	for i := range p.Flights {
@@ -82,7 +83,7 @@ func holdsOf(p *Progress) holds {
 }
 
 // covers reports whether h retains every batch that others retains.
-func (h holds) covers(others holds) bool {
+func (h retentionHolds) covers(others retentionHolds) bool {
 	for scope, number := range others {
 		if held, ok := h[scope]; !ok || held > number {
 			return false
@@ -92,7 +93,7 @@ func (h holds) covers(others holds) bool {
 }
 
 // replace adds to w the writes that replace a session's stored holds h with others.
-func (h holds) replace(w *write, others holds, session string) {
+func (h retentionHolds) replace(w *writeBatch, others retentionHolds, session string) {
 	for scope, number := range h {
 		if other, ok := others[scope]; !ok || other != number {
 			w.remove(scope.key(number, session))
@@ -147,7 +148,7 @@ type progressEncoder struct {
 	erased  erasedKeys
 }
 
-func encodeProgress(p *Progress, h holds, erased erasedKeys) []byte {
+func encodeProgress(p *Progress, h retentionHolds, erased erasedKeys) []byte {
 	e := progressEncoder{data: append(make([]byte, 0, 256+8*len(p.Flights)), progressVersion), streams: map[string]int{}, erased: erased}
 	e.putUvarints(uint64(p.LastID), uint64(len(h)))
 	for _, scope := range slices.SortedFunc(maps.Keys(h), func(a, b holdScope) int {
@@ -204,7 +205,7 @@ func flag(set bool, bit uint64) uint64 {
 
 func (e *progressEncoder) cursor(c *Cursor) {
 	e.stream(c.Stream)
-	e.putUvarints(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replay)
+	e.putUvarints(uint64(c.numbering), c.after.Number, uint64(c.after.Index), c.replayEnd)
 	e.data = codec.AppendVector(e.data, c.seen)
 	filters := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Starts)), e.erased.matchesFilter)
 	e.putUvarints(flag(c.Dormant, 1), uint64(len(filters)))
@@ -256,12 +257,12 @@ type progressDecoder struct {
 	last    Ref
 }
 
-func decodeProgress(data []byte) (p Progress, h holds, err error) {
+func decodeProgress(data []byte) (p Progress, h retentionHolds, err error) {
 	d := progressDecoder{Reader: codec.NewReader("progress of an MQTT session", data)}
 	if d.Byte() != progressVersion {
 		d.FailNewer("unknown version of an MQTT session")
 	}
-	p.LastID, h = uint16(d.Uvarint()), holds{}
+	p.LastID, h = uint16(d.Uvarint()), retentionHolds{}
 	for range d.Count(3) {
 		scope := holdScope{d.stream(), d.Uvarint32()}
 		h[scope] = d.Uvarint()
@@ -296,7 +297,7 @@ func (d *progressDecoder) stream() string {
 
 func (d *progressDecoder) cursor() Cursor {
 	c := Cursor{Stream: d.stream()}
-	c.numbering, c.after.Number, c.after.Index, c.replay = d.Uvarint32(), d.Uvarint(), d.Uvarint32(), d.Uvarint()
+	c.numbering, c.after.Number, c.after.Index, c.replayEnd = d.Uvarint32(), d.Uvarint(), d.Uvarint32(), d.Uvarint()
 	c.seen, c.Dormant = d.Vector(), d.Uvarint() == 1
 	for range d.Count(2) {
 		if c.Starts == nil {

@@ -13,6 +13,7 @@ import (
 const progressSample = "01ac020100056100612f31050702010508ffffffff0f0b0100000100000000000300000103612f230a00056200622f3100000000000100041a0100000029aa02" +
 	"01010000010000000000000000030507000002ab0200020201ffffff7f05ac020202000001000000000000000003016b000180808080804001010000010000000000000000030507010103612f23010178"
 
+// sampleProgress returns the delivery state of an MQTT session: stream cursors, in-flight and delayed messages, and scans of retained messages.
 func sampleProgress() Progress {
 	stamp := clock.Stamp{Time: 1 << 40, Origin: 3}
 	at := func(index uint32) Ref {
@@ -21,7 +22,7 @@ func sampleProgress() Progress {
 	return Progress{
 		LastID: 300,
 		Cursors: []Cursor{
-			{Stream: "a\x00a/1", Position: Position{after: subscription.Before(9), numbering: 5, seen: clock.VectorOf(clock.Row{Origin: 3, Time: stamp.Time}), replay: 11},
+			{Stream: "a\x00a/1", Position: Position{after: subscription.Before(9), numbering: 5, seen: clock.VectorOf(clock.Row{Origin: 3, Time: stamp.Time}), replayEnd: 11},
 				Starts: map[string]uint64{"a/#": 10}},
 			{Stream: "b\x00b/1", Dormant: true},
 		},
@@ -39,7 +40,7 @@ func sampleProgress() Progress {
 func TestProgressKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	p := sampleProgress()
-	wantHolds := holds{{"a\x00a/1", 5}: 7}
+	wantHolds := retentionHolds{{"a\x00a/1", 5}: 7}
 	data := encodeProgress(&p, holdsOf(&p), nil)
 	if got := hex.EncodeToString(data); got != progressSample {
 		t.Errorf("the record is %s", got)

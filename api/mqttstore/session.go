@@ -51,13 +51,13 @@ type Session struct {
 	Progress   Progress
 	Unreleased map[uint16]uint64 // a digest of each incoming QoS 2 message that awaits PUBREL, by packet id
 
-	Parked Parked
+	Parked Parked // delayed messages that are not due yet
 
 	store    *Store
 	name     string
 	head     head
-	holds    holds  // as stored
-	progress []byte // as stored
+	holds    retentionHolds // as stored
+	progress []byte         // as stored
 }
 
 // ownerOf hashes the caller's credential in the same way as a subscription's Creator, so that migrated sessions keep their owner.
@@ -66,8 +66,8 @@ func ownerOf(c *api.Call) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// Open continues or begins the session of a client, which must have no other open Session. clean discards an existing one. The caller must call
-// Close unless Open fails.
+// Open resumes or creates the session of a client, which must have no other open Session. If clean is set, a stored session is
+// discarded. The caller must call Close unless Open fails.
 func (s *Store) Open(c *api.Call, client string, clean bool, expiry uint32) (*Session, error) {
 	name := api.SessionSubscription(c, client)
 	if err := s.connect(name, !clean || expiry > 0); err != nil {
@@ -116,7 +116,7 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 	if n.Present && n.head.Owner != "" && n.head.Owner != owner {
 		return nil, api.Fail(api.Forbidden, "the name of the session collides with that of another credential: use another client id")
 	}
-	var w write
+	var w writeBatch
 	if n.Present && (clean || s.isExpired(&n.head)) {
 		n.remove(&w)
 		n = &Session{store: s, name: name}
@@ -137,7 +137,7 @@ func (s *Store) open(c *api.Call, name string, clean bool, expiry uint32) (*Sess
 	return n, n.save(&w, &next, nil, false)
 }
 
-// maxDeviceSessions limits the sessions of a ticket or certificate, which is in the hands of a device.
+// maxDeviceSessions limits the sessions per device credential: a short-lived token (ticket) or a certificate.
 const maxDeviceSessions = 100
 
 func (s *Store) limitOf(c *api.Call) int {
@@ -149,7 +149,7 @@ func (s *Store) limitOf(c *api.Call) int {
 }
 
 // admit counts a new session, and refuses it beyond the limit. The limit is per credential, so that one caller cannot lock out the others.
-func (s *Store) admit(w *write, owner string, limit int) error {
+func (s *Store) admit(w *writeBatch, owner string, limit int) error {
 	count, err := s.countOf(owner)
 	if err == nil && count+w.counts[owner] >= limit {
 		return api.Fail(api.TooManyOpen, "the credential has %d persistent MQTT sessions, which is the limit: end some, or let them expire", count)
@@ -193,7 +193,7 @@ func (s *Store) load(name string) (*Session, error) {
 // Subscriptions returns the stored subscriptions.
 func (n *Session) Subscriptions() []Subscription { return n.head.Subscriptions }
 
-func (n *Session) remove(w *write) {
+func (n *Session) remove(w *writeBatch) {
 	for _, prefix := range []string{headPrefix, progressPrefix, unreleasedPrefix} {
 		w.remove(prefix + n.name)
 	}
@@ -209,7 +209,7 @@ func (n *Session) remove(w *write) {
 }
 
 // save commits a write together with the parts of the session that are not nil.
-func (n *Session) save(w *write, h *head, p *Progress, advanceHolds bool) error {
+func (n *Session) save(w *writeBatch, h *head, p *Progress, advanceHolds bool) error {
 	committed, err := n.stage(w, h, p, advanceHolds)
 	if err == nil {
 		err = n.store.commit(w)
@@ -223,7 +223,7 @@ func (n *Session) save(w *write, h *head, p *Progress, advanceHolds bool) error 
 // stage adds the parts of the session that are not nil to a write, and returns a function to call after its commit. Holds,
 // which keep retention from deleting undelivered messages, normally move forward only with advanceHolds, because that writes
 // two more records.
-func (n *Session) stage(w *write, h *head, p *Progress, advanceHolds bool) (committed func(), err error) {
+func (n *Session) stage(w *writeBatch, h *head, p *Progress, advanceHolds bool) (committed func(), err error) {
 	nextHolds, progress, parked := n.holds, n.progress, n.Parked
 	if p != nil {
 		if parked, err = n.stageParked(w, p.Cursors); err != nil {
@@ -247,7 +247,7 @@ func (n *Session) stage(w *write, h *head, p *Progress, advanceHolds bool) (comm
 	}, nil
 }
 
-func (n *Session) stageHead(w *write, h *head) {
+func (n *Session) stageHead(w *writeBatch, h *head) {
 	if h.Deadline != 0 {
 		w.remove(expiryKey(h.Deadline) + n.name)
 	}
@@ -265,20 +265,20 @@ func (n *Session) stageHead(w *write, h *head) {
 }
 
 // Save stores the progress.
-func (n *Session) Save(p *Progress) error { return n.save(&write{}, nil, p, false) }
+func (n *Session) Save(p *Progress) error { return n.save(&writeBatch{}, nil, p, false) }
 
-// Checkpoint stores the progress, and lets retention delete the messages that the session has passed.
-func (n *Session) Checkpoint(p *Progress) error { return n.save(&write{}, nil, p, true) }
+// Checkpoint stores the progress, and lets retention delete the messages that the session no longer needs.
+func (n *Session) Checkpoint(p *Progress) error { return n.save(&writeBatch{}, nil, p, true) }
 
 // SaveSubscriptions stores the subscriptions and the progress.
 func (n *Session) SaveSubscriptions(subscriptions []Subscription, p *Progress) error {
 	next := n.head
 	next.Subscriptions = subscriptions
-	return n.save(&write{}, &next, p, true)
+	return n.save(&writeBatch{}, &next, p, true)
 }
 
-// Take stores the progress and acknowledges messages of groups in one transaction, so that each message is either the session's or the
-// group's. If it fails, the messages go back to their groups.
+// Take transfers messages from shared subscriptions (groups) to the session. It stores the progress and acknowledges them in
+// one transaction, so each message has exactly one holder. On failure the messages return to their groups.
 func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 	defer func() {
 		for _, m := range messages {
@@ -293,7 +293,7 @@ func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 	}
 	ctx, cancel := n.store.timeoutContext()
 	defer cancel()
-	var w write
+	var w writeBatch
 	committed, err := n.stage(&w, nil, p, false)
 	if err != nil {
 		return err
@@ -311,7 +311,7 @@ func (n *Session) Take(p *Progress, messages []*GroupMessage) (err error) {
 // Close records the disconnect and stores the progress. An expiry of 0 removes the session.
 func (n *Session) Close(expiry uint32, p *Progress) error {
 	defer n.store.disconnect(n.name)
-	var w write
+	var w writeBatch
 	switch {
 	case !n.Persistent:
 		return nil
@@ -335,7 +335,7 @@ func (n *Session) UnreleasedRecord(ids map[uint16]uint64) Record {
 
 // SaveUnreleased commits UnreleasedRecord by itself, without publishing a message.
 func (n *Session) SaveUnreleased(ids map[uint16]uint64) error {
-	return n.store.commit(&write{records: []Record{n.UnreleasedRecord(ids)}})
+	return n.store.commit(&writeBatch{records: []Record{n.UnreleasedRecord(ids)}})
 }
 
 func decodeUnreleased(data []byte) (map[uint16]uint64, error) {

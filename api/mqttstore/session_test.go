@@ -15,7 +15,7 @@ func TestSessionKeepsItsFormat(t *testing.T) {
 	h := head{Owner: "ab", Expiry: 60, DisconnectedAt: 1000, StoreStarted: 7, Subscriptions: []Subscription{
 		{Filter: "$share/g/a/#", QoS: 2, NoLocal: true, RetainAsPublished: true, Identifier: 9, Stream: "a", Since: 5, Joined: []string{"a\x00a/1"}}}}
 	n, ids := &Session{store: &Store{}, name: "N"}, map[uint16]uint64{0x0102: 0x0303030303030303}
-	w := write{records: []Record{n.UnreleasedRecord(ids)}}
+	w := writeBatch{records: []Record{n.UnreleasedRecord(ids)}}
 	n.stageHead(&w, &h)
 	got := map[string]string{}
 	for _, r := range w.records {

@@ -55,7 +55,7 @@ const (
 // Record is a write of a session that api.Streams.PublishAll commits with messages.
 type Record = fabric.RecordWrite
 
-// Store has the sessions of one fabric. A fabric must not have two stores in use at once. It is safe for concurrent use.
+// Store holds the MQTT sessions of one fabric. A fabric must not have two stores in use at once. It is safe for concurrent use.
 type Store struct {
 	service *api.Service
 	fabric  *fabric.Fabric
@@ -64,7 +64,7 @@ type Store struct {
 	config  *Config
 	state   *fabricState
 	erased  erasedKeys
-	writes  combine.Queue[*write]
+	writes  combine.Queue[*writeBatch]
 
 	lock      chan struct{} // guards the fields below; it is a channel because it is held during commits
 	connected map[string]bool
@@ -105,7 +105,7 @@ func (cfg *Config) stateOf(f *fabric.Fabric) *fabricState {
 func New(cfg *Config, c *api.Call) *Store {
 	s := &Store{service: cfg.Service, fabric: c.Fabric, clock: cfg.Clock, started: cfg.Started, config: cfg, state: cfg.stateOf(c.Fabric),
 		erased: erasedIn(c.Fabric), lock: make(chan struct{}, 1), connected: map[string]bool{}}
-	if cfg.Service.Routes != nil { // the fabric may come from a machine that crashed long after this one started
+	if cfg.Service.Routes != nil { // with several machines, the fabric may have failed over to this one long after it started
 		s.started = s.state.firstUsed
 	}
 	return s
@@ -121,23 +121,23 @@ func (s *Store) migrateOnce() error {
 	return err
 }
 
-// write is a set of changes that are committed together.
-type write struct {
+// writeBatch is a set of changes that are committed together.
+type writeBatch struct {
 	records   []Record
 	positions []fabric.PositionWrite
 	cells     []fabric.CellsWrite
 	counts    map[string]int // changes of the number of sessions, by owner
 }
 
-func (w *write) put(key string, data []byte) {
+func (w *writeBatch) put(key string, data []byte) {
 	w.records = append(w.records, Record{Key: key, Data: data})
 }
 
 // putEmpty stores a record with an empty value.
-func (w *write) putEmpty(key string) { w.put(key, []byte{}) }
-func (w *write) remove(key string)   { w.put(key, nil) }
+func (w *writeBatch) putEmpty(key string) { w.put(key, []byte{}) }
+func (w *writeBatch) remove(key string)   { w.put(key, nil) }
 
-func (w *write) adjustCount(owner string, change int) {
+func (w *writeBatch) adjustCount(owner string, change int) {
 	if w.counts == nil {
 		w.counts = map[string]int{}
 	}
@@ -147,12 +147,12 @@ func (w *write) adjustCount(owner string, change int) {
 // maxCommitBytes limits the writes that share a transaction.
 const maxCommitBytes = 4 << 20
 
-func (s *Store) commit(w *write) error {
+func (s *Store) commit(w *writeBatch) error {
 	if len(w.records)+len(w.cells) == 0 {
 		return nil
 	}
 	if len(w.cells) > 0 && len(w.counts) == 0 { // writes of parked messages fail if their stream was just dropped, which must not fail other sessions
-		return s.commitAll([]*write{w})
+		return s.commitAll([]*writeBatch{w})
 	}
 	size := 0
 	for _, r := range w.records {
@@ -163,8 +163,8 @@ func (s *Store) commit(w *write) error {
 }
 
 // commitAll commits writes in one transaction. Writes with counts always pass through Store.writes, which serializes the updates of the counts.
-func (s *Store) commitAll(writes []*write) error {
-	var all write
+func (s *Store) commitAll(writes []*writeBatch) error {
+	var all writeBatch
 	for _, w := range writes {
 		all.records, all.positions = append(all.records, w.records...), append(all.positions, w.positions...)
 		all.cells = append(all.cells, w.cells...)

@@ -21,7 +21,7 @@ import (
 // ErrGone means that a stream was dropped.
 var ErrGone = delivery.ErrGone
 
-// translate returns an error of package api, or ErrGone.
+// translate converts a storage error to an API error, except that it passes ErrGone through.
 func translate(err error) error {
 	if errors.Is(err, ErrGone) {
 		return ErrGone
@@ -29,13 +29,14 @@ func translate(err error) error {
 	return stream.Translate(err)
 }
 
-// Stream is a handle of a stream. Its methods fail after a snapshot has renumbered the batches.
+// Stream is a handle on a stream. A stream stores its messages in batches, which each location numbers itself. Installing a
+// snapshot from another location renumbers them, after which the handle's methods fail.
 type Stream struct {
 	Name      string
-	ID        string // differs from that of every other stream, also one that had the name before
+	ID        string // unique even among streams that reuse a name
 	log       stream.Log
 	local     bool
-	numbering uint32
+	numbering uint32 // the generation of the batch numbers
 }
 
 // idSeparator is between the name and the identity in Stream.ID.
@@ -55,16 +56,16 @@ func (s *Store) Stream(name string) (Stream, bool) {
 	return s.newStream(in), true
 }
 
-// StreamOf finds a stream by its ID.
-func (s *Store) StreamOf(id string) (Stream, bool) {
+// StreamByID finds a stream by its ID.
+func (s *Store) StreamByID(id string) (Stream, bool) {
 	name, _, _ := strings.Cut(id, idSeparator)
 	found, ok := s.Stream(name)
 	return found, ok && found.ID == id
 }
 
-// Covered lists the streams that can have topics of a filter, with api.TopicsStream first. A leading wildcard leaves out the streams that the
-// database fills with copies of other data.
-func (s *Store) Covered(filter string) (out []Stream) {
+// StreamsForFilter lists the streams whose topics an MQTT filter can match, with api.TopicsStream first. A leading wildcard
+// excludes derived streams, which the database fills with copies of other data.
+func (s *Store) StreamsForFilter(filter string) (out []Stream) {
 	if topics, ok := s.Stream(api.TopicsStream); ok {
 		out = append(out, topics)
 	}
@@ -87,7 +88,7 @@ func (s *Store) Covered(filter string) (out []Stream) {
 	return out
 }
 
-// Version returns a value that differs from earlier ones after a stream was created or dropped.
+// Version returns a comparable value that changes when a stream is created or dropped.
 func (s *Store) Version() any { return s.fabric.Schema() }
 
 // WatchVersion signals a buffered channel after Version has changed, until stop is called.
@@ -99,15 +100,15 @@ func (s *Store) WatchVersion(changed chan<- struct{}) (stop func()) {
 type Position struct {
 	after     subscription.ID
 	numbering uint32
-	seen      clock.Vector // covers the batches that are wholly before the position; it finds the place again after a snapshot
-	replay    uint64       // the batches before this number came with a snapshot, and are skipped if seen covers them
+	seen      clock.Vector // version vector of the batches wholly before the position; used to restore the position after a snapshot
+	replayEnd uint64       // the batches before this number came with a snapshot, and are skipped if seen covers them
 }
 
 // Before reports whether a position comes before another.
 func (p *Position) Before(other *Position) bool { return p.after.Less(other.after) }
 
-// Next returns the number of the first batch that can have a message after the position.
-func (p *Position) Next() uint64 {
+// NextBatch returns the number of the first batch that can have a message after the position.
+func (p *Position) NextBatch() uint64 {
 	if p.after.Index == math.MaxUint32 {
 		return p.after.Number + 1
 	}
@@ -122,7 +123,7 @@ type Ref struct {
 	numbering uint32
 	retained  bool
 	key       string // the key of a retained message
-	copy      string // the encoded content of a message that was parked, which the stream may have deleted
+	copy      string // the encoded content of a delayed message, which the stream may have deleted
 }
 
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
@@ -139,7 +140,7 @@ type Message struct {
 	Due          int64 // Unix milliseconds
 	properties   []byte
 	seen         clock.Vector
-	replay       uint64
+	replayEnd    uint64
 }
 
 // Properties returns an object of strings, or null.
@@ -166,7 +167,7 @@ func (m *Message) Clone() Message {
 
 // Position returns the place after a message that Read has visited.
 func (m *Message) Position() Position {
-	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replay: m.replay}
+	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replayEnd: m.replayEnd}
 }
 
 func (s *Stream) message(m *delivery.Message) Message {
@@ -199,12 +200,12 @@ func (s *Stream) End(ctx context.Context) (Position, error) {
 // middle of is read again.
 func (s *Stream) Renumber(c *Cursor, end *Position) {
 	if c.numbering != s.numbering {
-		c.Position, c.Starts = Position{numbering: s.numbering, seen: c.seen, replay: end.Next()}, nil
+		c.Position, c.Starts = Position{numbering: s.numbering, seen: c.seen, replayEnd: end.NextBatch()}, nil
 	}
 }
 
-// Replaced reports whether a snapshot was installed since the handle was made.
-func (s *Stream) Replaced() bool { return s.log.IsStale() }
+// IsStale reports whether a snapshot was installed since the handle was made.
+func (s *Stream) IsStale() bool { return s.log.IsStale() }
 
 // Changed returns a channel that is closed when Read may find more, or may fail.
 func (s *Stream) Changed() <-chan struct{} { return s.log.Changed() }
@@ -223,18 +224,18 @@ func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, m
 	}
 	end, size := from, 0
 	var m Message
-	err = s.log.Read(from.Next(), func(number uint64, batch []delivery.Message) bool {
+	err = s.log.Read(from.NextBatch(), func(number uint64, batch []delivery.Message) bool {
 		if len(batch) == 0 {
 			return true
 		}
 		stamp := batch[0].Stamp
-		alreadySeen := number < end.replay && end.seen.Covers(stamp)
+		alreadySeen := number < end.replayEnd && end.seen.Covers(stamp)
 		for i := range batch {
 			if size += messageOverhead + len(batch[i].Payload); alreadySeen || !from.after.Less(batch[i].ID) {
 				continue
 			}
 			m = s.message(&batch[i])
-			m.seen, m.replay = end.seen, end.replay
+			m.seen, m.replayEnd = end.seen, end.replayEnd
 			if more = !visit(&m); more && i < len(batch)-1 {
 				end.after = m.id
 				return false
@@ -256,9 +257,9 @@ type Loader struct {
 	batch    []delivery.Message
 }
 
-// Load returns a message with the name of its stream. It returns nil if the message is deleted, or was retained and is replaced.
+// Load returns a message and the name of its stream. It returns nil if the message was deleted, or is a retained message that has been replaced.
 func (l *Loader) Load(r *Ref) (m *Message, streamName string, err error) {
-	s, ok := l.Store.StreamOf(r.Stream)
+	s, ok := l.Store.StreamByID(r.Stream)
 	if !ok {
 		return nil, "", nil
 	}
@@ -318,8 +319,9 @@ func (s *Stream) loadRetained(r *Ref) (*Message, error) {
 	return &m, nil
 }
 
-// retainedMessage converts a retained message. One without a tag was stored by an earlier version, and keeps the QoS of the subscription.
-// In api.TopicsStream it counts as shadowed, because its publisher may have had no right to the topic's own stream.
+// retainedMessage converts a retained message. One without MQTT metadata (Tag) was stored by an earlier version, and is
+// delivered with the subscription's QoS. In api.TopicsStream it is marked Shadowed (untrusted), because its publisher may have
+// lacked access to the topic's own stream.
 func (s *Stream) retainedMessage(stored *retained.Message) Message {
 	m := Message{Ref: Ref{Stream: s.ID, stamp: stored.Stamp, retained: true, key: stored.Key}, Key: []byte(stored.Key), Payload: stored.Payload, Tag: stored.Tag}
 	if !m.Tag.MQTT {

@@ -12,7 +12,7 @@ func expiryKey(at int64) string {
 	return expiryPrefix + string(binary.BigEndian.AppendUint64(nil, uint64(at)))
 }
 
-// disconnectTime returns the time from which a session's expiry counts. A crash ends connections at an unknown time before the next start.
+// disconnectTime returns the time from which an MQTT session's expiry counts. After a crash the real time is unknown, so the restart time is used.
 func (s *Store) disconnectTime(h *head) int64 {
 	switch {
 	case h.DisconnectedAt != 0:
@@ -39,7 +39,7 @@ func (s *Store) sweep() error {
 	if err != nil {
 		return err
 	}
-	var w write
+	var w writeBatch
 	for _, name := range due {
 		n, err := s.load(name)
 		if err != nil || !n.Present {

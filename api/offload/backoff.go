@@ -7,8 +7,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// An abandoned query is not tried here again during a pause. The first pause is short, so that one stall or unusual parameter
-// does not send a frequent query to the fabric's machine for long.
+// A query that was abandoned on this machine's read replica is not tried there again until a pause has passed. The first pause
+// is short, so that one stall or unusual parameter does not divert a frequent query to the fabric's own machine for long.
 const (
 	minPause     = time.Second
 	maxPause     = time.Minute

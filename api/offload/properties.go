@@ -13,8 +13,8 @@ type Change struct {
 	Tracking query.Tracking
 }
 
-// Properties keeps the query properties equal on the machines of a location, so that no speculative run answers a query that belongs in the
-// list of slow ones. The machine that owns the location orders the changes; the others are followers.
+// Properties keeps the query tracking settings in sync across the machines of a location, so that a read replica never answers
+// a query that belongs in the slow query list. The machine that owns the location orders the changes; the others are followers.
 type Properties struct {
 	// SendToOwner is set on a follower before it serves. It returns when the change has come back through Apply.
 	SendToOwner func(Change) error

@@ -8,17 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// store abandons a query when it looks up a collection that the followed copy cannot serve. Planning, the validation of a cached
-// plan and reads at run time all do that look-up. An error of Request.Access would not do, because some queries skip such collections.
+// store wraps a read replica of a fabric, and cancels a query that looks up a collection which the replica cannot serve.
+// Planning, cached-plan validation and run-time reads all do that lookup. An error from Request.Access would not be enough,
+// because some queries skip inaccessible collections.
 type store struct {
-	followed *rowset.Store
+	replica  *rowset.Store
 	readable func(*fabric.Collection) bool
 	abandon  context.CancelFunc
 }
 
 // Snapshot implements rows.Store.
 func (s *store) Snapshot(ctx context.Context) (rows.Snapshot, error) {
-	inner, err := s.followed.Snapshot(ctx)
+	inner, err := s.replica.Snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}

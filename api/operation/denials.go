@@ -50,8 +50,8 @@ var variants = map[string]string{
 	"clearKeyLevel":      "clearKeyCollectionLevel",
 }
 
-// Denials maps each operation to what a role denies by naming it: the operation and its variants. The list is empty for a
-// public operation.
+// Denials maps each operation to the operations that a role blocks by denying it: itself and, transitively, its variants. The
+// list is empty for a public operation.
 func Denials() map[string][]string {
 	out := map[string][]string{}
 	for _, o := range All() {

@@ -8,13 +8,14 @@ const (
 	// OnOwner is the default without Spec.Data: the machine that owns the location. It has read replicas (followed copies)
 	// of the fabrics that it has delegated to other machines.
 	OnOwner Machine = iota
-	// OnOwnerRecalling runs on the owner and may take a fabric back from its delegate, so the move of a fabric must not wait for it.
+	// OnOwnerRecalling runs on the owner and may take a fabric back from the machine to which it was delegated. Moving a fabric
+	// must therefore not wait for such an operation.
 	OnOwnerRecalling
 	// OnFabricMachine is the default with Data: the machine that runs the fabric.
 	OnFabricMachine
-	// OnAnyMachine reads one collection and keeps no state, so a followed copy can usually answer it.
+	// OnAnyMachine reads one collection and keeps no state, so a read replica can usually answer it.
 	OnAnyMachine
-	// OnAnyMachineIfShort is a query. A machine may try it on a followed copy, and leaves it to the fabric's machine if that fails.
+	// OnAnyMachineIfShort is a query. A machine may try it on a read replica, and forwards it to the fabric's machine if that fails.
 	OnAnyMachineIfShort
 )
 
@@ -25,7 +26,7 @@ func machineOf(s *Spec) Machine {
 		return OnAnyMachine
 	case "runQuery", "runWorker":
 		return OnAnyMachineIfShort
-	case "getDigest": // it stops the sequencer to pair a snapshot with the watermark
+	case "getDigest": // it pauses commits to pair a snapshot with the replication watermark
 		return OnFabricMachine
 	case "applyApplication": // it writes the fabric, and its roles in the system fabric
 		return OnOwnerRecalling

@@ -6,9 +6,11 @@ import (
 	"testing"
 )
 
+// In a location with several machines, every operation must be assigned to a machine that has what it needs.
 func TestEveryOperationHasItsMachine(t *testing.T) {
 	t.Parallel()
-	// These name a fabric, need no more than its followed copy, and never recall it.
+	// These operations name a fabric, but run on the owner (the leading machine). They need only its read-only copy, and never move
+	// the fabric back from another machine.
 	reviewed := strings.Fields(`listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey
 		listFabrics listFabricsInFull getFabric getFabricMetadata replaceFabricMetadata updateFabricMetadata
 		getMesh followMesh getSelf getTree listEvents getHistory getUsage listAudit listRegions getRegion createRegion updateRegion dropRegion`)
@@ -33,6 +35,6 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 		}
 	}
 	if counts[OnAnyMachine] != 12 || counts[OnAnyMachineIfShort] != 2 || counts[OnOwnerRecalling] != 7 {
-		t.Errorf("machineOf names other operations than there are: %v", counts)
+		t.Errorf("unexpected numbers of operations per machine; check the names in machineOf: %v", counts)
 	}
 }

@@ -110,8 +110,8 @@ const (
 	AuditNever // a function chooses the status, so 401 and 403 are not refusals by Selvedge
 )
 
-// Grows reports whether the operation may add to what the tenant stores.
-func (s *Spec) Grows() bool { return s.Class == Writes && !s.FreesStorage }
+// MayGrowStorage reports whether the operation may add to what the tenant stores.
+func (s *Spec) MayGrowStorage() bool { return s.Class == Writes && !s.FreesStorage }
 
 // ReadOnly reports whether the operation is known to write nothing.
 func (s *Spec) ReadOnly() bool { return s.Right == Read && (s.Class == Reads || s.Class == Queries) }

@@ -29,7 +29,8 @@ const (
 	ByBatch
 	// ByDeclaration begins a transaction in the one region that its declared collections can have.
 	ByDeclaration
-	// ByQuery is ByHeader, but in the parent its verb asks the regions, or names the one in which the request must start again.
+	// ByQuery is like ByHeader, but in the parent the handler fans the query out to the regions, or names the one region in which
+	// the request must be retried.
 	ByQuery
 	// ByParts passes the header on to the requests that it contains.
 	ByParts

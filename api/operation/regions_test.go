@@ -19,7 +19,7 @@ func TestEveryOperationHasOneRegionalClass(t *testing.T) {
 	for _, ids := range regionalIDs {
 		for id := range strings.FieldsSeq(ids) {
 			if Find(id) == nil || listed[id] {
-				t.Errorf("%s is no operation, or is in regionalIDs twice", id)
+				t.Errorf("%s is not an operation, or is in regionalIDs twice", id)
 			}
 			listed[id] = true
 		}

@@ -2,9 +2,11 @@ package operation
 
 // Data table: the operations of the public interface.
 
-// groups lists every operation once. Spec, in operation.go, documents the fields. FineGrainedAccess marks the operations that
-// enforce row and field rules, which callers with access to only part of a collection may therefore run. Package
-// gateway/openapi has the path and a summary for each ID.
+// groups lists every operation once. Spec, in operation.go, documents the fields. Right is the required permission and Scope
+// the resource that it applies to: OfPlanet is the whole installation, OfContent whatever the request touches, OfOwn what
+// belongs to a user, and OfWorker a saved query, function or pipeline. FineGrainedAccess marks the operations that enforce row
+// and field rules, which callers with access to only part of a collection may therefore run. Package gateway/openapi has the
+// path and a summary for each ID.
 var groups = []group{
 	// Access
 	{noFabric, []Spec{
@@ -111,7 +113,7 @@ var groups = []group{
 		{ID: "updateFabricMetadata", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 		{ID: "dropFabric", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 	}},
-	// Data subjects
+	// Data subjects: persons, with the regional rows that belong to them
 	{fabricData, []Spec{
 		{ID: "moveSubject", Right: Write, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
 		{ID: "eraseSubject", Right: Write, Scope: OfFabric, Class: Writes, FreesStorage: true, Audit: AuditAlways},
@@ -126,12 +128,12 @@ var groups = []group{
 		{ID: "getCollectionProperties", Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionProperties", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "countDocuments", Right: Read, Scope: OfCollection, Class: Reads, FineGrainedAccess: true, Transaction: TxJoined},
-		{ID: "getCollectionFigures", Right: Read, Scope: OfCollection},
+		{ID: "getCollectionFigures", Right: Read, Scope: OfCollection}, // collection statistics
 		{ID: "getCollectionMetadata", Right: Read, Scope: OfCollection, FineGrainedAccess: true},
 		{ID: "setCollectionMetadata", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "listUnplacedRows", Right: Admin, Scope: OfCollection},
+		{ID: "listUnplacedRows", Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "getHomes", Right: Read, Scope: OfCollection}, // counts strong documents by their home location
+		{ID: "getHomes", Right: Read, Scope: OfCollection}, // counts single-writer (strong) documents by their owning location
 		{ID: "truncateCollection", Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "refreshCollection", Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
@@ -158,7 +160,7 @@ var groups = []group{
 		{ID: "getWhy", Right: Read, Scope: OfCollection, Class: Reads},        // the writes behind a document, and those that lost conflicts
 		{ID: "getCosts", Right: Read, Scope: OfCollection, Class: Reads},      // what each constraint adds to a write
 		{ID: "restoreLost", Right: Write, Scope: OfCollection, Class: Writes}, // repeats a write that lost a conflict
-		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},
+		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},       // the location that owns a strong document
 		{ID: "moveHome", Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "getRights", Right: Read, Scope: OfCollection, Class: Reads}, // the escrow shares of bounded counters
 		{ID: "listConflicts", Right: Read, Scope: OfContent, Class: Reads},
@@ -226,7 +228,7 @@ var groups = []group{
 		{ID: "createUserFunction", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "dropUserFunction", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 	}},
-	// Query workers
+	// Saved queries (query workers)
 	{fabricData, []Spec{
 		{ID: "saveWorker", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "listWorkers", Right: Read, Scope: OfContent},
@@ -357,8 +359,8 @@ var groups = []group{
 		{ID: "extendLease", Right: Read, Scope: OfCollection, Class: Reads},
 		{ID: "removeSubscription", Right: Read, Scope: OfCollection},
 		{ID: "removeSubscriptions", Right: Read, Scope: OfContent},
-		{ID: "listGuests", Right: Read, Scope: OfCollection, Class: Reads}, // the clients in a room (presence channel)
-		{ID: "sayInRoom", Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true},
+		{ID: "listGuests", Right: Read, Scope: OfCollection, Class: Reads},                     // the clients in a room (presence channel)
+		{ID: "sayInRoom", Right: Write, Scope: OfCollection, Class: Writes, PublishOnly: true}, // broadcasts to a room
 		{ID: "enterRoom", Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric},
 		{ID: "publishBySocket", Right: Write, Scope: OfCollection, Class: Streams, PublishOnly: true},
 		{ID: "consumeBySocket", Right: Read, Scope: OfCollection, Class: Streams},
@@ -375,7 +377,7 @@ var groups = []group{
 		{ID: "getDigest", Right: Read, Scope: OfFabric, Class: Queries},
 		{ID: "setLink", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "healLinks", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
-		{ID: "setAnchor", Right: Root, Scope: OfFabric, Audit: AuditAlways},
+		{ID: "setAnchor", Right: Root, Scope: OfFabric, Audit: AuditAlways}, // sets the location that decides on membership
 		{ID: "evictLocation", Right: Root, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "evictFromPlanet", Right: Planet, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "leaveFabric", Right: Root, Scope: OfFabric, Audit: AuditAlways},

@@ -94,11 +94,11 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
-	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d)
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // links are the pipeline's Kafka sources and sinks
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
-	if err := setStarts(ctx, c, &d, previous, plan); err != nil {
+	if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}, Certain: true})
@@ -126,7 +126,8 @@ func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error)
 	return p.setField(ctx, c, name, value.Member{Name: "stopped", Value: value.Bool(true)})
 }
 
-// setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment.
+// setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment. Certain
+// makes the commit wait for its outcome even if ctx ends.
 func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field value.Member) (Info, error) {
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(field))
 	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
@@ -208,7 +209,7 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	if len(lost) == 0 {
 		return nil, nil
 	}
-	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the program has others than before", strings.Join(lost, ", "))
+	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the new program defines them differently", strings.Join(lost, ", "))
 	if r.Restart != nil && !*r.Restart {
 		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
 	}
@@ -235,8 +236,8 @@ func programWarnings(c *api.Call, program *pipeline.Program) []string {
 	return slices.Concat(program.Warnings(slices.DeleteFunc(slices.Clone(v.Listed()), reserved.Hidden)), pipelinerunner.Warnings(v, program))
 }
 
-// setStarts records where a pipeline starts in its inputs, and waits until those positions are durable.
-func setStarts(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+// setStartPositions records where a pipeline starts in its inputs, and waits until those positions are durable.
+func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
 	if err := d.SetStarts(v, previous, plan); err != nil {
@@ -299,7 +300,7 @@ func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream
 	case exists && (coll.Stream == nil) != s.Table:
 		err = api.Fail(api.BadParameter, "%s is a %s, and the program uses it as a %s", errcode.Quote(s.Target), targetKind(!s.Table), targetKind(s.Table))
 	case exists && coll.Derived:
-		err = api.Fail(api.BadParameter, "%s is a materialized query, whose rows follow from it alone", errcode.Quote(s.Target))
+		err = api.Fail(api.BadParameter, "%s is a materialized query, whose rows are computed and cannot be written", errcode.Quote(s.Target))
 	case exists:
 	case s.Table:
 		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: s.Target, Local: s.Local, Expires: s.Aggregated})
@@ -329,8 +330,8 @@ func (p Verbs) ensureEvents(ctx context.Context, c *api.Call, collection string)
 	return err
 }
 
-// checkSinkQueries refuses a program with a sink that SinkQuery refuses, or whose secret is missing.
-// A query that does not exist yet can only be saved by an administrator.
+// checkSinkQueries refuses a program that needs a missing secret, or whose sinks (outputs) use a saved query that
+// Service.SinkQuery rejects. A query that does not exist yet is accepted, since only an administrator can save it later.
 func (p Verbs) checkSinkQueries(ctx context.Context, c *api.Call, program string) error {
 	d := pipelinerunner.Definition{Text: program}
 	if err := functions.CheckSecrets(ctx, c, d.Secrets()); err != nil {

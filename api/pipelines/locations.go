@@ -44,7 +44,7 @@ func (p Verbs) locationList(c *api.Call, names []string) (string, error) {
 	_, members := c.Fabric.Membership()
 	for _, name := range names {
 		if _, joined := members.ByName(name); !joined {
-			return "", api.Fail(api.BadParameter, "the fabric %s does not live in %s: it lives in %s", errcode.Quote(c.FabricName), name, strings.Join(memberNames(members), ", "))
+			return "", api.Fail(api.BadParameter, "the fabric %s is not stored at %s: its locations are %s", errcode.Quote(c.FabricName), name, strings.Join(memberNames(members), ", "))
 		}
 	}
 	return strings.Join(names, ","), nil
@@ -66,7 +66,7 @@ func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warning
 	}
 	for _, s := range plan.Inputs {
 		if coll, exists := f.Collection(s.Target); exists && coll.Local {
-			warnings = append(warnings, fmt.Sprintf("%s is a local stream: messages that are published in it at other locations than %s are not handled",
+			warnings = append(warnings, fmt.Sprintf("%s is a local stream: messages published to it at locations other than %s are not handled",
 				errcode.Quote(s.Target), strings.Join(d.LocationNames(), ", ")))
 		}
 	}

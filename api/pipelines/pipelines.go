@@ -1,4 +1,4 @@
-// Package pipelines has the verbs that deploy, describe, move and drop pipelines. Package pipelinerunner runs them.
+// Package pipelines implements the operations that deploy, describe, move and drop pipelines. Package pipelinerunner runs them.
 package pipelines
 
 import (
@@ -29,7 +29,7 @@ import (
 // Verbs implements the operations on pipelines: programs in a streaming SQL that read streams, and write streams and collections.
 type Verbs struct{ service *api.Service }
 
-// Of returns the pipeline verbs of a location.
+// Of returns the pipeline operations of a service.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
 // maxTableQueryRows is the size of the batch that QueryTable returns.
@@ -108,7 +108,7 @@ func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
 			out = append(out, p.describe(c, &all[i]))
 		}
 	}
-	c.Observe(c.Fabric.Seen())
+	c.Observe(c.Fabric.Seen()) // the caller's session token now covers this read
 	return out, nil
 }
 
@@ -128,7 +128,7 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	runner, _ := entry.(*pipelinerunner.Runner)
 	out := Info{Name: d.Name, Text: d.Text, User: d.User, Deployed: d.DeployedAt, Active: !d.Stopped, Faults: d.Name + pipelinerunner.FaultsSuffix,
 		Locations: d.LocationNames(), Regional: d.Scope.Regional(),
-		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.Blocked(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
+		BlockedReason: cmp.Or(runner.BlockedReason(c.Fabric, d), p.service.Exports.BlockedReason(c.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}))}
 	out.FaultMessages = api.CountFaults(c, out.Faults)
 	plan, err := runner.Plan(d)
 	if err != nil {
@@ -183,7 +183,8 @@ func pipelineSubscription(c *api.Call, name, subscribed string) (*partition.Subs
 	return partition.Lookup(stream.NewLog(c.Fabric, subscribed, ""), name)
 }
 
-// QueryTable queries a table of a pipeline (pipeline.Program.Ask) with the rights of the caller. Each row is an array of the columns.
+// QueryTable runs an ad hoc query (see pipeline.Program.TranslateAdHoc) on a table of a pipeline, with the caller's
+// permissions. Each row is an array of the columns.
 func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (api.Batch, error) {
 	d, err := findPipeline(c, name)
 	if err != nil {
@@ -200,7 +201,7 @@ func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (
 	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxTableQueryRows})
 }
 
-// Drop removes a pipeline. Its output and its stream of faults stay.
+// Drop removes a pipeline. Its output and its dead-letter (fault) stream are kept.
 func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
@@ -244,7 +245,7 @@ func (p Verbs) unsubscribe(ctx context.Context, c *api.Call, name, subscribed st
 	return api.StreamsOf(p.service).RemoveGlobal(ctx, c, subscription)
 }
 
-// Worker returns the verbs for the faults and requests of a pipeline.
+// Worker returns the operations on a pipeline's dead letters (faults) and outgoing HTTP requests.
 func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 	env := functions.CallEnv(s, c)
 	return api.NewWorker(env, c, func(context.Context) (faults.Owner, []api.RequestDelivery, error) {

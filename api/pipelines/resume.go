@@ -16,8 +16,8 @@ import (
 
 const maxResumeAttempts = 5
 
-// Resume runs the stored program of a pipeline again, with the checks of an active deployment. It keeps the user and the
-// deployment time, which describe the program. The user grants nothing: a pipeline has all rights in its fabric.
+// Resume restarts a stopped pipeline, with the same checks as an active deployment. The recorded user and deployment time do
+// not change, since they describe the program. The user has no effect on permissions: a pipeline has full access to its fabric.
 func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Info{}, err
@@ -63,14 +63,15 @@ func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.D
 	return plan, cmp.Or(err, d.CheckLocations())
 }
 
-// activate provisions a pipeline and marks it as running, if its definition still has the revision rev.
+// activate provisions a pipeline and marks it as running, if its definition still has the revision rev. Certain makes the
+// commit wait for its outcome even if ctx ends.
 func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner.Definition, rev string, plan *flow.Plan) error {
 	env, next := functions.CallEnv(p.service, c), *stored
-	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, stored)
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, stored) // links are the pipeline's Kafka sources and sinks
 	if err := p.provision(ctx, c, &next, stored, plan); err != nil {
 		return err
 	}
-	if err := setStarts(ctx, c, &next, stored, plan); err != nil {
+	if err := setStartPositions(ctx, c, &next, stored, plan); err != nil {
 		return err
 	}
 	patch := value.Object(value.Member{Name: "stopped", Value: value.Null()})

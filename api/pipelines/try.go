@@ -21,7 +21,7 @@ type (
 	TriedFault = pipelinerunner.TrialFault
 )
 
-// Limits of trials.
+// Limits of dry runs.
 const (
 	maxTrialMessages     = 1000
 	pipelineTrialTimeout = 20 * time.Second
@@ -35,7 +35,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 		return Trial{}, err
 	}
 	if len(messages) > maxTrialMessages {
-		return Trial{}, api.Fail(api.BadParameter, "%d messages are more than a trial takes: give at most %d", len(messages), maxTrialMessages)
+		return Trial{}, api.Fail(api.BadParameter, "%d messages are too many for a dry run: give at most %d", len(messages), maxTrialMessages)
 	}
 	plan, err := pipelinerunner.Compile(text)
 	if err == nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkRequest asks a region whether its documents satisfy the new constraints of a collection.
+// checkRequest asks a region (a child fabric that stores some of a collection's rows) whether its documents satisfy new
+// constraints, which package fabric calls promises.
 type checkRequest struct {
 	Collection  string
 	Declaration *fabric.Declaration
@@ -30,10 +31,10 @@ type refusal struct {
 	Message string
 }
 
-// Check refuses new promises and bounded counters that the documents of a region break. It also fails if a region does not answer.
+// Check refuses new constraints and bounded counters that the documents of a region violate. It also fails if a region does not answer.
 func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Collection, change fabric.Properties) error {
-	request := checkRequest{Collection: coll.Name, Declaration: change.Declaration, Counters: newCounters(coll, change.CRDT)}
-	if len(request.Counters)+len(newPromises(coll, change.Declaration)) == 0 {
+	request := checkRequest{Collection: coll.Name, Declaration: change.Declaration, Counters: addedBoundedCounters(coll, change.CRDT)}
+	if len(request.Counters)+len(addedConstraints(coll, change.Declaration)) == 0 {
 		return nil
 	}
 	defer deadline.Suspend(ctx)()
@@ -52,7 +53,7 @@ func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Col
 	return nil
 }
 
-func newPromises(coll *fabric.Collection, d *fabric.Declaration) []string {
+func addedConstraints(coll *fabric.Collection, d *fabric.Declaration) []string {
 	if d == nil {
 		return nil
 	}
@@ -60,14 +61,14 @@ func newPromises(coll *fabric.Collection, d *fabric.Declaration) []string {
 	return slices.DeleteFunc(next.Names(), func(name string) bool { return next.Numbers[name] != d.Number })
 }
 
-func newCounters(coll *fabric.Collection, declarations map[string]value.Value) map[string]string {
+func addedBoundedCounters(coll *fabric.Collection, declarations map[string]value.Value) map[string]string {
 	out := map[string]string{}
 	for field, shape := range declarations {
 		path, err := value.ParsePath(field)
 		if err != nil || coll.Declared.At(path).Type != crdt.Register {
 			continue // the parent refuses a bad or changed declaration
 		}
-		if d, err := crdt.ParseDeclaration(path, shape); err == nil && d.Sides != 0 {
+		if d, err := crdt.ParseDeclaration(path, shape); err == nil && d.Sides != 0 { // it has a min or a max
 			out[field] = string(value.AppendJSON(nil, shape))
 		}
 	}
@@ -79,7 +80,7 @@ func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]b
 	if err := json.Unmarshal(in.Body, &request); err != nil {
 		return nil, err
 	}
-	refused, err := request.checkPromises(ctx, in)
+	refused, err := request.checkConstraints(ctx, in)
 	if err == nil && refused.Code == "" {
 		refused, err = request.checkCounters(in, d.clock.WallMs())
 	}
@@ -89,7 +90,7 @@ func (d *Definitions) handleCheck(ctx context.Context, in regional.Inbound) ([]b
 	return json.Marshal(refused)
 }
 
-func (r *checkRequest) checkPromises(ctx context.Context, in regional.Inbound) (refusal, error) {
+func (r *checkRequest) checkConstraints(ctx context.Context, in regional.Inbound) (refusal, error) {
 	coll, ok := in.Fabric.Collection(r.Collection)
 	if !ok || r.Declaration == nil {
 		return refusal{}, nil
@@ -99,7 +100,7 @@ func (r *checkRequest) checkPromises(ctx context.Context, in regional.Inbound) (
 	if !errors.As(err, &broken) || broken.Code != fabric.InvariantBroken {
 		return refusal{}, err
 	}
-	names := slices.DeleteFunc(newPromises(coll, r.Declaration), func(name string) bool { return !strings.HasPrefix(broken.Message, name) })
+	names := slices.DeleteFunc(addedConstraints(coll, r.Declaration), func(name string) bool { return !strings.HasPrefix(broken.Message, name) })
 	return refusal{broken.Code, fmt.Sprintf("documents in region %s break %s, and nothing was declared: find them with a query in that region, and correct or remove them",
 		in.Region, strings.Join(names, ", "))}, nil
 }

@@ -13,23 +13,23 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// State is the state of a placed collection over all its regions.
+// State combines the constraint and index status of a placed collection, whose rows are partitioned among regions (child fabrics).
 type State struct {
 	Promises map[string]Promise
 	Building map[string]bool // the indexes that some region has not reported as built
 }
 
-// Promise is the state of a promise over all regions. Without any region it is not active.
+// Promise is the status of one constraint across all regions. It is not active if there are no regions.
 type Promise struct {
 	Active    bool
 	Since     int64    // when it became active in the last region, Unix milliseconds
 	PendingIn []string // the regions in which it is not active, or that did not answer
-	BrokenIn  []string // those of them whose documents break it
+	BrokenIn  []string // the subset of PendingIn whose documents violate it
 }
 
 type stateRequest struct {
 	Keys []string // the keys of the collections' schema documents
-	Wait bool     // wait until the promises are active
+	Wait bool     // wait until the constraints are active
 }
 
 // regionState is one collection in one region.
@@ -39,7 +39,7 @@ type regionState struct {
 }
 
 type regionPromise struct {
-	Number         uint64 // the number of the declaration that made the promise
+	Number         uint64 // the number of the declaration that added the constraint
 	Active, Broken bool
 	Since          int64
 }
@@ -121,7 +121,7 @@ func (s State) add(coll *fabric.Collection, region string, state regionState) {
 	}
 }
 
-// AwaitActive is fabric.Promises.AwaitActive in each region of a placed collection. It skips regions that cannot be reached.
+// AwaitActive waits until the constraints of a placed collection are active in each reachable region; see fabric.Promises.AwaitActive.
 func (d *Definitions) AwaitActive(ctx context.Context, parent Parent, coll *fabric.Collection) {
 	if coll.Promises.Empty() && coll.CRDT.Empty() {
 		return

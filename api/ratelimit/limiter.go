@@ -176,8 +176,8 @@ func (a *Account) Charge(work time.Duration) (wait time.Duration) {
 	return max(a.timeFullAt-now-timeBurst, 0)
 }
 
-// CheckDebt fails with *metering.LimitError if the account has overdrawn its query time by a whole bucket. A query that is slowed down never
-// gets that far, but a live query can.
+// CheckDebt fails with *metering.LimitError if the account has overdrawn its query time by a whole bucket. A throttled query
+// never gets that far, but a live query can.
 func (a *Account) CheckDebt() error {
 	a.shard.mu.Lock()
 	defer a.shard.mu.Unlock()

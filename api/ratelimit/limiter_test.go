@@ -16,7 +16,7 @@ import (
 
 var ann = Key{Tenant: "t", Fabric: "f", Name: "ann"}
 
-func admitted(t testing.TB, l *Limiter, key Key, limits Limits, use Use) Permit {
+func mustAdmit(t testing.TB, l *Limiter, key Key, limits Limits, use Use) Permit {
 	p, err := l.Admit(key, limits, use)
 	if err != nil {
 		t.Helper()
@@ -25,7 +25,7 @@ func admitted(t testing.TB, l *Limiter, key Key, limits Limits, use Use) Permit 
 	return p
 }
 
-func refused(t *testing.T, l *Limiter, limits Limits, use Use, limit string, wait time.Duration) {
+func wantRefused(t *testing.T, l *Limiter, limits Limits, use Use, limit string, wait time.Duration) {
 	t.Helper()
 	var e *metering.LimitError
 	if _, err := l.Admit(ann, limits, use); !errors.As(err, &e) || e.Limit != limit || e.RetryAfter != wait {
@@ -37,16 +37,16 @@ func TestRateAndStreams(t *testing.T) {
 	t.Parallel()
 	var now time.Duration
 	l, limits := New(func() time.Duration { return now }), Limits{RequestsPerSecond: 2, Streams: 1}
-	stream := admitted(t, l, ann, limits, Request|Stream)
-	refused(t, l, limits, Request|Stream, "streams", 0)
-	admitted(t, l, ann, limits, Request)
-	refused(t, l, limits, Request, "requestsPerSecond", time.Second/2)
-	admitted(t, l, Key{"t", "f", "ann", true}, limits, Request|Stream)
+	stream := mustAdmit(t, l, ann, limits, Request|Stream)
+	wantRefused(t, l, limits, Request|Stream, "streams", 0)
+	mustAdmit(t, l, ann, limits, Request)
+	wantRefused(t, l, limits, Request, "requestsPerSecond", time.Second/2)
+	mustAdmit(t, l, Key{"t", "f", "ann", true}, limits, Request|Stream)
 	now += time.Second / 2
 	stream.Release()
 	stream.Release()
-	admitted(t, l, ann, limits, Request|Stream)
-	if admitted(t, l, ann, limits, Stream|Forced).Account.CheckStreams() == nil || l.Refused() != [...]uint64{1, 0, 2} {
+	mustAdmit(t, l, ann, limits, Request|Stream)
+	if mustAdmit(t, l, ann, limits, Stream|Forced).Account.CheckStreams() == nil || l.Refused() != [...]uint64{1, 0, 2} {
 		t.Errorf("refusals: %v", l.Refused())
 	}
 }
@@ -57,7 +57,7 @@ func TestQueryTime(t *testing.T) {
 		clock := env.RealClock()
 		l, limits := New(clock.Monotonic), Limits{QueryMillisPerSecond: 100}
 		m := metering.New(metering.Config{Cores: 1, Now: clock.Monotonic, Timer: clock.Timer})
-		account := admitted(t, l, ann, limits, Request).Account
+		account := mustAdmit(t, l, ann, limits, Request).Account
 		w := metering.Work{Budget: account}
 		if err := m.Begin(t.Context(), &w, "t", metering.Queries); err != nil {
 			t.Fatal(err)
@@ -73,11 +73,11 @@ func TestQueryTime(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		m.End(&w)
-		refused(t, l, limits, Request, "queryMillisPerSecond", 18*time.Second)
+		wantRefused(t, l, limits, Request, "queryMillisPerSecond", 18*time.Second)
 		if account.CheckDebt() == nil {
-			t.Error("streams continue")
+			t.Error("open streams may continue although the budget is overdrawn")
 		}
-		admitted(t, l, ann, Limits{QueryMillisPerSecond: 200}, Request)
+		mustAdmit(t, l, ann, Limits{QueryMillisPerSecond: 200}, Request)
 		account.Charge(time.Hour)
 		if account.SetLimits(Limits{}); account.Charge(time.Hour) != 0 || account.CheckDebt() != nil {
 			t.Error("a removed limit still applies to open streams")
@@ -85,11 +85,12 @@ func TestQueryTime(t *testing.T) {
 	})
 }
 
+// A flood of distinct end users (subjects) keeps the limiter's memory bounded, and does not reset an exhausted account.
 func TestFloodOfSubjects(t *testing.T) {
 	t.Parallel()
 	l, limits := New(func() time.Duration { return 0 }), Limits{RequestsPerSecond: 2}
 	visit := func(key Key) {
-		p := admitted(t, l, key, limits, Request)
+		p := mustAdmit(t, l, key, limits, Request)
 		p.Release()
 	}
 	visit(ann)
@@ -102,7 +103,7 @@ func TestFloodOfSubjects(t *testing.T) {
 			t.Fatalf("%d accounts in a shard", n)
 		}
 	}
-	refused(t, l, limits, Request, "requestsPerSecond", time.Second/2)
+	wantRefused(t, l, limits, Request, "requestsPerSecond", time.Second/2)
 }
 
 func TestStoredLimits(t *testing.T) {
@@ -113,14 +114,14 @@ func TestStoredLimits(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = f.Close() })
 	var now time.Duration
-	here, there := New(func() time.Duration { return 0 }), New(func() time.Duration { return now })
+	writer, other := New(func() time.Duration { return 0 }), New(func() time.Duration { return now })
 	for _, want := range []Limits{{}, {Streams: 9}, {}, {1, 2, 3}} {
-		if err := here.Put(t.Context(), f, want); err != nil {
+		if err := writer.Put(t.Context(), f, want); err != nil {
 			t.Fatal(err)
 		}
 		now += settingsTTL
-		for _, l := range []*Limiter{here, there} {
-			if got, err := l.Cached(t.Context(), f); got != want || err != nil {
+		for _, l := range []*Limiter{writer, other} {
+			if got, err := l.ReadCached(t.Context(), f); got != want || err != nil {
 				t.Errorf("%v, %v, want %v", got, err, want)
 			}
 		}
@@ -135,7 +136,7 @@ func TestStoredLimits(t *testing.T) {
 func BenchmarkAdmitNewSubjects(b *testing.B) {
 	l := New(func() time.Duration { return 0 })
 	for i := 0; b.Loop(); i++ {
-		p := admitted(b, l, Key{Name: strconv.Itoa(i)}, Limits{RequestsPerSecond: 10}, Request)
+		p := mustAdmit(b, l, Key{Name: strconv.Itoa(i)}, Limits{RequestsPerSecond: 10}, Request)
 		p.Release()
 	}
 }

@@ -56,13 +56,14 @@ func (l Limits) Members() (members []value.Member) {
 	return members
 }
 
-// The limits of a fabric's subjects are one document of reserved.EndUsers, with a key that no issuer can have.
+// The limits of a fabric's end users (subjects) are one document of reserved.EndUsers. Token issuers are stored there too, so
+// its key is one that no issuer can have.
 const (
 	limitsKey     = ":limits"
 	formatVersion = 1
 )
 
-// Read returns the stored limits of a fabric's subjects.
+// Read returns the stored limits for a fabric's end users.
 func Read(ctx context.Context, f *fabric.Fabric) (Limits, error) {
 	if _, exists := f.Collection(reserved.EndUsers); !exists {
 		return Limits{}, nil
@@ -81,7 +82,7 @@ func Read(ctx context.Context, f *fabric.Fabric) (Limits, error) {
 	return stored.Limits, err
 }
 
-// Put stores the limits of a fabric's subjects. They apply on this machine at once.
+// Put stores the limits for a fabric's end users. They apply on this machine at once.
 func (l *Limiter) Put(ctx context.Context, f *fabric.Fabric, limits Limits) error {
 	if err := limits.Check(); err != nil {
 		return err
@@ -107,8 +108,8 @@ type settings struct {
 	byCollection sync.Map // Limits by *fabric.Collection, which does not keep its fabric in memory
 }
 
-// Cached is like Read, but caches the result for settingsTTL. The request path uses it.
-func (l *Limiter) Cached(ctx context.Context, f *fabric.Fabric) (Limits, error) {
+// ReadCached is like Read, but caches the result for settingsTTL. The request path uses it.
+func (l *Limiter) ReadCached(ctx context.Context, f *fabric.Fabric) (Limits, error) {
 	collection, exists := f.Collection(reserved.EndUsers)
 	if !exists {
 		return Limits{}, nil

@@ -8,7 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Admin is implemented by a Directory that can change regions, at any member of their parent. List shows a change when its method has returned.
+// Admin is implemented by a Directory that can create, change and drop regions. A region is a child fabric that only some of
+// its parent's locations store; the others are outsiders. The methods work at any location of the parent, and List reflects a
+// change once they return.
 type Admin interface {
 	// Create works on any machine. By default a region has the parent's locations, and refuses outsiders.
 	Create(context.Context, Ref, Change) error

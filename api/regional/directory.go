@@ -32,7 +32,7 @@ type Inbound struct {
 // Handler answers the calls of one method.
 type Handler func(context.Context, Inbound) ([]byte, error)
 
-// Directory is what the verbs need of their location to use regions.
+// Directory gives the API access to regions: it lists them, opens local copies and makes RPCs to their members.
 type Directory interface {
 	// List returns the regions of a fabric sorted by name, or nil. It does not allocate, and the result must not be changed.
 	List(tenant, fabric string) []Info

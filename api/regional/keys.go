@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WholeKey adds the shard to a key of a collection that is sharded by _key. It returns other keys as they are. p may be nil.
+// WholeKey prefixes a key with its shard if the collection is sharded by _key, and otherwise returns it unchanged. p may be nil.
 func WholeKey(p *region.Placement, key string) string {
 	if p == nil || p.ShardBy != region.KeyField {
 		return key
@@ -26,7 +26,8 @@ func completeKey(p *region.Placement, localRegion, key string, doc value.Value) 
 	return whole
 }
 
-// Keys completes the keys of one collection in a region. The zero value changes none.
+// Keys converts client keys to stored keys for one collection in a region (a child fabric that holds a partition of its rows).
+// A stored key begins with the name of its region. The zero value changes no key.
 type Keys struct {
 	placement *region.Placement
 	region    string

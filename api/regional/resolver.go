@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Resolver finds the regions that the rows of one request belong to.
+// Resolver finds the regions that the rows of one request belong to. A region is a child fabric at some of the parent's
+// locations. A placed collection partitions its rows among regions by its Placement; a global collection keeps them in the
+// parent.
 type Resolver struct {
 	Regions  []Info
 	Location string // the location that received the request from the client
@@ -55,7 +57,7 @@ func missingField(field string, doc value.Value) error {
 	return errcode.Fail(errcode.BadDocument, "the document lacks the field %s, which chooses its region%s", errcode.Quote(field), hint)
 }
 
-// OfValue returns the region of a message or a point, from the value of its placing field.
+// OfValue returns the region of a message or time-series point, given the value of its partitioning field.
 func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	name, err := p.RegionOfValue(v)
 	return r.checkOrDefault(p, name, err)
@@ -83,7 +85,8 @@ func (r Resolver) check(name string) error {
 	return errcode.Fail(errcode.WrongScope, "the row belongs to region %s, but the request or its transaction is for region %s", name, errcode.Quote(r.Named))
 }
 
-// localRegions returns those regions of Placement.Here of which r.Location is a member.
+// localRegions returns the regions of p.Here that include r.Location. Here is set for a collection that stores each row in the
+// region where it is written.
 func (r Resolver) localRegions(p *region.Placement) (names []string) {
 	for _, name := range p.Here {
 		if info, err := r.Find(name); err == nil && slices.Contains(info.Locations, r.Location) {
@@ -143,7 +146,7 @@ func (r Resolver) OfTransaction(body value.Value) (string, error) {
 	return cmp.Or(scope.region, r.Named), nil
 }
 
-// OfBatch returns the region of an atomic batch, or "" for the parent. It leaves malformed operations to the verb.
+// OfBatch returns the region of an atomic batch, or "" for the parent. Malformed operations are left for the handler to report.
 func (r Resolver) OfBatch(body value.Value) (string, error) {
 	list, _ := body.Get("operations")
 	var scope writeScope

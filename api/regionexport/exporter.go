@@ -1,5 +1,6 @@
-// Package regionexport carries rows from the outboxes of regions (package export) to their parent fabrics, which may run on
-// another machine of the location.
+// Package regionexport delivers the rows that functions and pipelines in a region (a child fabric at only some locations) write
+// to its parent fabric. The rows wait in the region's outbox (package export). The parent may run on another machine of the
+// location.
 package regionexport
 
 import (
@@ -65,9 +66,9 @@ func (e *Exporter) Region(tenant, fabricName string) region.Region {
 // Run empties the outbox of a region until the context ends. id identifies the region's fabric.
 func (e *Exporter) Run(ctx context.Context, env compute.Env, id string) {
 	sender := &export.Sender{Fabric: env.Fabric, ID: id, Location: env.Location, Clock: env.Clock, AwaitCopy: env.DB.AwaitSecondCopy,
-		Region: func() region.Region { return e.Region(env.Tenant, env.Name) },
-		Exists: func(owner export.Owner) (bool, error) { return ownerExists(ctx, env.Fabric, owner) },
-		Send:   func(ctx context.Context, b *export.Batch) (export.Position, error) { return e.send(ctx, &env, b) }}
+		Region:      func() region.Region { return e.Region(env.Tenant, env.Name) },
+		OwnerExists: func(owner export.Owner) (bool, error) { return ownerExists(ctx, env.Fabric, owner) },
+		Send:        func(ctx context.Context, b *export.Batch) (export.Position, error) { return e.send(ctx, &env, b) }}
 	e.senders.Store(env.Fabric, sender)
 	defer e.senders.CompareAndDelete(env.Fabric, sender)
 	sender.Run(ctx)
@@ -116,10 +117,10 @@ func (e *Exporter) handle(ctx context.Context, in regional.Inbound) ([]byte, err
 	return json.Marshal(p)
 }
 
-// Blocked returns the reason why the rows of a function or pipeline are stuck in the outbox of a region, or "".
-func (e *Exporter) Blocked(f *fabric.Fabric, owner export.Owner) string {
+// BlockedReason returns the reason why the rows of a function or pipeline are stuck in the outbox of a region, or "".
+func (e *Exporter) BlockedReason(f *fabric.Fabric, owner export.Owner) string {
 	if sender, ok := e.senders.Load(f); ok {
-		if err := sender.(*export.Sender).Blocked(owner); err != nil {
+		if err := sender.(*export.Sender).BlockedError(owner); err != nil {
 			return "rows wait in the outbox: " + errcode.From(err).Message
 		}
 	}

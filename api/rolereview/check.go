@@ -13,22 +13,22 @@ import (
 // Collection describes a declared collection or stream.
 type Collection = membership.Collection
 
-// Declared lists what a fabric will hold after an apply.
+// Declared lists what a fabric will hold once an application's definition is applied.
 type Declared struct {
 	Collections map[string]Collection // includes streams
 	Workers     []string              // saved queries, functions and pipelines
 	Operations  policy.Operations
 }
 
-// CheckResult is the verdict on a declared role. Each text begins with the JSON member of the role that it is about.
+// CheckResult is the result of validating a declared role. Each problem and warning begins with the JSON field of the role that it concerns.
 type CheckResult struct {
 	Rules    value.Value // in the form in which they are stored
 	Problems []string
 	Warnings []string
 }
 
-// Check compares a role with declarations, without a fabric. It is stricter than Review: a grant by implication is a problem, and so is a
-// membership whose collection is missing.
+// Check validates a role against declarations, without a fabric. It is stricter than Review: it also rejects implicit grants,
+// and a membership (a looked-up attribute, such as the caller's teams) whose collection is missing.
 func Check(rules value.Value, d Declared) CheckResult {
 	role, err := policy.ParseRole(rules)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Role is a role of a fabric, with what it implies and what may be wrong with it.
+// Role is a stored role together with its review: implied permissions, defects and warnings.
 type Role struct {
 	access.Role
 	policy.Review

@@ -16,7 +16,7 @@ type (
 	Subject = access.Subject
 )
 
-// These are the kinds of resources that paths with access levels can name.
+// The kinds of resources that have access levels. A worker is a saved query, function or pipeline.
 const (
 	KindCollection = access.KindCollection
 	KindStream     = access.KindStream
@@ -35,7 +35,7 @@ type NamedLevel struct {
 	Collections []NamedLevel
 }
 
-// FabricLevels lists the fabrics that a user or API key may use. full adds the other fabrics, and the collections.
+// FabricLevels lists the fabrics that a user or API key h may use. If full is set, it also lists the inaccessible ones, and the collections of each.
 func (v Verbs) FabricLevels(ctx context.Context, c *api.Call, h api.Holder, full bool) ([]NamedLevel, error) {
 	var out []NamedLevel
 	fabrics, err := v.service.ListFabrics(ctx, c)
@@ -66,7 +66,7 @@ func (v Verbs) FabricLevels(ctx context.Context, c *api.Call, h api.Holder, full
 	return out, nil
 }
 
-// Levels lists the resources of a kind in a fabric that a user or API key may use. full adds the others. Only collections can be listed.
+// Levels lists the resources of one kind in a fabric that a user or API key may use, or all of them if full is set. Only collections can be listed.
 func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Subject, full bool) ([]NamedLevel, error) {
 	if _, err := v.Level(ctx, c, h, Subject{Fabric: subject.Fabric}); err != nil {
 		return nil, err
@@ -111,11 +111,11 @@ func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, subject Subje
 	if err != nil {
 		return "", api.AsError(err)
 	}
-	return l, v.requireSubject(c, subject)
+	return l, v.requireResource(c, subject)
 }
 
-// requireSubject refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
-func (v Verbs) requireSubject(c *api.Call, subject Subject) error {
+// requireResource refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
+func (v Verbs) requireResource(c *api.Call, subject Subject) error {
 	if subject.Fabric == access.Default {
 		return nil
 	}
@@ -150,7 +150,7 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject 
 	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}
-	if err := v.requireSubject(c, subject); err != nil {
+	if err := v.requireResource(c, subject); err != nil {
 		return err
 	}
 	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, subject, l))

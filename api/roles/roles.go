@@ -1,5 +1,5 @@
-// Package roles has the verbs that define roles, and give roles, access levels and attributes to users and API keys.
-// Package access stores them, and api.Service.Do enforces them.
+// Package roles implements the operations that define roles, and assign roles, access levels and attributes to users and API
+// keys (holders). Package access stores them, and api.Service.Do enforces them.
 package roles
 
 import (
@@ -17,10 +17,10 @@ import (
 // Verbs implements the operations on roles, access levels and attributes.
 type Verbs struct{ service *api.Service }
 
-// Of returns the verbs of a location.
+// Of returns the role operations of a service.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
-// Role is a role of a fabric, with what it implies and what may be wrong with it.
+// Role is a stored role together with its review: implied permissions, defects and warnings.
 type Role = rolereview.Role
 
 // requireFabricAdmin refuses callers that do not administer a fabric of the call's tenant.

@@ -1,4 +1,4 @@
-// Package rooms has the verbs of rooms (presence channels). Package presence shares their lists of clients between locations.
+// Package rooms implements the operations on rooms (presence channels). Package presence shares their client lists between locations.
 package rooms
 
 import (
@@ -18,7 +18,7 @@ import (
 // are local.
 type Verbs struct{ service *api.Service }
 
-// Of returns the verbs of rooms.
+// Of returns the room operations of a service.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
 // Limits of rooms, in bytes.

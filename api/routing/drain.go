@@ -44,9 +44,9 @@ const (
 	abortTimeout = 2 * time.Second // for aborted ones to return
 )
 
-// Drain holds new requests for a fabric until Set, waits for those that run on this machine, and ends the long-lived ones.
-// If a request outlasts ctx, or there are leases, a forced Drain ends them. An unforced one then fails with ErrBusy,
-// ends nothing, and releases the held requests. A fabric must have only one Drain at a time.
+// Drain prepares to move a fabric off this machine. It blocks new requests until Set, waits for the requests in progress
+// (visits), and ends the long-lived ones. If a request outlasts ctx, or there are leases, a forced Drain ends them. An unforced
+// one instead fails with ErrBusy, ends nothing, and unblocks the waiting requests. A fabric must have only one Drain at a time.
 func (t *Table) Drain(ctx context.Context, f Fabric, force bool) error {
 	if !force && t.isBusy(f) {
 		return ErrBusy

@@ -38,15 +38,15 @@ func TestEnterFindsTheMachine(t *testing.T) {
 		readable   bool
 		want       string
 	}{
-		{Owner, Owner, Running, false, Owner},
-		{Owner, "b", Running, true, "b"},
-		{Owner, "b", Settings, false, Owner},
-		{Owner, "b", Contents, true, Owner},
-		{"b", "b", Contents, false, "b"},
-		{"b", "b", Settings, true, Owner},
-		{"b", Owner, Running, true, Owner},
-		{"b", "c", Contents, false, "c"},
-		{"b", "c", Contents, true, "b"},
+		{Owner, Owner, NeedWritable, false, Owner},
+		{Owner, "b", NeedWritable, true, "b"},
+		{Owner, "b", NeedOwnerCopy, false, Owner},
+		{Owner, "b", NeedReadable, true, Owner},
+		{"b", "b", NeedReadable, false, "b"},
+		{"b", "b", NeedOwnerCopy, true, Owner},
+		{"b", Owner, NeedWritable, true, Owner},
+		{"b", "c", NeedReadable, false, "c"},
+		{"b", "c", NeedReadable, true, "b"},
 	} {
 		table := NewTable(Config{Self: c.self, Readable: func(Fabric) bool { return c.readable }})
 		table.Set(shop, c.runs)
@@ -62,12 +62,13 @@ func TestEnterFindsTheMachine(t *testing.T) {
 	}
 }
 
+// Drain waits for running requests and ends attached ones. New requests then wait until Set assigns the fabric to a machine.
 func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		table := NewTable(Config{Clock: env.RealClock()})
 		var short Visit
-		expect(t, table.Enter(&short, shop, Running), nil)
+		expect(t, table.Enter(&short, shop, NeedWritable), nil)
 		time.AfterFunc(time.Second, func() { short.Finish(RequestWork) })
 		lifetime, leave, err := table.Attach(t.Context(), shop)
 		expect(t, err, nil)
@@ -77,7 +78,7 @@ func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 		if load := table.Load()[shop]; load != RequestWork {
 			t.Errorf("the load is %s after one request", load)
 		}
-		expect(t, table.Enter(new(Visit), shop, Contents), ErrMoving)
+		expect(t, table.Enter(new(Visit), shop, NeedReadable), ErrMoving)
 		time.AfterFunc(time.Second, func() { table.Set(shop, Owner) })
 		lifetime, _, err = table.Attach(t.Context(), shop)
 		expect(t, err, nil)
@@ -93,7 +94,7 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 		lifetime, _, _ := table.Attach(t.Context(), shop)
 		aborted, abort := context.WithCancel(t.Context())
 		v := Visit{Abort: abort}
-		expect(t, table.Enter(&v, shop, Running), nil)
+		expect(t, table.Enter(&v, shop, NeedWritable), nil)
 		expect(t, drain(table, false), ErrBusy)
 		go func() { // the request opens a cursor during the next drain
 			synctest.Wait()
@@ -101,7 +102,7 @@ func TestOnlyAForcedDrainEndsWork(t *testing.T) {
 			v.Leave()
 		}()
 		expect(t, drain(table, false), ErrBusy)
-		expect(t, errors.Join(lifetime.Err(), aborted.Err(), table.Enter(&v, shop, Running)), nil)
+		expect(t, errors.Join(lifetime.Err(), aborted.Err(), table.Enter(&v, shop, NeedWritable)), nil)
 		expect(t, drain(table, true), nil)
 		if lifetime.Err() == nil || aborted.Err() == nil || leases[shop] {
 			t.Error("work has outlived a forced drain")

@@ -23,16 +23,17 @@ type Need uint8
 
 // The copies of a fabric that a request can need.
 const (
-	Running  Need = iota // the writable copy
-	Contents             // a followed copy (read replica) is enough
-	Settings             // the owner's copy, running or followed
+	NeedWritable  Need = iota // the writable copy
+	NeedReadable              // a read replica is enough
+	NeedOwnerCopy             // the copy, writable or not, on the machine that owns the location
 )
 
-// Visit is one request's use of a fabric on this machine. It belongs to one goroutine.
+// Visit registers one in-progress request with its fabric on this machine, so that Drain can wait for it before the fabric
+// moves to another machine. It belongs to one goroutine.
 type Visit struct {
 	// Abort, unless nil, cuts the request off. It must not block, and is never called after Leave.
 	Abort func()
-	// Machine names the machine that runs the fabric. Followed is true if that is not this machine. Enter sets both.
+	// Enter sets Machine to the machine that runs the fabric, and Followed if that is another one, so that this machine has at most a read replica.
 	Machine  string
 	Followed bool
 
@@ -50,7 +51,7 @@ func (t *Table) Enter(v *Visit, f Fabric, need Need) error {
 	if err := t.register(v, f, need); err != nil {
 		return err
 	}
-	if v.Followed && need == Contents && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
+	if v.Followed && need == NeedReadable && (t.cfg.Readable == nil || !t.cfg.Readable(f)) {
 		v.Leave()
 		return &WrongMachineError{v.Machine}
 	}
@@ -64,11 +65,11 @@ func (t *Table) register(v *Visit, f Fabric, need Need) error {
 	defer t.prune(r)
 	v.Machine, v.Followed = r.machine, r.machine != t.cfg.Self
 	switch {
-	case need == Settings && t.Follower():
+	case need == NeedOwnerCopy && t.Follower():
 		return &WrongMachineError{Owner}
 	case r.moving != nil:
 		return ErrMoving
-	case need == Running && v.Followed:
+	case need == NeedWritable && v.Followed:
 		return &WrongMachineError{r.machine}
 	}
 	v.table, v.route, v.lifetime, v.longLived = t, r, r.lifetime, false
@@ -147,7 +148,7 @@ func (t *Table) AwaitMove(ctx context.Context, f Fabric) error {
 func (t *Table) Attach(ctx context.Context, f Fabric) (lifetime context.Context, leave func(), err error) {
 	v := new(Visit)
 	for {
-		if err = t.Enter(v, f, Running); err == nil {
+		if err = t.Enter(v, f, NeedWritable); err == nil {
 			return v.MarkLongLived(), sync.OnceFunc(v.Leave), nil
 		}
 		if errors.Is(err, ErrMoving) {

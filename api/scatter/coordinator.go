@@ -31,15 +31,15 @@ import (
 
 // Coordinator runs one query at the location that received it.
 type Coordinator struct {
-	Directory      regional.Directory
-	Tenant, Fabric string
-	Regions        []regional.Info                     // Member is false if the reply passes through a location outside the region
-	Only           string                              // the region that the caller has selected, if any
-	Caller         func() []byte                       // encodes the caller's identity for the members
-	Outside        func(regional.Info) error           // makes the error that sends the client to the members
-	Hides          func(collection, field string) bool // as in distribute.Config
-	Clock          env.Clock
-	TTL            time.Duration // of the client's cursor
+	Directory          regional.Directory
+	Tenant, Fabric     string
+	Regions            []regional.Info                     // Member is false if the reply passes through a location outside the region
+	SelectedRegion     string                              // the region that the caller has selected, if any
+	Caller             func() []byte                       // encodes the caller's identity for the members
+	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
+	IsFieldHidden      func(collection, field string) bool // as in distribute.Config
+	Clock              env.Clock
+	TTL                time.Duration // of the client's cursor
 }
 
 // Route says how a query over placed collections runs: unchanged in the single region Home, or split into parts according to Plan.
@@ -67,20 +67,20 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 	if q == nil {
 		return nil, queryError(err)
 	}
-	home := c.region(q.Home)
+	home := c.region(q.SingleRegion)
 	mustSplit := preferSplit || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
-	if !q.Writes && (q.Home == "" || mustSplit) {
+	if !q.Writes && (q.SingleRegion == "" || mustSplit) {
 		plan, err := q.Cut()
 		if err == nil {
 			return &Route{Plan: plan}, nil
-		} else if q.Home == "" {
+		} else if q.SingleRegion == "" {
 			return nil, queryError(err)
 		}
 	}
 	if !home.Member && home.Outside == region.Aggregates {
-		return nil, c.Outside(home)
+		return nil, c.OutsideRegionError(home)
 	}
-	return &Route{Home: q.Home}, nil
+	return &Route{Home: q.SingleRegion}, nil
 }
 
 // checkRights refuses a forbidden query before its text is sent to other locations. Members check again.
@@ -97,12 +97,12 @@ func checkRights(r *query.Request, checked *check.Checked) error {
 }
 
 func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribute.Config {
-	cfg := distribute.Config{Reader: definitions, Bind: r.Bind, FullCount: r.Options.FullCount, Hides: c.Hides}
+	cfg := distribute.Config{Reader: definitions, Bind: r.Bind, FullCount: r.Options.FullCount, Hides: c.IsFieldHidden}
 	for _, info := range c.Regions {
-		if c.Only != "" && c.Only != info.Name {
+		if c.SelectedRegion != "" && c.SelectedRegion != info.Name {
 			continue
 		}
-		cfg.Regions, cfg.Confined = append(cfg.Regions, info.Region), c.Only != ""
+		cfg.Regions, cfg.Confined = append(cfg.Regions, info.Region), c.SelectedRegion != ""
 		if info.Member {
 			cfg.Member = append(cfg.Member, info.Name)
 		}
@@ -126,7 +126,7 @@ func queryError(refusal error) error {
 	return &query.Error{Number: errcode.Lookup(errcode.WrongScope).Num, Code: string(errcode.WrongScope), Message: refusal.Error()}
 }
 
-// Explain shows a route, and lists the regions that it asks. It sends nothing to them, so its plans lack their statistics.
+// Explain describes a route, and lists the regions that it would query. It does not contact them, so its plans lack their statistics.
 func (route *Route) Explain(ctx context.Context, engine *query.Engine, r query.Request, all bool) (*query.Explanation, []string, error) {
 	if route.Plan == nil {
 		e, err := engine.Explain(ctx, r, all)

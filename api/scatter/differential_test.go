@@ -16,31 +16,31 @@ import (
 // generator writes random queries whose result does not depend on the order of unsorted rows.
 type generator struct {
 	*rand.Rand
-	ops      []string
-	values   []string // expressions in scope
-	locators []string // those of them that tell a region
-	identity []string // together they order the rows totally
-	ordered  bool
-	names    *int
+	ops       []string
+	values    []string // expressions in scope
+	locators  []string // expressions that determine a row's region
+	identity  []string // expressions that together order the rows totally
+	ordered   bool
+	nameCount *int
 }
 
 func (g *generator) name() string {
-	*g.names++
-	return fmt.Sprint("v", *g.names)
+	*g.nameCount++
+	return fmt.Sprint("v", *g.nameCount)
 }
 
 func (g *generator) add(format string, args ...any) {
 	g.ops = append(g.ops, fmt.Sprintf(format, args...))
 }
-func (g *generator) one(of ...string) string { return pick(g.Rand, of...) }
-func (g *generator) value() string           { return g.one(g.values...) }
+func (g *generator) oneOf(of ...string) string { return pick(g.Rand, of...) }
+func (g *generator) value() string             { return g.oneOf(g.values...) }
 
 func (g *generator) loop() {
-	collection, field, _ := strings.Cut(g.one("customers region", "orders customer", "orders customer", "customers _key", "visits _key", "clicks user", "products kind"), " ")
+	collection, field, _ := strings.Cut(g.oneOf("customers region", "orders customer", "orders customer", "customers _key", "visits _key", "clicks user", "products kind"), " ")
 	v := g.name()
 	g.add("FOR %s IN %s", v, collection)
 	if own := v + "." + field; len(g.locators) > 0 && g.IntN(8) > 0 {
-		g.add(g.one("FILTER %s == %s", "FILTER %[2]s == %[1]s", "FILTER %s == %s", "FILTER %s == %s && true", "FILTER %s >= %s"), own, g.one(g.locators...))
+		g.add(g.oneOf("FILTER %s == %s", "FILTER %[2]s == %[1]s", "FILTER %s == %s", "FILTER %s == %s && true", "FILTER %s >= %s"), own, g.oneOf(g.locators...))
 	}
 	g.locators = append(g.locators, v+"."+field, v+"."+field, v+"._key")
 	g.values = append(g.values, v+".n", v+".n", v+".kind", v+"."+field)
@@ -50,17 +50,17 @@ func (g *generator) loop() {
 func (g *generator) condition() string {
 	switch n := g.IntN(9); {
 	case n < 2:
-		return "(" + g.condition() + g.one(" && ", " || ", " || ") + g.condition() + ")"
+		return "(" + g.condition() + g.oneOf(" && ", " || ", " || ") + g.condition() + ")"
 	case n == 2:
 		return "!(" + g.condition() + ")"
 	case n < 6 && len(g.locators) > 0:
-		return g.one(g.locators...) + g.one(" == @key", ` != "us:bob"`, " IN @keys", " NOT IN @keys", " IN @regions", ` == "eu"`, " IN [1, @two]", ` LIKE "us:%"`, " > @key", " != null")
+		return g.oneOf(g.locators...) + g.oneOf(" == @key", ` != "us:bob"`, " IN @keys", " NOT IN @keys", " IN @regions", ` == "eu"`, " IN [1, @two]", ` LIKE "us:%"`, " > @key", " != null")
 	}
-	return g.value() + g.one(" != ", " >= ", " <= ") + g.one(g.value(), "1", "@two", `"a"`)
+	return g.value() + g.oneOf(" != ", " >= ", " <= ") + g.oneOf(g.value(), "1", "@two", `"a"`)
 }
 
 func (g *generator) sort() {
-	g.add("SORT %s %s, %s", g.one(g.value(), "TO_STRING("+g.value()+")"), g.one("ASC", "DESC"), strings.Join(g.identity, ", "))
+	g.add("SORT %s %s, %s", g.oneOf(g.value(), "TO_STRING("+g.value()+")"), g.oneOf("ASC", "DESC"), strings.Join(g.identity, ", "))
 	g.ordered = true
 }
 
@@ -77,23 +77,23 @@ func (g *generator) collect() {
 		g.add("%s INTO %s = %s", text, total, g.value())
 		values[0] = "SORTED(" + total + ")"
 	default:
-		g.add("%s AGGREGATE %s = %s(%s)", text, total, g.one("SUM", "SUM", "AVG", "COUNT", "MIN", "MAX", "STDDEV", "VARIANCE_SAMPLE", "COUNT_DISTINCT", "UNIQUE", "MEDIAN"), g.value())
+		g.add("%s AGGREGATE %s = %s(%s)", text, total, g.oneOf("SUM", "SUM", "AVG", "COUNT", "MIN", "MAX", "STDDEV", "VARIANCE_SAMPLE", "COUNT_DISTINCT", "UNIQUE", "MEDIAN"), g.value())
 	}
 	g.values, g.identity, g.ordered = values, slices.Clone(values), true
 }
 
 func (g *generator) let(depth int) {
-	v, inner := g.name(), &generator{Rand: g.Rand, names: g.names}
+	v, inner := g.name(), &generator{Rand: g.Rand, nameCount: g.nameCount}
 	if g.IntN(3) > 0 {
 		inner.values, inner.locators = slices.Clone(g.values), slices.Clone(g.locators)
 	}
 	switch n := g.IntN(4); {
 	case n < 2 && depth < 2:
-		g.add("LET %s = %s(%s)", v, g.one("SORTED", "LENGTH"), inner.block(depth+1))
+		g.add("LET %s = %s(%s)", v, g.oneOf("SORTED", "LENGTH"), inner.block(depth+1))
 	case n == 2:
-		g.add("LET %s = DOCUMENT(customers, %s).n", v, g.one(append([]string{"@key"}, g.locators...)...))
+		g.add("LET %s = DOCUMENT(customers, %s).n", v, g.oneOf(append([]string{"@key"}, g.locators...)...))
 	default:
-		g.add("LET %s = %s", v, g.one(append([]string{"@two", "LENGTH(orders)"}, g.values...)...))
+		g.add("LET %s = %s", v, g.oneOf(append([]string{"@two", "LENGTH(orders)"}, g.values...)...))
 	}
 	g.values = append(g.values, v)
 }
@@ -116,7 +116,7 @@ func (g *generator) block(depth int) string {
 			g.sort()
 		case 2:
 			g.sort()
-			g.add("LIMIT %s", g.one("1", "4", "@two, 3", "1, @two"))
+			g.add("LIMIT %s", g.oneOf("1", "4", "@two, 3", "1, @two"))
 		case 3:
 			g.collect()
 		case 4:
@@ -125,18 +125,18 @@ func (g *generator) block(depth int) string {
 			g.add("FILTER %s", g.condition())
 		}
 	}
-	g.add("RETURN %s[%s, %s]", g.one("", "", "DISTINCT "), g.value(), g.values[len(g.values)-1])
+	g.add("RETURN %s[%s, %s]", g.oneOf("", "", "DISTINCT "), g.value(), g.values[len(g.values)-1])
 	return strings.Join(g.ops, " ")
 }
 
 func TestRandomQueriesEqualNaiveOverTheUnion(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Refuse).joinAll()
+	p := newFakeRegions(t, region.Refuse).joinAll()
 	seeds, accepted := testsize.Of(250, 3000), 0
 	for seed := 0; seed < seeds && !t.Failed(); seed++ {
-		g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), names: new(int)}
+		g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), nameCount: new(int)}
 		text := g.block(0)
-		if err := p.agree(text, g.ordered, seed%2 == 0); err == nil {
+		if err := p.compareWithNaive(text, g.ordered, seed%2 == 0); err == nil {
 			accepted++
 		} else if errcode.From(err).Code != errcode.WrongScope {
 			t.Errorf("seed %d: %s: %v\nsent %q", seed, text, err, p.received)
@@ -148,10 +148,11 @@ func TestRandomQueriesEqualNaiveOverTheUnion(t *testing.T) {
 	}
 }
 
-// TestUsualShapesAreAccepted also checks which regions are asked; * stands for any.
+// TestUsualShapesAreAccepted compares common query shapes with the naive evaluator. Each line starts with the regions that the
+// query must contact; * skips that check.
 func TestUsualShapesAreAccepted(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Refuse).joinAll()
+	p := newFakeRegions(t, region.Refuse).joinAll()
 	for line := range strings.Lines(`* | FOR o IN orders RETURN UNSET(o, "_rev")
 * | FOR o IN orders COLLECT k = o.kind AGGREGATE s = SUM(o.n), a = AVG(o.n), c = COUNT() SORT s DESC, k LIMIT 3 RETURN {k, s, a, c}
 * | FOR o IN orders FOR p IN products FILTER p._key == o.product COLLECT k = p.kind AGGREGATE s = SUM(p.price) RETURN [k, s]
@@ -195,8 +196,8 @@ eu us | RETURN [DOCUMENT(customers, @keys)[*].lat, DOCUMENT("customers/us:joe").
 us | FOR c IN customers FILTER c._key > "us:bob" SORT c._key LIMIT 2 RETURN c._key
  | FOR c IN customers FILTER c.region == "mars" COLLECT AGGREGATE n = COUNT(), s = SUM(c.n) RETURN [n, s]`) {
 		want, text, _ := strings.Cut(line, " | ")
-		for _, stay := range []bool{false, true} {
-			if err := p.agree(text, strings.Contains(text, "SORT "), stay); err != nil {
+		for _, preferSplit := range []bool{false, true} {
+			if err := p.compareWithNaive(text, strings.Contains(text, "SORT "), preferSplit); err != nil {
 				t.Errorf("%s: %v\nsent %q", text, err, p.received)
 			}
 			if asked := strings.Join(slices.Sorted(maps.Keys(p.received)), " "); want != "*" && asked != want {

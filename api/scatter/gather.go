@@ -28,18 +28,20 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// Gather collects the results of the regional parts of a running query. It implements query.Remote, and belongs to the query's goroutine.
+// Gather is the gather side of a scatter-gather query. It pages through the results of the subqueries (parts) that run in
+// regions, and feeds them to the final part, which merges them at this location. It implements query.Remote, and belongs to the
+// query's goroutine.
 type Gather struct {
 	directory regional.Directory
 	options   query.Options
 	waited    time.Duration // the time spent waiting for the first pages, before the engine began to count
-	streams   []*stream
+	streams   []*regionStream
 	merges    []merge         // by part
 	omitted   []query.Warning // one warning for each region that the result leaves out
 }
 
-// stream is the rows of one part in one region.
-type stream struct {
+// regionStream is the rows of one part in one region.
+type regionStream struct {
 	ref       regional.Ref
 	part      int
 	request   Request
@@ -62,7 +64,7 @@ func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.
 		for _, to := range part.Requests {
 			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
 			info := c.region(to.Region)
-			g.streams = append(g.streams, &stream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
+			g.streams = append(g.streams, &regionStream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
 				refusal: (&Member{&request, info.Region, !info.Member}).Admit()})
 		}
 	}
@@ -172,8 +174,8 @@ func (g *Gather) mayOmit(err error) bool {
 		(code == errcode.RegionUnreachable || code == errcode.OutsideRegion || code == errcode.DeadlineExceeded)
 }
 
-// clientError returns a member's error for the client. It sends the client to the members only if those could answer the whole query.
-func (g *Gather) clientError(s *stream, err error) error {
+// clientError converts a region's error for the client. It redirects the client to the region's locations only if they could answer the whole query.
+func (g *Gather) clientError(s *regionStream, err error) error {
 	e := *errcode.From(err)
 	e.InDoubt, e.Region, e.URLs = false, "", nil // nothing was written
 	switch {
@@ -181,7 +183,7 @@ func (g *Gather) clientError(s *stream, err error) error {
 		e.Region = s.ref.Region
 	case e.Code != errcode.OutsideRegion:
 		e.Message += " (in region " + s.ref.Region + ")"
-	case slices.ContainsFunc(g.streams, func(other *stream) bool { return other.ref != s.ref }):
+	case slices.ContainsFunc(g.streams, func(other *regionStream) bool { return other.ref != s.ref }):
 		e.Message += "; ask each region by itself with the header " + region.Header + ", or leave this one out with a FILTER or with partial: true"
 	default:
 		e.Region, e.URLs = s.ref.Region, g.directory.URLs(s.ref)
@@ -194,7 +196,7 @@ func (r *Request) encode() []byte {
 	return body
 }
 
-func (s *stream) setPage(reply []byte, err error) error {
+func (s *regionStream) setPage(reply []byte, err error) error {
 	if err == nil {
 		s.page, s.items, err = decodePage(reply)
 		s.pageBytes = max(s.pageBytes, len(reply))
@@ -204,7 +206,7 @@ func (s *stream) setPage(reply []byte, err error) error {
 
 // Next implements query.Remote.
 func (g *Gather) Next(ctx context.Context, part int) ([]value.Value, error) {
-	return g.merges[part].next(func(s *stream) error {
+	return g.merges[part].next(func(s *regionStream) error {
 		for len(s.items) == 0 && s.page.Cursor != "" {
 			request := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Aggregates: s.request.Aggregates}
 			if err := s.setPage(g.directory.CallAt(ctx, s.page.Location, s.ref, Method, request.encode())); err != nil {
@@ -256,7 +258,7 @@ func (g *Gather) Close() {
 }
 
 // release closes a member's cursor in the background.
-func (g *Gather) release(s *stream) {
+func (g *Gather) release(s *regionStream) {
 	request, location := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Close: true}, s.page.Location
 	if s.page.Cursor, s.items = "", nil; request.Cursor == "" {
 		return

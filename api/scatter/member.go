@@ -14,13 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Method is the method of the directory that carries a Request.
+// Method is the RPC method under which a regional.Directory delivers a Request.
 const Method = "query"
 
-// PageRows bounds the rows of a page, each of which takes more memory than its text.
+// PageRows limits the rows per page, because a decoded row takes more memory than its text.
 const PageRows = 16384
 
-// Request opens a regional part, or continues or closes its cursor.
+// Request asks a member of a region (a location that stores the region's rows) to run a subquery, the "regional part" of a
+// query, or to continue or close its cursor.
 type Request struct {
 	Caller []byte // from Coordinator.Caller
 	Cursor string `json:",omitempty"`
@@ -71,7 +72,7 @@ func decodePage(reply []byte) (p Page, items []value.Value, err error) {
 	return p, value.Lazy(array).Items(), nil
 }
 
-// Member applies a region's policy to one request.
+// Member enforces a region's data residency policy on one request: whether rows, only aggregates or nothing may leave its locations.
 type Member struct {
 	*Request
 	Region   region.Region
@@ -124,7 +125,7 @@ func (m *Member) Prepare(ctx context.Context, r *query.Request) error {
 
 const redactedMessage = "the details stay in the region; run the query at a member to see them"
 
-// Reply encodes a page or an error. The texts of errors and warnings can quote values, so they leave only where rows may.
+// Reply encodes a page or an error. Error and warning texts can quote values, so they are redacted unless rows may leave the region.
 func (m *Member) Reply(p *Page, err error) ([]byte, error) {
 	if err != nil {
 		e := errcode.From(err)

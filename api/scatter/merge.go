@@ -11,15 +11,16 @@ import (
 // mergeBatchRows is how many rows a merge hands on at a time.
 const mergeBatchRows = 256
 
-// merge interleaves the streams of a part by their sort keys. Streams with equal keys take turns, so that no cursor waits for long.
+// merge is a k-way merge, by sort key, of the rows that regions return for one subquery (Part). Streams with equal keys
+// alternate, so that no remote cursor stays idle for long.
 type merge struct {
 	*distribute.Part
-	ready   []*stream // the streams with buffered rows, sorted by their first row
-	drained []*stream // the streams that need a refill before their next row is known
+	ready   []*regionStream // the streams with buffered rows, sorted by their first row
+	drained []*regionStream // the streams that need a refill before their next row is known
 }
 
 // next returns no rows at the end. It calls refill only before its first row, so a LIMIT that is satisfied costs no round trip.
-func (m *merge) next(refill func(*stream) error) (out []value.Value, err error) {
+func (m *merge) next(refill func(*regionStream) error) (out []value.Value, err error) {
 	for ; len(m.drained) > 0; m.drained = m.drained[1:] {
 		s := m.drained[0]
 		if err := refill(s); err != nil {
@@ -43,9 +44,9 @@ func (m *merge) next(refill func(*stream) error) (out []value.Value, err error) 
 	return out, nil
 }
 
-func (m *merge) insert(s *stream) {
+func (m *merge) insert(s *regionStream) {
 	s.keys = s.items[0].Items()
-	at, _ := slices.BinarySearchFunc(m.ready, s, func(a, b *stream) int { return cmp.Or(m.compare(a.keys, b.keys), -1) })
+	at, _ := slices.BinarySearchFunc(m.ready, s, func(a, b *regionStream) int { return cmp.Or(m.compare(a.keys, b.keys), -1) })
 	m.ready = slices.Insert(m.ready, at, s)
 }
 

@@ -24,18 +24,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planet is a directory over regions in memory, with the union of their rows for comparison.
-type planet struct {
-	regional.Directory // the methods that no test calls
-	t                  testing.TB
-	engine             *query.Engine
-	regions            []regional.Info
-	data               map[string]*memory.Data // by region; "" is the parent
-	union              *memory.Data
-	pageRows           int
-	only, down, silent string
-	latency            time.Duration
-	enforced           region.Policy // what members have, if the coordinator's policy is outdated
+// fakeRegions is an in-memory regional.Directory. A region is a geo-partition of a fabric, and its members are the locations
+// that store it. The union of all rows serves as the reference for scatter-gather queries.
+type fakeRegions struct {
+	regional.Directory                        // the methods that no test calls
+	t                                         testing.TB
+	engine                                    *query.Engine
+	regions                                   []regional.Info
+	data                                      map[string]*memory.Data // by region; "" is the parent fabric, which has the global collections
+	union                                     *memory.Data
+	pageRows                                  int
+	selectedRegion, downRegion, hangingRegion string
+	latency                                   time.Duration
+	enforced                                  region.Policy // if set, the policy that members enforce in place of the coordinator's outdated one
 
 	mu                sync.Mutex
 	cursors           map[string]*query.Execution
@@ -64,9 +65,9 @@ func collections() []rows.Collection {
 	}
 }
 
-func newPlanet(t testing.TB, policy region.Policy) *planet {
+func newFakeRegions(t testing.TB, policy region.Policy) *fakeRegions {
 	machine := env.Real()
-	p := &planet{t: t, engine: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}), union: memory.New(), pageRows: 3,
+	p := &fakeRegions{t: t, engine: query.New(query.Config{Clock: machine.Clock, Random: machine.Rand}), union: memory.New(), pageRows: 3,
 		data: map[string]*memory.Data{"": memory.New()}, cursors: map[string]*query.Execution{}}
 	for _, name := range regionNames {
 		p.data[name] = memory.New()
@@ -84,7 +85,7 @@ func newPlanet(t testing.TB, policy region.Policy) *planet {
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
-func (p *planet) fill(r *rand.Rand) {
+func (p *fakeRegions) fill(r *rand.Rand) {
 	put := func(name, collection, key, format string, args ...any) {
 		p.put(name, collection, fmt.Sprintf(`{"_key":%q,"n":%s,"kind":%s,%s}`, key, pick(r, "0.1", "0.2", "1", "2", "3", "1e16", "-1e16", "null"),
 			pick(r, `"a"`, `"b"`, `"b"`, "7", "null"), fmt.Sprintf(format, args...)))
@@ -114,21 +115,21 @@ func (p *planet) fill(r *rand.Rand) {
 	}
 }
 
-func (p *planet) must(err error) {
+func (p *fakeRegions) must(err error) {
 	p.t.Helper()
 	if err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *planet) parse(text string) value.Value {
+func (p *fakeRegions) parse(text string) value.Value {
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	p.must(err)
 	return v
 }
 
 // put stores a document in one region, or everywhere for "".
-func (p *planet) put(name, collection, doc string) {
+func (p *fakeRegions) put(name, collection, doc string) {
 	p.must(p.union.Put(collection, p.parse(doc)))
 	for holder, d := range p.data {
 		if name == "" || name == holder {
@@ -137,13 +138,13 @@ func (p *planet) put(name, collection, doc string) {
 	}
 }
 
-func (p *planet) URLs(ref regional.Ref) []string { return []string{ref.Region} }
+func (p *fakeRegions) URLs(ref regional.Ref) []string { return []string{ref.Region} }
 
-func (p *planet) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
+func (p *fakeRegions) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	return p.CallAt(ctx, "", ref, method, body)
 }
 
-func (p *planet) CallAt(ctx context.Context, _ string, ref regional.Ref, _ string, body []byte) ([]byte, error) {
+func (p *fakeRegions) CallAt(ctx context.Context, _ string, ref regional.Ref, _ string, body []byte) ([]byte, error) {
 	request, bind, err := scatter.DecodeRequest(body)
 	if err != nil {
 		return nil, err
@@ -154,10 +155,10 @@ func (p *planet) CallAt(ctx context.Context, _ string, ref regional.Ref, _ strin
 		defer delete(p.cursors, request.Cursor)
 		return nil, p.cursors[request.Cursor].Close()
 	}
-	if <-time.After(p.latency); ref.Region == p.silent {
+	if <-time.After(p.latency); ref.Region == p.hangingRegion {
 		<-ctx.Done()
 	}
-	if ref.Region == p.down || ref.Region == p.silent {
+	if ref.Region == p.downRegion || ref.Region == p.hangingRegion {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "no member of region %s answers", ref.Region)
 	}
 	p.mu.Lock()
@@ -171,7 +172,7 @@ func (p *planet) CallAt(ctx context.Context, _ string, ref regional.Ref, _ strin
 	return reply, err
 }
 
-func (p *planet) page(ctx context.Context, m *scatter.Member, bind value.Value) (_ *scatter.Page, err error) {
+func (p *fakeRegions) page(ctx context.Context, m *scatter.Member, bind value.Value) (_ *scatter.Page, err error) {
 	if err := m.Admit(); err != nil {
 		return nil, err
 	}
@@ -195,11 +196,11 @@ func (p *planet) page(ctx context.Context, m *scatter.Member, bind value.Value) 
 	return page, err
 }
 
-// parameters are bound where a query names them.
+// parameters holds the values of all bind parameters; a query gets those that it uses.
 const parameters = `{"key":"eu:ana","keys":["us:bob","eu:ana","eu:none","us:bob"],"regions":["eu","ap"],"two":2,"ids":{"a":"eu:ana","b":"us:bob"},
 	"wanted":[{"id":"eu:ana","word":"for-eu"},{"id":"us:bob","word":"for-us"}],"docs":[{"customer":"eu:ana"},{"customer":"eu:eva"}]}`
 
-func (p *planet) request(text string, o query.Options) (*scatter.Coordinator, query.Request) {
+func (p *fakeRegions) request(text string, o query.Options) (*scatter.Coordinator, query.Request) {
 	p.t.Helper()
 	parsed, err := p.engine.Parse(text)
 	p.must(err)
@@ -209,15 +210,15 @@ func (p *planet) request(text string, o query.Options) (*scatter.Coordinator, qu
 		bind = bind.With(name, v)
 	}
 	p.received, p.replied, o.NoCache = map[string]string{}, map[string]string{}, true
-	return &scatter.Coordinator{Directory: p, Regions: p.regions, Only: p.only, Clock: env.RealClock(), Caller: func() []byte { return nil },
-			Outside: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
+	return &scatter.Coordinator{Directory: p, Regions: p.regions, SelectedRegion: p.selectedRegion, Clock: env.RealClock(), Caller: func() []byte { return nil },
+			OutsideRegionError: func(info regional.Info) error { return errcode.Fail(errcode.OutsideRegion, "region %s", info.Name) }},
 		query.Request{Text: text, Bind: bind, Options: o, Store: p.data[""]}
 }
 
-// start runs a query as package api does.
-func (p *planet) start(ctx context.Context, text string, o query.Options, stay bool) (*query.Execution, error) {
+// start runs a query as package api does: either split over the regions, or whole in one region (route.Home).
+func (p *fakeRegions) start(ctx context.Context, text string, o query.Options, preferSplit bool) (*query.Execution, error) {
 	c, r := p.request(text, o)
-	route, err := c.Route(ctx, &r, stay)
+	route, err := c.Route(ctx, &r, preferSplit)
 	switch {
 	case route == nil:
 	case route.Plan != nil:
@@ -231,7 +232,7 @@ func (p *planet) start(ctx context.Context, text string, o query.Options, stay b
 	return p.engine.Start(ctx, r)
 }
 
-func (p *planet) run(text string, o query.Options) *query.Execution {
+func (p *fakeRegions) run(text string, o query.Options) *query.Execution {
 	p.t.Helper()
 	run, err := p.start(p.t.Context(), text, o, false)
 	if err != nil {
@@ -241,17 +242,18 @@ func (p *planet) run(text string, o query.Options) *query.Execution {
 	return run
 }
 
-func (p *planet) result(run *query.Execution) []value.Value {
+func (p *fakeRegions) result(run *query.Execution) []value.Value {
 	all, _, err := run.Values(p.t.Context(), 1<<20)
 	p.must(errors.Join(err, run.Close()))
 	return all
 }
 
-// agree compares a query with the naive evaluator over the union. It returns the error of a query that is refused.
-func (p *planet) agree(text string, ordered, stay bool) error {
+// compareWithNaive checks a query's result against the naive evaluator over the union of all regions. It returns the error of a
+// query that is refused.
+func (p *fakeRegions) compareWithNaive(text string, ordered, preferSplit bool) error {
 	p.t.Helper()
 	_, r := p.request(text, query.Options{})
-	run, err := p.start(p.t.Context(), text, query.Options{}, stay)
+	run, err := p.start(p.t.Context(), text, query.Options{}, preferSplit)
 	if err != nil {
 		return err
 	}
@@ -271,7 +273,7 @@ func (p *planet) agree(text string, ordered, stay bool) error {
 }
 
 // joinAll makes the coordinator a member of every region.
-func (p *planet) joinAll() *planet {
+func (p *fakeRegions) joinAll() *fakeRegions {
 	for i := range p.regions {
 		p.regions[i].Member = true
 	}
@@ -279,7 +281,7 @@ func (p *planet) joinAll() *planet {
 }
 
 // checkIsolation fails if the last query has sent a region a key or value of another one.
-func (p *planet) checkIsolation(text string) {
+func (p *fakeRegions) checkIsolation(text string) {
 	p.t.Helper()
 	for receiver, got := range p.received {
 		for _, owner := range regionNames {
@@ -290,7 +292,7 @@ func (p *planet) checkIsolation(text string) {
 	}
 }
 
-func (p *planet) refused(text string, o query.Options, code errcode.Code, words string) {
+func (p *fakeRegions) wantRefused(text string, o query.Options, code errcode.Code, words string) {
 	p.t.Helper()
 	_, err := p.start(p.t.Context(), text, o, false)
 	if err == nil || errcode.From(err).Code != code || !strings.Contains(err.Error(), words) {

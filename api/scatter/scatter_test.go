@@ -20,9 +20,10 @@ const (
 	allKeys = `FOR o IN orders SORT o._key RETURN o._key`
 )
 
+// Queries that join or write across regions (geo-partitions of a fabric) are refused.
 func TestWhatCrossesRegionsIsRefused(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Refuse).joinAll()
+	p := newFakeRegions(t, region.Refuse).joinAll()
 	for text, words := range map[string]string{
 		`FOR a IN customers FOR b IN customers FILTER b._key == a.friend RETURN 1`:                                  "join customers",
 		`FOR a IN clicks FOR b IN customers FILTER b._key == a.user RETURN 1`:                                       "join customers",
@@ -42,43 +43,45 @@ func TestWhatCrossesRegionsIsRefused(t *testing.T) {
 		`FOR c IN customers FILTER c.region == "eu" INSERT {customer: "us:bob", bio: c.bio} INTO orders`:            "eu, us",
 		`FOR c IN customers FILTER c.region == "eu" INSERT {bio: c.bio} INTO products OPTIONS {ignoreErrors: true}`: "global collection products",
 	} {
-		p.refused(text, query.Options{}, errcode.WrongScope, words)
+		p.wantRefused(text, query.Options{}, errcode.WrongScope, words)
 	}
 }
 
+// Local collections and the list of collections are read at the location that received the query, not in remote regions.
 func TestWhatOnlyTheReceiverHas(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
-	p.refused(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.product, "/k"))`, query.Options{}, errcode.WrongScope, "unknown there")
+	p := newFakeRegions(t, region.Forward)
+	p.wantRefused(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.product, "/k"))`, query.Options{}, errcode.WrongScope, "unknown there")
 	if p.run(`FOR o IN orders RETURN COLLECTIONS()`, query.Options{}); strings.Contains(p.received["eu"], "COLLECTIONS") {
 		t.Errorf("sent %s", p.received["eu"])
 	}
-	p.joinAll().must(p.agree(`FOR o IN orders FILTER o.customer == @key FOR c IN cache RETURN c._key`, false, false))
+	p.joinAll().must(p.compareWithNaive(`FOR o IN orders FILTER o.customer == @key FOR c IN cache RETURN c._key`, false, false))
 }
 
 func TestConcurrentPlacementsPruneByKeyOnly(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
+	p := newFakeRegions(t, region.Forward)
 	notes := rows.Collection{Name: "notes", Placement: &region.Placement{By: "owner", Concurrent: []*region.Placement{{By: "site"}}}}
 	p.union.Create(notes)
 	for _, d := range p.data {
 		d.Create(notes)
 	}
 	p.put("us", "notes", `{"_key":"us:1","owner":"eu","site":"us"}`)
-	p.must(p.agree(`FOR n IN notes FILTER n.owner == "eu" RETURN n._key`, false, false))
+	p.must(p.compareWithNaive(`FOR n IN notes FILTER n.owner == "eu" RETURN n._key`, false, false))
 }
 
 func TestIgnoredInsertFindsTheWholeKey(t *testing.T) {
 	t.Parallel()
-	run := newPlanet(t, region.Forward).run(`INSERT {_key: "ana", region: "eu"} INTO customers OPTIONS {overwriteMode: "ignore"}`, query.Options{})
+	run := newFakeRegions(t, region.Forward).run(`INSERT {_key: "ana", region: "eu"} INTO customers OPTIONS {overwriteMode: "ignore"}`, query.Options{})
 	if stats := run.Stats(); stats.WritesIgnored != 1 {
 		t.Errorf("got %+v", stats)
 	}
 }
 
+// A writing query runs whole in the one region that it changes, which the route names as Home.
 func TestWritesFindTheirRegion(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Refuse)
+	p := newFakeRegions(t, region.Refuse)
 	p.regions[1].Member = true
 	for _, text := range []string{
 		`INSERT {region: "eu", friend: "us:bob"} INTO customers`,
@@ -99,7 +102,7 @@ func TestWritesFindTheirRegion(t *testing.T) {
 
 func TestBytesGrowWithGroupsNotRows(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
+	p := newFakeRegions(t, region.Forward)
 	p.pageRows = scatter.PageRows
 	bytesOf := func(text string) int {
 		p.run(text, query.Options{})
@@ -131,11 +134,11 @@ func TestBytesGrowWithGroupsNotRows(t *testing.T) {
 
 func TestMembersEnforceThePolicy(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
+	p := newFakeRegions(t, region.Forward)
 	p.enforced = region.Aggregates
 	for _, text := range []string{byKind, `RETURN LENGTH(customers)`,
 		`FOR r IN readings LET t = TIME_BUCKET(r.at, "1s") COLLECT b = t AGGREGATE a = AVG(r.v) RETURN [b, a]`} {
-		p.must(p.agree(text, true, false))
+		p.must(p.compareWithNaive(text, true, false))
 	}
 	for text, words := range map[string]string{
 		allKeys: "needs its rows",
@@ -147,7 +150,7 @@ func TestMembersEnforceThePolicy(t *testing.T) {
 		`FOR o IN orders COLLECT k = DOCUMENT(customers, o.kind) RETURN k`:                 "public fields alone",
 		`FOR o IN orders FOR guess IN 1..9 FILTER o.n == guess COLLECT k = guess RETURN k`: "public fields alone",
 	} {
-		p.refused(text, query.Options{}, errcode.OutsideRegion, words)
+		p.wantRefused(text, query.Options{}, errcode.OutsideRegion, words)
 	}
 	for _, function := range []string{"ASSERT", "WARN"} {
 		run, err := p.start(t.Context(), `FOR c IN customers FILTER `+function+`(false, c.bio) COLLECT WITH COUNT INTO n RETURN n`, query.Options{}, false)
@@ -156,32 +159,33 @@ func TestMembersEnforceThePolicy(t *testing.T) {
 		}
 	}
 	p.enforced = region.Refuse
-	p.refused(byKind, query.Options{}, errcode.OutsideRegion, "lets nothing leave")
+	p.wantRefused(byKind, query.Options{}, errcode.OutsideRegion, "lets nothing leave")
 }
 
+// A coordinator outside a region does not send it a query that the region's policy would refuse.
 func TestOutsidersSendNothingThatWillBeRefused(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Aggregates)
-	if p.refused(allKeys, query.Options{}, errcode.OutsideRegion, "region ap"); len(p.received) > 0 {
+	p := newFakeRegions(t, region.Aggregates)
+	if p.wantRefused(allKeys, query.Options{}, errcode.OutsideRegion, "region ap"); len(p.received) > 0 {
 		t.Errorf("sent %v", p.received)
 	}
-	p.only = "us"
+	p.selectedRegion = "us"
 	pairs := p.run(`FOR a IN customers FOR b IN customers COLLECT WITH COUNT INTO n RETURN n`, query.Options{})
 	if got := fmt.Sprint(p.result(pairs)); got != "[4]" || len(p.received) != 1 {
 		t.Errorf("got %s, sent %v", got, p.received)
 	}
-	p.refused(`FOR o IN orders REMOVE o IN orders`, query.Options{}, errcode.OutsideRegion, "region us")
+	p.wantRefused(`FOR o IN orders REMOVE o IN orders`, query.Options{}, errcode.OutsideRegion, "region us")
 }
 
 func TestPartialResults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPlanet(t, region.Forward)
-		p.down = "us"
-		p.refused(allKeys, query.Options{}, errcode.RegionUnreachable, "region us")
-		p.refused(allKeys, query.Options{Partial: true, FailOnWarning: true}, errcode.RegionUnreachable, "region us")
+		p := newFakeRegions(t, region.Forward)
+		p.downRegion = "us"
+		p.wantRefused(allKeys, query.Options{}, errcode.RegionUnreachable, "region us")
+		p.wantRefused(allKeys, query.Options{Partial: true, FailOnWarning: true}, errcode.RegionUnreachable, "region us")
 
-		p.silent, p.regions[0].Outside = "s1of2", region.Aggregates // ap refuses one part, so it is left out of both
+		p.hangingRegion, p.regions[0].Outside = "s1of2", region.Aggregates // ap refuses one part, so it is left out of both
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		run, err := p.start(ctx, `RETURN [LENGTH(customers), customers[*].region]`, query.Options{Partial: true, MaxWarnings: -1}, false)
@@ -190,9 +194,9 @@ func TestPartialResults(t *testing.T) {
 			t.Errorf("got %s with %v", got, run.Warnings())
 		}
 
-		p.down, p.silent, p.pageRows = "", "", 1
+		p.downRegion, p.hangingRegion, p.pageRows = "", "", 1
 		run = p.run(allKeys, query.Options{Partial: true, Stream: true})
-		p.down = "us"
+		p.downRegion = "us"
 		if _, _, err := run.Values(t.Context(), 100); err == nil {
 			t.Error("a region was left out after some of its rows")
 		}
@@ -202,7 +206,7 @@ func TestPartialResults(t *testing.T) {
 func TestOneRoundTripAndNoCursorLeft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPlanet(t, region.Forward)
+		p := newFakeRegions(t, region.Forward)
 		p.latency, p.pageRows = time.Second, 2
 		began := time.Now()
 		run := p.run(`LET n = LENGTH(customers) FOR o IN orders RETURN n`, query.Options{Stream: true})
@@ -222,7 +226,7 @@ func TestOneRoundTripAndNoCursorLeft(t *testing.T) {
 
 func TestFinalPartCanStartAgain(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
+	p := newFakeRegions(t, region.Forward)
 	c, r := p.request(`FOR o IN orders SORT o._key LIMIT 1, 2 RETURN o._key`, query.Options{FullCount: true})
 	route, err := c.Route(t.Context(), &r, false)
 	p.must(err)
@@ -239,7 +243,7 @@ func TestFinalPartCanStartAgain(t *testing.T) {
 
 // BenchmarkAggregateOverRegions measures what a query over five regions costs besides the network and the rows.
 func BenchmarkAggregateOverRegions(b *testing.B) {
-	p := newPlanet(b, region.Aggregates)
+	p := newFakeRegions(b, region.Aggregates)
 	p.pageRows = scatter.PageRows
 	for b.Loop() {
 		run, err := p.start(b.Context(), byKind, query.Options{}, false)
@@ -250,15 +254,15 @@ func BenchmarkAggregateOverRegions(b *testing.B) {
 
 func TestSelectedRegionRunsAnySearch(t *testing.T) {
 	t.Parallel()
-	p := newPlanet(t, region.Forward)
-	route := func(text string, stay bool) (*scatter.Route, error) {
+	p := newFakeRegions(t, region.Forward)
+	route := func(text string, preferSplit bool) (*scatter.Route, error) {
 		c, r := p.request(text, query.Options{})
-		c.Only = "eu"
-		return c.Route(t.Context(), &r, stay)
+		c.SelectedRegion = "eu"
+		return c.Route(t.Context(), &r, preferSplit)
 	}
 	for _, text := range []string{`FOR i IN 1..2 RETURN NEAR(customers, 0, 0, i)`, `FOR c IN WITHIN(customers, 0, 0, 9, "_d") RETURN c`} {
-		for _, stay := range []bool{false, true} {
-			if got, err := route(text, stay); err != nil || got.Home != "eu" {
+		for _, preferSplit := range []bool{false, true} {
+			if got, err := route(text, preferSplit); err != nil || got.Home != "eu" {
 				t.Errorf("%s: %+v, %v", text, got, err)
 			}
 		}

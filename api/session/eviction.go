@@ -5,10 +5,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// EvictionRows returns the rows that a token keeps even when they are stable: the last log entry with which each anchor
-// (the location that decides on membership) completed an eviction.
-// The stable vector does not count an evicted location, so that location may lack what a token leaves out. It never receives the entry
-// that completed its eviction, so it cannot satisfy these rows, even if it does not know of its eviction.
+// EvictionRows returns the version vector entries that a session token must always keep. A token normally omits writes that
+// every location has (stable writes), but evicted locations do not count toward that and may lack them. So the token keeps, for
+// each anchor (the location that decides on membership), the last log entry with which it completed an eviction. An evicted
+// location never receives the entry that completed its eviction, so it cannot satisfy the token, even if it does not know that
+// it was evicted.
 func EvictionRows(members member.Table) (rows clock.Vector) {
 	closed := members.Closed()
 	for i := range closed {

@@ -7,10 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// A session token has one section for each of up to eight fabrics. A section is a vector: each row holds a time for one origin.
-// The rows of older fabrics move to a ninth section, the overflow. There the origin of a row is 24 bits of its fabric's hash
-// followed by 8 bits of the real origin. When the overflow is full, its oldest rows collapse into one time, the floor, which
-// applies to every fabric. Older versions treat the overflow as the section of an unrelated fabric.
+// A session token has one section for each of up to eight fabrics. A section is a version vector: each row holds a time for one
+// origin (replica id). The rows of older fabrics move to a ninth section, the overflow. There the origin of a row is 24 bits of
+// its fabric's hash followed by 8 bits of the real origin. When the overflow is full, its oldest rows collapse into one time,
+// the floor, which applies to every fabric. Older versions treat the overflow as the section of an unrelated fabric.
 const (
 	overflowFabric  = math.MaxUint64
 	maxOverflowRows = 64

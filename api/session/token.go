@@ -59,7 +59,8 @@ func fabricHash(tenant, name string) uint64 {
 	return h
 }
 
-// Others is what a session has seen of the fabrics that a request does not use. The token of the reply carries it on. The zero value is empty.
+// Others holds a session's version vectors for the fabrics that the current request does not use. They are copied into the
+// reply's token. The zero value is empty.
 type Others struct{ sections []section }
 
 // Parse reads the comma-separated tokens of a request to one fabric. own is what the session has seen of that fabric.
@@ -86,7 +87,7 @@ func (o Others) With(token, tenant, name string) Others {
 	return o
 }
 
-// Floor returns the time up to which the session may have seen writes of any fabric that the token has no room to name, or 0.
+// Floor returns the newest time among the rows that did not fit in the token, or 0. The session may have seen writes of any fabric up to that time.
 func (o Others) Floor() clock.Time {
 	if last := len(o.sections) - 1; last >= 0 && o.sections[last].fabric == overflowFabric {
 		return o.sections[last].rows.At(floorOrigin)
@@ -190,7 +191,7 @@ func appendToken(dst []byte, version byte, all []section) []byte {
 // parse reads comma-separated tokens and merges them. Tokens are untrusted input, so their number and size are limited.
 func parse(text string) ([]section, error) {
 	if n := strings.Count(text, ",") + 1; n > maxTokens {
-		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are counted", n, maxTokens)
+		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %d tokens, at most %d are allowed", n, maxTokens)
 	}
 	var out []section
 	for token := range strings.SplitSeq(text, ",") {
@@ -219,13 +220,12 @@ func mergeSection(all []section, item section) []section {
 	return append(all, item)
 }
 
-// maxTokens is how many tokens one request may carry: a client that ran calls at once holds several, none of
-// which covers the others.
+// maxTokens limits the tokens in one request. A client that made concurrent calls holds several, none of which covers the others.
 const maxTokens = 256
 
 func parseToken(text string) ([]section, error) {
 	bad := func(reason string) ([]section, error) {
-		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %s; send a token as it was answered", reason)
+		return nil, errcode.Fail(errcode.BadParameter, "Selvedge-Session: %s; send the token exactly as it was received", reason)
 	}
 	if len(text) > maxTokenBytes {
 		return bad("too long")

@@ -12,10 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-func token(all []section) string { return string(appendToken(nil, plainVersion, all)) }
+func plainToken(all []section) string { return string(appendToken(nil, plainVersion, all)) }
 
-func packed(all []section) string { return string(appendToken(nil, packedVersion, all)) }
+func packedToken(all []section) string { return string(appendToken(nil, packedVersion, all)) }
 
+// A session token has a section for each fabric, with the version vector that the client has seen: one row for each origin (replica id).
 func TestSessionRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -27,9 +28,9 @@ func TestSessionRoundTrip(t *testing.T) {
 			}
 			all = append(all, s)
 		}
-		encode := token
+		encode := plainToken
 		if rapid.Bool().Draw(t, "packed") {
-			encode = packed
+			encode = packedToken
 		}
 		got, err := parse(encode(all))
 		if err != nil {
@@ -59,24 +60,25 @@ func TestTokensOfBothVersionsStayReadable(t *testing.T) {
 	}
 }
 
-// TestTokensOfManyLocations has entries of up to a second ago, from every fourth location or from all 300.
+// TestTokensOfManyLocations bounds the size of a token with timestamps from the last second, from 75 and from 300 locations.
 func TestTokensOfManyLocations(t *testing.T) {
 	t.Parallel()
 	const now = 1_780_000_000_000
-	for step, most := range map[int]int{4: 400, 1: 1300} {
+	for step, maxLength := range map[int]int{4: 400, 1: 1300} {
 		var rows clock.Vector
 		for o := 1; o <= 300; o += step {
 			rows.Raise(clock.Origin(o), clock.TimeOf(now-int64(o*3)))
 		}
 		text := Token("demo", "shop", rows)
 		got, err := parse(text)
-		if err != nil || len(got) != 1 || !got[0].rows.Equal(rows) || len(text) > most {
-			t.Errorf("%d rows take %d characters, at most %d wanted, and come back as %v, %v", len(rows), len(text), most, got, err)
+		if err != nil || len(got) != 1 || !got[0].rows.Equal(rows) || len(text) > maxLength {
+			t.Errorf("%d rows take %d characters, at most %d wanted, and come back as %v, %v", len(rows), len(text), maxLength, got, err)
 		}
 	}
 }
 
-// TestSessionForgetsNoLocation has more rows than a section holds. The token covers each, by itself or by the floor.
+// TestSessionForgetsNoLocation encodes more rows than fit in a section. The token must keep each row or cover it by the floor,
+// one timestamp that stands for all dropped rows.
 func TestSessionForgetsNoLocation(t *testing.T) {
 	t.Parallel()
 	for version, limit := range map[byte]int{plainVersion: maxPlainRows, packedVersion: maxPackedRows} {
@@ -111,7 +113,7 @@ func TestSessionForgetsNoFabric(t *testing.T) {
 	var all []section
 	for i := range fabrics {
 		_, others := split(all, hash(i))
-		text := token(append(others, section{hash(i), clock.VectorOf(row(i))}))
+		text := plainToken(append(others, section{hash(i), clock.VectorOf(row(i))}))
 		var err error
 		if all, err = parse(text); err != nil || len(text) > 1500 {
 			t.Fatalf("a token of %d characters: %v", len(text), err)
@@ -128,8 +130,8 @@ func TestSessionForgetsNoFabric(t *testing.T) {
 
 func FuzzSession(f *testing.F) {
 	f.Add("")
-	f.Add(token([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2})}}))
-	f.Add(packed([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2}, clock.Row{Origin: 9, Time: 1 << 40})}}))
+	f.Add(plainToken([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2})}}))
+	f.Add(packedToken([]section{{fabric: 7, rows: clock.VectorOf(clock.Row{Origin: 1, Time: 2}, clock.Row{Origin: 9, Time: 1 << 40})}}))
 	f.Add("AQEAAAAAAAAAAAE")
 	f.Fuzz(func(t *testing.T, text string) {
 		all, err := parse(text)
@@ -139,7 +141,7 @@ func FuzzSession(f *testing.F) {
 			}
 			return
 		}
-		again, err := parse(packed(all))
+		again, err := parse(packedToken(all))
 		if err != nil || !reflect.DeepEqual(all, again) {
 			t.Errorf("%q: %v, then %v (%v)", text, all, again, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-func mailer(t *testing.T, change func(*Config)) (*Mailer, <-chan string) {
+func newMailer(t *testing.T, change func(*Config)) (*Mailer, <-chan string) {
 	t.Helper()
 	address, mails := signuptest.StartServer(t)
 	cfg := Config{Server: address, From: "accounts@planet.example", Env: env.Real(), SignIn: "https://planet.example/console/",
@@ -25,7 +25,7 @@ func mailer(t *testing.T, change func(*Config)) (*Mailer, <-chan string) {
 	return m, mails
 }
 
-func next(t *testing.T, mails <-chan string) string {
+func nextMail(t *testing.T, mails <-chan string) string {
 	t.Helper()
 	select {
 	case mail := <-mails:
@@ -38,9 +38,9 @@ func next(t *testing.T, mails <-chan string) string {
 
 func TestAMailHasTheLink(t *testing.T) {
 	t.Parallel()
-	m, mails := mailer(t, nil)
+	m, mails := newMailer(t, nil)
 	m.Request("Kim@acme.example", "192.0.2.1")
-	mail := next(t, mails)
+	mail := nextMail(t, mails)
 	for _, want := range []string{"MAIL FROM:<accounts@planet.example>", "RCPT TO:<kim@acme.example>", "\nTo: <kim@acme.example>\n", "\nhttps://planet.example/#kim@acme.example\n"} {
 		if !strings.Contains(mail, want) {
 			t.Errorf("%q is missing:\n%s", want, mail)
@@ -48,21 +48,22 @@ func TestAMailHasTheLink(t *testing.T) {
 	}
 }
 
+// If the address already has an account, the mail says so and links to the sign-in page.
 func TestWhoHasAnAccountIsToldByMailAlone(t *testing.T) {
 	t.Parallel()
-	m, mails := mailer(t, func(c *Config) { c.Link = func(string) (string, error) { return "", nil } })
+	m, mails := newMailer(t, func(c *Config) { c.Link = func(string) (string, error) { return "", nil } })
 	m.Request("kim@acme.example", "192.0.2.1")
-	if mail := next(t, mails); !strings.Contains(mail, "There is one already") || !strings.Contains(mail, "https://planet.example/console/") {
+	if mail := nextMail(t, mails); !strings.Contains(mail, "There is one already") || !strings.Contains(mail, "https://planet.example/console/") {
 		t.Error(mail)
 	}
 }
 
 func TestMailsAreLimited(t *testing.T) {
 	t.Parallel()
-	asked := make(chan string, 1000)
-	m, _ := mailer(t, func(c *Config) {
+	recipients := make(chan string, 1000)
+	m, _ := newMailer(t, func(c *Config) {
 		c.Domains = []string{"acme.example"}
-		c.Link = func(email string) (string, error) { asked <- email; return "", errors.New("not sent") }
+		c.Link = func(email string) (string, error) { recipients <- email; return "", errors.New("not sent") }
 	})
 	for range 10 {
 		m.Request("kim@acme.example", "192.0.2.1")
@@ -72,9 +73,9 @@ func TestMailsAreLimited(t *testing.T) {
 		m.Request(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
 	}
 	m.work.Wait()
-	close(asked)
+	close(recipients)
 	kim, all := 0, 0
-	for email := range asked {
+	for email := range recipients {
 		all++
 		if email == "kim@acme.example" {
 			kim++
@@ -89,7 +90,7 @@ func TestMailsThatFindNoRoomAreInTheLog(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	blocked := make(chan struct{})
-	m, _ := mailer(t, func(c *Config) {
+	m, _ := newMailer(t, func(c *Config) {
 		c.Link = func(string) (string, error) { <-blocked; return "", errors.New("not sent") }
 		c.Log = slog.New(slog.NewTextHandler(&log, nil)) // which writes one line at a time
 	})
@@ -99,16 +100,16 @@ func TestMailsThatFindNoRoomAreInTheLog(t *testing.T) {
 	close(blocked)
 	m.work.Wait()
 	if n := strings.Count(log.String(), "too many others wait"); n != 1 {
-		t.Errorf("%d mails found no room:\n%s", n, log.String())
+		t.Errorf("%d mails were logged as dropped:\n%s", n, log.String())
 	}
 }
 
-// A caller who asks for very many addresses keeps nobody else from signing up.
+// A caller that requests mails for very many addresses does not block the sign-up of others.
 func TestOneCallerDoesNotStopOthers(t *testing.T) {
 	t.Parallel()
-	asked := make(chan string, PerCaller+1)
-	m, _ := mailer(t, func(c *Config) {
-		c.Link = func(email string) (string, error) { asked <- email; return "", errors.New("not sent") }
+	recipients := make(chan string, PerCaller+1)
+	m, _ := newMailer(t, func(c *Config) {
+		c.Link = func(email string) (string, error) { recipients <- email; return "", errors.New("not sent") }
 	})
 	for i := range maxCounters {
 		m.Request(fmt.Sprintf("a%d@acme.example", i), "192.0.2.1")
@@ -116,9 +117,9 @@ func TestOneCallerDoesNotStopOthers(t *testing.T) {
 	m.work.Wait()
 	m.Request("kim@acme.example", "192.0.2.2")
 	m.work.Wait()
-	close(asked)
+	close(recipients)
 	last := ""
-	for last = range asked {
+	for last = range recipients {
 	}
 	if last != "kim@acme.example" {
 		t.Errorf("the last mail went to %s", last)
@@ -129,12 +130,12 @@ func TestAddressesCarryNoHeaders(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{"", "kim", "@x", "kim@", "a@b@c", "kim@acme.example\r\nBcc: all@acme.example", "kim @x", "<kim@x>", "kim@x>", "k,i@x", "kim@.x", "kim@x\x00", "k\u00efm@x", strings.Repeat("a", 255) + "@x"} {
 		if Plausible(bad) {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q is accepted", bad)
 		}
 	}
 	for _, good := range []string{"kim@acme.example", "kim+test.a_b-c@x", "o!#$%&*/=?^`{|}~@x.example"} {
 		if !Plausible(good) {
-			t.Errorf("%q is not taken", good)
+			t.Errorf("%q is rejected", good)
 		}
 	}
 }

@@ -49,7 +49,9 @@ func (s *Store) Put(ctx context.Context, f *fabric.Fabric, files map[string][]by
 	return d.run(ctx)
 }
 
-// deploy replaces one version of a site with another. The package comment explains chunks, heads and generations.
+// deploy replaces one version of a site (a fabric's static files) with another. It writes file contents as chunks, and then a
+// head record that switches to the new version. Both belong to a generation, a series of deploys by one location; the highest
+// generation is served. See the package comment.
 type deploy struct {
 	old    *Site
 	head   head

@@ -25,12 +25,12 @@ const (
 	chunkBytes    = 128 << 10
 )
 
-// head is the root record of the site in one generation: a series of deploys by one incarnation of a location. It is zero if
-// nothing was ever deployed.
+// head is the root record of a site (a fabric's static files) in one generation: a series of deploys by one location, which
+// ends if that location rejoins the fabric. It is zero if nothing was ever deployed.
 type head struct {
 	Version  int    `json:"version"`
 	Number   uint32 `json:"number"` // the number of the generation
-	Origin   uint32 `json:"origin"` // the incarnation that writes the generation
+	Origin   uint32 `json:"origin"` // the replica id of the location that writes the generation
 	Manifest File   `json:"manifest"`
 	Bytes    int64  `json:"bytes"` // the total size of all files
 }

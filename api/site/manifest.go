@@ -26,7 +26,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// The limits of a site. The limit of a request's body bounds its size.
+// Limits of a site. Its total size is bounded only by the request body limit.
 const (
 	MaxFiles     = 50_000
 	MaxPathBytes = 1024

@@ -25,6 +25,7 @@ import (
 
 type files = map[string][]byte
 
+// location is one replica of a fabric, with the Store of its site (its static files).
 type location struct {
 	testing.TB
 	fabric *fabric.Fabric
@@ -47,7 +48,7 @@ func open(t testing.TB, level uint32) *location {
 	return l
 }
 
-func pair(t *testing.T) [2]*location {
+func openReplicas(t *testing.T) [2]*location {
 	a, b := open(t, feature.Current), open(t, feature.Current)
 	a.must(a.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
 	a.must(a.fabric.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "b", Address: "b:1"}))
@@ -83,7 +84,7 @@ func (l *location) receive(from *location) bool {
 	return true
 }
 
-func (l *location) put(set files) { l.must(l.store.Put(l.Context(), l.fabric, set)) }
+func (l *location) deploy(set files) { l.must(l.store.Put(l.Context(), l.fabric, set)) }
 
 func (l *location) site() *Site {
 	s, err := l.store.Current(l.Context(), l.fabric)
@@ -91,8 +92,8 @@ func (l *location) site() *Site {
 	return s
 }
 
-// serves fails unless the site is one of the sets, and returns it.
-func (l *location) serves(sets ...files) files {
+// wantOneOf fails unless the site's files equal one of the sets, and returns them.
+func (l *location) wantOneOf(sets ...files) files {
 	l.Helper()
 	got, err := l.site().ReadAll(l.Context())
 	l.must(err)
@@ -102,7 +103,7 @@ func (l *location) serves(sets ...files) files {
 	return got
 }
 
-func (l *location) documents() int64 {
+func (l *location) countDocuments() int64 {
 	v := l.fabric.View()
 	defer func() { _ = v.Close() }()
 	n, err := v.Count(reserved.Site)
@@ -110,7 +111,7 @@ func (l *location) documents() int64 {
 	return n
 }
 
-func numbered(n int, text string) files {
+func numberedFiles(n int, text string) files {
 	set := files{}
 	for i := range n {
 		set[fmt.Sprint("f/", i)] = fmt.Append(nil, text, i)
@@ -121,40 +122,40 @@ func numbered(n int, text string) files {
 func TestConcurrentDeploysNeverMix(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {
-		random, at, deployed := rand.New(rand.NewPCG(seed, 0)), pair(t), []files{{}}
+		random, at, deployed := rand.New(rand.NewPCG(seed, 0)), openReplicas(t), []files{{}}
 		for range 40 {
 			i := random.IntN(2)
 			if random.IntN(3) == 0 {
-				set := numbered(random.IntN(4), fmt.Sprint(random.IntN(3)))
+				set := numberedFiles(random.IntN(4), fmt.Sprint(random.IntN(3)))
 				deployed = append(deployed, set)
-				at[i].put(set)
-				at[i].serves(set)
+				at[i].deploy(set)
+				at[i].wantOneOf(set)
 			} else {
 				at[i].receive(at[1-i])
-				at[i].serves(deployed...)
+				at[i].wantOneOf(deployed...)
 			}
 		}
 		for i := range at {
 			for at[i].receive(at[1-i]) {
-				at[i].serves(deployed...)
+				at[i].wantOneOf(deployed...)
 			}
 		}
-		at[0].serves(at[1].serves(deployed...))
-		if at[0].put(nil); at[0].documents() != 2 {
-			t.Errorf("seed %d: %d documents after the removal, want a head and a manifest", seed, at[0].documents())
+		at[0].wantOneOf(at[1].wantOneOf(deployed...))
+		if at[0].deploy(nil); at[0].countDocuments() != 2 {
+			t.Errorf("seed %d: %d documents after the removal, want a head and a manifest", seed, at[0].countDocuments())
 		}
 	}
 }
 
-// interrupted ends once the site has more than some documents.
-type interrupted struct {
+// cancelAfterDocuments is a context that reports cancellation once the site's collection has more than a given number of documents.
+type cancelAfterDocuments struct {
 	context.Context
 	at    *location
 	after int64
 }
 
-func (c interrupted) Err() error {
-	if c.at.documents() > c.after {
+func (c cancelAfterDocuments) Err() error {
+	if c.at.countDocuments() > c.after {
 		return context.Canceled
 	}
 	return nil
@@ -162,30 +163,30 @@ func (c interrupted) Err() error {
 
 func TestInterruptedDeployKeepsTheOldSite(t *testing.T) {
 	t.Parallel()
-	at, old, large := pair(t), numbered(2, "old"), numbered(maxCommitWrites+1, "new")
+	at, old, large := openReplicas(t), numberedFiles(2, "old"), numberedFiles(maxCommitWrites+1, "new")
 	l := at[0]
-	l.put(old)
+	l.deploy(old)
 	download := l.site()
-	if l.store.Put(interrupted{t.Context(), l, maxCommitWrites}, l.fabric, large) == nil {
+	if l.store.Put(cancelAfterDocuments{t.Context(), l, maxCommitWrites}, l.fabric, large) == nil {
 		t.Fatal("the deploy was not interrupted")
 	}
-	l.serves(old)
-	l.put(large)
+	l.wantOneOf(old)
+	l.deploy(large)
 	_, err := download.ReadAll(t.Context())
 	l.must(err)
 	for at[1].receive(l) {
-		at[1].serves(nil, old, large)
+		at[1].wantOneOf(nil, old, large)
 	}
-	at[1].serves(large)
+	at[1].wantOneOf(large)
 	before := l.fabric.Seen()
-	if l.put(large); !before.Dominates(l.fabric.Seen()) {
+	if l.deploy(large); !before.Dominates(l.fabric.Seen()) {
 		t.Error("a deploy without a change has written")
 	}
 }
 
 func TestDeploysAtOneLocationTakeTurns(t *testing.T) {
 	t.Parallel()
-	l, sets := open(t, feature.Current), []files{numbered(3, "a"), numbered(3, "b"), numbered(3, "c"), numbered(3, "d")}
+	l, sets := open(t, feature.Current), []files{numberedFiles(3, "a"), numberedFiles(3, "b"), numberedFiles(3, "c"), numberedFiles(3, "d")}
 	var running sync.WaitGroup
 	for _, set := range sets {
 		running.Go(func() {
@@ -195,8 +196,8 @@ func TestDeploysAtOneLocationTakeTurns(t *testing.T) {
 		})
 	}
 	running.Wait()
-	if l.serves(sets...); l.documents() != 9 {
-		t.Errorf("%d documents, want a head and two versions", l.documents())
+	if l.wantOneOf(sets...); l.countDocuments() != 9 {
+		t.Errorf("%d documents, want a head and two versions", l.countDocuments())
 	}
 }
 
@@ -208,8 +209,8 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	l := open(t, feature.Applications-1)
-	l.put(nil)
-	if err := l.store.Put(t.Context(), l.fabric, numbered(1, "")); fabric.CodeOf(err) != fabric.UpgradeNeeded {
+	l.deploy(nil)
+	if err := l.store.Put(t.Context(), l.fabric, numberedFiles(1, "")); fabric.CodeOf(err) != fabric.UpgradeNeeded {
 		t.Errorf("with an older location: %v", err)
 	}
 }
@@ -227,7 +228,7 @@ func TestStoredFormat(t *testing.T) {
 	store("c:0000000100000002:ff:0", `{"data":"aGk="}`)
 	store("c:0000000100000002:ee:0", `{"data":"eyJhIjp7InNoYTI1NiI6ImZmIiwic2l6ZSI6Mn19"}`)
 	store("h:0000000100000002", `{"version":1,"number":1,"origin":2,"manifest":{"sha256":"ee","size":30},"bytes":2}`)
-	l.serves(files{"a": []byte("hi")})
+	l.wantOneOf(files{"a": []byte("hi")})
 	store("h:0000000200000002", `{"version":2}`)
 	if _, err := l.store.Current(t.Context(), l.fabric); err == nil || errcode.From(err).Code != errcode.UpgradeNeeded {
 		t.Errorf("a newer format: %v", err)
@@ -237,7 +238,7 @@ func TestStoredFormat(t *testing.T) {
 func TestServe(t *testing.T) {
 	t.Parallel()
 	l, film := open(t, feature.Current), strings.Repeat("a", chunkBytes)+"bcd"
-	l.put(files{"index.html": []byte("home"), "a b/index.html": []byte("sub"), "404.html": []byte("lost"), "app.MJS": {}, "film": []byte(film)})
+	l.deploy(files{"index.html": []byte("home"), "a b/index.html": []byte("sub"), "404.html": []byte("lost"), "app.MJS": {}, "film": []byte(film)})
 	for _, c := range []struct {
 		method, path, send string
 		status             int
@@ -271,11 +272,11 @@ func TestServe(t *testing.T) {
 
 // BenchmarkDeploy deploys and reads 5,000 small files and one of 32 MiB.
 func BenchmarkDeploy(b *testing.B) {
-	set := numbered(5000, strings.Repeat("x", 2000))
+	set := numberedFiles(5000, strings.Repeat("x", 2000))
 	set["film"] = make([]byte, 32<<20)
 	for b.Loop() {
 		l := open(b, feature.Current)
-		l.put(set)
-		l.serves(set)
+		l.deploy(set)
+		l.wantOneOf(set)
 	}
 }

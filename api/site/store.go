@@ -34,7 +34,7 @@ func (s *Store) Current(ctx context.Context, f *fabric.Fabric) (*Site, error) {
 	number := v.Number()
 	_ = v.Close() // closing only frees memory
 	if err == nil {
-		err = f.Settle(ctx, number)
+		err = f.Settle(ctx, number) // waits until the view is durable
 	}
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 // Plan is a named set of limits for tenants.
 type Plan = access.Plan
 
-// Plans lists the plans of the planet.
+// Plans lists all plans. Like the other plan operations, it is only for the administrator of the installation (planet).
 func (v Verbs) Plans(c *api.Call) ([]Plan, error) {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Package tenants has the verbs that create, change and remove tenants and their plans. Package metering enforces their limits.
+// Package tenants implements the operations that create, change and remove tenants and their plans. Package metering enforces their limits.
 //
 // The planet is the whole installation. One tenant operates it, and that tenant's user root is the planet's administrator.
 package tenants
@@ -18,7 +18,7 @@ import (
 // Verbs implements the operations on tenants, their plans and sign-up.
 type Verbs struct{ service *api.Service }
 
-// Of returns the verbs of a location.
+// Of returns the tenant operations of a service.
 func Of(s *api.Service) Verbs { return Verbs{s} }
 
 func (v Verbs) tenancy() access.Tenancy { return access.TenancyOf(v.service.Access()) }
@@ -109,7 +109,7 @@ func (v Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return err
 	}
-	if name == v.service.Access().Home() {
+	if name == v.service.Access().Home() { // Home is the tenant that operates the installation
 		return api.Fail(api.Forbidden, "the planet's own tenant cannot be removed")
 	}
 	fabrics := v.service.Planet().ListFabrics(name)

@@ -18,11 +18,11 @@ func TestWrongPasswordsWait(t *testing.T) {
 	var g Logins
 	now := time.Hour
 	try := func(who string, err error) (retryAfter int) {
-		asked := false
-		got := g.Check(KeyOf(who, "", "", "ann", ""), now, func() error { asked = true; return err })
+		verified := false
+		got := g.Check(KeyOf(who, "", "", "ann", ""), now, func() error { verified = true; return err })
 		var refused *errcode.Error
-		if errors.As(got, &refused) == asked {
-			t.Fatalf("after %v: %v, asked: %v", now, got, asked)
+		if errors.As(got, &refused) == verified {
+			t.Fatalf("after %v: %v, password verified: %v", now, got, verified)
 		}
 		if refused != nil {
 			return refused.RetryAfter
@@ -48,7 +48,7 @@ func TestWrongPasswordsWait(t *testing.T) {
 	}
 	now += time.Minute
 	if try("here ann", nil) != 0 || try("here ann", access.ErrUnauthorized) != 0 || try("here ann", nil) != 0 {
-		t.Error("the right password did not end it")
+		t.Error("the right password did not reset the delay")
 	}
 	for i := range 2 * maxKeys {
 		try(fmt.Sprint(i), access.ErrUnauthorized)
@@ -58,7 +58,7 @@ func TestWrongPasswordsWait(t *testing.T) {
 	}
 }
 
-// What callers write differently for the same user, or from the same network, gives them no further guesses.
+// Different spellings of one user, and addresses in one IPv6 network, share a throttling key and so allow no extra guesses.
 func TestGuessersHaveOneName(t *testing.T) {
 	t.Parallel()
 	basic := func(user string) Key {
@@ -79,12 +79,12 @@ func TestGuessersHaveOneName(t *testing.T) {
 	}
 }
 
-// Many guesses at the same time tell no more than a few one after another.
+// Concurrent password guesses get no more answers than sequential ones.
 func TestGuessesAtOnceAreLimited(t *testing.T) {
 	t.Parallel()
 	var g Logins
 	var all sync.WaitGroup
-	var told atomic.Int32
+	var answered atomic.Int32
 	begun := make(chan struct{})
 	const guessers = 3 * freeFailures
 	var ready sync.WaitGroup
@@ -93,14 +93,14 @@ func TestGuessesAtOnceAreLimited(t *testing.T) {
 		all.Go(func() {
 			err := g.Check(Key{}, time.Hour, func() error { ready.Done(); <-begun; return access.ErrUnauthorized })
 			if errors.Is(err, access.ErrUnauthorized) {
-				told.Add(1)
+				answered.Add(1)
 			}
 		})
 	}
 	ready.Wait()
 	close(begun)
 	all.Wait()
-	if n := told.Load(); n != freeFailures {
+	if n := answered.Load(); n != freeFailures {
 		t.Errorf("%d guesses were answered", n)
 	}
 }

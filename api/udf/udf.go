@@ -199,7 +199,7 @@ type queryFunctionHost struct{}
 
 // Ask implements quickjs.Host.
 func (queryFunctionHost) Ask(string, []byte) []byte {
-	return (&quickjs.Failure{Message: "a function that a query calls has no database: give it what it needs"}).Answer()
+	return (&quickjs.Failure{Message: "a function that a query calls has no database: pass the data as arguments"}).Answer()
 }
 
 // Alive implements quickjs.Host.

@@ -11,8 +11,7 @@ var (
 	helpFlag    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(?: (\S+))?  .*?(\(default [^ ]*\))?$`)
 )
 
-// Commands returns the commands and flags of a program, from the help that it
-// prints for each subcommand.
+// Commands returns a program's commands and flags as Facts, for comparison with an earlier release. It parses the help text of each subcommand.
 func Commands(help func(path []string) string) Facts {
 	facts := Facts{}
 	facts.addCommand(nil, help)

@@ -1,4 +1,4 @@
-// Package released compares what a release offered to programs with what this tree offers.
+// Package released checks that this source tree is backward compatible with the public interfaces of earlier releases.
 //
 // Each surface (replies, the OpenAPI document, commands, the two clients) is reduced to Facts: short statements about subjects,
 // such as "GET /version: .version string". A recorded fact must stay true, so additions pass, and a removal or a change of type
@@ -31,8 +31,8 @@ func (f Facts) add(subject, fact string) {
 
 func (f Facts) require(subject, what string) { f.add(subject, requirementPrefix+what) }
 
-// Breaks lists, sorted, the breaking changes from the recorded facts to today's.
-func Breaks(recorded, today Facts) (breaks []string) {
+// BreakingChanges lists, sorted, the breaking changes from the recorded facts to today's.
+func BreakingChanges(recorded, today Facts) (breaks []string) {
 	for subject, facts := range recorded {
 		if today[subject] == nil {
 			breaks = append(breaks, subject+": is gone")
@@ -73,7 +73,7 @@ func Check(releases fs.FS, file string, observe func(release string) (Facts, err
 		if len(recorded) == 0 {
 			return nil, fmt.Errorf("%s of %s records nothing", file, release)
 		}
-		for _, broken := range Breaks(recorded, today) {
+		for _, broken := range BreakingChanges(recorded, today) {
 			if !slices.Contains(strings.Split(string(corrections), "\n"), broken) {
 				breaks = append(breaks, "programs of "+release+" break: "+broken)
 			}

@@ -17,8 +17,8 @@ type document struct {
 	visiting map[string]bool // references that are being followed, to end cycles
 }
 
-// OpenAPI returns the operations of a document with their parameters, bodies
-// and replies. It follows references, so the names of components do not matter.
+// OpenAPI reduces a document to Facts about its operations, parameters, bodies and replies, for comparison with an earlier
+// release. It follows references, so the names of components do not matter.
 func OpenAPI(text []byte) (Facts, error) {
 	d := document{facts: Facts{}, visiting: map[string]bool{}}
 	if err := json.Unmarshal(text, &d.root); err != nil {

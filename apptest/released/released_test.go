@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/apptest/released"
 )
 
-// mutant replaces a text in a source. The check must report a break that contains want, or none when want is empty.
+// mutant is a textual change to the description of an API. The compatibility check must report a breaking change that contains
+// want, or none if want is empty.
 type mutant struct{ from, to, want string }
 
 func checkMutants(t *testing.T, source string, observe func(string) (released.Facts, error), mutants []mutant) {
@@ -27,13 +28,14 @@ func checkMutants(t *testing.T, source string, observe func(string) (released.Fa
 		if err != nil {
 			t.Fatalf("%q for %q: %v", m.to, m.from, err)
 		}
-		breaks := strings.Join(released.Breaks(recorded, today), "\n")
+		breaks := strings.Join(released.BreakingChanges(recorded, today), "\n")
 		if !strings.Contains(breaks, m.want) || m.want == "" && breaks != "" {
 			t.Errorf("%q for %q gives the breaks %q, want %q", m.to, m.from, breaks, m.want)
 		}
 	}
 }
 
+// Check ignores only the breaking changes that a release's corrections.txt lists.
 func TestCheckSparesOnlyCorrections(t *testing.T) {
 	t.Parallel()
 	releases := fstest.MapFS{

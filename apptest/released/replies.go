@@ -41,7 +41,7 @@ func Replay(script string, send func(Request) Reply) (Facts, error) {
 		}
 		match := scriptLine.FindStringSubmatch(line)
 		if match == nil {
-			return nil, fmt.Errorf("line %d of the script is no request: %s", i+1, line)
+			return nil, fmt.Errorf("line %d of the script is not a request: %s", i+1, line)
 		}
 		fill := func(text string) string {
 			return scriptName.ReplaceAllStringFunc(text, func(name string) string { return variables[name[1:]] })

@@ -21,8 +21,7 @@ var (
 	tsInput    = regexp.MustCompile(`(Options|Credentials|Levels|Events)$`) // interfaces that programs fill in
 )
 
-// TypeScriptAPI returns the declarations that the entry files of a folder
-// export or re-export.
+// TypeScriptAPI returns the declarations that the entry files of a folder export or re-export, as Facts for comparison with an earlier release.
 func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
 	facts := Facts{}
 	for _, entry := range entries {

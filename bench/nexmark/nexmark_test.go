@@ -28,7 +28,7 @@ func TestResults(t *testing.T) {
 	for seed := range uint64(2) {
 		all := events(seed, 4000, 100) // 40 seconds
 		for _, q := range nexmark.Queries() {
-			got, want := run(t, &q, all), plainly[q.Name](all)
+			got, want := run(t, &q, all), referenceQueries[q.Name](all)
 			if q.Name == "q4" {
 				got = lastOfEachCategory(got)
 			}
@@ -40,7 +40,7 @@ func TestResults(t *testing.T) {
 	}
 }
 
-// run gives the rows of a query, whose windows all close at the end.
+// run executes a query over the events, closes all its windows at the end, and returns its rows.
 func run(t *testing.T, q *nexmark.Query, all []nexmark.Event) (rows []string) {
 	t.Helper()
 	plan, err := q.Compile()
@@ -66,8 +66,8 @@ func run(t *testing.T, q *nexmark.Query, all []nexmark.Event) (rows []string) {
 	}
 }
 
-// plainly computes what queries give.
-var plainly = map[string]func([]nexmark.Event) []string{
+// referenceQueries computes the expected rows of each query in plain Go.
+var referenceQueries = map[string]func([]nexmark.Event) []string{
 	"q0": func(all []nexmark.Event) []string { return eachBid(all, 1) },
 	"q1": func(all []nexmark.Event) []string { return eachBid(all, 0.908) },
 	"q2": func(all []nexmark.Event) (out []string) {
@@ -149,10 +149,10 @@ func mostBids(all []nexmark.Event) (out []string) {
 			counts[end][e.Auction]++
 		}
 	}
-	for end, of := range counts {
-		most := slices.Max(slices.Collect(maps.Values(of)))
-		for auction, n := range of {
-			if n == most {
+	for end, byAuction := range counts {
+		maxBids := slices.Max(slices.Collect(maps.Values(byAuction)))
+		for auction, n := range byAuction {
+			if n == maxBids {
 				out = append(out, fmt.Sprintf(`{"auction":%d,"n":%d,"until":%d}`, auction, n, end))
 			}
 		}

@@ -69,8 +69,8 @@ func blocked(before, after string) Step {
 	return Step{Outcome: Blocked, Obstacle: Obstacle{before, after}}
 }
 
-// Objections returns the reasons against a replacement that concern no single fabric. All other locations must have answered,
-// because a silent or outdated one may still hear a target, or may have taken over as an anchor.
+// Objections returns the reasons against a replacement that are not specific to one fabric. All other locations must have
+// answered, because an unreachable or outdated one may still be connected to a target, or may have taken over as an anchor.
 func (s Survey) Objections() (reasons []string) {
 	if !s.Replace {
 		return nil

@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Resolve sets the locations of a fabric that lives everywhere to the members of the planet that are not excluded.
+// Resolve computes Locations for a fabric that is replicated everywhere: all members of the cluster (planet) except the
+// excluded ones. It does nothing for other fabrics, or for a dropped one.
 func (l *Listing) Resolve(planet []member.Member) {
 	if !l.Everywhere || !l.Lives() {
 		return
@@ -19,7 +20,7 @@ func (l *Listing) Resolve(planet []member.Member) {
 	}
 }
 
-// Placement returns the patch that stores Everywhere and Locations, and ends all exclusions.
+// Placement returns the patch to the listing's document that stores Everywhere and Locations, and clears all exclusions.
 func (l Listing) Placement() value.Value {
 	var locations []value.Member
 	for name := range l.storedLocations {
@@ -33,7 +34,7 @@ func (l Listing) Placement() value.Value {
 	return l.ResetEverywhere(value.Object(value.Member{Name: "locations", Value: value.Object(locations...)}), l.Everywhere)
 }
 
-// ResetEverywhere extends a patch of this listing, so that it sets whether the fabric lives everywhere and ends all exclusions.
+// ResetEverywhere extends a patch to this listing so that it sets the Everywhere flag and clears all exclusions.
 func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value {
 	var excluded []value.Member
 	for o := range l.excluded {
@@ -48,8 +49,8 @@ func (l Listing) ResetEverywhere(patch value.Value, everywhere bool) value.Value
 	return patch.With("everywhere", value.Null())
 }
 
-// Without returns the patch that takes a location off the list. A fabric that lives everywhere excludes only origin, the location's
-// number in the system fabric, so a later location of that name holds the fabric again.
+// Without returns the patch that removes a location from the list. For a fabric that is replicated everywhere it excludes only
+// origin, the location's replica id in the system fabric, so a later location of the same name gets the fabric again.
 func (l Listing) Without(location string, origin clock.Origin) value.Value {
 	patch := value.Object(value.Member{Name: "locations", Value: value.Object(value.Member{Name: location, Value: value.Null()})})
 	if l.Everywhere && origin != 0 {

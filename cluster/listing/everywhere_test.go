@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A listing is a fabric's entry in the directory. One that is marked "everywhere" resolves to all locations except the excluded ones.
 func TestStoredFormOfEverywhere(t *testing.T) {
 	t.Parallel()
 	doc, err := value.Parse([]byte(`{"tenant":"t","name":"f","locations":{"fra":true,"gone":true},"founders":{"1":"fra"},"everywhere":true,"excluded":{"2":true}}`), value.DefaultLimits)

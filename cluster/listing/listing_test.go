@@ -8,18 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestIdentities lets a location come back until it gets no identity any more: none is given twice, also when the
-// location has a new one in the system fabric.
+// TestIdentities lets a location rejoin a fabric until it runs out of origins (replica ids). No origin is assigned twice, even
+// if the location gets a new origin in the system fabric.
 func TestIdentities(t *testing.T) {
 	t.Parallel()
-	given := map[clock.Origin]bool{}
+	assigned := map[clock.Origin]bool{}
 	for _, system := range []clock.Origin{3, clock.OriginOf(0, 4), clock.OriginOf(1, 3)} {
 		n := 0
 		for last := listing.Identity(system, 0); last != 0; last = listing.Identity(system, last) {
-			if given[last] {
+			if assigned[last] {
 				t.Fatalf("%s is given twice", last)
 			}
-			given[last] = true
+			assigned[last] = true
 			n++
 		}
 		if n != 256 {
@@ -28,7 +28,7 @@ func TestIdentities(t *testing.T) {
 	}
 }
 
-// TestDropLeavesWhatItHasNotSeen merges a drop with a creation that had not heard of it.
+// TestDropLeavesWhatItHasNotSeen merges the drop of a fabric with a concurrent creation, which must survive.
 func TestDropLeavesWhatItHasNotSeen(t *testing.T) {
 	t.Parallel()
 	key := listing.Key("demo", "shop", 1)
@@ -46,6 +46,6 @@ func TestDropLeavesWhatItHasNotSeen(t *testing.T) {
 	}
 	if l := listing.Of("demo:shop", value.Object(value.Member{Name: "tenant", Value: value.String("demo")}, value.Member{Name: "name", Value: value.String("shop")},
 		value.Member{Name: "id", Value: value.String("demo:shop:17")})); !l.Lives() || l.Generation() != 0 || l.ID != "demo:shop:17" {
-		t.Errorf("of an earlier version: %+v", l)
+		t.Errorf("a listing written by an earlier version: %+v", l)
 	}
 }

@@ -22,7 +22,7 @@ type Exposure struct {
 	Public  []string
 }
 
-// IsRegion reports whether the fabric is a region of another.
+// IsRegion reports whether the fabric is a region: a child fabric that only some of its parent's locations store.
 func (l Listing) IsRegion() bool {
 	_, name := region.SplitFabric(l.Name)
 	return name != ""
@@ -74,7 +74,8 @@ func (l Listing) Expose(e Exposure, token uint64) value.Value {
 	return value.Object().With("policies", policies.With(fmt.Sprintf("%016x", token), policy))
 }
 
-// BindTo extends the patch of a region's listing, so that this founder's creation of the region counts as dropped once the parent is.
+// BindTo extends a patch to a region's listing so that dropping the parent also drops the region. The binding is recorded per
+// founder (a location that created the fabric), since several can create it concurrently.
 func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value {
 	words := []string{parent.ID}
 	for _, o := range parent.LiveFounders() {

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// storedRegion is a sample of the stored format.
+// storedRegion is the stored form of the directory entry of a region, a geo-partition of a parent fabric.
 const storedRegion = `{"anchor":"fra","founders":{"00000001":"fra"},"id":"demo:shop.eu:g1","locations":{"fra":true},"name":"shop.eu",
 	"parents":{"00000001":"demo:shop:g1 00000002"},"policies":{"00000000000000aa":{"outside":"aggregates","public":["c.a"],"v":1}},"tenant":"demo"}`
 
@@ -25,6 +25,7 @@ func regionWith(t *testing.T, patches ...value.Value) Listing {
 	return Of("demo:shop.eu:g1", doc)
 }
 
+// Concurrent changes to what may leave a region merge to the strictest policy and the intersection of the public fields.
 func TestConcurrentPoliciesExposeTheLeast(t *testing.T) {
 	t.Parallel()
 	open := regionWith(t).Expose(Exposure{region.Forward, []string{"c.a", "c.b"}}, 1)

@@ -6,12 +6,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Purge asks this member to remove a closed (erased or moved) data subject from its files.
+// Purge asks this member (a location that stores the region) to wipe an erased or moved data subject from its files. Each
+// member then writes a confirmation, and the purge is complete once all have confirmed.
 type Purge struct {
-	Hash  string // region.RecordKey of the subject's name
-	Round int
-	Stamp clock.Stamp // a stable entry that follows all entries with the subject's data
-	Now   bool        // as in fabric.Erasure
+	Hash  string      // region.RecordKey of the subject's name
+	Round int         // incremented by each erasure, which invalidates earlier confirmations
+	Stamp clock.Stamp // a log entry that all members have, and that follows all entries with the subject's data
+	Now   bool        // do not wait for the log's retention period
 }
 
 // Confirmation is a member's statement that its files no longer hold a subject.
@@ -85,10 +86,10 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 	return due, completions, err
 }
 
-// planCompletion returns the transaction that moves the confirmations into the record. It returns nil unless this member is the
-// record's home and all members have confirmed.
+// planCompletion returns the transaction that moves the confirmations into the subject's record. It returns nil unless this
+// member owns the record and all members have confirmed.
 func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
-	if home, err := s.isHome(r.hash); err != nil || !home {
+	if home, err := s.ownsRecord(r.hash); err != nil || !home {
 		return nil, err
 	}
 	confirmed, missing, err := s.confirmations(r)

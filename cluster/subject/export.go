@@ -15,7 +15,8 @@ const (
 	documentOverhead  = 64          // bytes of an encoded Document besides its strings
 )
 
-// export reads the documents of a subject and rewrites them for its new name.
+// export reads the documents of a data subject (a person) that moves to another region, and rewrites their keys and references
+// for its new name. A name is the key prefix REGION:ID.
 type export struct {
 	view      *fabric.View
 	from, to  string // the subject's old and new names
@@ -30,7 +31,7 @@ func (e *export) run() error {
 			return err
 		}
 	}
-	return eachEdgeOfOthers(e.view, placed, e.from, e.checkReferrer)
+	return eachForeignEdge(e.view, placed, e.from, e.checkReferrer)
 }
 
 func (e *export) add(c *fabric.Collection, key string) error {
@@ -54,7 +55,7 @@ func (e *export) add(c *fabric.Collection, key string) error {
 		doc = doc.With(c.Placement.By, value.String(target))
 	}
 	d := Document{Collection: c.Name, Generation: c.Generation, Key: e.rename(key), Text: value.AppendJSON(nil, e.rewrite(doc))}
-	for _, field := range c.Promises.Increasing {
+	for _, field := range c.Promises.Increasing { // increase-only fields, which may be sealed against further change
 		state, err := e.view.Increase(c.Name, key, field)
 		if err != nil {
 			return err

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// The methods that regions call at each other.
+// The RPC methods that regions call on each other to move or erase a data subject: a person's rows, named by their key prefix.
+// See the package comment for the protocol.
 const (
 	importMethod = "subject.import"
 	closeMethod  = "subject.close"
@@ -62,7 +63,7 @@ type MoveProgress struct {
 	Problem  string `json:"problem,omitempty"`
 }
 
-// Move begins a move unless it has begun, and waits a few seconds for its end.
+// Move starts a move unless it is already under way, and waits a few seconds for it to finish.
 func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err error) {
 	hash := region.RecordKey(q.Subject)
 	newName := fmt.Sprintf("%s:%016x%08x", q.To, m.Rand.Uint64(), uint32(m.Rand.Uint64()))
@@ -93,7 +94,7 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 	return p, err
 }
 
-// recordUnlessRefused returns a record, or the refusal of its move to a name.
+// recordUnlessRefused returns a subject's record, or an error if the target has refused the move identified by to.
 func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	r, err := s.record(hash)
 	if err == nil && slices.Contains(r.Links, to) {
@@ -102,7 +103,7 @@ func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	return r, err
 }
 
-// handleImport imports or refuses an offer at the target region, and answers once that decision is stable.
+// handleImport imports or refuses an offered subject at the target region, and answers once all members have that decision.
 func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err error) {
 	decide := func(s *State) (*fabric.Transaction, error) {
 		t, _, err := s.Import(&o)
@@ -129,7 +130,7 @@ func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err
 // EraseRequest asks to erase a subject of this region.
 type EraseRequest struct {
 	Subject string `json:"subject"`
-	Now     bool   `json:"now"` // as in fabric.Erasure
+	Now     bool   `json:"now"` // purge without waiting for the log's retention period
 }
 
 // Erase follows a subject's moves to its latest name, closes that name to writes unless it is closed already, and returns the receipt so far.
@@ -138,7 +139,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	p, err := m.handleClose(ctx, e)
 	for err == nil && p.Next != (Link{}) {
 		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
-		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isDropped(err) {
+		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isRegionDropped(err) {
 			e.Earlier = true // the subject ended with its region
 			_, err = call[Part](ctx, m, e.Region, closeMethod, e)
 			break
@@ -155,7 +156,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 		if p.Absent && l != e.Link { // the region was created again or restored, possibly after it was notified
 			p, err = call[Part](ctx, m, l.Region, closeMethod, Erasure{Link: l, Now: q.Now})
 		}
-		if isDropped(err) {
+		if isRegionDropped(err) {
 			return Part{Link: l, State: Dropped}
 		} else if err != nil {
 			return Part{Link: l, State: Pending, Problem: problemOf(err)}

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Member is one location's replica of a region. It keeps all its state in the fabric.
+// Member runs the moves and erasures of data subjects on one location's replica of a region. It keeps all its state in the fabric.
 type Member struct {
 	Fabric *fabric.Fabric
 	Clock  env.Clock
@@ -78,6 +78,7 @@ func (m *Member) await(ctx context.Context, condition func(*State) (bool, error)
 	}
 }
 
+// awaitStable waits until all members of the region have the latest write of a subject's record.
 func (m *Member) awaitStable(ctx context.Context, hash string) error {
 	stable, err := m.await(ctx, func(s *State) (bool, error) { return s.IsStable(hash) })
 	if err == nil && !stable {
@@ -98,7 +99,9 @@ type callError struct {
 
 func (e *callError) Unwrap() error { return e.error }
 
-func isDropped(err error) bool { return err != nil && errcode.From(err).Code == errcode.RegionNotFound }
+func isRegionDropped(err error) bool {
+	return err != nil && errcode.From(err).Code == errcode.RegionNotFound
+}
 
 func call[Reply any](ctx context.Context, m *Member, region, method string, request any) (reply Reply, err error) {
 	body, err := json.Marshal(request)

@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Offer carries a subject to the target region. The source region has rewritten the documents, so the target never sees the old name.
+// Offer carries the documents of a data subject (a person) to the region that it moves to. The source region has rewritten them
+// for the subject's new name (key prefix), so the target never sees the old one.
 type Offer struct {
 	From      Link       `json:"from"`
 	To        string     `json:"to"`
@@ -31,7 +32,7 @@ type Document struct {
 	Sealed     []string `json:"sealed,omitempty"` // the increase-only fields that are sealed against further change
 }
 
-// Answer is the stable decision of a target.
+// Answer is the target region's decision on an Offer. It is sent once it is stable: stored at all members of that region.
 type Answer struct {
 	Imported bool   `json:"imported"`
 	Refusal  string `json:"refusal,omitempty"`
@@ -158,7 +159,7 @@ func (s *State) importWrites(documents []Document) (writes []fabric.Write, err e
 		}
 		w := fabric.NewWrite(fabric.Insert, c.Name, d.Key, s.withLocalHome(c, doc))
 		if c.GeneratesKeys {
-			w.Key, w.Fresh = "", d.Key
+			w.Key, w.Fresh = "", d.Key // use the moved key as the generated one
 		}
 		writes = append(writes, w)
 		for _, field := range d.Sealed {
@@ -168,7 +169,8 @@ func (s *State) importWrites(documents []Document) (writes []fabric.Write, err e
 	return writes, nil
 }
 
-// withLocalHome makes this location the home of a strong document whose home field names no member of the region.
+// withLocalHome reassigns a single-writer (strong) document to this location if its home field, which names the owning
+// location, names no member of the region.
 func (s *State) withLocalHome(c *fabric.Collection, doc value.Value) value.Value {
 	if slices.Contains([]string{"", schema.HomeDocument, schema.HomeCollection}, c.Promises.Home) {
 		return doc
@@ -190,8 +192,8 @@ func patchAt(path value.Path, v value.Value) value.Value {
 	return v
 }
 
-// Answered closes the old name after an import, and reopens it after a refusal. It ignores the answer to an earlier offer.
-func (s *State) Answered(o *Offer, a *Answer) (*fabric.Transaction, error) {
+// ApplyAnswer closes the old name after an import, and reopens it after a refusal. It ignores the answer to an earlier offer.
+func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 	r, err := s.record(o.From.Record)
 	if err != nil || r.State != region.Moving || r.To != o.To {
 		return nil, err

@@ -13,13 +13,14 @@ import (
 // The states of a Part.
 const (
 	Pending  = "pending"  // the region does not know of the erasure yet, or cannot be asked
-	Removing = "removing" // the name is closed
+	Removing = "removing" // the name is closed to writes, and its documents are being removed
 	Purging  = "purging"  // the documents are removed at all members
 	Purged   = "purged"   // all members have confirmed
 	Dropped  = "dropped"  // the region no longer exists
 )
 
-// Part is the state of an erasure for one name of the subject.
+// Part is the progress of a data subject's erasure under one of its names. A subject gets a new name (key prefix) each time it
+// moves to another region.
 type Part struct {
 	Link
 	State         string         `json:"state"`
@@ -62,7 +63,7 @@ func (s *State) Part(hash string) (Part, error) {
 		p.State = Removing
 	}
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
-	for _, m := range s.members.Closed() {
+	for _, m := range s.members.Closed() { // members that have left or were evicted
 		confirmed := slices.ContainsFunc(p.Confirmations, func(c Confirmation) bool { return c.Location == m.Name })
 		if !confirmed && !slices.Contains(p.Waiting, m.Name) && !slices.Contains(p.Evicted, m.Name) {
 			p.Evicted = append(p.Evicted, m.Name)

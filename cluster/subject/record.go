@@ -22,7 +22,7 @@ const (
 	confirmationPrefix = "c:"
 )
 
-// Link identifies a subject without its name.
+// Link identifies a data subject (a person's rows in a region) without revealing its name, the key prefix of those rows.
 type Link struct {
 	Region string `json:"region"`
 	Record string `json:"record"` // the hash of the name
@@ -34,7 +34,7 @@ func LinkTo(name string) Link {
 	return Link{Region: regionName, Record: region.RecordKey(name)}
 }
 
-// record is the stored state of a subject.
+// record is the stored progress of a subject's move or erasure. A closed subject accepts no more writes.
 type record struct {
 	Version int    `json:"version"`
 	Writes  int    `json:"writes"` // makes each step change the revision
@@ -62,7 +62,7 @@ type record struct {
 
 func (r *record) isErased() bool { return r.State == region.Closed && r.To == "" }
 
-// task is the document under activePrefix.
+// task is the document under activePrefix. It exists while the subject's move or erasure has steps left.
 type task struct {
 	Name string `json:"name"`
 }
@@ -134,7 +134,8 @@ func (s *State) keysWithPrefix(prefix string) (keys []string, err error) {
 	return keys, err
 }
 
-func (s *State) isHome(hash string) (bool, error) {
+// ownsRecord reports whether this member is the one location that may write a subject's record.
+func (s *State) ownsRecord(hash string) (bool, error) {
 	home, err := s.core.Promises().Home(reserved.Subjects, hash)
 	return home == s.self, err
 }

@@ -15,8 +15,8 @@ const (
 	maxRemovalBytes  = 32 << 20
 )
 
-// planRemovals returns the next writes that remove a subject's documents. Edges of other subjects that touch it are removed too, and
-// their declared references to it become null.
+// planRemovals returns the next writes that remove the documents of a data subject, whose keys begin with name. Other subjects'
+// edges to or from those documents are removed too, and their foreign keys to them are set to null.
 func planRemovals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}
 	err := b.fill()
@@ -47,7 +47,7 @@ func (b *removalBatch) fill() error {
 			return err
 		}
 	}
-	return eachEdgeOfOthers(b.view, placed, b.name, b.addRoot)
+	return eachForeignEdge(b.view, placed, b.name, b.addRoot)
 }
 
 func (b *removalBatch) addRoot(c *fabric.Collection, key string) error {
@@ -88,7 +88,7 @@ func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err 
 	ground := b.view.Ground()
 	record, _, err := ground.Reader.Get(ground.Keys.Document(nil, c.Number, key))
 	b.bytes += len(record)
-	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key}
+	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key} // Expel also removes an expired document
 	if codec.RecordOrphaned(record) {
 		w.Op = fabric.RemoveOrphan
 	}

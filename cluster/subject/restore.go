@@ -10,14 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Restored is a region from a backup, which has no other members and does not serve yet.
+// Restored is a region that was restored from a backup, has no other members and does not serve yet. Data subjects that were
+// erased since the backup must be erased from it again.
 type Restored struct {
 	Fabric *fabric.Fabric
 	WallMs int64
 }
 
-// Erase closes subjects by their hashes and removes their documents, even if they were moving. Their purges are then due, and
-// do not wait for the log's retention to pass.
+// Erase closes subjects to writes and removes their documents, even if they were moving. hashes are the hashes of their names.
+// It schedules their purges from the files without waiting for the log's retention period.
 func (b Restored) Erase(ctx context.Context, hashes []string) error {
 	if err := errors.Join(reserved.Ensure(ctx, b.Fabric, reserved.Subjects), reserved.Ensure(ctx, b.Fabric, reserved.Confirmations)); err != nil {
 		return err

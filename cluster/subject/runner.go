@@ -24,10 +24,11 @@ const (
 	purgePause = 100 * time.Millisecond
 )
 
-// Runner carries out the moves, erasures and purges of data subjects at one member of a region.
+// Runner is the background worker that moves and erases data subjects (persons' rows) at one member of a region. It commits and
+// sends what State plans, and purges the data of closed (erased or moved) subjects from the local files.
 type Runner struct {
 	Member
-	// Purge removes subjects from the files of the location. It returns those that are gone, and what the others wait for.
+	// Purge removes subjects from the location's files. It returns the ones that it has purged, and what the rest are waiting for.
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
 	Log   *slog.Logger
 
@@ -109,17 +110,17 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		if err != nil {
 			return false, err
 		}
-		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.Answered(step.Offer, &answer) })
+		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(step.Offer, &answer) })
 	case len(step.Notify) > 0:
 		for _, e := range step.Notify {
-			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isDropped(failure) {
+			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isRegionDropped(failure) {
 				err = failure
 			}
 		}
 		if err != nil {
 			return false, err
 		}
-		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.Notified(hash, step.Notify[0].Now) })
+		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.MarkNotified(hash, step.Notify[0].Now) })
 	}
 	return false, nil
 }

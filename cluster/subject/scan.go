@@ -20,7 +20,7 @@ import (
 // errStopScan ends a scan early.
 var errStopScan = errors.New("the scan has found enough")
 
-// belongsTo reports whether a key belongs to the subject with a name.
+// belongsTo reports whether a key belongs to the data subject (a person) whose name, the key prefix REGION:ID, is given.
 func belongsTo(name, key string) bool {
 	rest, ok := strings.CutPrefix(key, name)
 	return ok && (rest == "" || rest[0] == ':')
@@ -109,13 +109,14 @@ func eachIndexed(v *fabric.View, x *fabric.Index, visit func(key string) error, 
 	return nil
 }
 
+// eachReferrer visits the keys of the documents that refer to key through the foreign key f.
 func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(key string) error) error {
 	forms := f.ReferenceValues(key)
 	return eachIndexed(v, f.Index, visit, value.AppendKey(nil, forms[0]), value.AppendKey(nil, forms[1]))
 }
 
-// eachEdgeOfOthers visits the edges of other subjects that begin or end at a key of this one.
-func eachEdgeOfOthers(v *fabric.View, placed []*fabric.Collection, name string, visit func(edges *fabric.Collection, key string) error) error {
+// eachForeignEdge visits the edges of other subjects that begin or end at a key of this one.
+func eachForeignEdge(v *fabric.View, placed []*fabric.Collection, name string, visit func(edges *fabric.Collection, key string) error) error {
 	var prefixes [][]byte
 	terminator := value.AppendKeyString(nil, "")
 	for _, vertices := range placed {

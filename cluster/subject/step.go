@@ -10,12 +10,12 @@ import (
 // Step is the next action of a region's member in moving or erasing a data subject. At most one field is set; none means that it waits.
 type Step struct {
 	Commit *fabric.Transaction
-	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to Answered
-	Notify []Erasure // the caller passes each to Erase at its region, and calls Notified when all are stable there
+	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to ApplyAnswer
+	Notify []Erasure // the caller passes each to Erase at its region, and calls MarkNotified once all are stable (stored at all members) there
 	Done   bool      // the subject is no longer active
 }
 
-// Active returns the hashes of the subjects whose move or erasure has steps left. Only the home of a subject's record takes those steps.
+// Active returns the hashes of the subjects whose move or erasure has steps left. Only the member that owns a subject's record takes those steps.
 func (s *State) Active() ([]string, error) { return s.keysWithPrefix(activePrefix) }
 
 // activeErasures returns the hashes of the erased subjects that are still active.
@@ -39,7 +39,7 @@ func (s *State) Step(hash string) (step Step, err error) {
 	if d, err := s.read(reserved.Confirmations, activePrefix+hash, &t); err != nil || d.Key == "" {
 		return Step{Done: err == nil}, err
 	}
-	if home, err := s.isHome(hash); err != nil || !home {
+	if home, err := s.ownsRecord(hash); err != nil || !home {
 		return step, err
 	}
 	r, err := s.record(hash)
@@ -137,14 +137,14 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	return r.transaction(writes...), nil
 }
 
-// IsStable reports whether a record is stable, so that no eviction can undo it.
+// IsStable reports whether all members have a record's latest write, so that no eviction can undo it.
 func (s *State) IsStable(hash string) (bool, error) {
 	r, err := s.record(hash)
 	return err == nil && r.rev != "" && s.Stable.Covers(r.stamp), err
 }
 
-// Notified returns the transaction which records that all erasures of Step.Notify are stable. now is the Erasure.Now that they had.
-func (s *State) Notified(hash string, now bool) (*fabric.Transaction, error) {
+// MarkNotified returns the transaction which records that all erasures of Step.Notify are stable. now is the Erasure.Now that they had.
+func (s *State) MarkNotified(hash string, now bool) (*fabric.Transaction, error) {
 	r, err := s.record(hash)
 	if err != nil || !r.isErased() || r.Notified || r.Now != now {
 		return nil, err
@@ -159,7 +159,7 @@ func (s *State) recordFailure(hash, problem string) (*fabric.Transaction, error)
 	if err != nil || r.rev == "" || r.Problem == problem {
 		return nil, err
 	}
-	if home, err := s.isHome(hash); err != nil || !home {
+	if home, err := s.ownsRecord(hash); err != nil || !home {
 		return nil, err
 	}
 	r.Problem = problem

@@ -19,20 +19,22 @@ import (
 	"github.com/selvedge-db/selvedge/series"
 )
 
+// Documents in the form "COLLECTION KEY JSON". The prefix eu:ana names a data subject: a person whose rows in the region eu are
+// moved or erased together.
 const (
 	ana      = `people eu:ana {"mail":"a","region":"eu"}`
 	anaOrder = `orders eu:ana:1 {"of":"eu:ana"}`
 	ana2     = `people eu:ana2 {"region":"eu"}`
 )
 
-func (w *world) wantCode(err error, code fabric.Code) {
+func (w *fixture) wantCode(err error, code fabric.Code) {
 	w.Helper()
 	if fabric.CodeOf(err) != code {
 		w.Fatalf("got %v, want %s", err, code)
 	}
 }
 
-func (w *world) wantNotMoved(name, reason string) {
+func (w *fixture) wantNotMoved(name, reason string) {
 	w.Helper()
 	if _, err := w.move(name, "us"); err == nil || !strings.Contains(err.Error(), reason) {
 		w.Fatalf("got %v, want %q", err, reason)
@@ -41,8 +43,8 @@ func (w *world) wantNotMoved(name, reason string) {
 
 func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
-		for _, s := range []*site{w.eu, w.us} {
+	withFixture(t, func(w *fixture) {
+		for _, s := range []*testRegion{w.eu, w.us} {
 			s.create(fabric.CollectionSpec{Name: "edges", Type: fabric.EdgeCollection}, "_from", `{}`)
 			s.create(fabric.CollectionSpec{Name: "kv", Model: "KV", Expires: true}, "_key", `{}`)
 			s.create(fabric.CollectionSpec{Name: "homed"}, "_key", `{"strong":{"home":"at"}}`)
@@ -64,11 +66,11 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 		before := w.eu.dump(false)
 		w.check(w.eu.write(ana2))
 
-		w.losses.Store(2)
+		w.repliesToLose.Store(2)
 		name, err := w.move("eu:ana", "us")
 		w.check(err)
-		w.us.want(strings.NewReplacer("eu:ana", name, `"eu"`, `"us"`, `"eu1"`, `"us1"`).Replace(before))
-		w.eu.want(ana2)
+		w.us.wantDocuments(strings.NewReplacer("eu:ana", name, `"eu"`, `"us"`, `"eu1"`, `"us1"`).Replace(before))
+		w.eu.wantDocuments(ana2)
 		w.wantCode(w.eu.write(ana), fabric.SubjectMoved)
 		w.wantCode(w.us.write("types "+name+` {"bid":9}`), fabric.Sealed)
 		w.wantCode(w.us.write("types "+name+` {"credit":-1}`), fabric.OutOfBounds)
@@ -82,8 +84,8 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 		if r := w.erase("eu:ana", true); !r.Complete || len(r.Regions) != 3 {
 			w.Fatalf("%+v", r)
 		}
-		w.us.want()
-		w.eu.want(ana2)
+		w.us.wantDocuments()
+		w.eu.wantDocuments(ana2)
 		w.wantCode(w.eu.write(ana), fabric.SubjectErased)
 		w.wantOnlyHashes()
 	})
@@ -91,7 +93,7 @@ func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 
 func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		defer w.start()()
 		w.check(w.us.write(`people us:bo {"mail":"a","region":"us"}`))
 		w.check(w.eu.write(ana, ana2))
@@ -111,7 +113,7 @@ func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 		if r := w.erase("eu:ana", true); !r.Complete || len(r.Regions) != 3 || r.Regions[0].Documents != 3 {
 			w.Fatalf("%+v", r)
 		}
-		w.eu.want(`orders eu:ana2:1 {"gift":null,"of":"eu:ana2"}`, ana2)
+		w.eu.wantDocuments(`orders eu:ana2:1 {"gift":null,"of":"eu:ana2"}`, ana2)
 		w.wantCode(w.eu.write(`edges eu:ana2:e {"_from":"people/eu:ana2","_to":"people/eu:ana"}`), fabric.ReferenceMissing)
 		w.wantOnlyHashes()
 	})
@@ -119,9 +121,9 @@ func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 
 func TestConcurrentWritesAreAwaited(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		defer w.start()()
-		late := func(s *site, key string) {
+		commitLateWrite := func(s *testRegion, key string) {
 			write := fabric.NewWrite(fabric.Upsert, "people", key, w.parse(`{"late":true,"region":"`+s.name+`"}`))
 			_, err := s.Fabric.Commit(w.Context(), fabric.Transaction{Writes: []fabric.Write{write}, IgnoreSubjects: true})
 			w.check(err)
@@ -133,28 +135,28 @@ func TestConcurrentWritesAreAwaited(t *testing.T) {
 			w.Fatal(p, err)
 		}
 		w.wantCode(w.eu.write(`orders eu:ana2:1 {"of":"eu:ana2","gift":"eu:ana"}`), fabric.SubjectMoving)
-		late(w.eu, "eu:ana")
+		commitLateWrite(w.eu, "eu:ana")
 		name, err := w.move("eu:ana", "us")
 		w.check(err)
-		w.us.want("people " + name + ` {"late":true,"region":"us"}`)
+		w.us.wantDocuments("people " + name + ` {"late":true,"region":"us"}`)
 
 		w.unstable.Store(true)
 		if r := w.erase(name, true); r.Regions[0].State != Removing {
 			w.Fatalf("%+v", r)
 		}
-		late(w.us, name)
+		commitLateWrite(w.us, name)
 		w.erase(name, true)
-		w.us.want()
+		w.us.wantDocuments()
 		w.wantOnlyHashes()
 	})
 }
 
 // stepsWithRestarts reopens both fabrics before every step, until no work is left.
-func (w *world) stepsWithRestarts() {
+func (w *fixture) stepsWithRestarts() {
 	for idle := 0; idle < 3; {
 		idle++
-		for _, s := range []*site{w.eu, w.us} {
-			for _, each := range []*site{w.eu, w.us} {
+		for _, s := range []*testRegion{w.eu, w.us} {
+			for _, each := range []*testRegion{w.eu, w.us} {
 				w.check(each.Fabric.Close())
 				each.open()
 				each.Fabric.SetStable(each.Fabric.Seen())
@@ -177,16 +179,16 @@ func (w *world) stepsWithRestarts() {
 
 func TestRestartAtEveryStep(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.check(w.eu.write(ana, anaOrder))
 		w.check(w.eu.commit(w.Context(), func(s *State) (*fabric.Transaction, error) { return s.Move("eu:ana", "us:new") }))
 		w.stepsWithRestarts()
-		w.eu.want()
-		w.us.want(`orders us:new:1 {"of":"us:new"}`, `people us:new {"mail":"a","region":"us"}`)
+		w.eu.wantDocuments()
+		w.us.wantDocuments(`orders us:new:1 {"of":"us:new"}`, `people us:new {"mail":"a","region":"us"}`)
 		_, err := w.us.handleClose(w.Context(), Erasure{Link: LinkTo("us:new"), Now: true}) // by its hash, as a restore does
 		w.check(err)
 		w.stepsWithRestarts()
-		w.us.want()
+		w.us.wantDocuments()
 		w.wantOnlyHashes()
 		if r := w.erase("eu:ana", true); !r.Complete {
 			w.Fatalf("%+v", r)
@@ -196,7 +198,7 @@ func TestRestartAtEveryStep(t *testing.T) {
 
 func TestRemovalInBatchesKeepsReferences(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.check(w.eu.write(ana, `orders eu:ana:1 {"of":"eu:ana","pair":"eu:ana:2"}`, `orders eu:ana:2 {"of":"eu:ana","pair":"eu:ana:1"}`,
 			`orders eu:ana:3 {"of":"eu:ana","pair":"eu:ana:1"}`, `orders eu:ana:4 {"of":"eu:ana","pair":"eu:ana:1"}`))
 		for range 4 {
@@ -205,32 +207,32 @@ func TestRemovalInBatchesKeepsReferences(t *testing.T) {
 				return &fabric.Transaction{Writes: writes}, err
 			}))
 		}
-		w.eu.want()
+		w.eu.wantDocuments()
 	})
 }
 
 func TestErasureReachesASourceThatHasLostItsRecord(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		stop := w.start()
 		w.check(w.eu.write(ana))
 		name, err := w.move("eu:ana", "us")
 		w.check(err)
 		w.erase(name, true)
 		stop()
-		w.eu = w.newSite("eu", 1) // as from a backup before the move
+		w.eu = w.newRegion("eu", 1) // as from a backup before the move
 		w.check(w.eu.write(ana))
 		defer w.start()()
 		if r := w.erase(name, true); !r.Complete {
 			w.Fatalf("%+v", r)
 		}
-		w.eu.want()
+		w.eu.wantDocuments()
 	})
 }
 
 func TestMoveKeepsPendingOutput(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		defer w.start()()
 		const pending = reserved.Exports + ` row {"subject":"eu:ana"}`
 		w.check(reserved.Ensure(w.Context(), w.eu.Fabric, reserved.Exports))
@@ -245,7 +247,7 @@ func TestMoveKeepsPendingOutput(t *testing.T) {
 
 func TestRecordOfVersion1(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withFixture(t, func(w *fixture) {
 		w.check(reserved.Ensure(w.Context(), w.eu.Fabric, reserved.Subjects))
 		w.check(w.eu.write(reserved.Subjects + " " + region.RecordKey("eu:ana") +
 			` {"closed":5,"confirmed":[{"at":9,"location":"eu1"}],"removed":true,"round":1,"state":"closed","to":"","version":1,"writes":5}`))
@@ -255,14 +257,16 @@ func TestRecordOfVersion1(t *testing.T) {
 	})
 }
 
+// When the unreplicated writes of an evicted location are committed again (salvaged), those of a subject that has moved away
+// are dropped. Salvage fails while the move is in progress.
 func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
-		ctx, evicted := w.Context(), w.newSite("eu", 2)
+	withFixture(t, func(w *fixture) {
+		ctx, evicted := w.Context(), w.newRegion("eu", 2)
 		for _, change := range []member.Change{{Kind: member.Join, Origin: 2, Name: "old"}, {Kind: member.Evict, Origin: 2}, {Kind: member.End, Origin: 2}} {
 			w.check(w.eu.Fabric.AppendMember(ctx, change))
 		}
-		for _, s := range []*site{w.eu, evicted} {
+		for _, s := range []*testRegion{w.eu, evicted} {
 			s.create(fabric.CollectionSpec{Name: "s", Stream: &fabric.StreamSpec{Retention: time.Hour}}, "_key", `{}`)
 			s.create(fabric.CollectionSpec{Name: "p", Series: &series.Declaration{Keys: []string{"of"}, Time: "at", Values: []string{"v"}}}, "of", `{}`)
 			w.check(s.write(ana))
@@ -284,7 +288,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 			w.Fatal("the evicted location has not imported")
 		}
 
-		recommit := fabric.Recommit{Fabric: w.eu.Fabric, Own: reserved.Hidden}
+		recommit := fabric.Recommit{Fabric: w.eu.Fabric, IsSystemCollection: reserved.Hidden}
 		salvage := func(stamp clock.Stamp, record []byte) error {
 			_, err := recommit.Entry(ctx, stamp, record)
 			return err
@@ -295,7 +299,7 @@ func TestSalvageDropsClosedSubjectsAndAwaitsMovingOnes(t *testing.T) {
 		_, err = w.move("eu:ana", "us")
 		w.check(err)
 		w.check(evicted.Fabric.EachUnsent(sent, salvage))
-		w.eu.want(ana2)
+		w.eu.wantDocuments(ana2)
 		conflicts, _, err := w.eu.Fabric.Conflicts(ctx, "", "", 10)
 		if err != nil || len(conflicts) != 1 || conflicts[0].Key != "eu:half" || recommit.Dropped != 3 {
 			w.Fatalf("dropped %d; conflicts %+v, %v", recommit.Dropped, conflicts, err)

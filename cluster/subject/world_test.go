@@ -21,55 +21,58 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// world has the regions eu and us, with one member each. The simulator covers several members.
-type world struct {
+// fixture has the regions (geo-partitions) eu and us, with one location each, for tests that move and erase data subjects. The
+// simulator covers regions with several locations.
+type fixture struct {
 	*testing.T
-	eu, us   *site
-	unstable atomic.Bool // as if another member were cut off
-	losses   atomic.Int32
+	eu, us        *testRegion
+	unstable      atomic.Bool  // writes do not become stable, as if another member were cut off
+	repliesToLose atomic.Int32 // number of further import calls whose reply is lost
 }
 
-type site struct {
+type testRegion struct {
 	Member
-	w    *world
+	w    *fixture
 	name string
 	db   *memory.DB
 }
 
-func inWorld(t *testing.T, test func(w *world)) {
+func withFixture(t *testing.T, test func(w *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t}
-		w.eu, w.us = w.newSite("eu", 1), w.newSite("us", 1)
+		w := &fixture{T: t}
+		w.eu, w.us = w.newRegion("eu", 1), w.newRegion("us", 1)
 		test(w)
 	})
 }
 
-func (w *world) check(err error) {
+func (w *fixture) check(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) parse(text string) value.Value {
+func (w *fixture) parse(text string) value.Value {
 	w.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	w.check(err)
 	return v
 }
 
-func (w *world) site(name string) *site { return map[string]*site{"eu": w.eu, "us": w.us}[name] }
+func (w *fixture) regionByName(name string) *testRegion {
+	return map[string]*testRegion{"eu": w.eu, "us": w.us}[name]
+}
 
-func (w *world) call(ctx context.Context, name, method string, body []byte) ([]byte, error) {
-	reply, err := Handlers()[method](ctx, &w.site(name).Member, body)
-	if method == importMethod && w.losses.Add(-1) >= 0 {
+func (w *fixture) call(ctx context.Context, name, method string, body []byte) ([]byte, error) {
+	reply, err := Handlers()[method](ctx, &w.regionByName(name).Member, body)
+	if method == importMethod && w.repliesToLose.Add(-1) >= 0 {
 		return nil, errcode.Fail(errcode.RegionUnreachable, "the reply was lost")
 	}
 	return reply, err
 }
 
-func (w *world) newSite(name string, origin clock.Origin) *site {
-	s := &site{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call}}
+func (w *fixture) newRegion(name string, origin clock.Origin) *testRegion {
+	s := &testRegion{w: w, name: name, db: memory.New(memory.Options{}), Member: Member{Clock: env.Real().Clock, Rand: env.Real().Rand, Call: w.call}}
 	s.open()
 	w.Cleanup(func() { _ = s.Fabric.Close() })
 	w.check(s.Fabric.Create(w.Context(), member.Change{Kind: member.Create, Origin: origin, Fabric: name, Name: name + "1"}))
@@ -78,13 +81,13 @@ func (w *world) newSite(name string, origin clock.Origin) *site {
 	return s
 }
 
-func (s *site) open() {
+func (s *testRegion) open() {
 	var err error
 	s.Fabric, err = fabric.Open(fabric.Config{Name: s.name, DB: s.db, Env: env.Real(), Options: fabric.Options{Number: 1}, Scope: fabric.Scope{Region: s.name}})
 	s.w.check(err)
 }
 
-func (s *site) create(spec fabric.CollectionSpec, by, options string) {
+func (s *testRegion) create(spec fabric.CollectionSpec, by, options string) {
 	s.w.Helper()
 	spec.Type, spec.Extra = max(spec.Type, fabric.DocumentCollection), map[string]string{schema.ExtraPlacement: `{"by":"` + by + `"}`}
 	var strong, invariants *value.Value
@@ -113,7 +116,7 @@ func (s *site) create(spec fabric.CollectionSpec, by, options string) {
 }
 
 // write commits lines of the form "COLLECTION KEY PATCH".
-func (s *site) write(lines ...string) error {
+func (s *testRegion) write(lines ...string) error {
 	var t fabric.Transaction
 	for _, line := range lines {
 		parts := strings.SplitN(line, " ", 3)
@@ -124,7 +127,7 @@ func (s *site) write(lines ...string) error {
 }
 
 // dump returns the documents of either the system's or the users' collections, in the form that write takes.
-func (s *site) dump(system bool) string {
+func (s *testRegion) dump(system bool) string {
 	v := s.Fabric.View()
 	defer func() { _ = v.Close() }()
 	var lines []string
@@ -139,14 +142,14 @@ func (s *site) dump(system bool) string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *site) want(lines ...string) {
+func (s *testRegion) wantDocuments(lines ...string) {
 	s.w.Helper()
 	if got, want := s.dump(false), strings.Join(lines, "\n"); got != want {
 		s.w.Fatalf("%s has\n%s\nwant\n%s", s.name, got, want)
 	}
 }
 
-func (s *site) runner() *Runner {
+func (s *testRegion) runner() *Runner {
 	return &Runner{Member: s.Member, Log: slog.Default(), Purge: func(ctx context.Context, e fabric.Erasure) ([]string, string, error) {
 		p := e.Purge()
 		err := p.Run(ctx, s.Fabric)
@@ -154,11 +157,11 @@ func (s *site) runner() *Runner {
 	}}
 }
 
-// start stands in for replication, and runs the runners.
-func (w *world) start() (stop func()) {
+// start runs each region's Runner. In place of replication, it periodically marks all writes as stable (stored at every member).
+func (w *fixture) start() (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	var group sync.WaitGroup
-	for _, s := range []*site{w.eu, w.us} {
+	for _, s := range []*testRegion{w.eu, w.us} {
 		group.Go(func() { s.runner().Run(ctx) })
 		group.Go(func() {
 			for env.Sleep(ctx, s.Clock, 50*time.Millisecond) == nil {
@@ -174,11 +177,11 @@ func (w *world) start() (stop func()) {
 	}
 }
 
-func (w *world) move(name, to string) (string, error) {
+func (w *fixture) move(name, to string) (string, error) {
 	w.Helper()
 	q := MoveRequest{Subject: name, To: to}
 	for range 5 {
-		p, err := w.site(LinkTo(name).Region).Move(w.Context(), q)
+		p, err := w.regionByName(LinkTo(name).Region).Move(w.Context(), q)
 		if q.ID = p.ID; err != nil || p.Complete {
 			return p.MovedTo, err
 		}
@@ -187,11 +190,11 @@ func (w *world) move(name, to string) (string, error) {
 	return "", nil
 }
 
-func (w *world) erase(name string, now bool) (receipt Receipt) {
+func (w *fixture) erase(name string, now bool) (receipt Receipt) {
 	w.Helper()
 	for i := 0; i < 5 && !receipt.Complete; i++ {
 		var err error
-		receipt, err = w.site(LinkTo(name).Region).Erase(w.Context(), EraseRequest{Subject: name, Now: now})
+		receipt, err = w.regionByName(LinkTo(name).Region).Erase(w.Context(), EraseRequest{Subject: name, Now: now})
 		w.check(err)
 		w.check(env.Sleep(w.Context(), w.eu.Clock, time.Second))
 	}
@@ -200,10 +203,10 @@ func (w *world) erase(name string, now bool) (receipt Receipt) {
 
 var erasedName = regexp.MustCompile(`eu:ana[^2]|us:new|(eu|us):[0-9a-f]{24}`)
 
-// wantOnlyHashes checks that no name and no pending work is stored.
-func (w *world) wantOnlyHashes() {
+// wantOnlyHashes checks that neither the name of an erased subject nor pending work remains in the stores.
+func (w *fixture) wantOnlyHashes() {
 	w.Helper()
-	for _, s := range []*site{w.eu, w.us} {
+	for _, s := range []*testRegion{w.eu, w.us} {
 		it, err := s.db.Scan([]byte{0}, []byte{0xff})
 		w.check(err)
 		for it.Next() {

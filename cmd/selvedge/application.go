@@ -19,7 +19,8 @@ import (
 
 const allowDestructiveHelp = "also make changes that lose data or withdraw a promise"
 
-// projectCommands are the commands that work on a project folder, with their flags.
+// projectCommands holds the commands init, apply, pull and types, and their flags. They work on a project folder, which
+// declares the contents of a fabric.
 type projectCommands struct {
 	app                             *app
 	template                        string

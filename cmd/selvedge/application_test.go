@@ -76,7 +76,7 @@ func (w *workspace) await(text string) {
 	}
 }
 
-// arguments splits a command line, and moves its folders and addresses to those of the test.
+// arguments splits a command line, and replaces its folders and addresses with those of the test.
 func (w *workspace) arguments(line string) []string {
 	words := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(strings.ReplaceAll(line, "http://127.0.0.1:8401", w.url(1)), -1)
 	for i := 1; i < len(words); i++ {
@@ -88,6 +88,7 @@ func (w *workspace) arguments(line string) []string {
 	return words[1:]
 }
 
+// run runs a command line, checks the exit code and that the output contains each of wants, and returns the output.
 func (w *workspace) run(line string, code int, wants ...string) string {
 	w.t.Helper()
 	var out strings.Builder
@@ -102,6 +103,7 @@ func (w *workspace) run(line string, code int, wants ...string) string {
 	return out.String()
 }
 
+// serve starts a dev command in the background and waits until it is ready.
 func (w *workspace) serve(line string) {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -126,7 +128,7 @@ func (w *workspace) save(file, text string) {
 	w.must(project.Files{file: []byte(text)}.Write(w.dir, true))
 }
 
-// patch makes the additions of a diff.
+// patch applies a diff that only adds lines.
 func (w *workspace) patch(file, diff string) {
 	before, after := "\n", "\n"
 	for line := range strings.Lines(diff) {
@@ -140,15 +142,16 @@ func (w *workspace) patch(file, diff string) {
 	w.save(file, strings.Replace(w.read(file), before, after, 1))
 }
 
-// blocks returns the language, the argument and the text of each code block of a page, at the indexes 1 to 3.
-func (w *workspace) blocks(page string) [][]string {
+// codeBlocks returns the language, the argument and the text of each code block of a page, at the indexes 1 to 3.
+func (w *workspace) codeBlocks(page string) [][]string {
 	text, err := os.ReadFile("../../docs/" + page)
 	w.must(err)
 	return regexp.MustCompile("(?ms)^```(\\w*) ?([^\n]*)\n(.*?)^```$").FindAllStringSubmatch(doctest.WithOutput(string(text)), -1)
 }
 
+// followGuide runs the commands and makes the file edits of the guide first-application.md.
 func (w *workspace) followGuide() {
-	for _, block := range w.blocks("guides/first-application.md") {
+	for _, block := range w.codeBlocks("guides/first-application.md") {
 		switch language, argument, text := block[1], block[2], block[3]; {
 		case argument == "server":
 			w.serve(text)
@@ -171,8 +174,8 @@ func (w *workspace) followGuide() {
 	}
 }
 
-// guest signs in at a location as the page does.
-func (w *workspace) guest(location int) *client.Client {
+// signInGuest signs in at a location as the application's web page does, and returns the guest's client.
+func (w *workspace) signInGuest(location int) *client.Client {
 	response, err := http.Post(w.url(location)+"/_tenant/demo/_fabric/notes/_api/web/signIn", "application/json", nil)
 	w.must(err)
 	defer func() { _ = response.Body.Close() }()
@@ -183,7 +186,7 @@ func (w *workspace) guest(location int) *client.Client {
 	return c
 }
 
-// The steps share one planet, which costs more than any of them.
+// The steps share one dev cluster, because starting it takes longer than any of them.
 func TestFirstApplication(t *testing.T) {
 	t.Parallel()
 	w := newWorkspace(t)
@@ -195,7 +198,7 @@ func TestFirstApplication(t *testing.T) {
 }
 
 func (w *workspace) checkPrivateNotes() {
-	author, stranger := w.guest(2), w.guest(2)
+	author, stranger := w.signInGuest(2), w.signInGuest(2)
 	w.must(author.CallFunction(w.t.Context(), "addNote", map[string]any{"text": "private"}, nil))
 	w.await("tok addNote info: added note")
 	for c, want := range map[*client.Client]int{author: 3, stranger: 2} {
@@ -246,7 +249,7 @@ func TestDefaultFabricInProjectFolder(t *testing.T) {
 }
 
 func (w *workspace) checkReferenceManifest() {
-	manifest := w.blocks("reference/project.md")[0][3]
+	manifest := w.codeBlocks("reference/project.md")[0][3]
 	w.save("shop/selvedge.yaml", manifest)
 	w.run("selvedge apply shop", exitUsage, "choose one with --fabric")
 	w.environment = append(w.environment, "SELVEDGE_FABRIC=")

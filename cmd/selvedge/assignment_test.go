@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// replyWith runs a command against a location that gives one reply to everything, and returns the requests too.
+// replyWith runs a command against a fake location that answers every request with reply. It returns the result and the requests.
 func replyWith(t *testing.T, reply string, args ...string) (result, string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -31,8 +31,8 @@ func TestRolesAndAttributesOnTheCommandLine(t *testing.T) {
 	t.Parallel()
 	const key, role = `{"key":"demo.k.s","keyid":"k","user":"root"`, `{"name":"r","implied":{"collections":{"c":["read"]}},"warnings":["grants read access"]}`
 	for _, c := range []struct {
-		args, reply, sent, said string
-		code                    int
+		args, reply, sent, printed string
+		code                       int
 	}{
 		{"key create k --role a,b --fabric shop --attribute n=1 --attribute-json level=1", key + `,"unlimited":false}`,
 			`/shop/_api/key {"attributes":{"level":1,"n":"1"},"keyid":"k","roles":["a","b"]}`, "demo.k.s", 0},
@@ -51,8 +51,8 @@ func TestRolesAndAttributesOnTheCommandLine(t *testing.T) {
 		{`role set r {"fabric":[],"fields":{"c":{"change":[]}},"warnings":["old"]}`, role, `{"name":"r","fabric":[],"fields":{"c":{"change":[]}}}`, "", 0},
 	} {
 		r, sent := replyWith(t, c.reply, strings.Fields(c.args)...)
-		if r.code != c.code || !strings.Contains(r.out+r.err, c.said) || !strings.Contains(sent, c.sent) {
-			t.Errorf("%s: exit %d, printed %q %q, sent %q; want %d, %q and %q", c.args, r.code, r.out, r.err, sent, c.code, c.said, c.sent)
+		if r.code != c.code || !strings.Contains(r.out+r.err, c.printed) || !strings.Contains(sent, c.sent) {
+			t.Errorf("%s: exit %d, printed %q %q, sent %q; want %d, %q and %q", c.args, r.code, r.out, r.err, sent, c.code, c.printed, c.sent)
 		}
 	}
 }

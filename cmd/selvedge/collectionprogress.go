@@ -37,7 +37,7 @@ func poll(ctx context.Context, interval time.Duration, check func(context.Contex
 func (a *app) reportProgress(ctx context.Context, state func(context.Context) string) (stop func()) {
 	return poll(ctx, progress.ReportEvery, func(ctx context.Context) {
 		if text := state(ctx); text != "" && ctx.Err() == nil {
-			fmt.Fprintln(a.err, plain([]string{text})[0])
+			fmt.Fprintln(a.err, plain([]string{text})[0]) // plain makes the text safe to print on a terminal
 		}
 	})
 }

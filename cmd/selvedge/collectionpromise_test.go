@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestPromiseCommandsKeepTheOtherPromises compares the changes that the commands send.
+// Adding or dropping a promise (a constraint of a collection) sends a change that preserves the other constraints.
 func TestPromiseCommandsKeepTheOtherPromises(t *testing.T) {
 	t.Parallel()
 	changes := make(chan string, 1)

@@ -26,7 +26,7 @@ func (f *confirmation) ask(ctx context.Context, a *app, question string) error {
 	if f.yes || !isTerminal(a.in) || !isTerminal(a.err) {
 		return nil
 	}
-	fmt.Fprintf(a.err, "%s [y/N] ", plain([]string{question})[0])
+	fmt.Fprintf(a.err, "%s [y/N] ", plain([]string{question})[0]) // plain makes the text safe to print on a terminal
 	answer := make(chan string, 1)
 	go func() { // a read from a terminal does not end with the context
 		line, _ := bufio.NewReader(io.LimitReader(a.in, maxSecret)).ReadString('\n')

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openTerminal makes a terminal, and the side of it where a person sits.
+// openTerminal opens a pseudo-terminal. The test types and reads at person, the master side; the command uses terminal.
 func openTerminal(t *testing.T) (person, terminal *os.File) {
 	t.Helper()
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -32,13 +32,13 @@ func openTerminal(t *testing.T) (person, terminal *os.File) {
 	return person, terminal
 }
 
-// At a terminal a drop wants a yes, and so does truncate. Scripts, which have none, are not asked.
+// At a terminal, drop and truncate ask for confirmation. Scripts have no terminal and get no prompt.
 func TestDropsAreConfirmed(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][]string{{"collection", "drop", "places"}, {"collection", "truncate", "places"}, {"fabric", "drop", "shop"}} {
 		for _, c := range []struct {
-			typed, flag, says string
-			code              int
+			typed, flag, wantOutput string
+			code                    int
 		}{
 			{"n\n", "", "not confirmed", exitFailed}, {"\n", "", "not confirmed", exitFailed}, {"\x04", "", "not confirmed", exitFailed},
 			{"y\n", "", "[y/N] ", exitDone}, {"YES\n", "", "[y/N] ", exitDone}, {"n\n", "--yes", " is ", exitDone},
@@ -54,7 +54,7 @@ func TestDropsAreConfirmed(t *testing.T) {
 			code := run(t.Context(), args, terminal, &out, terminal, []string{"SELVEDGE_URL=" + f.URL})
 			_ = terminal.Close()
 			seen, _ := io.ReadAll(person) // it ends with an error when the other side is closed
-			if code != c.code || !strings.Contains(string(seen), c.says) || strings.Contains(string(seen), "[y/N]") != (c.flag == "") {
+			if code != c.code || !strings.Contains(string(seen), c.wantOutput) || strings.Contains(string(seen), "[y/N]") != (c.flag == "") {
 				t.Errorf("%v, typed %q: exit code %d\n%s", args, c.typed, code, seen)
 			}
 			if dropped := len(f.dropped) > 0; dropped != (c.code == exitDone) {

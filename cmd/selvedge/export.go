@@ -181,8 +181,9 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 	return nil
 }
 
-// definitionTargets returns the files to which the definition is written. One that an earlier export left next to the output
-// is overwritten, because an import would apply it to the new file.
+// definitionTargets returns the files to which the collection's definition (type, indexes, schema and constraints) is written.
+// They include a definition file that an earlier export left next to the output, because an import would apply it to the new
+// file.
 func (a *app) definitionTargets(o *exportFlags) (names []string) {
 	sidecar := o.out + definitionSuffix
 	if _, err := os.Stat(sidecar); err == nil && o.isFileOutput() && filepath.Clean(sidecar) != filepath.Clean(o.definition) {
@@ -322,7 +323,7 @@ func (o *exportFlags) writeCSV(ctx context.Context, out io.Writer, source *expor
 		}
 		return nil, w.Close()
 	}
-	spool := &rowfile.Spool{Survey: rowfile.Survey{Only: options.Columns}, TempDir: o.tempDir()}
+	spool := &rowfile.Spool{Survey: rowfile.Survey{Only: options.Columns}, TempDir: o.tempDir()} // the Survey collects the column names and types
 	defer func() { _ = spool.Close() }()
 	if err := source.forEach(ctx, spool.Add); err != nil {
 		return nil, err

@@ -18,10 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// exportLocation is a real location in this process.
-type exportLocation struct{ url, key string }
+// devLocation is a real location in this process.
+type devLocation struct{ url, key string }
 
-func startExportLocation(t *testing.T) exportLocation {
+func startDevLocation(t *testing.T) devLocation {
 	t.Helper()
 	places, err := node.ParsePlaces("fra")
 	if err != nil {
@@ -38,16 +38,16 @@ func startExportLocation(t *testing.T) exportLocation {
 			t.Error(err)
 		}
 	})
-	return exportLocation{fmt.Sprintf("http://127.0.0.1:%d", port), testKey}
+	return devLocation{fmt.Sprintf("http://127.0.0.1:%d", port), testKey}
 }
 
-func (l exportLocation) command(t *testing.T, args ...string) result {
+func (l devLocation) command(t *testing.T, args ...string) result {
 	t.Helper()
 	return runWith(t, "", []string{"SELVEDGE_URL=" + l.url, "SELVEDGE_API_KEY=" + l.key}, args...)
 }
 
-// send makes requests of the form "METHOD PATH BODY" and gives the last reply.
-func (l exportLocation) send(t *testing.T, requests ...string) (reply []byte) {
+// send makes requests of the form "METHOD PATH BODY" and returns the last reply.
+func (l devLocation) send(t *testing.T, requests ...string) (reply []byte) {
 	t.Helper()
 	for _, line := range requests {
 		parts := append(strings.SplitN(line, " ", 3), "")
@@ -70,8 +70,8 @@ func (l exportLocation) send(t *testing.T, requests ...string) (reply []byte) {
 	return reply
 }
 
-// state is what the location shows of a collection, without names and times: properties, indexes, metadata and documents.
-func (l exportLocation) state(t *testing.T, name string) string {
+// dumpCollection returns a collection's properties, indexes, metadata and documents as text for comparison, without its name, ids and status fields.
+func (l devLocation) dumpCollection(t *testing.T, name string) string {
 	t.Helper()
 	var properties map[string]any
 	var indexes struct{ Indexes []map[string]any }
@@ -123,6 +123,7 @@ func TestExportCSVWithoutDefinition(t *testing.T) {
 	f.command(t, "export", "c", "--with-definition").want(t, exitUsage, "--definition FILE")
 }
 
+// CSV output quotes text that looks like a number, and has a column for a field that first appears in a late row.
 func TestQueryCSVKeepsTextAndLateMembers(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 1500) // all rows together exceed what the spool keeps in memory
@@ -135,7 +136,7 @@ func TestQueryCSVKeepsTextAndLateMembers(t *testing.T) {
 	f.command(t, "query", "RETURN 1", "--escape-formulas").want(t, exitUsage, "belongs to --output csv")
 }
 
-// An export that breaks off leaves the earlier file as it was, and nothing beside it.
+// An interrupted export leaves the existing file unchanged, and no temporary file behind.
 func TestBrokenExportLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/bundle"
 )
 
+// functionCommand builds the command group `selvedge fn`, which manages server-side functions.
 func (a *app) functionCommand() *cobra.Command {
 	c := holding("fn", "Deploy functions in JavaScript or TypeScript that run beside the data, and call them",
 		"  selvedge fn init greet\n  selvedge fn deploy greet.js\n  selvedge fn call greet '{\"name\":\"Ada\"}'\n  selvedge fn logs greet",
@@ -63,6 +64,7 @@ func (a *app) functionShowCommand() *cobra.Command {
 	})
 }
 
+// writeFunction prints a function's code and versions. plain replaces control characters, so that they cannot reach the terminal.
 func writeFunction(w io.Writer, f client.Deployment) {
 	if f.Language == "wasm" {
 		fmt.Fprintln(w, "// a module in WebAssembly")
@@ -70,11 +72,11 @@ func writeFunction(w io.Writer, f client.Deployment) {
 		fmt.Fprintln(w, strings.Join(plain(strings.Split(strings.TrimRight(f.Code, "\n"), "\n")), "\n"))
 	}
 	for _, v := range f.Versions {
-		mark := ""
+		suffix := ""
 		if v.Version == f.Version {
-			mark = ", in use"
+			suffix = ", in use"
 		}
-		fmt.Fprintf(w, "// %s of %s by %s%s\n", v.Version, v.Deployed, plain([]string{v.User})[0], mark)
+		fmt.Fprintf(w, "// %s of %s by %s%s\n", v.Version, v.Deployed, plain([]string{v.User})[0], suffix)
 	}
 }
 
@@ -84,7 +86,7 @@ type functionFlags struct {
 	roles, hosts, secrets  []string
 	attempts               int
 	public, dropBacklog    bool
-	strict, action         bool
+	strict, action         bool // an action is a function that may wait for HTTP calls and run several transactions
 	runAs                  string
 	ticketRoles            []string // the roles for which the function may issue tickets (short-lived tokens)
 	limits                 client.FunctionLimits
@@ -349,8 +351,8 @@ func (a *app) deployOnChange(ctx context.Context, c *client.Client, o *functionF
 		if f.Code != last.Code || f.SourceMap != last.SourceMap {
 			last = f
 			deployed, err := a.deployFunction(ctx, c, f, o.dropBacklog)
-			switch refused := (*client.Error)(nil); {
-			case errors.As(err, &refused):
+			switch serverErr := (*client.Error)(nil); {
+			case errors.As(err, &serverErr):
 				fmt.Fprintf(a.err, "%s: %v\n", file, err)
 			case err != nil && ctx.Err() == nil:
 				return err

@@ -22,11 +22,11 @@ func (a *app) deployFunction(ctx context.Context, c *client.Client, f client.Dep
 		}
 	}
 	deployed, err := c.DeployFunction(ctx, f)
-	if err != nil || lookupErr != nil { // a new function has nothing to lose
+	if err != nil || lookupErr != nil { // a new function has no earlier settings
 		return deployed, err
 	}
 	removed := removedSettings(&current, &f)
-	for _, setting := range plain(removed) {
+	for _, setting := range plain(removed) { // plain replaces control characters
 		fmt.Fprintf(a.err, "warning: %s %s\n", deployed.Name, setting)
 	}
 	if len(removed) > 0 {
@@ -113,27 +113,27 @@ func removedOptions(current, next *client.Deployment) (out []string) {
 	for _, role := range current.Tickets {
 		note(!slices.Contains(next.Tickets, role), "may no longer issue tickets with a role (--ticket-role %s)", role)
 	}
-	was, now := current.Limits, next.Limits
-	note(was.RequestsPerSecond > 0 && now.RequestsPerSecond == 0, "no longer has a limit (--requests-per-second %d)", was.RequestsPerSecond)
-	note(was.QueryMillisPerSecond > 0 && now.QueryMillisPerSecond == 0, "no longer has a limit (--query-millis-per-second %d)", was.QueryMillisPerSecond)
-	note(was.Streams > 0 && now.Streams == 0, "no longer has a limit (--concurrent-calls %d)", was.Streams)
+	oldLimits, newLimits := current.Limits, next.Limits
+	note(oldLimits.RequestsPerSecond > 0 && newLimits.RequestsPerSecond == 0, "no longer has a limit (--requests-per-second %d)", oldLimits.RequestsPerSecond)
+	note(oldLimits.QueryMillisPerSecond > 0 && newLimits.QueryMillisPerSecond == 0, "no longer has a limit (--query-millis-per-second %d)", oldLimits.QueryMillisPerSecond)
+	note(oldLimits.Streams > 0 && newLimits.Streams == 0, "no longer has a limit (--concurrent-calls %d)", oldLimits.Streams)
 	return out
 }
 
 // functionError wraps err with the function's name and, for known error codes, suggests the command to run next.
 func functionError(name string, err error) error {
 	err = fmt.Errorf("function %s: %w", name, err)
-	var refusal *client.Error
+	var serverErr *client.Error
 	switch {
-	case !errors.As(err, &refusal):
+	case !errors.As(err, &serverErr):
 		return err
-	case refusal.Code == "function-failed" && strings.Contains(refusal.Help, "not undone"):
+	case serverErr.Code == "function-failed" && strings.Contains(serverErr.Help, "not undone"):
 		return advise(err, "what the action had finished is not undone; selvedge fn logs %s shows what it has logged", name)
-	case refusal.Code == "function-failed":
+	case serverErr.Code == "function-failed":
 		return advise(err, "nothing was written; selvedge fn logs %s shows what it has logged", name)
-	case refusal.Code == "function-not-found" && strings.Contains(refusal.Message, " has no version "):
+	case serverErr.Code == "function-not-found" && strings.Contains(serverErr.Message, " has no version "):
 		return advise(err, "selvedge fn show %s lists its versions", name)
-	case refusal.Code == "function-not-found":
+	case serverErr.Code == "function-not-found":
 		return advise(err, "check the name and --fabric; selvedge fn list lists the functions")
 	}
 	return err

@@ -72,7 +72,7 @@ func (a *app) secretSetCommand() *cobra.Command {
 // readSecretValue reads a secret that may have several lines, such as a certificate.
 func (a *app) readSecretValue(prompt string) (string, error) {
 	if in, ok := a.in.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
-		return a.secret(prompt)
+		return a.secret(prompt) // prompts without echo
 	}
 	const maxBytes = 1 << 20 // the server enforces the real limit
 	text, err := a.readText("-", maxBytes)

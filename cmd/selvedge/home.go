@@ -9,7 +9,7 @@ import (
 
 // homeCommand is for strong (linearizable) collections, in which each document has a single writing location at a time: its home.
 func (a *app) homeCommand() *cobra.Command {
-	var move string
+	var newHome string
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "home COLLECTION/KEY",
 		Short: "Show or move the home of a strong document",
@@ -22,12 +22,12 @@ func (a *app) homeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := a.connect(move == "")
+			c, err := a.connect(newHome == "") // a lookup needs no session token
 			if err != nil {
 				return err
 			}
-			if move != "" {
-				if err := c.MoveHome(cmd.Context(), collection, key, move); err != nil {
+			if newHome != "" {
+				if err := c.MoveHome(cmd.Context(), collection, key, newHome); err != nil {
 					return fmt.Errorf("home of %s: %w", args[0], err)
 				}
 			}
@@ -43,6 +43,6 @@ func (a *app) homeCommand() *cobra.Command {
 			})
 		},
 	})
-	c.Flags().StringVar(&move, "move", "", "move the home to this location")
+	c.Flags().StringVar(&newHome, "move", "", "move the home to this location")
 	return c
 }

@@ -162,7 +162,7 @@ func (o *importFlags) parse(cmd *cobra.Command, file string) (err error) {
 	if err != nil {
 		return usageError{err}
 	}
-	o.readOptions.Review = true
+	o.readOptions.Review = true // warn about suspicious rows
 	if o.maxExpanded != "" {
 		if o.readOptions.MaxExpanded, err = node.ParseSize(o.maxExpanded); err != nil || o.readOptions.MaxExpanded == 0 {
 			return usagef("--max-expanded %q: want a size such as 512MiB or 100GiB", o.maxExpanded)
@@ -225,7 +225,7 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	if err != nil {
 		return err
 	}
-	if restore != nil && restore.early.Properties["materialized"] != nil {
+	if restore != nil && restore.early.Properties["materialized"] != nil { // a materialized view computes its own rows
 		return a.restoreMaterialized(ctx, restore)
 	}
 	source, err := state.openReader(in, o.readOptions)

@@ -37,14 +37,15 @@ type batch struct {
 	rowHashes   []uint64
 	good        []indexedRow
 	bad         []indexedRow
-	bytes       int
+	bodyBytes   int
 	// independent means that no row shares a _key with the previous batch, so their order does not matter.
 	independent bool
 	endErr      error // io.EOF, or the error that ended the input after this batch
 }
 
-// isLargeBatch reports whether the batch at an index is a large one. Without generated row keys, only the Idempotency-Key prevents
-// duplicates. It depends on the batch size, so such batches stay small, as in the earlier releases whose imports this one may resume.
+// isLargeBatch reports whether the batch that starts at row first has largeBatchRows rows. Without generated row keys, only the
+// Idempotency-Key prevents duplicates, and that key depends on the batch size. Such batches therefore keep the size that
+// earlier releases used, so that their imports can be resumed.
 func (r *importRun) isLargeBatch(first int64) bool {
 	return !r.flags.batchGiven && r.generatesKeys() && first >= largeBatchThreshold
 }
@@ -52,8 +53,7 @@ func (r *importRun) isLargeBatch(first int64) bool {
 // generatesKeys reports whether rows without a _key get one from rowKeys.
 func (r *importRun) generatesKeys() bool { return !r.rejectsUserKeys && r.keys.started > 0 }
 
-// readBatches sends the batches from an index on until the input or the context ends, and
-// closes the channel.
+// readBatches sends the rows from index next onward in batches, until the input ends or ctx is done. It then closes the channel.
 func (r *importRun) readBatches(ctx context.Context, next int64, batches chan<- batch) {
 	defer close(batches)
 	keys := newKeyHistory()
@@ -76,14 +76,14 @@ func (r *importRun) readBatches(ctx context.Context, next int64, batches chan<- 
 	}
 }
 
-// readBatch collects the rows of one batch. A row that cannot be read ends it if the import stops at bad rows.
+// readBatch collects the rows of one batch. With --on-error stop, an unreadable row ends the batch.
 func (r *importRun) readBatch(first int64) batch {
 	size := r.flags.batch
 	if r.isLargeBatch(first) {
 		size = largeBatchRows
 	}
 	b := batch{first: first, good: make([]indexedRow, 0, size), rowHashes: make([]uint64, 0, size)}
-	for len(b.good) < size && len(b.bad) < maxBatchRows && b.bytes < maxBatchBytes {
+	for len(b.good) < size && len(b.bad) < maxBatchRows && b.bodyBytes < maxBatchBytes {
 		row, err := r.source.Next()
 		if err != nil {
 			b.endErr = err
@@ -91,24 +91,24 @@ func (r *importRun) readBatch(first int64) batch {
 		}
 		indexed := indexedRow{Row: row, index: first + b.rows}
 		switch {
-		case r.ahead.has(indexed.index): // it is already imported
+		case r.ahead.isImported(indexed.index): // an earlier run imported this row
 		case row.Err != nil:
 			if b.bad = append(b.bad, indexed); r.flags.onError == "stop" {
-				return b // the row is not counted, so that a later run meets it again
+				return b // the row is not counted, so that a resumed run reads it again
 			}
 		default:
 			if _, keyed := leadingKey(row.Document); !keyed && r.generatesKeys() {
 				indexed.Document, indexed.generatedKey = rowfile.WithKey(row.Document, r.keys.of(indexed.index))
 			}
 			b.good = append(b.good, indexed)
-			b.bytes += len(indexed.Document) + 1
+			b.bodyBytes += len(indexed.Document) + 1
 		}
 		b.rows, b.rowHashes = b.rows+1, append(b.rowHashes, row.Sum)
 	}
 	return b
 }
 
-// leadingKey returns the _key of a document that begins with one without escapes, as those of --key and of exports do.
+// leadingKey returns a document's _key if it is the first field and has no escapes, as in documents from --key or an export.
 func leadingKey(document []byte) (key []byte, found bool) {
 	rest, found := bytes.CutPrefix(document, []byte(`{"_key":"`))
 	if !found {

@@ -21,7 +21,7 @@ restores the collection with its indexes, CRDT types, schema and promises. It wr
 type definitionFlags struct {
 	name               string
 	disabled, rowsOnly bool
-	withSeals          bool            // the caller freezes the sealed fields again after the import; see sealedField
+	withSeals          bool            // the caller restores the frozen state of increase-only fields after the import; see sealedField
 	file               *definitionFile // nil if there is none
 }
 

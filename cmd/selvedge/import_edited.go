@@ -14,7 +14,8 @@ import (
 // emptyHash is the hash of no rows.
 const emptyHash = 1
 
-// extendHash adds the hashes of rows to the running hash. A hash of 0 means unknown in importState.Seen, and stays 0.
+// extendHash adds row hashes to the running hash of all imported rows (importState.PrefixHash). A resumed import uses it to
+// verify that an edited file still begins with the same rows. A hash of 0 means unknown, and stays 0.
 func extendHash(hash uint64, sums ...uint64) uint64 {
 	for _, sum := range sums {
 		if hash == 0 {
@@ -28,11 +29,11 @@ func extendHash(hash uint64, sums ...uint64) uint64 {
 // openReader returns a reader at the first row that is still to be imported. It refuses an input whose earlier rows differ
 // from those that were imported.
 func (s *importState) openReader(in *input, o rowfile.Options) (*rowfile.Reader, error) {
-	if s.Reading != nil && o.Sheet == "" {
-		o.Sheet = s.Reading.Sheet
+	if s.DetectedFormat != nil && o.Sheet == "" {
+		o.Sheet = s.DetectedFormat.Sheet
 	}
 	source, err := in.open(o)
-	if err == nil && s.Reading != nil && reuseReadSettings(&o, *s.Reading, source.Detected()) {
+	if err == nil && s.DetectedFormat != nil && reuseReadSettings(&o, *s.DetectedFormat, source.Detected()) {
 		_ = source.Close() // it was only read
 		source, err = in.open(o)
 	}
@@ -46,13 +47,13 @@ func (s *importState) openReader(in *input, o rowfile.Options) (*rowfile.Reader,
 			return nil, err
 		}
 	}
-	s.Reading = &detected
+	s.DetectedFormat = &detected
 	return source, nil
 }
 
-// reuseReadSettings sets the options that make a corrected file parse as before, unless the user
-// has set them, and reports whether it set any. An editor may change the encoding and the
-// delimiter, which the row hashes then verify.
+// reuseReadSettings copies the first run's decimal sign and column types into o, unless the user has set them, so that a
+// corrected file parses as before. It reports whether o changed. Encoding and delimiter are not copied: an editor may change
+// them, and the row hashes verify the result.
 func reuseReadSettings(o *rowfile.Options, before, current rowfile.Detected) (changed bool) {
 	if o.Decimal == "" && before.Decimal != "" && before.Decimal != current.Decimal {
 		o.Decimal, changed = before.Decimal, true
@@ -78,19 +79,19 @@ func reuseReadSettings(o *rowfile.Options, before, current rowfile.Detected) (ch
 // seek moves the source past the rows that earlier runs have imported.
 func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader) error {
 	sameName := func(a, b rowfile.Column) bool { return a.Name == b.Name }
-	if s.edited && s.Reading != nil && !slices.EqualFunc(s.Reading.Columns, source.Detected().Columns, sameName) {
+	if s.edited && s.DetectedFormat != nil && !slices.EqualFunc(s.DetectedFormat.Columns, source.Detected().Columns, sameName) {
 		return s.inputChangedError(in.name)
 	}
 	// An earlier release also counted rows that held only separators or a
 	// repeated header, and did not hash rows in flight.
-	unhashed := s.fromOlderRelease && source.Detected().Format == rowfile.CSV && (s.Seen == 0 || s.Sent > s.Rows)
-	if relocate := s.edited || s.fromOlderRelease && len(s.Ahead.Sums) > 0 && s.Sent <= s.Rows; relocate || unhashed {
-		second, err := in.open(o)
+	unhashed := s.fromOlderRelease && source.Detected().Format == rowfile.CSV && (s.PrefixHash == 0 || s.SentEnd > s.Rows)
+	if relocate := s.edited || s.fromOlderRelease && len(s.Ahead.RowHashes) > 0 && s.SentEnd <= s.Rows; relocate || unhashed {
+		checkReader, err := in.open(o)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = second.Close() }() // it was only read
-		if unhashed && !s.hasRowPerLine(second, len(o.Columns) == 0) || !unhashed && !s.relocate(second) {
+		defer func() { _ = checkReader.Close() }() // it was only read
+		if unhashed && !s.hasRowPerLine(checkReader, len(o.Columns) == 0) || !unhashed && !s.relocate(checkReader) {
 			return s.mismatchError(in.name)
 		}
 	}
@@ -105,25 +106,25 @@ func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader)
 		}
 		hash = extendHash(hash, row.Sum)
 	}
-	if s.Seen != 0 && hash != s.Seen {
+	if s.PrefixHash != 0 && hash != s.PrefixHash {
 		return s.mismatchError(in.name)
 	}
 	return nil
 }
 
-// hasRowPerLine reports whether rows and lines correspond one to one, in which case all releases count the rows alike.
-// It checks only the rows that may have been imported and are not covered by the hash s.Seen.
+// hasRowPerLine reports whether rows and lines correspond one to one, in which case all releases count the rows alike. It
+// checks only the rows that may have been imported and are not covered by s.PrefixHash.
 func (s *importState) hasRowPerLine(source *rowfile.Reader, header bool) bool {
 	line := 0
 	if header {
 		line = 1
 	}
-	for index := range max(s.Rows, s.Sent, s.Ahead.To) {
+	for index := range max(s.Rows, s.SentEnd, s.Ahead.To) {
 		row, err := source.Next()
 		if err != nil {
 			return errors.Is(err, io.EOF)
 		}
-		if covered := s.Seen != 0 && index < s.Rows; !covered && row.Line != line+1 {
+		if covered := s.PrefixHash != 0 && index < s.Rows; !covered && row.Line != line+1 {
 			return false
 		}
 		line = row.Line
@@ -133,19 +134,19 @@ func (s *importState) hasRowPerLine(source *rowfile.Reader, header bool) bool {
 
 // mismatchError returns the error for an input whose rows differ from those imported.
 func (s *importState) mismatchError(input string) error {
-	next := fmt.Sprintf("empty the collection %s, remove %s and start from the beginning", s.Target.Collection, s.file)
+	advice := fmt.Sprintf("empty the collection %s, remove %s and start from the beginning", s.Target.Collection, s.file)
 	switch {
 	case s.edited:
 		return s.inputChangedError(input)
 	case s.fromOlderRelease:
-		return fmt.Errorf("an earlier version of selvedge began the import of %s and may have counted its rows differently: resume with that version, or %s", input, next)
+		return fmt.Errorf("an earlier version of selvedge began the import of %s and may have counted its rows differently: resume with that version, or %s", input, advice)
 	}
-	return fmt.Errorf("these options read other rows from %s than were imported: give the options of the first run, or %s", input, next)
+	return fmt.Errorf("these options read other rows from %s than were imported: give the options of the first run, or %s", input, advice)
 }
 
-// relocate reports whether an edited input still has all imported rows. Those before Rows
-// must be at the same indexes. Later ones may have moved, because bad rows may have been
-// removed; it records their new indexes in s.Ahead.
+// relocate reports whether an edited input still has all imported rows. Rows before s.Rows, the resume position, must be at the
+// same indexes. Rows that were imported beyond it (s.Ahead) may have moved, because the user may have removed bad rows;
+// relocate records their new indexes.
 func (s *importState) relocate(source *rowfile.Reader) bool {
 	hash := uint64(emptyHash)
 	for range s.Rows {
@@ -156,8 +157,8 @@ func (s *importState) relocate(source *rowfile.Reader) bool {
 		hash = extendHash(hash, row.Sum)
 	}
 	unmatched, missing := map[uint64]int{}, 0
-	for i, sum := range s.Ahead.Sums {
-		if s.Ahead.has(s.Rows + int64(i)) {
+	for i, sum := range s.Ahead.RowHashes {
+		if s.Ahead.isImported(s.Rows + int64(i)) {
 			unmatched[sum]++
 			missing++
 		}
@@ -168,7 +169,7 @@ func (s *importState) relocate(source *rowfile.Reader) bool {
 		if err != nil || index >= s.Ahead.To+maxBatchRows {
 			return false
 		}
-		found.To, found.Sums = index+1, append(found.Sums, row.Sum)
+		found.To, found.RowHashes = index+1, append(found.RowHashes, row.Sum)
 		if unmatched[row.Sum] > 0 {
 			unmatched[row.Sum]--
 			missing--
@@ -177,7 +178,7 @@ func (s *importState) relocate(source *rowfile.Reader) bool {
 		}
 	}
 	s.Ahead = found
-	return hash == s.Seen
+	return hash == s.PrefixHash
 }
 
 // inputChangedError returns the error for an edited input whose imported rows cannot be identified.

@@ -10,23 +10,23 @@ import (
 	"testing"
 )
 
-func rewrite(t *testing.T, file, text string) {
+func rewriteFile(t *testing.T, file, text string) {
 	t.Helper()
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// The row is corrected in the file, as the command says, and the import goes on behind the rows that are in.
+// After the bad row is corrected in the file, as the error suggests, the import resumes after the rows already imported.
 func TestImportResumesMendedFile(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "r.csv", "id,n\n1,5\n2,x\n3,7\n")
 	args := []string{"import", file, "--to", "c", "--types", "n=number", "--batch", "1"}
 	f.command(t, args...).want(t, exitFailed, file+":3:", "--resume goes on when the row is corrected")
-	rewrite(t, file, "id,n\n1,6\n2,6\n3,7\n")
+	rewriteFile(t, file, "id,n\n1,6\n2,6\n3,7\n")
 	f.command(t, append(args, "--resume")...).want(t, exitFailed, "has changed since", "put the earlier rows back", "empty the collection c")
-	rewrite(t, file, "id,n\r\n\"1\",5\r\n2,6\r\n3,7\r\n")
+	rewriteFile(t, file, "id,n\r\n\"1\",5\r\n2,6\r\n3,7\r\n")
 	f.command(t, append(args, "--resume")...).want(t, exitDone, "imported 3, skipped 0")
 	if n := len(f.documents("c")); n != 3 || exists(file+stateSuffix) {
 		t.Errorf("%d documents, want 3; state left: %v", n, exists(file+stateSuffix))
@@ -39,13 +39,13 @@ func TestImportOfEditedRows(t *testing.T) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var rows []string
-		made := 0
+		generated := 0
 		add := func(at int, bad bool) {
-			row := fmt.Sprintf(`{"n":%d}`, made)
+			row := fmt.Sprintf(`{"n":%d}`, generated)
 			if bad {
-				row = []string{fmt.Sprintf(`{"_key":"a/b","n":%d}`, made), "bad " + fmt.Sprint(made)}[random.IntN(2)]
+				row = []string{fmt.Sprintf(`{"_key":"a/b","n":%d}`, generated), "bad " + fmt.Sprint(generated)}[random.IntN(2)]
 			}
-			rows, made = slices.Insert(rows, at, row), made+1
+			rows, generated = slices.Insert(rows, at, row), generated+1
 		}
 		for range 12 {
 			add(len(rows), random.IntN(3) == 0)
@@ -56,14 +56,14 @@ func TestImportOfEditedRows(t *testing.T) {
 		r := f.command(t, args...)
 		for tries := 0; r.code != exitDone; tries++ {
 			if tries == 100 {
-				t.Fatalf("seed %d: it never ends: %s", seed, r.err)
+				t.Fatalf("seed %d: the import never succeeds: %s", seed, r.err)
 			}
 			for i := len(rows) - 1; i >= 0; i-- {
 				if strings.HasPrefix(rows[i], `{"n"`) {
 					continue
 				}
 				switch rows = slices.Delete(rows, i, i+1); random.IntN(4) {
-				case 0: // it stays away
+				case 0: // the row is removed without a replacement
 				case 1:
 					add(i, false)
 					add(i, false)
@@ -71,7 +71,7 @@ func TestImportOfEditedRows(t *testing.T) {
 					add(i, random.IntN(4) == 0)
 				}
 			}
-			rewrite(t, file, strings.Join(rows, "\n"))
+			rewriteFile(t, file, strings.Join(rows, "\n"))
 			r = f.command(t, append(args, "--resume")...)
 		}
 		var got []string
@@ -84,7 +84,7 @@ func TestImportOfEditedRows(t *testing.T) {
 		}
 		slices.Sort(got)
 		if slices.Sort(rows); !slices.Equal(got, rows) {
-			t.Errorf("seed %d, %v: in are %v, want %v", seed, args[4:], got, rows)
+			t.Errorf("seed %d, %v: imported %v, want %v", seed, args[4:], got, rows)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func gzipped(text string) string {
 	return out.String()
 }
 
-// zipped takes names and contents in turn.
+// zipped returns a ZIP archive. Its arguments are alternating file names and contents.
 func zipped(members ...string) string {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
@@ -37,8 +37,8 @@ func zipped(members ...string) string {
 
 var generatedKey = regexp.MustCompile(`"_key":"[0-9a-v]{24}",`)
 
-// imported lists the documents of a collection in the order of their keys, without the keys that the import generated.
-func (f *fakeLocation) imported(collection string) string {
+// importedJSON lists the documents of a collection in the order of their keys, without the keys that the import generated.
+func (f *fakeLocation) importedJSON(collection string) string {
 	documents := f.documents(collection)
 	var list []string
 	for _, key := range slices.Sorted(maps.Keys(documents)) {
@@ -47,7 +47,7 @@ func (f *fakeLocation) imported(collection string) string {
 	return strings.Join(list, " ")
 }
 
-// Each file gives its documents without a flag, and the same from a pipe.
+// Common variants of CSV and JSON are imported without any format flag, both from a file and from a pipe.
 func TestImportOfFilesAsPeopleHaveThem(t *testing.T) {
 	t.Parallel()
 	const plain, two = "no,part\n7,Bolt\n8,Nut\n", `{"no":7,"part":"Bolt"} {"no":8,"part":"Nut"}`
@@ -81,7 +81,7 @@ func TestImportOfFilesAsPeopleHaveThem(t *testing.T) {
 			f.command(t, "import", file, "--to", "file").want(t, exitDone, "skipped 0")
 			runWith(t, c.text, []string{"SELVEDGE_URL=" + f.URL}, "import", "-", "--to", "pipe").want(t, exitDone, "skipped 0")
 			for _, collection := range []string{"file", "pipe"} {
-				if got := f.imported(collection); got != c.want {
+				if got := f.importedJSON(collection); got != c.want {
 					t.Errorf("%s: %s, want %s", collection, got, c.want)
 				}
 			}
@@ -93,7 +93,7 @@ func TestImportKeepsColumnWithoutName(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	f.command(t, "import", write(t, "parts.csv", "no,part,\n7,Bolt,rare\n8,Nut,\n"), "--to", "c").want(t, exitDone, "column 3")
-	if got := f.imported("c"); !strings.Contains(got, `"rare"`) {
+	if got := f.importedJSON("c"); !strings.Contains(got, `"rare"`) {
 		t.Error(got)
 	}
 }
@@ -124,7 +124,7 @@ func TestImportFlagsOverrideDetection(t *testing.T) {
 	} {
 		to := fmt.Sprint("c", i)
 		f.command(t, append([]string{"import", write(t, c.name, c.text), "--to", to}, strings.Fields(c.flags)...)...).want(t, exitDone)
-		if got := f.imported(to); got != c.want {
+		if got := f.importedJSON(to); got != c.want {
 			t.Errorf("%s: %s, want %s", c.flags, got, c.want)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 type input struct {
 	name string       // as the user gave it
 	file *os.File     // nil for a standard input that is not a file
-	info fs.FileInfo  // of a regular file when it was opened, otherwise nil
+	info fs.FileInfo  // taken when the file was opened; nil unless it is a regular file
 	id   fileIdentity // zero for an input that a later run cannot read again
 	// pipe relays the bytes of an input that is not a regular file. Closing it ends a Read that waits for the writer.
 	pipe          *io.PipeReader

@@ -33,11 +33,11 @@ func (s *importState) addWitness(rows []indexedRow) {
 	}
 }
 
-// checkImported refuses to resume if the collection has lost rows that the state counts as imported. coll is nil if it is missing.
-// For a new import into a time series it records the initial count in s.Before.
+// checkImported refuses to resume if the collection has lost rows that the state counts as imported. coll is nil if the
+// collection is missing. For a new import into a time series it records s.InitialCount.
 func (s *importState) checkImported(ctx context.Context, c *client.Client, coll *client.Collection, o *importFlags, warnings io.Writer) (err error) {
 	if !s.resumed && coll != nil && coll.Timeseries != nil {
-		s.Before, _ = c.Count(ctx, o.to) // after an error Before is 0, which only weakens findLoss
+		s.InitialCount, _ = c.Count(ctx, o.to) // after an error the count is 0, which only weakens findLoss
 	}
 	if !s.resumed || s.Imported == 0 || coll != nil && coll.Stream { // messages expire, and have no keys
 		return nil
@@ -65,10 +65,10 @@ func (s *importState) checkImported(ctx context.Context, c *client.Client, coll 
 func (s *importState) findLoss(ctx context.Context, c *client.Client, overwrite bool) (string, error) {
 	if len(s.Witnesses) == 0 && !overwrite {
 		count, err := c.Count(ctx, s.Target.Collection)
-		if err != nil || count >= s.Before+s.Imported {
+		if err != nil || count >= s.InitialCount+s.Imported {
 			return "", err
 		}
-		return fmt.Sprintf("has %d documents instead of %d", count, s.Before+s.Imported), nil
+		return fmt.Sprintf("has %d documents instead of %d", count, s.InitialCount+s.Imported), nil
 	}
 	for _, w := range s.Witnesses {
 		meta, err := c.Get(ctx, s.Target.Collection, w.Key, nil)

@@ -31,8 +31,8 @@ func TestImportDoesNotResumeAfterLostRows(t *testing.T) {
 	f.collections["c"] = backup
 	f.command(t, args...).want(t, exitFailed, "cannot resume, because the collection c lacks the row of line 2", "not received", "status --wait", "older backup", "--force")
 
-	// The backup has the document that the row has overwritten.
-	l := startExportLocation(t)
+	// The backup holds an older revision of the document, which the imported row had overwritten.
+	l := startDevLocation(t)
 	l.send(t, `POST /collection {"name":"c"}`)
 	var revs [3]client.Meta
 	for i := range revs {
@@ -49,15 +49,16 @@ func TestImportDoesNotResumeAfterLostRows(t *testing.T) {
 	}
 	f.command(t, append(args, "--force")...).want(t, exitDone, "imported 3,")
 
-	rewrite(t, file+stateSuffix, strings.Replace(string(state), `"witnesses"`, `"unknown"`, 1))
+	rewriteFile(t, file+stateSuffix, strings.Replace(string(state), `"witnesses"`, `"unknown"`, 1))
 	f.collections["c"] = nil
 	f.command(t, args...).want(t, exitFailed, "has 0 documents instead of 2")
 
-	rewrite(t, file+stateSuffix, string(state))
+	rewriteFile(t, file+stateSuffix, string(state))
 	f.collections["c"], backup["k"] = backup, fmt.Appendf(nil, `{"_rev":%q}`, revs[2].Rev)
 	f.command(t, args...).want(t, exitDone, "imported 3,")
 }
 
+// A row whose owning location is unreachable during a network partition stops the import, even with --on-error skip.
 func TestImportSkipsNoRowDuringCut(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
@@ -73,14 +74,15 @@ func TestImportSkipsNoRowDuringCut(t *testing.T) {
 	f.command(t, args...).want(t, exitFailed, ":3: home unreachable", "imported 1, skipped 0", "--resume goes on when that location is reachable")
 	healed.Store(true)
 	f.command(t, append(args, "--resume")...).want(t, exitDone, "imported 3, skipped 1")
-	if got := f.imported("c"); got != `{"n":1} {"n":"far"} {"n":3}` {
+	if got := f.importedJSON("c"); got != `{"n":1} {"n":"far"} {"n":3}` {
 		t.Error(got)
 	}
 }
 
+// The import warns of columns whose names almost match a field of the collection.
 func TestImportNamesNearMissesOfFields(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	l.send(t, `POST /collection {"name":"c","schema":{"rule":{"properties":{"town":{}}}}}`,
 		`POST /index?collection=c {"type":"persistent","fields":["tags[*]"]}`, `POST /document/c {"first_name":"Ida"}`)
 	l.command(t, "import", write(t, "a.csv", "Town,TAGS,First Name\nUlm,a,Max\n"), "--to", "c").want(t, exitDone, "imported 1",

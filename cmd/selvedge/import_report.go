@@ -75,32 +75,32 @@ func (r *rowReport) printBadRows(bad []indexedRow, advice func(*indexedRow) stri
 // rowErrorKind returns the text by which bad rows are grouped. For a server error it keeps the error number and the text before
 // the colon, which excludes the row's own values.
 func rowErrorKind(err error) string {
-	var refusal *client.Error
-	if !errors.As(err, &refusal) || refusal.ErrorNum == 0 {
+	var serverErr *client.Error
+	if !errors.As(err, &serverErr) || serverErr.ErrorNum == 0 {
 		return err.Error()
 	}
-	kind := *refusal
-	kind.Message, _, _ = strings.Cut(refusal.Message, ": ")
+	kind := *serverErr
+	kind.Message, _, _ = strings.Cut(serverErr.Message, ": ")
 	return kind.Error()
 }
 
 // duplicateAdvice returns advice for a row with a duplicate _key or unique value, or "".
 func (r *importRun) duplicateAdvice(row *indexedRow) string {
-	var refusal *client.Error
-	if !errors.As(row.Err, &refusal) || refusal.ErrorNum != client.NumUniqueViolated {
+	var serverErr *client.Error
+	if !errors.As(row.Err, &serverErr) || serverErr.ErrorNum != client.NumUniqueViolated {
 		return ""
 	}
-	if refusal.Code == codeDuplicateKey {
+	if serverErr.Code == codeDuplicateKey {
 		if r.flags.overwrite {
 			return ""
 		}
 		return "where a document with that _key is there already, --overwrite replaces it"
 	}
-	_, rest, _ := strings.Cut(refusal.Message, "unique index unique:") // the index of a unique key is named after its fields
+	_, rest, _ := strings.Cut(serverErr.Message, "unique index unique:") // the index of a unique key is named after its fields
 	fields, _, _ := strings.Cut(rest, ":")
 	for field := range strings.SplitSeq(fields, ",") {
 		empty := append(rowfile.AppendString(nil, field), `:""`...)
-		if r.state.Reading.Format == rowfile.CSV && field != "" && bytes.Contains(row.Document, empty) {
+		if r.state.DetectedFormat.Format == rowfile.CSV && field != "" && bytes.Contains(row.Document, empty) {
 			return "the field " + field + " is empty, and empty texts are equal; --null '' makes empty fields null, which a unique key allows more than once"
 		}
 	}

@@ -46,8 +46,9 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 	return r, nil
 }
 
-// adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
-// An export does not record which fields were sealed (see sealedField); withSeals says that the caller restores that itself.
+// adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored. An
+// export does not record which increase-only fields were frozen ("sealed"); withSeals says that the caller restores that
+// itself.
 func (a *app) adaptDefinition(file *definitionFile, target string, withSeals bool) client.Definition {
 	d := file.Collection
 	d.Name, d.Properties = target, maps.Clone(d.Properties)
@@ -83,8 +84,9 @@ func setInvariants(d *client.Definition, invariants client.Invariants) {
 	}
 }
 
-// splitDefinition defers references within the collection, whose targets may come later in the file, and a schema whose level
-// tolerates older documents.
+// splitDefinition separates the declarations to make before the rows (early) from those to make after them (late).
+// Self-references are late, because their targets may come later in the file. So is a schema whose level tolerates existing
+// invalid documents.
 func splitDefinition(d client.Definition) (early, late client.Definition) {
 	early, late = d, client.Definition{Name: d.Name, Properties: map[string]json.RawMessage{}}
 	early.Properties = maps.Clone(d.Properties)
@@ -102,7 +104,7 @@ func splitDefinition(d client.Definition) (early, late client.Definition) {
 	return early, late
 }
 
-// fixedAtCreation are the declarations that an existing collection cannot get.
+// fixedAtCreation are the properties that can be set only when a collection is created.
 var fixedAtCreation = []string{"type", "isLocal", "isSystem", "keyOptions", "timeseries", "materialized", "keyValue", "placement"}
 
 // checkExisting accepts a collection that already matches the definition, or an empty one that can be extended to match. It
@@ -115,7 +117,7 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 	}
 	count, err := r.client.Count(ctx, name)
 	if regionUnavailable(err) {
-		count, err = 1, nil // a region that was not counted may have documents
+		count, err = 1, nil // an unavailable region (geo-partition) may have documents
 	}
 	if err != nil {
 		return fmt.Errorf("collection %s: %w", name, err)
@@ -148,6 +150,7 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 	return nil
 }
 
+// checkReferences verifies that the target collection of each foreign key exists.
 func (r *collectionRestore) checkReferences(ctx context.Context) error {
 	invariants, _ := invariantsOf(&r.early) // readDefinitionFile has checked them
 	for _, field := range slices.Sorted(maps.Keys(invariants.Reference)) {
@@ -247,7 +250,7 @@ func (a *app) finishRestore(ctx context.Context, r *collectionRestore, importErr
 		return importErr
 	}
 	if err := r.declare(ctx, &r.late); err != nil {
-		return advise(fmt.Errorf("the rows are imported, but %s lacks %s: %w", name, late, err), "remove the cause, then declare that as %s has it", r.file)
+		return advise(fmt.Errorf("the rows are imported, but %s lacks %s: %w", name, late, err), "remove the cause, then add the missing declarations from %s", r.file)
 	}
 	restored, err := r.client.Properties(ctx, name)
 	if err != nil {

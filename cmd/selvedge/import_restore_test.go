@@ -14,7 +14,7 @@ import (
 const awkwardDocuments = `[{"_key":"-1","zip":"50667","n":null,"mixed":"7","=f":"=1+1","a,b":"\\N","o":{"$oid":"507f1f77bcf86cd799439011"},"big":9007199254740993},
 {"_key":"2","zip":"","n":1.50,"mixed":7,"=f":"'@x","b":true,"o":[{"$date":"2024-01-05T00:00:00Z"}]},{"_key":"3"},{"_key":"4","zip":"2024-01-05","mixed":"a\r\n\"b"}]`
 
-// randomDocuments are the same in every run.
+// randomDocuments returns 100 generated documents as JSON. The seed is fixed.
 func randomDocuments() string {
 	text := rapid.OneOf(rapid.SampledFrom([]string{"", "50667", "12E4", "true", "null", "NA", `\N`, "1,5", "05.01.2024", "=1", "'-", "[]"}), rapid.StringN(0, 6, -1))
 	values := rapid.OneOf(text.AsAny(), rapid.Float64().AsAny(), rapid.Int64().AsAny(), rapid.Bool().AsAny(), rapid.Just[any](nil), rapid.SliceOfN(text, 0, 2).AsAny())
@@ -22,7 +22,7 @@ func randomDocuments() string {
 	return canonicalJSON(rapid.SliceOfN(rapid.MapOf(names, values), 100, 100).Example(1))
 }
 
-// exportFixtures has the requests that make each kind of collection with its documents. $c stands for the name.
+// exportFixtures returns the requests that create and fill each kind of collection. $c stands for the collection's name.
 func exportFixtures() map[string][]string {
 	return map[string][]string{
 		"awkward": {`POST /collection {"name":"$c"}`, "POST /document/$c " + awkwardDocuments},
@@ -53,7 +53,7 @@ func exportFixtures() map[string][]string {
 	}
 }
 
-func (l exportLocation) fixture(t *testing.T, kind, name string) {
+func (l devLocation) createFixture(t *testing.T, kind, name string) {
 	t.Helper()
 	for _, request := range exportFixtures()[kind] {
 		l.send(t, strings.ReplaceAll(request, "$c", name))
@@ -62,12 +62,12 @@ func (l exportLocation) fixture(t *testing.T, kind, name string) {
 
 func TestExportAndImportRestoreTheCollection(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	for kind := range exportFixtures() {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			l.fixture(t, kind, kind)
-			want, dir := l.state(t, kind), t.TempDir()
+			l.createFixture(t, kind, kind)
+			want, dir := l.dumpCollection(t, kind), t.TempDir()
 			forms := [][]string{{"c.csv"}, {"c.jsonl"}}
 			if kind == "awkward" || kind == "random" || kind == "series" || kind == "empty" {
 				forms = append(forms, []string{"c.json"}, []string{"c.parquet"}, []string{"c.tsv.gz", "--escape-formulas", "--null", "NA"})
@@ -77,7 +77,7 @@ func TestExportAndImportRestoreTheCollection(t *testing.T) {
 				l.command(t, append([]string{"export", kind, "--with-definition", "--out", file}, form[1:]...)...).want(t, exitDone, file+definitionSuffix)
 				l.send(t, "DELETE /collection/"+kind)
 				l.command(t, "import", file, "--to", kind).want(t, exitDone)
-				if got := l.state(t, kind); got != want {
+				if got := l.dumpCollection(t, kind); got != want {
 					t.Fatalf("%s: got\n%s\nwant\n%s", form[0], got, want)
 				}
 				if kind == "pairs" && !strings.Contains(string(l.send(t, "GET /kv")), `"expiration":true`) {
@@ -88,11 +88,11 @@ func TestExportAndImportRestoreTheCollection(t *testing.T) {
 	}
 }
 
-// exported makes a collection and exports it with its definition.
-func (l exportLocation) exported(t *testing.T, kind, name string) (file string) {
+// exportFixture creates a collection of the given kind and exports it with its definition. If kind is empty, the collection must exist.
+func (l devLocation) exportFixture(t *testing.T, kind, name string) (file string) {
 	t.Helper()
 	if kind != "" {
-		l.fixture(t, kind, name)
+		l.createFixture(t, kind, name)
 	}
 	file = filepath.Join(t.TempDir(), name+".csv")
 	l.command(t, "export", name, "--with-definition", "--out", file).want(t, exitDone)
@@ -110,10 +110,11 @@ func editFile(t *testing.T, file, old, replacement string) {
 	}
 }
 
+// An import reports every part of an exported definition that it does not restore.
 func TestRestoreIgnoresNothingInSilence(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
-	for name, test := range map[string]func(*testing.T, exportLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,
+	l := startDevLocation(t)
+	for name, test := range map[string]func(*testing.T, devLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,
 		"resume": restoreResumed, "keys": restoreKeys, "materialized query": restoreMaterializedQuery, "rights": restoreWithoutRights,
 		"version 1": restoreFirstVersion} {
 		t.Run(name, func(t *testing.T) {
@@ -123,8 +124,8 @@ func TestRestoreIgnoresNothingInSilence(t *testing.T) {
 	}
 }
 
-func restoreIntoExisting(t *testing.T, l exportLocation) {
-	file := l.exported(t, "declared", "shop")
+func restoreIntoExisting(t *testing.T, l devLocation) {
+	file := l.exportFixture(t, "declared", "shop")
 	l.command(t, "export", "shop").want(t, exitDone, "the export lacks what shop declares", "unique(email)")
 	l.command(t, "import", file, "--dry-run").want(t, exitDone, "an import restores", "unique(email)", `"sum":-0.5`)
 	l.command(t, "import", file, "--to", "shop", "--overwrite").want(t, exitDone, "imported 1")
@@ -149,8 +150,8 @@ func restoreIntoExisting(t *testing.T, l exportLocation) {
 	l.command(t, "import", file, "--to", "again").want(t, exitDone, "declares crdt(stock)\n")
 }
 
-func restoreBrokenDefinition(t *testing.T, l exportLocation) {
-	file := l.exported(t, "empty", "broken")
+func restoreBrokenDefinition(t *testing.T, l devLocation) {
+	file := l.exportFixture(t, "empty", "broken")
 	for want, edit := range map[string][2]string{"use a newer selvedge": {`"version": 1`, `"version": 2`}, `no property "invariant"`: {`"invariants"`, `"invariant"`},
 		`unknown field "uniqe"`: {`"unique"`, `"uniqe"`}, "not valid JSON": {`"version": 1`, `"version" 1`}, `"_key" comes twice or is not in`: {`"_key"`, `"other"`}} {
 		editFile(t, file+definitionSuffix, edit[0], edit[1])
@@ -164,8 +165,8 @@ func restoreBrokenDefinition(t *testing.T, l exportLocation) {
 	l.command(t, "import", file, "--to", "longer").want(t, exitDone, "the input has 1 rows")
 }
 
-func restoreResumed(t *testing.T, l exportLocation) {
-	file := l.exported(t, "tree", "staff")
+func restoreResumed(t *testing.T, l devLocation) {
+	file := l.exportFixture(t, "tree", "staff")
 	editFile(t, file, "\nz,\n", "\nz,,\n")
 	l.command(t, "import", file, "--to", "crew").want(t, exitFailed, "crew lacks reference(boss) until the import is complete")
 	editFile(t, file, "\nz,,\n", "\nz,\n")
@@ -175,41 +176,41 @@ func restoreResumed(t *testing.T, l exportLocation) {
 	}
 }
 
-func restoreKeys(t *testing.T, l exportLocation) {
+func restoreKeys(t *testing.T, l devLocation) {
 	l.send(t, `POST /collection {"name":"generated","keyOptions":{"allowUserKeys":false}}`, `POST /document/generated {"a":1}`)
-	file := l.exported(t, "", "generated")
+	file := l.exportFixture(t, "", "generated")
 	l.command(t, "import", file, "--to", "kept").want(t, exitDone, "allowUserKeys false is not restored")
 	l.command(t, "import", file, "--to", "kept", "--overwrite").want(t, exitDone, "imported 1")
 	l.command(t, "export", "kept").wantOut(t, l.command(t, "export", "generated").out)
 
-	l.command(t, "import", l.exported(t, "local", "numbered"), "--to", "renumbered").want(t, exitDone)
+	l.command(t, "import", l.exportFixture(t, "local", "numbered"), "--to", "renumbered").want(t, exitDone)
 	l.command(t, "put", "renumbered", `{"a":3}`).want(t, exitDone, "renumbered/20 ")
 }
 
-func restoreMaterializedQuery(t *testing.T, l exportLocation) {
+func restoreMaterializedQuery(t *testing.T, l devLocation) {
 	l.send(t, `POST /collection {"name":"sales"}`, `POST /collection {"name":"totals","materialized":"FOR s IN sales COLLECT k = s.k WITH COUNT INTO n RETURN {k, n}"}`)
-	l.command(t, "import", l.exported(t, "", "totals"), "--to", "sums").want(t, exitDone, "computes its rows itself")
-	if got, want := l.state(t, "sums"), l.state(t, "totals"); got != want {
+	l.command(t, "import", l.exportFixture(t, "", "totals"), "--to", "sums").want(t, exitDone, "computes its rows itself")
+	if got, want := l.dumpCollection(t, "sums"), l.dumpCollection(t, "totals"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
-func restoreWithoutRights(t *testing.T, l exportLocation) {
-	file := l.exported(t, "strong", "accounts")
+func restoreWithoutRights(t *testing.T, l devLocation) {
+	file := l.exportFixture(t, "strong", "accounts")
 	l.send(t, `PUT /role/support {"fields":{"accounts":{"hide":["pin"]}}}`)
 	var key struct{ Key string }
 	if err := json.Unmarshal(l.send(t, `POST /key {"keyid":"support"}`), &key); err != nil {
 		t.Fatal(err)
 	}
 	l.send(t, `PUT /apikey/support/roles ["support"]`)
-	support := exportLocation{l.url, key.Key}
+	support := devLocation{l.url, key.Key}
 	support.command(t, "import", file, "--to", "denied").want(t, exitFailed, "no row was written", "administrator")
 	support.command(t, "export", "accounts").want(t, exitDone, "exported 1")
 	support.command(t, "export", "accounts", "--out", file, "--with-definition").want(t, exitFailed, "definition: forbidden")
 }
 
 // restoreFirstVersion reads files as the first release of the format wrote them.
-func restoreFirstVersion(t *testing.T, l exportLocation) {
+func restoreFirstVersion(t *testing.T, l devLocation) {
 	file := write(t, "customers.csv", "_key,'=note,zip,visits,more\nana,\\N,\"50667\",3,\"[1]\"\nben,'=1+1,01067,-5,x\ncem,,,,\n")
 	definition := write(t, "customers.json", `{"version": 1, "documents": 3,
 		"collection": {"name": "customers", "metadata": {"team": "shop"},

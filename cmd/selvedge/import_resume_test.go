@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// aroundWrites lets a test act before and after the fake takes documents. It has to be called before the first request.
+// aroundWrites wraps the fake's handler of document writes, which around runs by calling serve. Call it before the first request.
 func (f *fakeLocation) aroundWrites(around func(w http.ResponseWriter, body []byte, serve func())) {
 	next := f.Config.Handler
 	f.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,9 +33,9 @@ func (f *fakeLocation) aroundWrites(around func(w http.ResponseWriter, body []by
 func TestImportOfChangingFile(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		text    string
-		replace bool
-		resumed int
+		text           string
+		replace        bool
+		resumeExitCode int
 	}{
 		"appended":  {numbered(41), false, exitDone},
 		"rewritten": {strings.ReplaceAll(numbered(41), "n", "m"), false, exitFailed},
@@ -57,9 +57,9 @@ func TestImportOfChangingFile(t *testing.T) {
 			serve()
 		})
 		f.command(t, "import", file, "--to", "c", "--batch", "5", "--on-error", "skip").want(t, exitFailed, "the file changed while it was read", "--resume")
-		f.command(t, "import", file, "--to", "c", "--resume").want(t, c.resumed)
-		if n := len(f.documents("c")); strings.Contains(f.imported("c"), `"m"`) || c.resumed == exitDone && n != 41 {
-			t.Errorf("%s: %d documents: %s", name, n, f.imported("c"))
+		f.command(t, "import", file, "--to", "c", "--resume").want(t, c.resumeExitCode)
+		if n := len(f.documents("c")); strings.Contains(f.importedJSON("c"), `"m"`) || c.resumeExitCode == exitDone && n != 41 {
+			t.Errorf("%s: %d documents: %s", name, n, f.importedJSON("c"))
 		}
 	}
 }
@@ -95,13 +95,13 @@ func TestImportResumesEveryFormat(t *testing.T) {
 		f.command(t, args...).want(t, exitFailed, "imported 1,", "--resume goes on")
 		f.refuseAfter = 0
 		f.command(t, append(args, "--resume")...).want(t, exitDone, "imported 3,")
-		if got := f.imported("c"); got != `{"n":1,"part":"a"} {"n":2,"part":"b"} {"n":3,"part":"c"}` {
+		if got := f.importedJSON("c"); got != `{"n":1,"part":"a"} {"n":2,"part":"b"} {"n":3,"part":"c"}` {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
 }
 
-// The row that is removed was the only one to show that the columns hold postcodes and decimal commas.
+// A resumed import keeps the column types of the first run, although the removed row was the only evidence of postcodes and decimal commas.
 func TestImportKeepsReadingOfMendedFile(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
@@ -109,16 +109,16 @@ func TestImportKeepsReadingOfMendedFile(t *testing.T) {
 	args := []string{"import", file, "--to", "c", "--batch", "1"}
 	f.command(t, args...).want(t, exitFailed, file+":3: ")
 	f.command(t, append(args, "--resume", "--delimiter", ",")...).want(t, exitFailed, "give the options of the first run")
-	rewrite(t, file, "_key;code;sum\na;80331;1.200\nd;10115;3.400\n")
+	rewriteFile(t, file, "_key;code;sum\na;80331;1.200\nd;10115;3.400\n")
 	f.command(t, append(args, "--resume")...).want(t, exitFailed, "has changed since")
-	rewrite(t, file, "_key;zip;sum\na;80331;1.200\nd;10115;3.400\n")
+	rewriteFile(t, file, "_key;zip;sum\na;80331;1.200\nd;10115;3.400\n")
 	f.command(t, append(args, "--resume")...).want(t, exitDone, "imported 2")
-	if got := f.imported("c"); got != `{"_key":"a","zip":"80331","sum":1200} {"_key":"d","zip":"10115","sum":3400}` {
+	if got := f.importedJSON("c"); got != `{"_key":"a","zip":"80331","sum":1200} {"_key":"d","zip":"10115","sum":3400}` {
 		t.Error(got)
 	}
 }
 
-// The members are those that released versions wrote after they had imported two rows.
+// The import reads the state files of released versions. Each case has the fields that one of them wrote after importing two rows.
 func TestImportResumesReleasedState(t *testing.T) {
 	t.Parallel()
 	const plain, separators = "n,m\n1,a\n2,b\n3,c\n", "n,m\n1,a\n,\n3,c\n"
@@ -141,14 +141,14 @@ func TestImportResumesReleasedState(t *testing.T) {
 		}
 		in.close()
 		id, _ := json.Marshal(in.id)
-		rewrite(t, file+stateSuffix, fmt.Sprintf(`{"run":"R","input":%s,"target":{"url":%q,"fabric":"_system","collection":"c"},"rows":2,"imported":2,"skipped":0,"ahead":{},%s}`, id, f.URL, c.members))
+		rewriteFile(t, file+stateSuffix, fmt.Sprintf(`{"run":"R","input":%s,"target":{"url":%q,"fabric":"_system","collection":"c"},"rows":2,"imported":2,"skipped":0,"ahead":{},%s}`, id, f.URL, c.members))
 		r := f.command(t, "import", file, "--to", "c", "--resume")
 		if !c.resumes {
 			r.want(t, exitFailed, "an earlier version of selvedge began the import")
 			continue
 		}
 		r.want(t, exitDone, "imported 3")
-		if got := f.imported("c"); got != `{} {} {"n":3,"m":"c"}` {
+		if got := f.importedJSON("c"); got != `{} {} {"n":3,"m":"c"}` {
 			t.Errorf("%s: %s", c.members, got)
 		}
 	}
@@ -165,7 +165,7 @@ func TestImportSendsNothingAfterRefusedRow(t *testing.T) {
 	f.aroundWrites(func(_ http.ResponseWriter, _ []byte, serve func()) { serve() })
 	file := write(t, "rows.jsonl", withRefusedRow(rows, largeBatchThreshold+largeBatchRows-7))
 	f.command(t, "import", file, "--to", "c").want(t, exitFailed, "bad document key", fmt.Sprintf("imported %d,", largeBatchThreshold+largeBatchRows-1))
-	rewrite(t, file, numbered(rows))
+	rewriteFile(t, file, numbered(rows))
 	f.command(t, "import", file, "--to", "c", "--resume").want(t, exitDone, fmt.Sprintf("imported %d,", rows))
 	if n := len(f.documents("c")); n != rows {
 		t.Errorf("%d documents, want %d", n, rows)

@@ -44,7 +44,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 	}
 	r.anyAccepted.Store(true)
 	if len(items) != len(rows) {
-		return nil, fmt.Errorf("the server answered for %d rows of %d", len(items), len(rows))
+		return nil, fmt.Errorf("the server returned %d results for %d rows", len(items), len(rows))
 	}
 	for i := range slices.Backward(items) {
 		if item := &items[i]; item.Err == nil && item.Key != "" {
@@ -60,7 +60,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 func (r *importRun) refusedRows(ctx context.Context, rows []indexedRow, items []client.Item) ([]indexedRow, error) {
 	for i, item := range items {
 		if item.Err != nil && item.Err.Undecided() {
-			return nil, fmt.Errorf("the location did not decide on line %d: %w", rows[i].Line, item.Err)
+			return nil, fmt.Errorf("the outcome of line %d is unknown: %w", rows[i].Line, item.Err)
 		}
 	}
 	var refused []indexedRow
@@ -88,7 +88,7 @@ func isUnreachable(row indexedRow) bool {
 	return regionUnavailable(row.Err) || errors.As(row.Err, &refusal) && (refusal.Code == "home-unreachable" || refusal.Code == "rights-unreachable")
 }
 
-// codeDuplicateKey is the server's refusal of a row whose _key is taken.
+// codeDuplicateKey is the server's error code for a row whose _key already exists.
 const codeDuplicateKey = "duplicate-key"
 
 // alreadyImported reports whether a row that was refused for its _key was imported earlier.

@@ -42,9 +42,9 @@ type fileIdentity struct {
 
 // importState is the progress of an import. It is stored beside the input.
 type importState struct {
-	// Run is a random ID from which the Idempotency-Keys of requests and the generated keys of rows are derived.
-	Run string `json:"run"`
-	// Attempt gives retried rows new Idempotency-Keys when Run cannot change, because rows in doubt have keys derived from Run.
+	// RunID is a random ID from which the Idempotency-Keys of requests and the generated keys of rows are derived.
+	RunID string `json:"run"`
+	// Attempt gives retried rows new Idempotency-Keys when RunID cannot change, because rows with an unknown outcome have keys derived from it.
 	Attempt int `json:"attempt,omitempty"`
 	// Started is when the first run began, in Unix milliseconds. It is 0 in states of
 	// earlier versions, which let the server generate the keys of rows.
@@ -55,23 +55,23 @@ type importState struct {
 	Imported int64         `json:"imported"`
 	Skipped  int64         `json:"skipped"`
 	Ahead    importedAhead `json:"ahead"`
-	// Sent is the index after the last row sent, while a reply is missing. The rows from Rows
-	// up to Sent may or may not have been imported.
-	Sent int64 `json:"sent,omitempty"`
-	// Seen is the hash of the rows before Rows; see extendHash. It is 0 in states of earlier versions.
-	Seen uint64 `json:"seen,omitempty"`
-	// Reading is the detected format of the imported rows. States of earlier versions have none.
-	Reading *rowfile.Detected `json:"reading,omitempty"`
-	// Witnesses and Before show whether the collection still has the imported rows; see checkImported.
+	// SentEnd is the index after the last row sent, while a reply is missing. The rows from Rows up to SentEnd may or may not have been imported.
+	SentEnd int64 `json:"sent,omitempty"`
+	// PrefixHash is the hash of the rows before Rows; see extendHash. It is 0 in states of earlier versions.
+	PrefixHash uint64 `json:"seen,omitempty"`
+	// DetectedFormat is the detected format of the imported rows. States of earlier versions have none.
+	DetectedFormat *rowfile.Detected `json:"reading,omitempty"`
+	// Witnesses are the last documents written. Together with InitialCount they show whether the collection still has the imported
+	// rows; see checkImported.
 	Witnesses []witness `json:"witnesses,omitempty"`
-	// Before is how many points a time series had before the import.
-	Before int64 `json:"before,omitempty"`
+	// InitialCount is how many points a time series had before the import.
+	InitialCount int64 `json:"before,omitempty"`
 
 	file             string // empty if no state is stored
 	resumed          bool   // loaded from an earlier run
 	edited           bool   // the input has changed since the earlier run; see relocate
 	ownsFile         bool   // the file on disk belongs to this import
-	fromOlderRelease bool   // an earlier release, which had no Reading, wrote it
+	fromOlderRelease bool   // written by an earlier release, which did not store DetectedFormat
 	hint             string // a notice to print before the import starts
 }
 
@@ -81,12 +81,12 @@ type importState struct {
 type importedAhead struct {
 	To      int64   `json:"to,omitempty"`
 	Refused []int64 `json:"refused,omitempty"`
-	// Sums are the hashes of the rows from Rows up to To.
-	Sums []uint64 `json:"sums,omitempty"`
+	// RowHashes are the hashes of the rows from Rows up to To.
+	RowHashes []uint64 `json:"sums,omitempty"`
 }
 
-// has reports whether the row at an index is imported.
-func (a importedAhead) has(index int64) bool {
+// isImported reports whether the row at an index is imported.
+func (a importedAhead) isImported(index int64) bool {
 	if index >= a.To {
 		return false
 	}
@@ -103,7 +103,7 @@ func isUnwritable(err error) bool {
 
 // openImportState starts a new state or loads that of an earlier import.
 func openImportState(input string, id fileIdentity, resume bool, dest importTarget) (*importState, error) {
-	state := &importState{Run: rand.Text(), Started: time.Now().UnixMilli(), Input: id, Target: dest, Seen: emptyHash}
+	state := &importState{RunID: rand.Text(), Started: time.Now().UnixMilli(), Input: id, Target: dest, PrefixHash: emptyHash}
 	if id == (fileIdentity{}) {
 		return state, nil
 	}
@@ -119,10 +119,10 @@ func openImportState(input string, id fileIdentity, resume bool, dest importTarg
 		return nil, fmt.Errorf("state of an earlier import: %w", err)
 	}
 	var old importState
-	if err := json.Unmarshal(text, &old); err != nil || old.Run == "" || old.Rows < 0 {
+	if err := json.Unmarshal(text, &old); err != nil || old.RunID == "" || old.Rows < 0 {
 		return nil, fmt.Errorf("%s is not the state of an import; remove it to start from the beginning", state.file)
 	}
-	if !resume && old.Rows == 0 && old.Sent == 0 {
+	if !resume && old.Rows == 0 && old.SentEnd == 0 {
 		return state, nil
 	}
 	if !resume {
@@ -137,11 +137,11 @@ func openImportState(input string, id fileIdentity, resume bool, dest importTarg
 			old.Target.Collection, old.Target.Fabric, old.Target.URL, state.file)
 	}
 	if old.Started == 0 && old.Ahead.To == 0 { // written by a version that did not record which rows it sent
-		old.Sent = old.Rows + maxBatchRows
+		old.SentEnd = old.Rows + maxBatchRows
 	}
 	old.file, old.resumed, old.edited = state.file, true, old.Input != state.Input
-	old.ownsFile, old.fromOlderRelease = true, old.Reading == nil
-	if old.edited && (old.Seen == 0 || old.Sent > old.Rows) { // it is unknown which rows are imported
+	old.ownsFile, old.fromOlderRelease = true, old.DetectedFormat == nil
+	if old.edited && (old.PrefixHash == 0 || old.SentEnd > old.Rows) { // it is unknown which rows are imported
 		return nil, old.inputChangedError(input)
 	}
 	old.Input = state.Input
@@ -180,13 +180,13 @@ func (s *importState) save() error {
 // idempotencyPrefix returns the prefix of the import's Idempotency-Keys.
 func (s *importState) idempotencyPrefix() string {
 	if s.Attempt == 0 {
-		return s.Run
+		return s.RunID
 	}
-	return s.Run + "." + strconv.Itoa(s.Attempt)
+	return s.RunID + "." + strconv.Itoa(s.Attempt)
 }
 
 // resumable reports whether any rows are, or may be, imported.
-func (s *importState) resumable() bool { return s.Imported > 0 || s.Sent > s.Rows }
+func (s *importState) resumable() bool { return s.Imported > 0 || s.SentEnd > s.Rows }
 
 // saveForResume updates the file of an import that failed, or removes it if a
 // new import would do the same as a resumed one. It keeps the file of an
@@ -216,7 +216,7 @@ func (s *importState) removeFile() error {
 // so it is imported once even if the server has forgotten the call; see
 // importRun.alreadyImported.
 type rowKeys struct {
-	run     string
+	runID   string
 	started int64
 }
 
@@ -227,7 +227,7 @@ func (k rowKeys) of(index int64) string {
 	const digits = "0123456789abcdefghijklmnopqrstuv"
 	const sequenceDigits, timeShift, length = 12, 15, 24 // digits of time and index; bits by which the time is shifted; all digits
 	var name [64]byte
-	sum := sha256.Sum256(strconv.AppendInt(append(append(name[:0], k.run...), ' '), index, 10))
+	sum := sha256.Sum256(strconv.AppendInt(append(append(name[:0], k.runID...), ' '), index, 10))
 	sequence, random := uint64(k.started)<<timeShift+uint64(index), binary.BigEndian.Uint64(sum[:])
 	out := make([]byte, length)
 	for i := range sequenceDigits {

@@ -20,7 +20,7 @@ func TestImportWithTypes(t *testing.T) {
 	r := f.command(t, "import", file, "--to", "typed", "--types", "auto")
 	r.want(t, exitDone, "imported 3")
 	if strings.Contains(r.err, "--types") {
-		t.Errorf("a note where each column has one type: %s", r.err)
+		t.Errorf("unexpected hint about --types, although each column has one type: %s", r.err)
 	}
 	for key, want := range map[string]string{
 		"a": `{"_key":"a","paid":true,"zip":"90210","qty":1}`, "b": `{"_key":"b","paid":false,"zip":"01234","qty":null}`, "c": `{"_key":"c","paid":null,"zip":"10115","qty":3}`,
@@ -39,7 +39,7 @@ func TestImportWithTypes(t *testing.T) {
 	f.command(t, "import", write(t, "x.jsonl", "{}\n"), "--to", "c", "--types", "auto").want(t, exitUsage, "--types belongs to csv")
 }
 
-// One value that is no number makes a column text, and the import says so.
+// A single non-numeric value turns a column into text, and the import reports that value.
 func TestImportTellsStrayTexts(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
@@ -55,7 +55,8 @@ func TestImportTellsStrayTexts(t *testing.T) {
 	}
 }
 
-// All rows of a file decide on its types, the first 8 MiB of a pipe: what does not fit behind them is told with its line.
+// Column types are inferred from all rows of a file, but only from the first 8 MiB of a pipe. A later value that does not fit
+// is reported with its line number.
 func TestImportTypesOfLateRows(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
@@ -90,13 +91,14 @@ func TestImportOfSpreadsheet(t *testing.T) {
 	f.command(t, "import", write(t, "x.jsonl", "{}\n"), "--to", "c", "--skip-lines", "1").want(t, exitFailed, "belong to csv")
 }
 
+// An HTML page and a broken ZIP archive are refused before the collection is created.
 func TestImportOfForeignFiles(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	f.command(t, "import", write(t, "page.html", "<!doctype html>\n<p>a, b</p>\n"), "--to", "c", "--format", "csv").want(t, exitFailed, "page.html: the input is a web page (HTML)")
 	f.command(t, "import", write(t, "sheet.csv", "PK\x03\x04rest"), "--to", "c").want(t, exitFailed, "zip")
 	if f.documents("c") != nil {
-		t.Error("a collection was made for nothing")
+		t.Error("a failed import created the collection")
 	}
 }
 

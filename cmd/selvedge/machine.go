@@ -71,6 +71,7 @@ func (m *machineCommands) command() *cobra.Command {
 	return holding("machine", "List, drain, remove and add the machines of a location, and move fabrics", list.Example+"\n"+drain.Example, list, add, drain, move, remove)
 }
 
+// withAction makes c check its arguments, connect to the server and call action.
 func (m *machineCommands) withAction(action func(context.Context, client.Machines, []string) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if m.timeout <= 0 {
@@ -161,6 +162,7 @@ func (m *machineCommands) remove(ctx context.Context, machines client.Machines, 
 	return m.app.done(map[string]any{"removed": args[0]}, "machine %s is removed: stop it, and take it out of machine.join at the others", args[0])
 }
 
+// machineNames returns the machines and their states for shell completion.
 func machineNames(ctx context.Context, c *client.Client, _ []string) ([]string, error) {
 	list, err := client.Machines{Client: c}.List(ctx)
 	return each(list, func(m client.Machine) string { return m.Name + "\t" + m.State }), err

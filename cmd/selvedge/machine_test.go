@@ -17,8 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// withDevMachines runs the location fra on a data folder, each time on other ports.
-func withDevMachines(t *testing.T, data string, machines int, use func(exportLocation)) {
+// withDevMachines runs the location fra on a data folder while use runs. Each call takes new ports.
+func withDevMachines(t *testing.T, data string, machines int, use func(devLocation)) {
 	t.Helper()
 	places, err := node.ParsePlaces("fra")
 	if err != nil {
@@ -36,11 +36,11 @@ func withDevMachines(t *testing.T, data string, machines int, use func(exportLoc
 			t.Error(err)
 		}
 	}()
-	use(exportLocation{d.Locations()[0].URL, testKey})
+	use(devLocation{d.Locations()[0].URL, testKey})
 }
 
-// awaitFollowers waits until the location has exactly so many followers and an owner, and returns the owner.
-func awaitFollowers(t *testing.T, l exportLocation, followers int) client.Machine {
+// awaitFollowers waits until the location has an owner (its leading machine) and exactly the given number of followers. It returns the owner.
+func awaitFollowers(t *testing.T, l devLocation, followers int) client.Machine {
 	t.Helper()
 	for deadline := time.Now().Add(examplePatience); ; time.Sleep(20 * time.Millisecond) {
 		r := l.command(t, "machine", "list", "--output", "json")
@@ -61,13 +61,13 @@ func awaitFollowers(t *testing.T, l exportLocation, followers int) client.Machin
 func TestMachineCommands(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
-	withDevMachines(t, data, 1, func(l exportLocation) {
+	withDevMachines(t, data, 1, func(l devLocation) {
 		l.command(t, "machine", "list").want(t, exitDone, "single machine")
 		l.command(t, "machine", "remove", "a").want(t, exitFailed, "single machine", "machine.name")
 		l.command(t, "machine", "move", "shop", "a").want(t, exitFailed, "single machine")
 		l.command(t, "collection", "create", "kept").want(t, exitDone)
 	})
-	withDevMachines(t, data, 3, func(l exportLocation) {
+	withDevMachines(t, data, 3, func(l devLocation) {
 		first := awaitFollowers(t, l, 2)
 		l.command(t, "machine", "drain", "x").want(t, exitFailed, "machine not found", "selvedge machine list")
 		l.command(t, "machine", "drain", first.Name).want(t, exitDone, "owns the location")
@@ -82,7 +82,7 @@ func TestMachineCommands(t *testing.T) {
 		awaitFollowers(t, l, 2)
 		l.command(t, "machine", "remove", "c").want(t, exitDone)
 	})
-	withDevMachines(t, data, 0, func(l exportLocation) {
+	withDevMachines(t, data, 0, func(l devLocation) {
 		awaitFollowers(t, l, 2)
 		l.command(t, "collection", "list").want(t, exitDone, "kept")
 	})
@@ -121,7 +121,7 @@ func TestMachineMoveAndPlacement(t *testing.T) {
 		_, _ = io.WriteString(w, `{"result":true}`)
 	}))
 	defer server.Close()
-	l := exportLocation{server.URL, testKey}
+	l := devLocation{server.URL, testKey}
 	l.command(t, "machine", "list").want(t, exitDone, "42%", "acme/shop, acme/x, acme/x and 997 more")
 	l.command(t, "machine", "move", "acme/shop", "b", "--force").want(t, exitDone, "runs on machine b")
 	for _, fabric := range []string{"", "/shop", "acme/", "a/b/c"} {

@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// pipelineCommand builds the command group `selvedge pipeline`. A pipeline is a streaming SQL job. Its faults are its dead
+// letters, and client.Pipeline.Waits is the reason why it is stalled, if it is.
 func (a *app) pipelineCommand() *cobra.Command {
 	return holding("pipeline", "Deploy programs that turn streams into streams and collections",
 		"  selvedge pipeline deploy averages.sql\n  selvedge pipeline list\n  selvedge pipeline show averages",
@@ -88,7 +90,7 @@ func (a *app) pipelineDeployCommand() *cobra.Command {
 			}
 			return a.print(p, func(w io.Writer) {
 				reads := ""
-				if p.Reads != "" { // a program can have triggers alone
+				if p.Reads != "" { // a program that only runs on a schedule reads no stream
 					reads = "reads " + p.Reads + " and "
 				}
 				fmt.Fprintf(w, "pipeline %s is deployed: it %swrites %s\n", p.Name, reads, strings.Join(p.Writes, ", "))
@@ -171,11 +173,11 @@ func showPipeline(w io.Writer, p *client.Pipeline) {
 func (a *app) deployPipeline(ctx context.Context, c *client.Client, confirm *confirmation, name, text string, locations []string) (client.Pipeline, error) {
 	o := client.PipelineOptions{Locations: locations, Restart: new(bool)}
 	p, err := c.DeployPipelineWith(ctx, name, text, o)
-	var refused *client.Error
-	if !errors.As(err, &refused) || refused.Code != "pipeline-restarts" {
+	var serverErr *client.Error
+	if !errors.As(err, &serverErr) || serverErr.Code != "pipeline-restarts" {
 		return p, err
 	}
-	if err := confirm.ask(ctx, a, refused.Message+". Deploy it?"); err != nil {
+	if err := confirm.ask(ctx, a, serverErr.Message+". Deploy it?"); err != nil {
 		return p, err
 	}
 	*o.Restart = true

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// The command pipeline show prints the number of messages in the pipeline's fault (dead-letter) stream.
 func TestPipelineShowCountsFaultsOfSinks(t *testing.T) {
 	t.Parallel()
 	// The second reply is that of an older location, or for a caller who may not read the stream.

@@ -52,7 +52,7 @@ func (a *app) withPlacement(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// loadCities indexes the gazetteer once for all commands of a process.
+// loadCities indexes the built-in table of cities (the gazetteer) once per process.
 var loadCities = sync.OnceValue(cities.Load)
 
 func (a *app) planLocations(ctx context.Context, o placementFlags) error {
@@ -64,7 +64,7 @@ func (a *app) planLocations(ctx context.Context, o placementFlags) error {
 	if err != nil {
 		return err
 	}
-	if !users.Counted {
+	if !users.HasCounts {
 		fmt.Fprintf(a.err, "%s: no column has numbers of users (users, customers, count): each row counts as one\n", o.users)
 	}
 	r := placement.Request{Within: o.maxRoundTrip, Budget: o.budget}
@@ -182,7 +182,7 @@ func keepCities(r *placement.Request, names []string, gazetteer *cities.Cities) 
 }
 
 // planningProgress prints progress every few seconds, and cancels the planning with the context.
-func (a *app) planningProgress(ctx context.Context) placement.Step {
+func (a *app) planningProgress(ctx context.Context) placement.ProgressFunc {
 	last := time.Now()
 	return func(locations int, fraction float64) error {
 		if time.Since(last) >= progress.ReportEvery {

@@ -19,8 +19,8 @@ type placementResult struct {
 	LimitMs          float64           `json:"withinMilliseconds"`
 	Budget           int               `json:"budget"`
 	Users            float64           `json:"users"`
-	UsersWithin      float64           `json:"usersWithin"` // those within LimitMs of a location
-	Share            float64           `json:"shareWithin"`
+	UsersWithin      float64           `json:"usersWithin"` // users within LimitMs of a location
+	Share            float64           `json:"shareWithin"` // UsersWithin divided by Users
 	Median           float64           `json:"medianMilliseconds"`
 	P99              float64           `json:"p99Milliseconds"`
 	Locations        []plannedLocation `json:"locations"`
@@ -75,12 +75,12 @@ const (
 func roundTripMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 func newPlacementResult(o placementFlags, p *placement.Plan, users *userfile.File, gazetteer *cities.Cities) *placementResult {
-	r := &placementResult{LimitMs: roundTripMs(o.maxRoundTrip), Budget: o.budget, Users: p.Users, UsersWithin: p.Near, Share: p.Near / p.Users,
-		Median: roundTripMs(p.Typical), P99: roundTripMs(p.Slow), FarPlaces: len(p.Far), CountryOnlyUsers: users.ByCountry, Unlisted: users.Unlisted, Far: []farUsers{}}
+	r := &placementResult{LimitMs: roundTripMs(o.maxRoundTrip), Budget: o.budget, Users: p.Users, UsersWithin: p.UsersWithin, Share: p.UsersWithin / p.Users,
+		Median: roundTripMs(p.MedianRoundTrip), P99: roundTripMs(p.P99RoundTrip), FarPlaces: len(p.Unserved), CountryOnlyUsers: users.CountryOnlyUsers, Unlisted: users.UnlistedCities, Far: []farUsers{}}
 	for _, l := range p.Locations {
-		r.Locations = append(r.Locations, plannedLocation{l.ID, l.City, l.Country, l.Latitude, l.Longitude, l.Kept, l.Near, l.Alone})
+		r.Locations = append(r.Locations, plannedLocation{l.ID, l.City, l.Country, l.Latitude, l.Longitude, l.Kept, l.UsersWithin, l.UsersOnlyHere})
 	}
-	for _, f := range p.Far[:min(len(p.Far), maxFarListed)] {
+	for _, f := range p.Unserved[:min(len(p.Unserved), maxFarListed)] {
 		if f.City == "" {
 			near := gazetteer.Nearest(f.Latitude, f.Longitude)
 			f.City, f.Country = "near "+near.Name, near.Country

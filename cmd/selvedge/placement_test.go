@@ -11,7 +11,7 @@ const someUsers = "city,country,users\nBerlin,Germany,12000\nLyon,France,8000\nC
 func TestPlacement(t *testing.T) {
 	t.Parallel()
 	users := write(t, "users.csv", someUsers)
-	// Nobody is asked: there is no location at this address.
+	// The command works offline: no location listens at this address.
 	nowhere := []string{"SELVEDGE_URL=http://127.0.0.1:1"}
 	runWith(t, "", nowhere, "plan", "--users", users, "--budget", "2").want(t, exitDone, "89.7 % of 39000 users are within 20 ms of 2 locations",
 		"Chicago", "Sydney  AU        4000", "One more location, in Sydney, would bring 10.2 % (4000 users) more", `"Atlantis-on-Sea"`)

@@ -12,7 +12,8 @@ import (
 const promisesHelp = "\nDocuments of a --strong collection are written and read at one location each, their home, so that everybody sees the latest\n" +
 	"write. --unique, --check, --reference and --increasing declare invariants that hold even under concurrent writes."
 
-// promiseFlags declare the promises (constraints) of a collection.
+// promiseFlags declare the constraints of a collection, which the API calls promises or invariants. In a strong (linearizable)
+// collection, each document has one owning location at a time, its home.
 type promiseFlags struct {
 	strong                               bool
 	home                                 string
@@ -20,6 +21,7 @@ type promiseFlags struct {
 	consistency                          string
 }
 
+// add registers the constraint flags and --consistency on c.
 func (p *promiseFlags) add(c *cobra.Command) {
 	p.bindPromises(c)
 	c.Flags().StringVar(&p.consistency, "consistency", "", "default consistency of reads: session (the default), bounded=500ms or stable")
@@ -35,7 +37,7 @@ func (p *promiseFlags) bindPromises(c *cobra.Command) {
 	f.StringSliceVar(&p.increasing, "increasing", nil, "fields that only grow, until they are sealed")
 }
 
-// put sets the promises and the default consistency in spec.
+// put sets the constraints and the default consistency in spec.
 func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	spec.Strong, spec.Consistency = client.Home(p.home), p.consistency
 	if p.strong && p.home == "" {
@@ -60,7 +62,7 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	return nil
 }
 
-// promiseState describes the state of a promise.
+// promiseState describes the state of a constraint, and names the documents or regions that violate it.
 func promiseState(p *client.Promise) string {
 	if p.BrokenBy != nil {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))
@@ -71,7 +73,7 @@ func promiseState(p *client.Promise) string {
 	return p.State
 }
 
-// isBroken reports whether existing documents keep a promise pending.
+// isBroken reports whether existing documents violate a new constraint, which keeps it pending.
 func isBroken(p *client.Promise) bool {
 	return p.BrokenBy != nil || p.Regions != nil && len(p.Regions.Broken) > 0
 }

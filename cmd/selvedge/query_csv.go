@@ -20,7 +20,7 @@ type csvRows struct {
 }
 
 func (c *csvRows) row(text []byte) (err error) {
-	if string(bytes.TrimSpace(text)) == "{}" { // it has no members to show
+	if string(bytes.TrimSpace(text)) == "{}" { // an empty object has no fields to show as columns
 		text = []byte(`{"` + valueColumn + `":{}}`)
 	}
 	if len(c.options.Columns) == 0 {

@@ -19,11 +19,11 @@ var dateNowCall = regexp.MustCompile(`(?i)\bDATE_NOW\s*\(`)
 // watchQuery prints the result of a query whenever it changes. On a terminal
 // each result replaces the previous one; elsewhere it is appended.
 func (a *app) watchQuery(ctx context.Context, c *client.Client, q client.Query, f *queryFlags) error {
-	every := f.every
-	if every == 0 && dateNowCall.MatchString(q.Text) {
-		every = time.Second
+	refreshInterval := f.every
+	if refreshInterval == 0 && dateNowCall.MatchString(q.Text) {
+		refreshInterval = time.Second
 	}
-	live := c.Live(q, every)
+	live := c.Live(q, refreshInterval)
 	defer func() { _ = live.Close() }()
 	for inPlace := progress.IsTerminal(a.out); ; {
 		rows, err := live.Next(ctx)

@@ -31,6 +31,6 @@ func (f *globalFlags) addRegion(c *cobra.Command) {
 
 // regionUnavailable reports whether a call has failed because a region refuses requests from non-members or does not answer.
 func regionUnavailable(err error) bool {
-	var refusal *client.Error
-	return errors.As(err, &refusal) && (refusal.Code == "outside-region" || refusal.Code == "region-unreachable")
+	var serverErr *client.Error
+	return errors.As(err, &serverErr) && (serverErr.Code == "outside-region" || serverErr.Code == "region-unreachable")
 }

@@ -13,7 +13,8 @@ import (
 // CONTRIBUTING.md says how a release is recorded.
 var recordRelease = flag.String("record", "", "write the commands of the release with this name instead of checking")
 
-// The other surfaces are checked in apptest, where each help text would take a process.
+// The commands stay compatible with those of each release. The other interfaces are checked in apptest, where each help text
+// would need its own process.
 func TestReleasedCommands(t *testing.T) {
 	t.Parallel()
 	const recordings, file = "../../apptest/testdata/released", "commands.txt"

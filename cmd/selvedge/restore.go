@@ -142,7 +142,7 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		fmt.Fprintf(a.err, "warning: the backup has no complete copy of these fabrics: %s; unless a running location has them, "+
 			"use a backup of another time or location\n", strings.Join(missing, ", "))
 	}
-	if o.point.Time != nil && !r.Alone {
+	if o.point.Time != nil && !r.Alone { // Alone: the location continues without its former peers
 		fmt.Fprintln(a.err, "warning: without --alone, the location takes the present data of each fabric that has other members")
 	}
 	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })

@@ -11,7 +11,7 @@ import (
 // The steps are those of "Recovering a lost fabric" in docs/operate/members.md.
 func TestRecoverAFabricWhoseMembersAreLost(t *testing.T) {
 	t.Parallel()
-	s := &s3Story{T: t, dir: t.TempDir(), port: testport.Take(t, 6), fixture: node.NewFixture()}
+	s := &backupCluster{T: t, dir: t.TempDir(), port: testport.Take(t, 6), fixture: node.NewFixture()}
 	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey}
 	s.serve(0, "fra", "")
 	syd, tok := s.serve(1, "syd", ""), s.serve(2, "tok", "")

@@ -67,7 +67,8 @@ func startSeaweed(t *testing.T) string {
 	return "http://" + address
 }
 
-// checkDeletion covers what the retention needs of a real server, since no object of the test grows old enough.
+// checkDeletion tests the listing and deletion that backup retention needs from a real server, because no backup of the test
+// gets old enough to expire.
 func checkDeletion(t *testing.T, environment []string) {
 	bucket, err := s3.Open("s3://backups", s3.Config{Environment: environment}, env.Real().Net)
 	if err != nil {
@@ -85,8 +86,8 @@ func checkDeletion(t *testing.T, environment []string) {
 	}
 }
 
-// s3Story is a planet that follows the manual's page about backups in S3.
-type s3Story struct {
+// backupCluster is a set of in-process locations on which tests run the manual's steps for backup and restore.
+type backupCluster struct {
 	*testing.T
 	dir, keyFile string
 	port         int
@@ -94,8 +95,8 @@ type s3Story struct {
 	fixture      *node.Fixture
 }
 
-// serve starts the location with this index on a folder.
-func (s *s3Story) serve(index int, folder, settings string) *node.Node {
+// serve starts a location on a data folder. The indexes 0 to 2 are fra, which creates the mesh, and syd and tok, which join it.
+func (s *backupCluster) serve(index int, folder, settings string) *node.Node {
 	s.Helper()
 	role := []string{"create: true}\nroot-key: " + testKey, fmt.Sprintf("join: ['127.0.0.1:%d']}", s.port+1)}[min(index, 1)]
 	cfg, err := node.LoadConfig(fmt.Appendf(nil, "location: {name: %s}\ndata: %s\nhttp: {listen: '127.0.0.1:%d'}\nmesh: {listen: '127.0.0.1:%d', key: a-key-for-both-of-them, %s\n%s",
@@ -112,7 +113,7 @@ func (s *s3Story) serve(index int, folder, settings string) *node.Node {
 	return n
 }
 
-func (s *s3Story) stop(nodes ...*node.Node) {
+func (s *backupCluster) stop(nodes ...*node.Node) {
 	s.Helper()
 	for _, n := range nodes {
 		if err := n.Close(s.Context()); err != nil {
@@ -121,15 +122,15 @@ func (s *s3Story) stop(nodes ...*node.Node) {
 	}
 }
 
-// run runs a line of the page at fra.
-func (s *s3Story) run(line string) result {
+// run runs a command line from the manual, by default against fra.
+func (s *backupCluster) run(line string) result {
 	s.Helper()
 	line = strings.NewReplacer("selvedge ", "", "backup.key", s.keyFile, "./", s.dir+"/").Replace(line)
 	return runWith(s.T, "", s.environment, strings.Fields(line)...)
 }
 
-// await repeats a command that depends on replication.
-func (s *s3Story) await(line string, code int, text string) {
+// await repeats a command that depends on replication until it exits with code and prints text.
+func (s *backupCluster) await(line string, code int, text string) {
 	s.Helper()
 	var r result
 	defer func() {
@@ -143,8 +144,8 @@ func (s *s3Story) await(line string, code int, text string) {
 	})
 }
 
-// digest is that of the fabric shop, or empty while the location does not have it.
-func (s *s3Story) digest(n *node.Node) string {
+// digest returns the state checksum of the fabric shop at n, or "" while n does not have the fabric.
+func (s *backupCluster) digest(n *node.Node) string {
 	c, err := client.New(client.Config{URL: n.URL(), APIKey: testKey, Fabric: "shop"})
 	if err != nil {
 		s.Fatal(err)
@@ -160,7 +161,7 @@ func TestBackupToS3(t *testing.T) {
 		return
 	}
 	endpoint := startSeaweed(t)
-	s := &s3Story{T: t, dir: t.TempDir(), port: testport.Take(t, 4), keyFile: write(t, "key", node.NewEncryptionKey()), fixture: node.NewFixture()}
+	s := &backupCluster{T: t, dir: t.TempDir(), port: testport.Take(t, 4), keyFile: write(t, "key", node.NewEncryptionKey()), fixture: node.NewFixture()}
 	s.environment = []string{fmt.Sprintf("SELVEDGE_URL=http://127.0.0.1:%d", s.port), "SELVEDGE_API_KEY=" + testKey, "SELVEDGE_BACKUP_LOG_INTERVAL=500ms",
 		"SELVEDGE_BACKUP_ENDPOINT=" + endpoint, "AWS_ENDPOINT_URL=" + endpoint, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"}
 	checkDeletion(t, s.environment)
@@ -201,7 +202,7 @@ func TestBackupToS3(t *testing.T) {
 	s.await("status --wait --fabric shop", exitDone, "")
 	s.await(`put customers/twin {"email":"bob"}`+atSyd, exitFailed, "1210")
 
-	// syd has no continuous backup, and uses the key of its data.
+	// syd has no continuous backup, so its backup is encrypted with the same key as its data folder.
 	s.run("backup --to s3://backups/once --url "+syd.URL()).want(t, exitDone)
 	s.run("restore s3://backups/once --data ./once --backup-key-file backup.key").want(t, exitFailed, "plain text")
 	s.run("restore s3://backups/once --data ./once --encryption-key-file backup.key").want(t, exitDone)
@@ -222,8 +223,8 @@ func TestBackupToS3(t *testing.T) {
 	s.restoreDowntime(fra, settings, backUp, blocks[3][1])
 }
 
-// restoreDowntime restores a time at which the location did not run. It repeats the restart if a busy machine has missed the last upload.
-func (s *s3Story) restoreDowntime(fra *node.Node, settings, backUp, restore string) {
+// restoreDowntime restores to a point in time at which the location was down. It repeats the restart if a busy machine missed the last upload.
+func (s *backupCluster) restoreDowntime(fra *node.Node, settings, backUp, restore string) {
 	s.run(backUp).want(s.T, exitDone)
 	s.await(`put customers/last {"email":"last"} --fabric shop`, exitDone, "")
 	awaitTrue(s.T, "a restart without a gap", func() bool {

@@ -9,11 +9,11 @@ import (
 
 func TestRestoreOneCollection(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	states := map[string]string{}
 	for _, kind := range []string{"declared", "series", "tree", "local", "empty"} {
-		l.fixture(t, kind, kind)
-		states[kind] = l.state(t, kind)
+		l.createFixture(t, kind, kind)
+		states[kind] = l.dumpCollection(t, kind)
 	}
 	folder := filepath.Join(t.TempDir(), "backup")
 	l.command(t, "backup", folder).want(t, exitDone)
@@ -22,7 +22,7 @@ func TestRestoreOneCollection(t *testing.T) {
 	}
 	wantState := func(name, want string) {
 		t.Helper()
-		if got := l.state(t, name); got != want {
+		if got := l.dumpCollection(t, name); got != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
 		}
 	}
@@ -41,9 +41,10 @@ func TestRestoreOneCollection(t *testing.T) {
 	}
 }
 
+// A restore also restores seals, which close an increasing field to further writes.
 func TestRestoreBringsSealsBack(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	l.send(t, `POST /collection {"name":"lots","invariants":{"increasing":["top.bid","views"]}}`,
 		`POST /document/lots [{"_key":"sold","top":{"by":"<ana>","bid":5}},{"_key":"open","top":{"bid":5}},{"_key":"unsold"}]`,
 		`PUT /document/lots/sold/seal {"field":"top.bid"}`, `PUT /document/lots/unsold/seal {"field":"top.bid"}`)
@@ -72,9 +73,10 @@ func TestRestoreBringsSealsBack(t *testing.T) {
 	l.send(t, `PATCH /document/copy/sold {"views":1}`)
 }
 
+// A restore of a region skips the data subjects that were erased or moved away after the backup.
 func TestRestoreOfARegionLeavesOutClosedSubjects(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	l.send(t, `POST /regions {"name":"eu","locations":["fra"]}`, `POST /regions {"name":"us","locations":["fra"]}`,
 		`POST /collection {"name":"global"}`, `POST /collection {"name":"people","placement":{"by":"_key"}}`,
 		`POST /document/people [{"_key":"eu:erased"},{"_key":"eu:moved"},{"_key":"eu:kept"},{"_key":"us:other"}]`)
@@ -98,7 +100,7 @@ func TestRestoreOfARegionLeavesOutClosedSubjects(t *testing.T) {
 
 func TestRestoreReadsTheCallersTenant(t *testing.T) {
 	t.Parallel()
-	l := startExportLocation(t)
+	l := startDevLocation(t)
 	l.send(t, `POST /tenant {"email":"kim@acme.example","passwd":"a long enough password"}`, `POST /collection {"name":"c"}`, `POST /document/c {"_key":"of-the-operator"}`)
 	kim := func(args ...string) result {
 		return runWith(t, "", []string{"SELVEDGE_URL=" + l.url, "SELVEDGE_USER=kim@acme.example", "SELVEDGE_PASSWORD=a long enough password"}, args...)

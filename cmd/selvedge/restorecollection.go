@@ -19,8 +19,8 @@ import (
 )
 
 // collectionRestoreFlags are the flags of `restore --collection`. The collection is exported from an isolated copy of the
-// backup and imported with the caller's permissions, so that the running cluster (the planet) checks and replicates it like any
-// other writes.
+// backup and imported with the caller's permissions, so that the running cluster checks and replicates it like any other
+// writes.
 type collectionRestoreFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
@@ -62,11 +62,11 @@ func (o *collectionRestoreFlags) check(cmd *cobra.Command) error {
 
 func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restorer) error {
 	a.flags.region = o.region
-	planet, err := a.connect(true)
+	cluster, err := a.connect(true)
 	if err != nil {
 		return err
 	}
-	tenant, err := callerTenant(ctx, a, planet.InRegion(""))
+	tenant, err := callerTenant(ctx, a, cluster.InRegion(""))
 	if err != nil {
 		return fmt.Errorf("find the caller's tenant: %w", err)
 	}
@@ -74,13 +74,13 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 		return advise(fmt.Errorf("the credentials belong to the tenant %s, not to %s", tenant, o.tenant),
 			"a collection is restored within its tenant: use a key or a user of that tenant")
 	}
-	exists, err := o.checkTarget(ctx, planet)
+	exists, err := o.checkTarget(ctx, cluster)
 	if err == nil && exists && o.replace {
 		err = o.confirmation.ask(ctx, a, fmt.Sprintf("Drop %s in the fabric %s of the tenant %s at every location, and restore it from the backup?",
-			o.target, planet.FabricName(), tenant))
+			o.target, cluster.FabricName(), tenant))
 	}
 	if err == nil && o.region != "" {
-		err = o.addLiveErasures(ctx, planet, &r)
+		err = o.addLiveErasures(ctx, cluster, &r)
 	}
 	if err != nil {
 		return err
@@ -92,15 +92,15 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 	defer func() { _ = os.RemoveAll(folder) }()
 	r.Data = filepath.Join(folder, "data")
 	file := filepath.Join(folder, "documents.jsonl")
-	if err := o.extract(ctx, a, r, planet.FabricName(), file); err != nil {
+	if err := o.extract(ctx, a, r, cluster.FabricName(), file); err != nil {
 		return err
 	}
-	return o.load(ctx, a, planet, file)
+	return o.load(ctx, a, cluster, file)
 }
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
-func (o *collectionRestoreFlags) checkTarget(ctx context.Context, planet *client.Client) (exists bool, err error) {
-	existing, err := planet.InRegion("").Collection(ctx, o.target)
+func (o *collectionRestoreFlags) checkTarget(ctx context.Context, cluster *client.Client) (exists bool, err error) {
+	existing, err := cluster.InRegion("").Collection(ctx, o.target)
 	switch missing := client.NumOf(err) == client.NumCollectionNotFound; {
 	case o.region != "" && (missing && o.rowsOnly || err == nil && existing.Placement == nil):
 		return !missing, advise(fmt.Errorf("%s is not a placed collection, so its rows would not stay in region %s", o.target, o.region),
@@ -117,7 +117,7 @@ func (o *collectionRestoreFlags) checkTarget(ctx context.Context, planet *client
 				"if an interrupted restore has left it, it is incomplete: use --replace")
 	case err == nil && o.overwrite && !o.rowsOnly && existing.Timeseries != nil:
 		var points int64
-		if points, err = planet.Count(ctx, o.target); err == nil && points > 0 {
+		if points, err = cluster.Count(ctx, o.target); err == nil && points > 0 {
 			err = advise(fmt.Errorf("%s is a time series, so --overwrite would duplicate the points that it has", o.target),
 				"use --replace or --as NAME; with --rows-only, all points of the backup are appended")
 		}
@@ -132,12 +132,12 @@ func placedRestoreError(name string) error {
 }
 
 // addLiveErasures makes the restore omit the data subjects that the running region has erased or moved away.
-func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, planet *client.Client, r *node.Restorer) error {
-	name := node.RegionName{Tenant: o.tenant, Fabric: planet.FabricName(), Region: o.region}
+func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *client.Client, r *node.Restorer) error {
+	name := node.RegionName{Tenant: o.tenant, Fabric: cluster.FabricName(), Region: o.region}
 	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
 		return usagef("--erasures has no list for %s", name)
 	}
-	list, err := client.Subjects{Client: planet}.Erasures(ctx, o.region)
+	list, err := client.Subjects{Client: cluster}.Erasures(ctx, o.region)
 	if err != nil {
 		return fmt.Errorf("list the erasures of region %s: %w", o.region, err)
 	}
@@ -148,7 +148,7 @@ func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, planet *cl
 	return nil
 }
 
-func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, error) {
+func callerTenant(ctx context.Context, a *app, cluster *client.Client) (string, error) {
 	settings, _, err := a.settings()
 	if err != nil {
 		return "", err
@@ -156,10 +156,10 @@ func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, e
 	if parts := strings.Split(settings.APIKey, "."); len(parts) > 2 { // TENANT.KEYID.SECRET, where the tenant may have dots
 		return strings.Join(parts[:len(parts)-2], "."), nil
 	}
-	if tenants, err := planet.Tenants(ctx); err == nil && len(tenants) == 1 {
+	if tenants, err := cluster.Tenants(ctx); err == nil && len(tenants) == 1 {
 		return tenants[0].Name, nil
 	}
-	users, err := planet.Users(ctx) // the operator sees all tenants, but only its own users
+	users, err := cluster.Users(ctx) // the operator sees all tenants, but only its own users
 	if err != nil || len(users) == 0 {
 		return "", advise(cmp.Or(err, errors.New("it has no users")), "use an API key, which names its tenant")
 	}
@@ -170,11 +170,11 @@ func callerTenant(ctx context.Context, a *app, planet *client.Client) (string, e
 func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
 	bar := progress.OfBytes(a.err, "read")
 	r.Progress = bar.Set
-	scope := fabric
+	storedFabric := fabric
 	if o.region != "" {
-		scope = region.FabricName(fabric, o.region)
+		storedFabric = region.FabricName(fabric, o.region)
 	}
-	isolated, err := r.OpenIsolated(ctx, o.tenant, scope)
+	isolated, err := r.OpenIsolated(ctx, o.tenant, storedFabric)
 	if bar.Close(); err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 		return advise(fmt.Errorf("the backup has no collection %s in the fabric %s", o.name, fabric), "if it was dropped, use an earlier backup, or a time before the drop with --at")
 	}
 	if err == nil {
-		err = o.extractSeals(ctx, a, source, file)
+		err = o.extractSeals(ctx, a, source, file) // records which increase-only fields are frozen
 	}
 	if err != nil {
 		return fmt.Errorf("read %s from the backup: %w", o.name, err)
@@ -207,7 +207,7 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 }
 
 // load imports an extracted collection. It passes the file as the standard input, because a temporary file cannot be resumed.
-func (o *collectionRestoreFlags) load(ctx context.Context, a *app, planet *client.Client, file string) error {
+func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string) error {
 	definition, err := readDefinitionFile(file + definitionSuffix)
 	if err != nil {
 		return err
@@ -217,9 +217,9 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, planet *clien
 		return err
 	}
 	defer func() { _ = documents.Close() }()
-	exists, err := o.checkTarget(ctx, planet) // again, because the extraction can take long
+	exists, err := o.checkTarget(ctx, cluster) // again, because the extraction can take long
 	if err == nil && exists && o.replace {
-		err = o.dropTarget(ctx, planet, definition.Collection)
+		err = o.dropTarget(ctx, cluster, definition.Collection)
 	}
 	if err != nil {
 		return err
@@ -228,7 +228,7 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, planet *clien
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
 		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
 	if err == nil {
-		err = o.loadSeals(ctx, a, planet, file)
+		err = o.loadSeals(ctx, a, cluster, file)
 	}
 	if err != nil {
 		flag := "--replace"
@@ -243,12 +243,12 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, planet *clien
 }
 
 // dropTarget drops the existing collection. It first checks the references of d, which would otherwise fail the import after the drop.
-func (o *collectionRestoreFlags) dropTarget(ctx context.Context, planet *client.Client, d client.Definition) error {
+func (o *collectionRestoreFlags) dropTarget(ctx context.Context, cluster *client.Client, d client.Definition) error {
 	early, _ := splitDefinition(d)
-	if err := (&collectionRestore{client: planet, file: "the backup", early: early}).checkReferences(ctx); err != nil {
+	if err := (&collectionRestore{client: cluster, file: "the backup", early: early}).checkReferences(ctx); err != nil {
 		return err
 	}
-	if err := planet.DropCollection(ctx, o.target); err != nil {
+	if err := cluster.DropCollection(ctx, o.target); err != nil {
 		return advise(fmt.Errorf("drop %s: %w", o.target, err), "--overwrite and --as restore without a drop")
 	}
 	return nil

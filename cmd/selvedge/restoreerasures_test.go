@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
+// The lists of erased data subjects that a restore reads are validated, and a missing or unused list causes a warning.
 func TestErasureListsAreChecked(t *testing.T) {
 	t.Parallel()
 	erased, moved := strings.Repeat("a", 32), strings.Repeat("b", 32)

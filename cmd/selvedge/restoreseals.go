@@ -49,7 +49,7 @@ func (o *collectionRestoreFlags) extractSeals(ctx context.Context, a *app, sourc
 			return fmt.Errorf("the key of a document: %w", err)
 		}
 		for _, field := range invariants.Increasing {
-			seal, err := source.Sealing(ctx, o.name, key, field, false)
+			seal, err := source.Sealing(ctx, o.name, key, field, false) // reads the seal's state
 			if err == nil && seal.Sealed != "" {
 				err = json.NewEncoder(out).Encode(sealedField{key, field, seal.Value})
 			}
@@ -65,7 +65,7 @@ func (o *collectionRestoreFlags) extractSeals(ctx context.Context, a *app, sourc
 var errValueChanged = errors.New("its value is not that of the backup")
 
 // loadSeals seals a field only if it still has the value from the backup, because a seal cannot be taken back.
-func (o *collectionRestoreFlags) loadSeals(ctx context.Context, a *app, planet *client.Client, file string) error {
+func (o *collectionRestoreFlags) loadSeals(ctx context.Context, a *app, cluster *client.Client, file string) error {
 	if _, err := os.Stat(file + sealsSuffix); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (o *collectionRestoreFlags) loadSeals(ctx context.Context, a *app, planet *
 			}
 			return err
 		}
-		err := checkValue(planet.Sealing(ctx, o.target, want.Key, want.Field, false))
+		err := checkValue(cluster.Sealing(ctx, o.target, want.Key, want.Field, false))
 		if err == nil { // check the value again, because a write may come between the two requests
-			err = checkValue(planet.Seal(ctx, o.target, want.Key, want.Field, false))
+			err = checkValue(cluster.Seal(ctx, o.target, want.Key, want.Field, false))
 		}
 		switch {
 		case err == nil:

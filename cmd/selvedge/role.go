@@ -15,6 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// roleCommand builds the command group `selvedge role`. A role is a named set of permissions (rights) in one fabric.
 func (a *app) roleCommand() *cobra.Command {
 	c := holding("role", "List, create and remove roles, which are sets of rights in a fabric",
 		"  selvedge role set clerk --read customers --write orders\n  selvedge user roles ana clerk\n  selvedge role list",
@@ -24,7 +25,7 @@ func (a *app) roleCommand() *cobra.Command {
 	return c
 }
 
-// roleFlags describe a role.
+// roleFlags are the flags of `role set`. A membership is a caller attribute that is looked up in a collection, such as the caller's teams.
 type roleFlags struct{ read, write, hide, rows, memberships, publish, subscribe []string }
 
 func (w *roleFlags) isAnySet() bool {
@@ -267,7 +268,7 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 			if err != nil {
 				return err
 			}
-			if len(values) > 0 { // first, so that the conditions of the roles hold from the beginning
+			if len(values) > 0 { // set the attributes first, so that the roles' conditions never run without them
 				if err := calls.setAttributes(c, cmd.Context(), args[0], values); err != nil {
 					return fmt.Errorf("attributes of %s: %w", args[0], err)
 				}

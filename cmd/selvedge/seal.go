@@ -35,7 +35,7 @@ func (a *app) sealCommand() *cobra.Command {
 			}
 			call := c.Seal
 			if show {
-				call = c.Sealing
+				call = c.Sealing // only reads the state
 			}
 			state, err := call(cmd.Context(), collection, key, field, wait)
 			if err != nil {

@@ -24,7 +24,7 @@ func showStatus(ctx context.Context, c *client.Client, output func(any, func(io.
 	}
 	err = output(mesh, func(w io.Writer) {
 		writeStatus(w, mesh, allLinks)
-		writeTroubles(w, &self)
+		writeTroubles(w, &self) // the location's own health problems
 	})
 	if err != nil || !check {
 		return err
@@ -35,6 +35,8 @@ func showStatus(ctx context.Context, c *client.Client, output func(any, func(io.
 	return nil
 }
 
+// healthProblems lists the reasons for `status --check` to fail. self describes the location that answered, and mesh is its
+// view of all locations and links.
 func healthProblems(mesh client.Mesh, self *client.Self) (problems []string) {
 	for _, reason := range self.Reasons {
 		problems = append(problems, mesh.Location+": "+reason)

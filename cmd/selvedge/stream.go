@@ -63,7 +63,7 @@ func (a *app) streamListCommand() *cobra.Command {
 }
 
 func (a *app) listSubscriptions(ctx context.Context, s client.Stream) error {
-	list, more, err := s.ListSubscriptions(ctx)
+	list, unlistedSessions, err := s.ListSubscriptions(ctx)
 	if err != nil {
 		return fmt.Errorf("stream %s: %w", s.Name, err)
 	}
@@ -73,14 +73,14 @@ func (a *app) listSubscriptions(ctx context.Context, s client.Stream) error {
 			t.add(item.Name, cmp.Or(item.Scope, "local"), item.Type, strconv.Itoa(item.Consumers), strconv.FormatInt(item.Backlog, 10), strconv.FormatInt(item.Skipped, 10), ownersText(&item))
 		}
 		t.print(w)
-		if more > 0 {
-			_, _ = fmt.Fprintf(w, "MQTT sessions that are not listed: %d\n", more)
+		if unlistedSessions > 0 {
+			_, _ = fmt.Fprintf(w, "MQTT sessions that are not listed: %d\n", unlistedSessions)
 		}
 	})
 }
 
-// ownersText names the locations that own the partitions (slices) of a subscription that all locations share, with the
-// reason if messages are waiting there.
+// ownersText lists the owning location (Home) of each partition (slice) of a subscription that all locations share. For a
+// stalled partition it adds the reason (Waits).
 func ownersText(s *client.SubscriptionInfo) string {
 	var out []string
 	for _, item := range s.Slices {

@@ -15,14 +15,16 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectCommands are the commands about data subjects, with their flags. A data subject is a person, such as eu:ana, with the rows filed under them.
+// subjectCommands are the commands that move and erase data subjects, with their flags. A data subject is a person, such as
+// eu:ana, with the rows filed under them in a region: a geo-partition that only some locations store. The receipt of an erasure
+// lists which of those locations have purged the data from their files.
 type subjectCommands struct {
-	app          *app
-	subjects     client.Subjects
-	to           string // the target region of a move
-	now, wait    bool
-	confirm      confirmation
-	lastProgress string // the line that printProgress printed last
+	app            *app
+	subjects       client.Subjects
+	targetRegion   string // for move
+	purgeNow, wait bool
+	confirm        confirmation
+	lastProgress   string // the line that printProgress printed last
 }
 
 func (s *subjectCommands) commands() []*cobra.Command {
@@ -30,12 +32,12 @@ func (s *subjectCommands) commands() []*cobra.Command {
 		Long: "Move all documents of a data subject to another region, and print its new name. The move continues if the command is\n" +
 			"interrupted; repeat the command to wait for it.",
 		Example: "  selvedge move eu:ana --to us"})
-	move.Flags().StringVar(&s.to, "to", "", "the target region")
+	move.Flags().StringVar(&s.targetRegion, "to", "", "the target region")
 	erase := s.withAction(s.erase, &cobra.Command{Use: "erase SUBJECT", Short: "Erase a data subject and print the receipt", Args: cobra.ExactArgs(1),
 		Long: "Remove the documents, messages and points of a data subject, and close its name for good. The members purge their files\n" +
 			"when the history has passed. Repeat the command until the receipt is complete, or use --wait.",
 		Example: "  selvedge erase eu:ana\n  selvedge erase eu:ana --now --wait"})
-	erase.Flags().BoolVar(&s.now, "now", false, "cut the history of the regions instead of waiting until it has passed")
+	erase.Flags().BoolVar(&s.purgeNow, "now", false, "cut the history of the regions instead of waiting until it has passed")
 	erase.Flags().BoolVar(&s.wait, "wait", false, "wait until the receipt is complete")
 	list := s.withAction(s.printErasures, &cobra.Command{Use: "erasures [REGION...]", Short: "Export the list of erased and moved data subjects", Args: cobra.ArbitraryArgs,
 		Long:    "Print the hashes of the closed names of some or all regions, as one line of JSON for each region. A restore applies this list.",
@@ -71,17 +73,17 @@ func (s *subjectCommands) printProgress(line string) {
 }
 
 func (s *subjectCommands) reportMove(p client.MoveProgress) {
-	s.printProgress("moving: " + cmp.Or(p.Problem, "waiting for region "+s.to))
+	s.printProgress("moving: " + cmp.Or(p.Problem, "waiting for region "+s.targetRegion))
 }
 
 func (s *subjectCommands) move(ctx context.Context, args []string) error {
 	if err := checkSubjectName(args[0]); err != nil {
 		return err
 	}
-	if s.to == "" {
+	if s.targetRegion == "" {
 		return usagef("name the target region with --to")
 	}
-	name, err := s.subjects.Move(ctx, args[0], s.to)
+	name, err := s.subjects.Move(ctx, args[0], s.targetRegion)
 	if err != nil {
 		return fmt.Errorf("moving %s: %w", args[0], err)
 	}
@@ -92,7 +94,7 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
 
 func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
-	if s.lastProgress == "" && !s.now {
+	if s.lastProgress == "" && !s.purgeNow {
 		s.printProgress(historyHint)
 	}
 	var parts []string
@@ -117,7 +119,7 @@ func (s *subjectCommands) erase(ctx context.Context, args []string) error {
 	if s.wait {
 		erase = s.subjects.AwaitErasure
 	}
-	receipt, err := erase(ctx, args[0], s.now)
+	receipt, err := erase(ctx, args[0], s.purgeNow)
 	if err != nil {
 		return fmt.Errorf("erasing %s: %w", args[0], err)
 	}
@@ -153,7 +155,7 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 		return
 	}
 	fmt.Fprintln(w, "The receipt is not complete: repeat the command, or add --wait.")
-	if !s.now {
+	if !s.purgeNow {
 		fmt.Fprintln(w, historyHint)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// tenantCommand groups the commands for the operator of a planet, which is one installation with all its locations.
+// tenantCommand groups the commands with which the operator of a cluster (a "planet") manages its tenants.
 func (a *app) tenantCommand() *cobra.Command {
 	c := holding("tenant", "List, create, change and drop tenants, the accounts of the planet",
 		"  selvedge tenant list\n  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant set acme --active=false",
@@ -165,7 +165,7 @@ func (a *app) tenantDropCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(cmd.Context(), a, fmt.Sprintf("drop tenant %s with all that it has, everywhere?", args[0])); err != nil {
+			if err := confirm.ask(cmd.Context(), a, fmt.Sprintf("drop tenant %s with all its data, at every location?", args[0])); err != nil {
 				return err
 			}
 			if err := c.DropTenant(cmd.Context(), args[0]); err != nil {

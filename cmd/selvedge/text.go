@@ -49,8 +49,8 @@ func checkArgumentEncoding(cmd *cobra.Command, words []string) error {
 		if utf8.ValidString(word) {
 			continue
 		}
-		flag, _, joined := strings.Cut(word, "=")
-		if !joined && i > 0 {
+		flag, _, hasInlineValue := strings.Cut(word, "=")
+		if !hasInlineValue && i > 0 {
 			flag = words[i-1]
 		}
 		_, err := os.Stat(strings.TrimPrefix(word, "@"))

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// tryFunction prints what a function does with an event, and deploys nothing.
+// tryFunction dry-runs a function for an event, and prints its log, the writes that it would make and its result.
 func (a *app) tryFunction(ctx context.Context, c *client.Client, f client.Deployment, event string) error {
 	if event == "" {
 		return usagef("--try is empty: give an event in JSON, such as {}")
@@ -75,7 +75,7 @@ func (a *app) tryPipeline(ctx context.Context, c *client.Client, name, text, inp
 			fmt.Fprintf(w, "fault: %s\n", plain([]string{f.Error})[0])
 		}
 		if len(t.Rows)+len(t.Faults) == 0 {
-			fmt.Fprintln(w, "no rows come of it")
+			fmt.Fprintln(w, "the program produces no rows")
 		}
 		for _, warning := range t.Warnings {
 			fmt.Fprintln(w, "note: "+plain([]string{warning})[0])

@@ -35,15 +35,15 @@ func (a *app) verifyCommand() *cobra.Command {
 				return bucket.verify(cmd.Context(), a, args[0], encryption, listOnly)
 			}
 			bar := progress.OfBytes(a.err, "verified")
-			found, err := node.Verify(cmd.Context(), args[0], encryption, bar.Set)
+			report, err := node.Verify(cmd.Context(), args[0], encryption, bar.Set)
 			bar.Close()
 			if err != nil {
 				return fmt.Errorf("verify: %w", err)
 			}
-			if err := a.printVerification(args[0], &found); err != nil {
+			if err := a.printVerification(args[0], &report); err != nil {
 				return err
 			}
-			if len(found.Damage) > 0 {
+			if len(report.Damage) > 0 {
 				return fmt.Errorf("verify: %s is damaged: use another backup, or replace the location with one that copies the data from the others", args[0])
 			}
 			return nil
@@ -55,25 +55,26 @@ func (a *app) verifyCommand() *cobra.Command {
 	return c
 }
 
-func (a *app) printVerification(folder string, found *node.Verification) error {
+// printVerification prints the result of a check. Tails are the ends of write-ahead logs that a start would discard.
+func (a *app) printVerification(folder string, report *node.Verification) error {
 	damaged := []map[string]string{}
-	for _, d := range found.Damage {
+	for _, d := range report.Damage {
 		damaged = append(damaged, map[string]string{"file": d.File, "error": d.Err.Error()})
 	}
-	result := map[string]any{"folder": folder, "tables": found.Tables, "bytes": found.Bytes, "clean": found.Clean, "damaged": damaged,
-		"tails": append([]node.Tail{}, found.Tails...)}
+	result := map[string]any{"folder": folder, "tables": report.Tables, "bytes": report.Bytes, "clean": report.Clean, "damaged": damaged,
+		"tails": append([]node.Tail{}, report.Tails...)}
 	return a.print(result, func(w io.Writer) {
-		for _, d := range found.Damage {
+		for _, d := range report.Damage {
 			fmt.Fprintf(w, "damaged: %v\n", d)
 		}
-		for _, tail := range found.Tails {
+		for _, tail := range report.Tails {
 			fmt.Fprintf(w, "a start discards %s\n", tail)
 		}
-		if len(found.Damage) > 0 {
+		if len(report.Damage) > 0 {
 			return
 		}
-		fmt.Fprintf(w, "no damage in %s (tables: %d, %s)\n", folder, found.Tables, binarySize(found.Bytes))
-		if !found.Clean {
+		fmt.Fprintf(w, "no damage in %s (tables: %d, %s)\n", folder, report.Tables, binarySize(report.Bytes))
+		if !report.Clean {
 			fmt.Fprintln(w, "it has no record of a clean stop, so the length of its write-ahead log was not checked")
 		}
 	})

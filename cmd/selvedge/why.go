@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// whyCommand shows the provenance of a document: the writes behind its fields, and those that lost to concurrent writes.
 func (a *app) whyCommand() *cobra.Command {
 	var restore string
 	c := a.withClientFlags(&cobra.Command{

@@ -34,7 +34,7 @@ func ID(parts ...string) string {
 // Config describes one call of an action.
 type Config struct {
 	Tenant, ID string
-	Hosts      []string // those that fetch may reach
+	Hosts      []string // the hosts that fetch may contact
 	Sender     *requests.Sender
 	Clock      env.Clock
 	Transact   Transact
@@ -83,11 +83,11 @@ func (c *Call) Finish(err error) error {
 	case err == nil || cause == nil:
 		return err
 	}
-	waited := ""
+	fetchDetail := ""
 	for _, p := range c.pending {
-		waited = max(waited, " while fetch waited for "+p.host)
+		fetchDetail = max(fetchDetail, " while fetch waited for "+p.host)
 	}
-	return errcode.Fail(errcode.DeadlineExceeded, "the action was stopped%s: its deadline has passed, or the location has cancelled it", waited)
+	return errcode.Fail(errcode.DeadlineExceeded, "the action was stopped%s: its deadline has passed, or the location has cancelled it", fetchDetail)
 }
 
 // Ask handles a host call, a request from the JavaScript code to Go; see quickjs.Host.

@@ -30,7 +30,7 @@ func start(ctx context.Context, t *testing.T, r *Registry, c Config) *Call {
 	return call
 }
 
-// TestIDIsStable pins the derivation: a repeat at a location with another version must get the same id.
+// TestIDIsStable pins how ids are derived: a retry at a location that runs another version must get the same id.
 func TestIDIsStable(t *testing.T) {
 	t.Parallel()
 	if got := ID("a", "b"); got != "6a870fc7-816a-8268-b169-a4b6c225bf8b" {
@@ -81,8 +81,8 @@ func TestRepeatWaitsForRunningCall(t *testing.T) {
 	})
 }
 
-// fetching returns a call that has begun a request to a server on loopback.
-func fetching(ctx context.Context, t *testing.T, networks []netip.Prefix, handler http.HandlerFunc) *Call {
+// startFetch returns a call that has begun a request to a server on loopback.
+func startFetch(ctx context.Context, t *testing.T, networks []netip.Prefix, handler http.HandlerFunc) *Call {
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -98,7 +98,7 @@ func fetching(ctx context.Context, t *testing.T, networks []netip.Prefix, handle
 
 func TestFetchKeepsToAllowedAddresses(t *testing.T) {
 	t.Parallel()
-	c := fetching(t.Context(), t, nil, func(http.ResponseWriter, *http.Request) { t.Error("the request has arrived") })
+	c := startFetch(t.Context(), t, nil, func(http.ResponseWriter, *http.Request) { t.Error("the request has arrived") })
 	if got := string(c.Ask(quickjs.AskWait, []byte(`[{}]`))); !strings.Contains(got, "not in functions.networks") {
 		t.Error(got)
 	}
@@ -108,7 +108,7 @@ func TestEndlessFetchEndsWithItsAction(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := fetching(ctx, t, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, func(_ http.ResponseWriter, r *http.Request) {
+	c := startFetch(ctx, t, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
 	})

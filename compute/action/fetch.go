@@ -54,7 +54,7 @@ func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 		return fmt.Errorf("an action sends at most %d requests: publish a message for the rest of the work", MaxFetches)
 	}
 	if record := c.config.RecordFetch; record != nil {
-		return cmp.Or(record(trialArguments(&f)), errors.New("a trial sends no request: deploy the action and call it"))
+		return cmp.Or(record(dryRunArguments(&f)), errors.New("a trial sends no request: deploy the action and call it"))
 	}
 	memory := &reservation{call: c}
 	if err := memory.grow(size + fetchOverhead); err != nil {
@@ -78,8 +78,8 @@ func (c *Call) fetch(id int, f requests.Fetch, size int) error {
 	return nil
 }
 
-// trialArguments encodes a request as the arguments of fetch, for a dry run. It does not escape HTML, because secrets would then escape redaction.
-func trialArguments(f *requests.Fetch) []byte {
+// dryRunArguments encodes a request as the arguments of fetch, for a dry run. It does not escape HTML, because secrets would then escape redaction.
+func dryRunArguments(f *requests.Fetch) []byte {
 	headers := map[string]string{}
 	for _, h := range f.Headers {
 		headers[h[0]] = h[1]

@@ -11,7 +11,7 @@ import (
 // Limits of the actions of one tenant on a machine.
 const (
 	MaxCalls = 256
-	MaxBytes = 512 << 20 // of their instances and of the bodies in transit
+	MaxBytes = 512 << 20 // memory of their JavaScript instances and of the HTTP bodies in transit
 )
 
 // tenantShares is how many tenants can be at their limits at once: the machine's limits are that multiple of a tenant's.
@@ -19,7 +19,8 @@ const tenantShares = 4
 
 var errMemory = fmt.Errorf("the running actions have used up their memory, which is at most %d MiB for a tenant: keep less data while waiting", MaxBytes>>20)
 
-// Registry tracks the running actions of a machine. The zero value is ready, and safe for concurrent use.
+// Registry does admission control for a machine's running actions: user functions that may wait for other servers. The zero
+// value is ready, and safe for concurrent use.
 type Registry struct {
 	mu      sync.Mutex
 	calls   map[string]*Call // by id

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// Tx is one attempt of a transaction.
+// Tx is one attempt of a transaction. A document's revision contains the commit timestamp, so until the commit the revisions of
+// written documents contain a placeholder.
 type Tx struct {
-	Ask     func(method string, arguments []byte) []byte // see quickjs.Host
-	Pending func(text string) bool                       // reports whether text contains a placeholder revision, which the commit replaces
+	HostCall       func(method string, arguments []byte) []byte // answers a database call from JavaScript; see quickjs.Host
+	HasPlaceholder func(text string) bool                       // reports whether text contains a placeholder revision, which the commit replaces
 }
 
 // Transact runs do in a transaction, commits it unless do fails, and runs do again after a conflict. revise replaces the
@@ -40,9 +41,9 @@ func (c *Call) callDatabase(method string, arguments []byte) ([]byte, error) {
 	if t.err != nil { // the transaction could not begin
 		return nil, t.err
 	}
-	answer := t.attempt.Ask(method, arguments)
-	if text := string(answer); t.placeholder == "" && t.attempt.Pending(text) {
-		end := sort.Search(len(text), func(n int) bool { return t.attempt.Pending(text[:n]) })
+	answer := t.attempt.HostCall(method, arguments)
+	if text := string(answer); t.placeholder == "" && t.attempt.HasPlaceholder(text) {
+		end := sort.Search(len(text), func(n int) bool { return t.attempt.HasPlaceholder(text[:n]) })
 		t.placeholder = text[end-rows.StampLen : end]
 	}
 	return answer, nil

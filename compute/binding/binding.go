@@ -28,7 +28,7 @@ type Method struct {
 	Params       []Parameter
 	Generic      string // type parameters in TypeScript
 	Returns      string // the result type in TypeScript
-	Reads        bool   // the method is read-only, unless it runs a query that writes
+	ReadOnly     bool   // also set for db.query, although a query may write
 	Doc          string
 	// Example is an expression and Result its value as JSON. A test runs them against the
 	// data on the reference page.

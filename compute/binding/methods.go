@@ -27,10 +27,11 @@ func optionsParam(name, typeName string) Parameter {
 
 func anyParam(name string) Parameter { return Parameter{Name: name, Type: "unknown"} }
 
+// methods is the host API of user functions. The JavaScript bindings, TypeScript types and reference page are generated from it.
 var methods = []Method{
-	{Object: Database, Name: "get", Params: []Parameter{collection, key}, Generic: "<T = Record<string, any>>", Returns: "Document<T> | null", Reads: true,
+	{Object: Database, Name: "get", Params: []Parameter{collection, key}, Generic: "<T = Record<string, any>>", Returns: "Document<T> | null", ReadOnly: true,
 		Doc: "Gives a document, or null if there is none.", Example: "db.get('seats', '12a').by", Result: `"ada"`},
-	{Object: Database, Name: "query", Params: []Parameter{stringParam("text"), optionsParam("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Returns: "T[]", Reads: true,
+	{Object: Database, Name: "query", Params: []Parameter{stringParam("text"), optionsParam("parameters", "Record<string, unknown>")}, Generic: "<T = any>", Returns: "T[]", ReadOnly: true,
 		Doc: "Runs a query in C8QL and gives its rows. The query may write.", Example: "db.query('FOR s IN seats FILTER s.by == @by RETURN s._key', {by: 'ada'})", Result: `["12a"]`},
 	{Object: Database, Name: "insert", Params: []Parameter{collection, document}, Returns: "Written",
 		Doc: "Inserts a document. It fails if the key exists.", Example: "db.insert('seats', {_key: '12b', by: 'kim'})", Result: `{"_id": "seats/12b", "_key": "12b"}`},
@@ -50,7 +51,7 @@ var methods = []Method{
 		Doc:     "Sends a request to another server after the commit, if the deployment grants its host. The stream `reply` gets the answer. The secret `sign` signs it as Standard Webhooks does.",
 		Example: "db.request('https://api.example.org/paid', {body: {seat: '12a'}})", Result: `null`},
 
-	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", Reads: true,
+	{Object: "kv", Name: "get", Params: []Parameter{collection, key}, Generic: "<T = any>", Returns: "T | null", ReadOnly: true,
 		Doc: "Gives the value of a key, or null if there is none.", Example: "kv.get('sessions', 'ada')", Result: `{"seat": "12a"}`},
 	{Object: "kv", Name: "set", Params: []Parameter{collection, key, anyParam("value"), optionsParam("options", "{ ttl?: number }")}, Returns: "void",
 		Doc:     "Sets the value of a key. With `ttl` it expires after so many seconds, if the collection lets entries expire.",
@@ -58,9 +59,9 @@ var methods = []Method{
 	{Object: "kv", Name: "remove", Params: []Parameter{collection, key}, Returns: "boolean",
 		Doc: "Removes a key, and tells whether it was there.", Example: "[kv.remove('sessions', 'ada'), kv.remove('sessions', 'ada')]", Result: `[true, false]`},
 
-	{Object: "secrets", Name: "get", Params: []Parameter{stringParam("name")}, Returns: "string", Reads: true,
+	{Object: "secrets", Name: "get", Params: []Parameter{stringParam("name")}, Returns: "string", ReadOnly: true,
 		Doc: "Gives the value that a secret has at the moment. Logs show `***` in its place.", Example: "secrets.get('shop-key').length", Result: `12`},
-	{Object: "secrets", Name: "sign", Params: []Parameter{stringParam("name"), stringParam("text")}, Returns: "string", Reads: true,
+	{Object: "secrets", Name: "sign", Params: []Parameter{stringParam("name"), stringParam("text")}, Returns: "string", ReadOnly: true,
 		Doc:     "Gives the HMAC-SHA-256 of a text with a secret as its key, in hexadecimal digits, as many webhooks are signed.",
 		Example: "secrets.sign('shop-key', 'paid').slice(0, 8)", Result: `"08e48bd5"`},
 
@@ -73,7 +74,7 @@ var methods = []Method{
 		Example: "[timers.cancel(timers.after(1000, null)), timers.cancel('1')]", Result: `[true, false]`},
 
 	{Object: "tickets", Name: "issue", Params: []Parameter{{Name: "options", Kind: value.KindObject, Type: "{ subject: string; roles?: string[]; attributes?: Record<string, unknown>; seconds?: number }"}},
-		Returns: "{ ticket: string; expires: number }", Reads: true,
+		Returns: "{ ticket: string; expires: number }", ReadOnly: true,
 		Doc:     "Signs a ticket for a subject, which rules see as `@user`. It lasts 900 `seconds` by default, and `expires` is in Unix seconds. `roles` is optional if the function may issue only one.",
 		Example: "typeof tickets.issue({subject: 'guest:17', roles: ['read']}).ticket", Result: `"string"`},
 	{Object: "tickets", Name: "revoke", Params: []Parameter{stringParam("subject")}, Returns: "void",

@@ -48,7 +48,7 @@ type Change struct {
 
 // Failure is a document or an intermediate row that the query cannot be evaluated for. It adds nothing to the result.
 type Failure struct {
-	Collection, Key string      // of a document
+	Collection, Key string      // identify the failed document
 	Row             value.Value // the values of an intermediate row, if Key is empty
 	Err             error       // nil to retract an earlier failure
 }

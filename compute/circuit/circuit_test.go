@@ -32,8 +32,9 @@ func must[T any](v T, err error) T {
 
 func object(text string) value.Value { return must(value.Parse([]byte(text), value.DefaultLimits)) }
 
-// world has the collections a and b, and the result of a circuit over them, with a cache of one cell.
-type world struct {
+// fixture runs a circuit, the dataflow that updates a query's result incrementally, over the collections a and b. The circuit
+// stores its state in cells (key-value pairs), with a cache of one cell.
+type fixture struct {
 	text      string
 	plan      *circuit.Plan
 	circuit   *circuit.Circuit
@@ -47,9 +48,9 @@ type world struct {
 
 const bind = `{"one":1}`
 
-// newWorld returns nil for a query that is not incremental. wrap may replace the cells.
-func newWorld(text string, wrap func(*world) aggregate.Cells) *world {
-	w := &world{text: text, table: state.NewTable(state.NewCache(1), 0), documents: map[[2]string]value.Value{}, result: map[string]value.Value{}}
+// newFixture returns nil for a query that is not incremental. If wrap is not nil, it supplies the circuit's cell store.
+func newFixture(text string, wrap func(*fixture) aggregate.Cells) *fixture {
+	w := &fixture{text: text, table: state.NewTable(state.NewCache(1), 0), documents: map[[2]string]value.Value{}, result: map[string]value.Value{}}
 	if w.plan, _ = circuit.CompileText(text, object(bind)); w.plan == nil {
 		return nil
 	}
@@ -61,13 +62,13 @@ func newWorld(text string, wrap func(*world) aggregate.Cells) *world {
 	return w
 }
 
-func (w *world) Yield() error { return nil }
+func (w *fixture) Yield() error { return nil }
 
-func (w *world) Subquery(text string, bind value.Value) (value.Value, error, error) {
+func (w *fixture) Subquery(text string, bind value.Value) (value.Value, error, error) {
 	return evaluate(text, bind)[0], nil, nil
 }
 
-func (w *world) Failure(f circuit.Failure) error {
+func (w *fixture) Failure(f circuit.Failure) error {
 	if f.Err != nil {
 		w.failures++
 	} else {
@@ -76,7 +77,7 @@ func (w *world) Failure(f circuit.Failure) error {
 	return nil
 }
 
-func (w *world) Change(c circuit.Change) error {
+func (w *fixture) Change(c circuit.Change) error {
 	old, exists := w.result[c.ID]
 	if exists != (c.Weight < 0) || exists && !value.Identical(old, c.Value) {
 		return fmt.Errorf("the change %+v does not fit the row %s", c, old)
@@ -87,13 +88,13 @@ func (w *world) Change(c circuit.Change) error {
 	return nil
 }
 
-func (w *world) set(collection, key, text string) {
+func (w *fixture) set(collection, key, text string) {
 	w.documents[[2]string{collection, key}] = object(text)
 	_ = w.circuit.Set(collection, key, object(text)) // Flush returns the error too
 }
 
-// commit ends a step, and goes on with a new circuit as after a restart.
-func (w *world) commit() error {
+// commit flushes the circuit, stores its state, and continues with a new circuit as after a restart.
+func (w *fixture) commit() error {
 	err := w.circuit.Flush()
 	w.stored.Apply(w.table.Changes())
 	w.table.Committed()
@@ -101,7 +102,7 @@ func (w *world) commit() error {
 	return err
 }
 
-func (w *world) rows() string {
+func (w *fixture) rows() string {
 	var list []value.Value
 	for _, id := range slices.Sorted(maps.Keys(w.result)) {
 		list = append(list, w.result[id])
@@ -119,7 +120,7 @@ func evaluate(text string, bind value.Value) []value.Value {
 }
 
 // compare commits, and checks the rows and their order against the naive evaluator.
-func (w *world) compare() error {
+func (w *fixture) compare() error {
 	err := w.commit()
 	lists := map[string][]value.Value{}
 	for _, id := range slices.SortedFunc(maps.Keys(w.documents), func(a, b [2]string) int { return strings.Compare(a[1], b[1]) }) {
@@ -135,8 +136,8 @@ func (w *world) compare() error {
 	return err
 }
 
-// history applies random transactions, and at last removes all documents.
-func (w *world) history(g *generator) error {
+// runRandomHistory applies random transactions and finally removes all documents. It checks the result after each commit.
+func (w *fixture) runRandomHistory(g *generator) error {
 	for range 15 {
 		for range 1 + g.below(4) {
 			key := g.pick("k", "k1", "k2", "m", "n")
@@ -159,12 +160,12 @@ func TestCircuitsAgreeWithTheNaiveEvaluator(t *testing.T) {
 		g := &generator{Rand: env.Seeded(uint64(seed))}
 		text := g.query()
 		evaluate(strings.NewReplacer(" IN a ", " IN [] ", " IN b ", " IN [] ").Replace(text), object(bind)) // it must be valid
-		w, empty := newWorld(text, nil), newWorld(text, nil)
+		w, empty := newFixture(text, nil), newFixture(text, nil)
 		if w == nil {
 			continue
 		}
 		incremental++
-		if err := errors.Join(w.history(g), empty.compare()); err != nil {
+		if err := errors.Join(w.runRandomHistory(g), empty.compare()); err != nil {
 			t.Fatalf("seed %d: %s\n%v", seed, text, err)
 		}
 		if w.stored.Len() != empty.stored.Len() {
@@ -176,7 +177,7 @@ func TestCircuitsAgreeWithTheNaiveEvaluator(t *testing.T) {
 	}
 }
 
-// staleScans lets a join see only the partners of earlier steps.
+// staleScans injects a bug: a join sees only the matching rows of earlier commits.
 type staleScans struct {
 	aggregate.Cells
 	stored *state.Memory
@@ -186,33 +187,35 @@ func (s staleScans) Scan(from, to []byte, visit func(key, value []byte) bool) {
 	_ = s.stored.Scan(from, to, false, visit) // memory does not fail
 }
 
-// emptyScans hides the next candidate from a top-k.
+// emptyScans injects a bug: a top-k operator never finds its next candidate.
 type emptyScans struct{ aggregate.Cells }
 
 func (emptyScans) Scan(_, _ []byte, _ func(key, value []byte) bool) {}
 
+// The random histories detect bugs that are injected on purpose.
 func TestMutantsFail(t *testing.T) {
 	t.Parallel()
 	for _, m := range []struct {
 		name, text string
-		wrap       func(*world) aggregate.Cells
+		wrap       func(*fixture) aggregate.Cells
 	}{
 		{"a join that drops the product of two changes", "FOR l IN a FOR r IN b FILTER l.x == r.x RETURN [l.y, r.y]",
-			func(w *world) aggregate.Cells { return staleScans{w.table, &w.stored} }},
-		{"top-k not refilled", "FOR d IN a SORT d.y LIMIT 2 RETURN d", func(w *world) aggregate.Cells { return emptyScans{w.table} }},
+			func(w *fixture) aggregate.Cells { return staleScans{w.table, &w.stored} }},
+		{"top-k not refilled", "FOR d IN a SORT d.y LIMIT 2 RETURN d", func(w *fixture) aggregate.Cells { return emptyScans{w.table} }},
 	} {
-		if err := newWorld(m.text, nil).history(&generator{Rand: env.Seeded(1)}); err != nil {
+		if err := newFixture(m.text, nil).runRandomHistory(&generator{Rand: env.Seeded(1)}); err != nil {
 			t.Errorf("without the mutant %q: %v", m.name, err)
 		}
-		if newWorld(m.text, m.wrap).history(&generator{Rand: env.Seeded(1)}) == nil {
+		if newFixture(m.text, m.wrap).runRandomHistory(&generator{Rand: env.Seeded(1)}) == nil {
 			t.Errorf("the mutant %q survives", m.name)
 		}
 	}
 }
 
+// Values such as 1.5 and 1.50 compare equal but are written differently. The result must use the form of a row that still exists.
 func TestEqualValuesKeepTheSpellingOfAPresentRow(t *testing.T) {
 	t.Parallel()
-	w := newWorld("FOR d IN a COLLECT x = d.x AGGREGATE least = MIN(d.x) RETURN [x, least]", nil)
+	w := newFixture("FOR d IN a COLLECT x = d.x AGGREGATE least = MIN(d.x) RETURN [x, least]", nil)
 	for i, x := range []string{`{"n":null}`, `{}`, `{"m":null}`, `1.50`, `1.5`} {
 		w.set("a", fmt.Sprint(i), `{"x":`+x+`}`)
 		w.set("a", fmt.Sprint(i-1), "null")
@@ -226,7 +229,7 @@ func TestFailuresEndWithTheirCause(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"FOR d IN a FOR i IN d.x RETURN i", "FOR d IN a LIMIT 5 FOR i IN d.x RETURN i",
 		"FOR d IN a FOR i IN 1..(d.x == 7 ? 1e12 : 1) RETURN i"} {
-		w := newWorld(text, nil)
+		w := newFixture(text, nil)
 		w.set("a", "bad", `{"x":7}`)
 		w.set("a", "good", `{"x":[1]}`)
 		if err := w.commit(); err != nil || w.failures != 1 || w.rows() != "[1]" {
@@ -252,8 +255,8 @@ func (c countedCells) Scan(from, to []byte, visit func(key, value []byte) bool) 
 func TestAWriteTouchesFewCells(t *testing.T) {
 	t.Parallel()
 	visited := 0
-	w := newWorld("FOR l IN a FOR r IN b FILTER l.x == r.x SORT l.y LIMIT 500 COLLECT AGGREGATE n = COUNT(), least = MIN(l.y) RETURN [n, least]",
-		func(w *world) aggregate.Cells { return countedCells{w.table, &visited} })
+	w := newFixture("FOR l IN a FOR r IN b FILTER l.x == r.x SORT l.y LIMIT 500 COLLECT AGGREGATE n = COUNT(), least = MIN(l.y) RETURN [n, least]",
+		func(w *fixture) aggregate.Cells { return countedCells{w.table, &visited} })
 	for i := range 1000 {
 		w.set("a", fmt.Sprint(i), fmt.Sprintf(`{"y":%d}`, i))
 	}
@@ -274,13 +277,13 @@ func TestAWriteTouchesFewCells(t *testing.T) {
 
 const sampleQuery = "FOR l IN a FOR r IN a FILTER l.x == r.x COLLECT x = l.x AGGREGATE s = SUM(l.y), m = MAX(r.y) LIMIT 1 RETURN [x, s, m]"
 
-func sample() (w *world, cells []state.Cell) {
-	w = newWorld(sampleQuery, nil)
+func sample() (w *fixture, cells []state.Cell) {
+	w = newFixture(sampleQuery, nil)
 	w.set("a", "k", `{"x":"a","y":0.5}`)
 	return w, must(w.table, w.circuit.Flush()).Changes().Cells
 }
 
-// Stored cells outlive the program. If this test fails, raise circuit.Version.
+// Cells are stored on disk and read by later versions. If this test fails, raise circuit.Version.
 func TestLayoutOfCells(t *testing.T) {
 	t.Parallel()
 	_, cells := sample()

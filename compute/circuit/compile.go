@@ -23,7 +23,7 @@ func (d *segmentBuilder) slot(v *ast.Variable) int { return slices.Index(d.varia
 
 func (d *segmentBuilder) add(o ast.Operation) {
 	d.ops = append(d.ops, o)
-	if collectionOf(o) == "" { // a document comes in as a value of the row
+	if collectionOf(o) == "" { // a loop over a collection gets its document from the input row
 		d.variables = append(d.variables, ast.Declares(o)...)
 	}
 }

@@ -24,7 +24,7 @@ func (c *Circuit) decodeValues(text []byte, width int) []value.Value {
 	return values
 }
 
-// decoder reads a cell, and stops the circuit if it is damaged.
+// decoder reads a cell, one value of the circuit's key-value state, and stops the circuit if it is corrupt.
 type decoder struct {
 	circuit *Circuit
 	rest    []byte

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// generator makes queries and documents over few values, so that ties, nulls and partners are frequent.
+// generator makes queries and documents over few values, so that ties, nulls and join matches are frequent.
 type generator struct {
 	env.Rand
 	values    []string // expressions over the variables in scope

@@ -15,7 +15,8 @@ const (
 )
 
 // grouping is the plan of a COLLECT (GROUP BY). An input row has the group values and one argument for each aggregate function.
-// An output row has the group values, the results and the number of rows. The stored state is:
+// An output row has the group values, the results and the number of rows. A total is the running state of one aggregate
+// function, and the spelling is the original text of group values that are not in canonical form. The stored state is:
 //
 //	prefix | group values                     -> number of rows | spelling | totals
 //	prefix | group values | number of a total -> its multiset
@@ -51,6 +52,7 @@ func (g *grouping) connect(c *Circuit, next receiver) receiver {
 	return running.apply
 }
 
+// apply adds a row to its group (weight 1) or retracts it (weight -1).
 func (g *groupOperator) apply(r row, weight int64) {
 	if g.circuit.yield() != nil {
 		return
@@ -70,6 +72,7 @@ func (g *groupOperator) apply(r row, weight int64) {
 	}
 }
 
+// multiset returns the stored input values of one aggregate. MIN, MAX and COUNT_DISTINCT need them to handle retractions.
 func (g *groupOperator) multiset(o *dirtyGroup, number int) aggregate.Multiset {
 	return aggregate.Multiset{Cells: g.circuit.cells, Prefix: binary.AppendUvarint([]byte(o.key), uint64(number))}
 }
@@ -111,6 +114,7 @@ func (g *groupOperator) result(o *dirtyGroup) []value.Value {
 	return append(values, value.Int(o.rows))
 }
 
+// flush stores the changed groups. For each one whose result has changed, it retracts the old output row and emits the new one.
 func (g *groupOperator) flush() {
 	if g.numKeys == 0 { // this group exists even without rows
 		g.load(nil)

@@ -8,8 +8,8 @@ import (
 
 // A join reads this many matching rows at a time, so its memory does not grow with their number.
 const (
-	pageRows  = 256
-	pageBytes = 1 << 20
+	maxPageRows  = 256
+	maxPageBytes = 1 << 20
 )
 
 // The sides of a join.
@@ -18,8 +18,9 @@ const (
 	right = 1
 )
 
-// join is an inner equi-join with a source. The first values of a row are its join keys. Each change is stored before the next
-// one probes the other side, so two rows that change together are joined exactly once.
+// join is an incremental inner equi-join with a collection. The first values of a row are its join keys. Each change, an
+// insertion (weight 1) or a retraction (weight -1), is stored before the next one probes the other side, so two rows that
+// change together are joined exactly once. The key-value state (Circuit.cells) is:
 //
 //	prefix | side | join keys | row ID -> the other values
 type join struct {
@@ -58,7 +59,7 @@ func (j *join) apply(c *Circuit, side byte, r row, weight int64, next receiver) 
 func (j *join) readPage(c *Circuit, keyPrefix, from []byte, width int) (rows []row, next []byte) {
 	size := 0
 	c.cells.Scan(from, state.PrefixEnd(keyPrefix), func(key, cell []byte) bool {
-		if len(rows) == pageRows || size > pageBytes {
+		if len(rows) == maxPageRows || size > maxPageBytes {
 			next = slices.Clone(key)
 			return false
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Plan is a compiled query. It does not change, so circuits may share it.
+// Plan is a query compiled for incremental maintenance. It is immutable, so several running instances (circuits) may share it.
 type Plan struct {
 	Collections []string // the distinct collections that the query reads
 
@@ -19,7 +19,7 @@ type Plan struct {
 	stages  []stage
 }
 
-// stage is an operator with the segment after it.
+// stage is a stateful operator with its segment: the stateless operations that follow it.
 type stage struct {
 	operator operator
 	segment  *segment
@@ -38,7 +38,7 @@ func CompileText(text string, bind value.Value) (plan *Plan, reason string) {
 	}
 	checked, err := parseAndCheck(text, parameters)
 	if err != nil {
-		return nil, "it cannot be taken apart: " + err.Error()
+		return nil, "it cannot be compiled: " + err.Error()
 	}
 	return Compile(ast.RewriteBlock(checked.Query.Body, func(e ast.Expr) ast.Expr {
 		if p, ok := e.(*ast.Param); ok {
@@ -100,7 +100,7 @@ func (p *planner) checkIncremental() {
 		case *ast.Modify, *ast.Upsert:
 			p.refuse("it writes")
 		case *ast.Traversal, *ast.PathSearch:
-			p.refuse("it walks along edges")
+			p.refuse("it traverses edges")
 		}
 		return true
 	}, func(e ast.Expr) bool {
@@ -123,7 +123,7 @@ func (p *planner) checkCall(name string) {
 	case f.Deterministic:
 	case strings.HasPrefix(f.Name, "CURRENT_"):
 		p.refuse(f.Name + "() depends on the caller")
-	case f.Stable:
+	case f.Stable: // constant within one run, but not between runs
 		p.refuse("its result depends on the time")
 	default:
 		p.refuse(f.Name + "() has to be called in each run")

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxOperators bounds the work of planning, and keeps the prefixes of cells below FreePrefix.
+	// maxOperators bounds the work of planning, and keeps the operators' key prefixes below FreePrefix.
 	maxOperators = 64
 	// maxRank caps the offset and the count of LIMIT.
 	maxRank = 1 << 53
@@ -49,7 +49,7 @@ func (p *planner) newSegmentBuilder(inputs ...*ast.Variable) *segmentBuilder {
 
 func (p *planner) compile(d *segmentBuilder, keys, others []ast.Expr) {
 	if err := d.compile(&p.plan.shape, keys, others); err != nil {
-		p.refuse("it cannot be taken apart: " + err.Error())
+		p.refuse("it cannot be compiled: " + err.Error())
 	}
 }
 

@@ -14,12 +14,12 @@ import (
 const (
 	maxRows           = 19_999
 	maxRowBytes       = 32 << 20
-	maxKeyBytes       = 4 << 20 // of the values that go into the keys of cells
+	maxKeyBytes       = 4 << 20 // limits the values that become keys of the stored state
 	maxAllocatedBytes = 128 << 20
 )
 
 var (
-	errTooManyRows = errors.New("it makes too many rows")
+	errTooManyRows = errors.New("it produces too many rows")
 	errTooLarge    = errors.New("its contribution is too large to be stored")
 )
 
@@ -28,7 +28,7 @@ type segment struct {
 	slots   int // the number of variables; the values of the input row fill the first slots
 	steps   []step
 	outputs []closure.Eval
-	numKeys int // how many of the first outputs go into the keys of cells
+	numKeys int // how many leading outputs become keys of the stored state
 }
 
 // step is one operation. It calls e.run(next, id) for each row that it yields.
@@ -87,8 +87,8 @@ func (e *evaluation) project(id string) {
 	}
 }
 
-// estimateJSONSize estimates the length of a value as JSON, and stops counting beyond limit. Unlike its size in memory, this is the same
-// for a value that was read from a cell.
+// estimateJSONSize estimates the length of a value as JSON, and stops counting beyond limit. Unlike the size in memory, the
+// estimate does not change when a value is stored and read back.
 func estimateJSONSize(v value.Value, limit int) int {
 	size := 2
 	switch v.Kind() {

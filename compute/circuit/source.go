@@ -7,9 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// source is the operator for a loop over a collection. It stores the rows that it has emitted for each document, so it can
-// retract them without the earlier version of the document. A document without rows has no cell, and one whose evaluation
-// failed has an empty cell.
+// source is the operator for a loop over a collection. It stores the rows that it has emitted for each document in one
+// key-value entry (cell), so it can retract them without the earlier version of the document. A document without rows has no
+// cell, and one whose evaluation failed has an empty cell.
 //
 //	prefix | document key -> ID and values of each row
 type source struct {
@@ -18,6 +18,8 @@ type source struct {
 	segment    *segment
 }
 
+// set evaluates the new version of a document, which is null after a removal. It retracts the rows that no longer result
+// (weight -1), and emits the new ones (weight 1).
 func (s *source) set(c *Circuit, key string, document value.Value, next receiver) {
 	var added []row
 	var failure error

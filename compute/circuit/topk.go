@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// topK passes on the rows with ranks in [offset, end). It stores all rows in order, and the last ID within each of the two
-// bounds. A change moves each bound by at most one row. DISTINCT is the first row of each partition of equal values.
+// topK maintains LIMIT incrementally: it passes on the rows with ranks in [offset, end). Row IDs sort in result order. It
+// stores all rows, and the last ID within each of the two bounds. An insertion (weight 1) or a retraction (weight -1) moves
+// each bound by at most one row. DISTINCT is the first row of each partition of equal values. The key-value state is:
 //
 //	prefix | partition          -> number of rows | last ID within offset | last ID within end
 //	prefix | partition | row ID -> values
@@ -22,7 +23,7 @@ type topK struct {
 // topKPartition is one partition of a topK during a change.
 type topKPartition struct {
 	circuit   *Circuit
-	keyPrefix []byte // of the partition's cells
+	keyPrefix []byte // the prefix of the partition's stored entries
 	size      int64  // the number of rows before the change
 }
 
@@ -77,7 +78,7 @@ func (t *topK) apply(c *Circuit, r row, weight int64, next receiver) {
 
 func (p *topKPartition) key(id string) []byte { return append(slices.Clip(p.keyPrefix), id...) }
 
-// insert returns the IDs that enter and leave the first n rows when a row is added, and updates the last ID of those.
+// insert returns the IDs that enter and leave the first n rows when a row is added. It updates *last, the greatest ID among those rows.
 func (p *topKPartition) insert(id string, n int64, last *string) (enters, leaves string) {
 	switch {
 	case p.size < n:

@@ -18,9 +18,10 @@ var retractable = map[string]aggregate.Kind{
 type total struct {
 	numbers    aggregate.Accumulator
 	nonNumbers int64       // how many values are neither numbers nor null
-	extreme    value.Value // of MIN and MAX, wrapped by withSpelling
+	extreme    value.Value // the result of MIN or MAX, wrapped by withSpelling
 }
 
+// add adds a value (weight 1) or retracts it (weight -1). values stores the inputs of MIN, MAX and COUNT_DISTINCT.
 func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
 	switch kind := t.numbers.Kind; {
 	case kind == aggregate.Count:

@@ -11,31 +11,32 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// yieldsPerTurn is the number of Yield calls after which a circuit releases its CPU slot to other tenants.
-const yieldsPerTurn = 8192
+// yieldsPerSlot is the number of Yield calls after which a circuit releases its CPU slot to other tenants.
+const yieldsPerSlot = 8192
 
-// host is the circuit.Host of a runner. It holds a turn (a CPU slot of the tenant) while the circuit computes.
+// host schedules a Runner's circuit (an incrementally maintained query) and evaluates its subqueries. While the circuit
+// computes, the host holds one of the tenant's CPU slots.
 type host struct {
 	runner  *Runner
 	store   rows.Store      // for subqueries; nil before the first
-	ctx     context.Context // of the step
-	turn    rows.Turn
+	ctx     context.Context // the context of the current Runner.Step
+	cpuSlot rows.Turn
 	release func(charged time.Duration)
-	charged time.Duration // the CPU time that subqueries have charged during this turn
-	yields  int           // calls of Yield during this turn
+	charged time.Duration // the CPU time that subqueries have charged to this slot
+	yields  int           // calls of Yield since the slot was acquired
 }
 
-func (h *host) acquireTurn(ctx context.Context) {
+func (h *host) acquireCPU(ctx context.Context) {
 	h.ctx, h.charged, h.yields = ctx, 0, 0
-	h.turn, h.release = h.runner.env.Turn(ctx)
+	h.cpuSlot, h.release = h.runner.env.AcquireCPU(ctx)
 }
 
-func (h *host) releaseTurn() { h.release(h.charged) }
+func (h *host) releaseCPU() { h.release(h.charged) }
 
 // commitPart commits the output so far in the middle of a step, without holding the CPU slot.
 func (h *host) commitPart(p Progress) error {
-	h.releaseTurn()
-	defer h.acquireTurn(h.ctx)
+	h.releaseCPU()
+	defer h.acquireCPU(h.ctx)
 	return h.runner.sink.Commit(h.ctx, p)
 }
 
@@ -45,11 +46,11 @@ func (h *host) Yield() error {
 	case r.table.Bytes() > r.table.stored.core.Streams().Tables().MaxBytes():
 		return ErrStateTooLarge
 	case r.isPartLimitReached(2):
-		return h.commitPart(Progress{Read: r.progress.Read})
-	case h.yields == yieldsPerTurn:
+		return h.commitPart(Progress{DocumentsScanned: r.progress.DocumentsScanned})
+	case h.yields == yieldsPerSlot:
 		r.table.Release()
-		h.releaseTurn()
-		h.acquireTurn(h.ctx)
+		h.releaseCPU()
+		h.acquireCPU(h.ctx)
 	}
 	return h.ctx.Err()
 }
@@ -68,13 +69,13 @@ func (h *host) evaluate(text string, bind value.Value) (value.Value, error) {
 		h.store = emptyStore{rowset.New(h.runner.fabric, rowset.Options{Hidden: func(string) bool { return true }})}
 	}
 	env := &h.runner.env
-	run, err := env.Engine.Start(h.ctx, query.Request{Text: text, Bind: bind, Fabric: env.Area, Store: h.store, Turn: h.turn})
+	run, err := env.Engine.Start(h.ctx, query.Request{Text: text, Bind: bind, Fabric: env.FabricKey, Store: h.store, Turn: h.cpuSlot})
 	if err != nil {
 		return value.Null(), err
 	}
 	defer func() { _ = run.Close() }() // closing only frees memory
 	list, _, err := run.Values(h.ctx, 1)
-	if h.charged += run.Settled(); err != nil {
+	if h.charged += run.Settled(); err != nil { // the CPU time that the run has already charged
 		return value.Null(), err
 	}
 	return list[0], nil
@@ -90,4 +91,5 @@ func (s emptyStore) Snapshot(ctx context.Context) (rows.Snapshot, error) {
 
 type emptySnapshot struct{ rows.Snapshot }
 
+// Settle skips the wait for durability.
 func (emptySnapshot) Settle(context.Context) error { return nil }

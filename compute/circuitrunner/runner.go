@@ -1,9 +1,10 @@
-// Package circuitrunner feeds a circuit with the documents and the change feed of a fabric, for live and materialized queries.
+// Package circuitrunner feeds a circuit, the incremental form of a query, with the documents and the change feed of a fabric.
+// It serves live and materialized queries.
 //
-// A build computes the first result. It alternates between scanning the source collections in key order and applying their changes,
-// so that a long build does not lose its position in the log.
-// A scan reads ahead of that position. The result is exact once the position has passed all that was read ahead: it is then
-// that of the query after one transaction, in the order in which this location applied them.
+// A build computes the first result. It alternates between scanning the source collections in key order and applying their
+// changes, so that a long build does not lose its position in the log. A scan sees data that is newer than that position: it
+// "reads ahead". The result is "exact" once the position has passed everything that was read ahead. It then equals the query's
+// result as of one transaction, in the order in which this location applied them.
 //
 // A step is one bounded batch of this work. Cells are the entries of the key-value table that holds the circuit's state.
 package circuitrunner
@@ -42,16 +43,16 @@ var (
 	ErrStateTooLarge = errors.New("its state is larger than the limit for a state table")
 )
 
-// Env has the rights and resources that a circuit runs with.
+// Env holds the permissions and resources that a circuit runs with.
 type Env struct {
-	// Show applies the caller's row and field permissions: it returns the visible part of a document, or false to hide it. If it is
+	// FilterDocument applies the caller's row and field permissions: it returns the visible part of a document, or false to hide it. If it is
 	// nil, everything is visible.
-	Show func(collection string, document value.Value) (value.Value, bool)
-	// Turn waits for a CPU slot, whose time is charged to the tenant.
-	Turn func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
-	// Engine runs subqueries over arrays. Area identifies the fabric in it.
-	Engine *query.Engine
-	Area   string
+	FilterDocument func(collection string, document value.Value) (value.Value, bool)
+	// AcquireCPU waits for a CPU slot, whose time is charged to the tenant.
+	AcquireCPU func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	// Engine runs subqueries over arrays. FabricKey identifies the fabric to the engine.
+	Engine    *query.Engine
+	FabricKey string
 }
 
 // Sink keeps the result of a circuit.
@@ -65,11 +66,11 @@ type Sink interface {
 
 // Progress is the checkpoint that is committed with a circuit's state. The zero value begins a build.
 type Progress struct {
-	Position string `json:"position"` // in the log; empty if the cells have a part of a document's changes, and cannot be resumed
-	Scanned  int    `json:"scanned"`  // how many collections the build has scanned completely
-	After    string `json:"after"`    // the last scanned key of the current collection
-	Read     int64  `json:"read"`     // how many documents the build has scanned
-	Exact    bool   `json:"exact"`    // the result is consistent; see the package comment
+	Position           string `json:"position"` // the position in the log; empty if the state holds only part of a document's changes, and cannot be resumed
+	CollectionsScanned int    `json:"scanned"`  // how many collections the build has scanned completely
+	LastKey            string `json:"after"`    // the last scanned key of the current collection
+	DocumentsScanned   int64  `json:"read"`     // how many documents the build has scanned
+	Exact              bool   `json:"exact"`    // the result is consistent; see the package comment
 }
 
 // Runner runs one circuit. It belongs to one goroutine at a time, and must not be used after an error.
@@ -84,7 +85,7 @@ type Runner struct {
 	circuit  *circuit.Circuit
 	host     *host
 	progress Progress
-	exactAt  uint64 // the commit group that the feed must reach to cover all that earlier steps have read ahead
+	exactAt  uint64 // the sequence number ("order") of the group commit that the feed must reach to cover all earlier read-ahead
 
 	// The current step.
 	documents, bytes int
@@ -136,16 +137,16 @@ func SourceSize(f *fabric.Fabric, plan *circuit.Plan) (documents int64) {
 	return documents
 }
 
-// Exact reports whether the result was exact after the last step.
-func (r *Runner) Exact() bool { return r.progress.Exact }
+// IsExact reports whether the result was exact after the last step.
+func (r *Runner) IsExact() bool { return r.progress.Exact }
 
 // Step applies the next transactions and the next documents of a build. It reports whether nothing is left to do.
 func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 	defer r.table.Release()
 	r.documents, r.bytes, r.readAhead, r.progress.Exact = 0, 0, false, false
-	r.host.acquireTurn(ctx)
+	r.host.acquireCPU(ctx)
 	drained, err := r.compute()
-	r.host.releaseTurn()
+	r.host.releaseCPU()
 	switch {
 	case r.table.Err() != nil: // other errors may follow from this one
 		return false, r.table.Err()
@@ -176,8 +177,8 @@ func (r *Runner) compute() (drained bool, err error) {
 	if drained, err = r.applyFeed(); err != nil {
 		return false, err
 	}
-	if r.progress.Scanned < len(r.plan.Collections) {
-		if err := r.scan(r.plan.Collections[r.progress.Scanned]); err != nil {
+	if r.progress.CollectionsScanned < len(r.plan.Collections) {
+		if err := r.scan(r.plan.Collections[r.progress.CollectionsScanned]); err != nil {
 			return false, err
 		}
 	}
@@ -236,7 +237,7 @@ func (r *Runner) scan(collection string) error {
 	var texts [][]byte
 	size, more, p := 0, false, &r.progress
 	view := r.fabric.View()
-	err := view.Each(collection, p.After, false, func(d fabric.Document) bool {
+	err := view.Each(collection, p.LastKey, false, func(d fabric.Document) bool {
 		if more = len(keys) == maxStepDocuments || size > maxStepBytes; !more {
 			keys, texts, size = append(keys, d.Key), append(texts, d.AppendServed(nil)), size+len(d.Text)
 		}
@@ -251,10 +252,10 @@ func (r *Runner) scan(collection string) error {
 		if err := r.set(collection, key, texts[i]); err != nil {
 			return err
 		}
-		p.After, p.Read = key, p.Read+1
+		p.LastKey, p.DocumentsScanned = key, p.DocumentsScanned+1
 	}
 	if !more {
-		p.Scanned, p.After = p.Scanned+1, ""
+		p.CollectionsScanned, p.LastKey = p.CollectionsScanned+1, ""
 	}
 	return nil
 }
@@ -278,10 +279,10 @@ func (r *Runner) visiblePart(collection string, text []byte) value.Value {
 	if text == nil {
 		return value.Null()
 	}
-	if r.env.Show == nil {
+	if r.env.FilterDocument == nil {
 		return value.Lazy(text)
 	}
-	if shown, ok := r.env.Show(collection, value.Lazy(text)); ok {
+	if shown, ok := r.env.FilterDocument(collection, value.Lazy(text)); ok {
 		return shown
 	}
 	return value.Null()

@@ -16,13 +16,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cursor records the last batch that a region has sent to its parent fabric, which stores it. It holds none of the region's data.
+// Cursor records the last batch that a region has sent to its parent fabric. A region is a child fabric for data that only some
+// locations may store. The parent stores the cursor, which holds none of the region's data.
 type Cursor struct {
-	Version int          `json:"version"`
-	Keys    []string     `json:"keys"`              // the outbox keys of the batch's rows
-	Read    string       `json:"read"`              // the region's version vector at which they were read; it includes the removal of all earlier batches
-	Refused errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
-	Sender  string       `json:"sender"`            // the location that sent the batch
+	Version    int          `json:"version"`
+	Keys       []string     `json:"keys"`              // the outbox keys of the batch's rows
+	ReadVector string       `json:"read"`              // the region's version vector at which they were read; it includes the removal of all earlier batches
+	Refused    errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
+	Sender     string       `json:"sender"`            // the location that sent the batch
 }
 
 // Position is a cursor with its revision, which is empty before the first batch.
@@ -77,7 +78,7 @@ func (b *Batch) commit(ctx context.Context, parent *fabric.Fabric) error {
 	t := fabric.Transaction{Writes: []fabric.Write{cursor}}
 	messages := map[string][]codec.Message{}
 	for i := range b.Rows {
-		if r := &b.Rows[i]; r.Table {
+		if r := &b.Rows[i]; r.ToCollection {
 			t.Writes = append(t.Writes, b.write(r))
 		} else {
 			messages[r.Target] = append(messages[r.Target], b.message(parent, r))

@@ -54,26 +54,26 @@ func ownerOf(key string) (o Owner) {
 	return o
 }
 
-// Content classifies rows for a region's export policy. The zero value stands for arbitrary data.
+// Content classifies rows for a region's export policy (region.Region.Outside). The zero value stands for arbitrary data.
 type Content struct {
-	Totals bool     `json:"totals,omitempty"` // they are only counts, sums and averages
-	Groups []string `json:"groups,omitempty"` // the fields by which those are grouped, each as "collection.field"
+	AggregatesOnly bool     `json:"totals,omitempty"` // the rows hold only counts, sums and averages
+	GroupBy        []string `json:"groups,omitempty"` // the grouping fields, each as "collection.field"
 }
 
 // Check returns an error if the policy of r forbids exporting such rows to target, a global collection or stream.
 func (c Content) Check(r region.Region, target string) error {
 	var advice string
-	private := slices.IndexFunc(c.Groups, func(field string) bool { return !slices.Contains(r.Public, field) })
+	private := slices.IndexFunc(c.GroupBy, func(field string) bool { return !slices.Contains(r.Public, field) })
 	switch {
 	case r.Outside == region.Forward:
 		return nil
-	case !c.Totals:
+	case !c.AggregatesOnly:
 		advice = "set the policy forward; under aggregates only a pipeline's count, sum and avg leave, from tumbling or hopping windows of time that are grouped by public fields"
 	case r.Outside != region.Aggregates:
 		advice = "set the policy aggregates"
 	case private >= 0:
-		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.Groups[private], r.Name,
-			strings.Join(append(slices.Clip(r.Public), c.Groups[private]), ","))
+		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.GroupBy[private], r.Name,
+			strings.Join(append(slices.Clip(r.Public), c.GroupBy[private]), ","))
 	default:
 		return nil
 	}
@@ -85,11 +85,11 @@ func (c Content) Check(r region.Region, target string) error {
 type Row struct {
 	Version int `json:"version"`
 	Content
-	Target  string `json:"target"`            // a collection or stream of the parent
-	Table   bool   `json:"table,omitempty"`   // the target is a collection
-	Value   string `json:"value"`             // JSON
-	Depth   int    `json:"depth,omitempty"`   // see consumer.Depth
-	Subject string `json:"subject,omitempty"` // the person whose data erasure also removes the row
+	Target       string `json:"target"`            // a collection or stream of the parent
+	ToCollection bool   `json:"table,omitempty"`   // the target is a collection, not a stream
+	Value        string `json:"value"`             // JSON
+	Depth        int    `json:"depth,omitempty"`   // see consumer.Depth
+	Subject      string `json:"subject,omitempty"` // the person whose data erasure also removes the row
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`

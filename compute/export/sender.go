@@ -29,20 +29,21 @@ const (
 	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
 )
 
-// Sender delivers the outbox of a region to the parent fabric. Each location of the region runs one.
+// Sender delivers the outbox of a region to the parent fabric. A region is a child fabric that only some locations, its
+// members, store. Each member runs a Sender. Every row in the outbox has an owner: the function or pipeline that produced it.
 type Sender struct {
-	Fabric    *fabric.Fabric
-	ID        string // of the region's fabric; a region that is created again has another
-	Location  string
-	Clock     env.Clock
-	Region    func() region.Region // the current definition
-	Exists    func(Owner) (bool, error)
-	Send      func(context.Context, *Batch) (Position, error) // calls Receive
-	AwaitCopy func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
+	Fabric      *fabric.Fabric
+	ID          string // the ID of the region's fabric; it changes if the region is recreated
+	Location    string
+	Clock       env.Clock
+	Region      func() region.Region // the current definition
+	OwnerExists func(Owner) (bool, error)
+	Send        func(context.Context, *Batch) (Position, error) // calls Receive
+	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
 
-	lastErr     atomic.Pointer[error] // of the last step
+	lastErr     atomic.Pointer[error] // the error of the last Step
 	halvings    int                   // how often the batch size is halved, to isolate a row that the parent refuses
-	lastOwner   Owner                 // of the last batch; owners are served round-robin
+	lastOwner   Owner                 // the owner of the last batch; owners are served round-robin
 	observedRev string                // the cursor's revision when takeoverAt was set
 	takeoverAt  time.Duration         // monotonic time at which this member sends if the cursor has not moved; 0 if it is not waiting
 }
@@ -73,8 +74,8 @@ func (s *Sender) Run(ctx context.Context) {
 	}
 }
 
-// Blocked returns the error that keeps an owner's rows in the outbox, or nil.
-func (s *Sender) Blocked(owner Owner) error {
+// BlockedError returns the error that keeps an owner's rows in the outbox, or nil.
+func (s *Sender) BlockedError(owner Owner) error {
 	d, found, err := s.firstRowAfter(owner.prefix())
 	if !found || ownerOf(d.Key) != owner {
 		return err
@@ -109,7 +110,7 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	if err := cmp.Or(err, decode(d, &r)); err != nil {
 		return r, err
 	}
-	if coll, ok := parent.Collection(r.Target); !ok || coll.Local || coll.Placement != nil || (coll.Stream == nil) != r.Table {
+	if coll, ok := parent.Collection(r.Target); !ok || coll.Local || coll.Placement != nil || (coll.Stream == nil) != r.ToCollection {
 		return r, errcode.Fail(errcode.CollectionNotFound, "rows of region %s wait for the global %s, which was dropped: create it again", policy.Name, errcode.Quote(r.Target))
 	}
 	return r, r.Check(policy, r.Target)
@@ -129,7 +130,7 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	}
 	b := &Batch{Region: s.Fabric.Scope.Region, ID: s.ID}
 	core := s.Fabric.Core()
-	previous, err := s.Send(ctx, b)
+	previous, err := s.Send(ctx, b) // an empty batch only fetches the cursor
 	if err == nil {
 		err = s.removeSent(ctx, &previous.Cursor)
 	}
@@ -137,11 +138,11 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	s.lastOwner, b.Rev = ownerOf(head.Key), previous.Rev
-	read, err := s.fillBatch(b, s.lastOwner)
+	readVector, err := s.fillBatch(b, s.lastOwner)
 	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a snapshot may have undone the removal
 		return err == nil, err
 	}
-	if err := cmp.Or(s.Fabric.Await(ctx, read), s.AwaitCopy(ctx, read)); err != nil {
+	if err := cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector)); err != nil {
 		return false, err
 	}
 	return true, s.sendBatch(ctx, b)
@@ -169,12 +170,13 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 	}
 }
 
-// deadLetterOrphans turns some waiting rows of a dropped owner into faults. A row can arrive before the definition of its owner,
-// so a location takes only its own rows, and those of locations that have left or were evicted.
+// deadLetterOrphans moves up to one batch of a dropped owner's rows to its dead-letter stream. A row can replicate before the
+// definition of its owner, so a location moves only the rows that it wrote itself, and those of locations that have left or
+// were evicted.
 func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 	v := s.Fabric.View()
 	defer closeView(v)
-	if exists, err := s.Exists(owner); exists || err != nil {
+	if exists, err := s.OwnerExists(owner); exists || err != nil {
 		return err
 	}
 	self, members := s.Fabric.Membership()
@@ -217,7 +219,7 @@ func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, e
 func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	v, policy, size := s.Fabric.View(), s.Region(), 0
 	defer closeView(v)
-	b.Cursor = Cursor{Version: formatVersion, Read: v.Vector().String(), Sender: s.Location}
+	b.Cursor = Cursor{Version: formatVersion, ReadVector: v.Vector().String(), Sender: s.Location}
 	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
 		r, blockedErr := s.decodeSendable(&d, policy)
 		if blockedErr != nil || ownerOf(d.Key) != owner {
@@ -257,7 +259,7 @@ func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 	if len(c.Keys) == 0 {
 		return nil
 	}
-	read, err := clock.ParseVector(c.Read)
+	read, err := clock.ParseVector(c.ReadVector)
 	if err := cmp.Or(err, s.Fabric.Await(ctx, read)); err != nil {
 		return err
 	}
@@ -288,7 +290,7 @@ func removal(key string) fabric.Write {
 	return w
 }
 
-// deadLetter moves rows of one owner from the outbox to its stream of faults.
+// deadLetter moves rows of one owner from the outbox to its dead-letter stream, NAME-faults.
 func (s *Sender) deadLetter(ctx context.Context, v *fabric.View, keys []string, reason string) error {
 	owner := ownerOf(keys[0])
 	name := owner.Name + "-faults"

@@ -21,11 +21,11 @@ const cursorCollection = reserved.Schedules
 
 func cursorKey(o *Owner) string { return ":faults:" + string(o.Kind) + ":" + o.Name }
 
-// cursor has the last retried fault of each origin (publishing location). It means the same at all locations, because they store the messages
-// of one origin in the same order.
+// cursor records the last retried fault (dead letter) of each origin (publishing location). It is valid at all locations,
+// because they store the messages of one origin in the same order.
 type cursor map[clock.Origin]position
 
-// position identifies a message among those of its origin.
+// position identifies a message by the hybrid timestamp (stamp) of its batch and its index in the batch.
 type position struct {
 	stamp clock.Stamp
 	index uint32
@@ -61,7 +61,7 @@ func (c cursor) write(o *Owner) fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, cursorCollection, cursorKey(o), value.Object(value.Member{Name: "retried", Value: value.String(strings.Join(ids, " "))}))
 }
 
-// readCursor also returns the revision of the document, which is empty if there is none.
+// readCursor returns the stored cursor and the revision of its document, which is empty if there is none.
 func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
 	c = cursor{}
 	if _, exists := v.Collection(cursorCollection); !exists {

@@ -217,9 +217,9 @@ func (r *retrier) publishFault(ctx context.Context, fault *delivery.Message, con
 
 // commit runs effect in the transaction that moves the cursor past a fault, and counts the retry. It does neither if another caller has
 // retried the fault.
-func (r *retrier) commit(ctx context.Context, fault *delivery.Message, as *function.Function, effect func(context.Context, compute.Tx) error) error {
+func (r *retrier) commit(ctx context.Context, fault *delivery.Message, runAs *function.Function, effect func(context.Context, compute.Tx) error) error {
 	var unretried bool
-	err := r.env.DB.Transact(ctx, compute.TxOptions{As: as}, func(ctx context.Context, tx compute.Tx) (err error) {
+	err := r.env.DB.Transact(ctx, compute.TxOptions{As: runAs}, func(ctx context.Context, tx compute.Tx) (err error) {
 		if unretried, err = r.advanceCursor(tx, fault); err != nil || !unretried {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 // maxPageBytes bounds the memory of a page.
 const maxPageBytes = 8 << 20
 
-// page holds the oldest faults that have not been retried.
+// page holds the oldest faults (dead letters of a function or pipeline) that have not been retried.
 type page struct {
 	faults []delivery.Message
 	until  string // the id of the last fault to retry; see Result.Until
@@ -62,16 +62,16 @@ func (r *retrier) readPage(until string) (page, error) {
 	return page{faults: got.Messages, until: until, more: got.More}, err
 }
 
-// messageOf is the inverse of consumer.Event. found is false if the value is no such event, or if the fault omits an oversized payload and the
-// source stream has deleted the message.
+// messageOf rebuilds the failed message from the JSON event in a fault; it is the inverse of consumer.Event. found is false if
+// the value is not such an event, or if the fault omits an oversized payload and the source stream has deleted the message.
 func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.LeasedMessage, found bool, err error) {
 	member := func(name string) value.Value {
 		v, _ := event.Get(name)
 		return v
 	}
 	source = member("stream").Str()
-	stamp, index, malformed := stream.ParseMessageID(member("id").Str())
-	if source == "" || malformed != nil {
+	stamp, index, parseErr := stream.ParseMessageID(member("id").Str())
+	if source == "" || parseErr != nil {
 		return "", m, false, nil
 	}
 	attempts, _ := member("attempt").Int64()
@@ -87,12 +87,12 @@ func messageOf(f *fabric.Fabric, event value.Value) (source string, m stream.Lea
 	case text.Kind() == value.KindString:
 		m.Payload = []byte(text.Str())
 	case payload.Kind() == value.KindString:
-		m.Payload, malformed = base64.StdEncoding.DecodeString(payload.Str())
+		m.Payload, parseErr = base64.StdEncoding.DecodeString(payload.Str())
 	default:
 		m.Message, found, err = storedMessage(f, source, stamp, index)
 		return source, m, found, err
 	}
-	return source, m, malformed == nil, nil
+	return source, m, parseErr == nil, nil
 }
 
 // storedMessage reads one message of a stream.

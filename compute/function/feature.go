@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// NeedsFeature reports whether a fabric has timers, or a function with secrets or in WebAssembly. These need
-// feature.Functions. Earlier versions of a function count too, because a rollback does not check that all locations support the feature.
+// NeedsFeature reports whether a fabric has timers, or a function with secrets or in WebAssembly. These need feature.Functions,
+// a capability that older server versions lack. Earlier versions of a function count too, because a rollback does not check
+// that all locations support the feature.
 func NeedsFeature(fab *fabric.Fabric) (found bool, err error) {
 	if _, ok := fab.Collection(Timers); ok {
 		return true, nil

@@ -74,7 +74,7 @@ type Function struct {
 	Action      bool     // it runs its own transactions, and may wait for HTTP responses between them
 	RunAsCaller bool     // it has the rights of its caller
 	Tickets     []string // roles for which it may issue tickets (short-lived credentials for end users)
-	Limits      Limits   // of its public address
+	Limits      Limits   // apply to requests without credentials
 	MapDigest   string   // DigestMap of its source map; empty unless the code is a bundle
 
 	// Since is the time from which the function handles the stream's messages, in Unix
@@ -91,20 +91,20 @@ const (
 
 // Code is the code of one version.
 type Code struct {
-	Source  string // JavaScript, or a WebAssembly module as packed by package program
-	Written string // the original in Function.Language; empty for JavaScript
-	Map     string // the source map from Source to Written, in the form of package typescript
+	Source   string // JavaScript, or a WebAssembly module as packed by package program
+	Original string // the original in Function.Language; empty for JavaScript
+	Map      string // the source map from Source to Original, in the form of package typescript
 
 	SourceMap string // the complete source map of a bundle, from Source to the files of its author
 }
 
 // Text returns the code as its author wrote it.
-func (c *Code) Text() string { return cmp.Or(c.Written, c.Source) }
+func (c *Code) Text() string { return cmp.Or(c.Original, c.Source) }
 
 func (c *Code) document() value.Value {
 	out := []value.Member{{Name: "source", Value: value.String(c.Source)}}
-	if c.Written != "" {
-		out = append(out, value.Member{Name: "written", Value: value.String(c.Written)}, value.Member{Name: "map", Value: value.String(c.Map)})
+	if c.Original != "" {
+		out = append(out, value.Member{Name: "written", Value: value.String(c.Original)}, value.Member{Name: "map", Value: value.String(c.Map)})
 	}
 	return value.Object(out...)
 }
@@ -144,8 +144,8 @@ func (f *Function) VersionID(source string) string {
 // Key returns the document key of this version.
 func (f *Function) Key() string { return f.Name + ":" + f.Version }
 
-// FaultOrigin returns the JSON members that identify the function in a fault (the error record of a failed message).
-func (f *Function) FaultOrigin() []value.Member {
+// FaultFields returns the JSON fields that identify the function in a fault (the dead-letter record of a failed message).
+func (f *Function) FaultFields() []value.Member {
 	return []value.Member{{Name: "function", Value: value.String(f.Name)}, {Name: "version", Value: value.String(f.Version)}}
 }
 
@@ -335,7 +335,7 @@ func (f *Function) Code(ctx context.Context, fab *fabric.Fabric) (c Code, err er
 	if err != nil || !found {
 		return c, cmp.Or(err, ErrVersionNotFound)
 	}
-	for name, target := range map[string]*string{"source": &c.Source, "written": &c.Written, "map": &c.Map} {
+	for name, target := range map[string]*string{"source": &c.Source, "written": &c.Original, "map": &c.Map} {
 		text, _ := doc.Get(name)
 		*target = text.Str()
 	}

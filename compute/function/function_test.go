@@ -26,7 +26,7 @@ func (d *failingReads) Get(key []byte) ([]byte, bool, error) {
 	return d.DB.Get(key)
 }
 
-// TestFailedReadIsNoMissingFunction matters because callers end the work of a function that they believe dropped.
+// A failed read must not be reported as "not found", because callers stop the work of a function that they believe was dropped.
 func TestFailedReadIsNoMissingFunction(t *testing.T) {
 	t.Parallel()
 	ctx, db := t.Context(), &failingReads{DB: memory.New(memory.Options{})}

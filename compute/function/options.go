@@ -69,7 +69,7 @@ func (f *Function) ApplicationOptions() (out []value.Member) {
 	return out
 }
 
-// options returns the stored members that need feature.Applications.
+// options returns the stored JSON fields that only servers with feature.Applications understand.
 func (f *Function) options() []value.Member {
 	if f.MapDigest == "" {
 		return f.ApplicationOptions()

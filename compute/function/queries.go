@@ -59,7 +59,7 @@ func inNamespace(key, namespace string) bool {
 }
 
 // RegisterQueryFunction stores a query function and reports whether its name is new.
-func RegisterQueryFunction(ctx context.Context, fab *fabric.Fabric, f *QueryFunction) (created bool, seen clock.Vector, err error) {
+func RegisterQueryFunction(ctx context.Context, fab *fabric.Fabric, f *QueryFunction) (created bool, commitVector clock.Vector, err error) {
 	if err := reserved.Ensure(ctx, fab, queryFunctions); err != nil {
 		return false, nil, err
 	}

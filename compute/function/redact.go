@@ -126,16 +126,16 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	return s.redactor, nil
 }
 
-// Text masks the secrets in a text.
-func (r *Redactor) Text(text string) string {
+// MaskText masks the secrets in a text.
+func (r *Redactor) MaskText(text string) string {
 	if r == nil {
 		return text
 	}
 	return r.replace(text, r.mask, func(string) string { return "***" })
 }
 
-// Request replaces the secrets in a request by references, so that it can be stored.
-func (r *Redactor) Request(request value.Value) value.Value {
+// RedactRequest replaces the secrets in a request by references, so that it can be stored.
+func (r *Redactor) RedactRequest(request value.Value) value.Value {
 	return mapStrings(request, func(text string) string {
 		if r == nil {
 			return strings.ReplaceAll(text, referenceMark, referenceMark+referenceMark)
@@ -217,7 +217,7 @@ func (s *SecretSnapshot) resolveReference(ctx context.Context, reference string)
 		}
 	}
 	if reference == "" || int(reference[0]-'0') >= len(encodings) {
-		return "", errcode.Fail(errcode.BadParameter, "the request has a reference to no secret")
+		return "", errcode.Fail(errcode.BadParameter, "the request has a malformed reference to a secret")
 	}
 	name := reference[1:]
 	if !slices.Contains(s.names, name) {

@@ -53,14 +53,14 @@ func TestRedactedEncodings(t *testing.T) {
 			"8": "a%20%C3%A9%22!'()~*+/%5B%7B%60",
 			"9": "a%20%C3%A9%22!'()~*+/[{%60",
 		} {
-			if got := redactor.Text(text); got != "***" {
+			if got := redactor.MaskText(text); got != "***" {
 				t.Errorf("level %d: a log has %q", level, got)
 			}
 			want := "\uFDD0" + number + "key;"
 			if level != feature.Current && !strings.Contains("012", number) {
 				want = text // an older location could not send the request otherwise
 			}
-			stored := redactor.Request(value.String(text))
+			stored := redactor.RedactRequest(value.String(text))
 			if sent, err := secrets.ResolveSecrets(t.Context(), stored); err != nil || stored.Str() != want || sent.Str() != text {
 				t.Errorf("level %d: %q is stored as %q, want %q; sent as %q, %v", level, text, stored.Str(), want, sent.Str(), err)
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Schedules holds a strong document {fired} per scheduled function, with the last time that was published. The document's
-// home, the one location that may write it, publishes the messages.
+// Schedules is the collection with one linearizable document {fired} per scheduled function, which holds the last time for
+// which a message was published. The document's owning location, the only one that may write it, publishes the messages.
 const Schedules = reserved.Schedules
 
 // LastFired returns the last time for which a function's schedule has published a message, as far as this location knows, in Unix milliseconds, or 0.

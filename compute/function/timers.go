@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Timers holds a document {value, expireAt} per one-shot timer. The key is the function's name and creation time, the due
-// time and random digits, so the next timer sorts first. The home (the only writing location) of the function's document
-// in Schedules removes the timer and publishes its message in one transaction.
+// Timers is the collection with a document {value, expireAt} per one-shot timer. The key is the function's name and creation
+// time, the due time and random digits, so the next timer sorts first. The location that owns the function's document in
+// Schedules removes the timer and publishes its message in one transaction.
 const Timers = reserved.Timers
 
 // timerRetentionSeconds is how long an overdue timer is kept while no location can fire it.

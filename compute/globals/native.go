@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MaxInputBytes bounds each input of an operation, and with that its time and its memory outside the instance.
+	// MaxInputBytes bounds each input of an operation, and thereby its time and its memory outside the JavaScript instance.
 	MaxInputBytes  = 16 << 20
 	maxURLBytes    = 1 << 20
 	maxRandomBytes = 1 << 16

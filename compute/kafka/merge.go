@@ -40,13 +40,13 @@ type queue struct {
 	bytes   int
 	paused  bool
 
-	fetched  Position      // where the next fetch begins
-	end      int64         // the offset after the last committed record, as last seen
-	deadline time.Duration // the value of Source.pollTime at which the merge stops waiting for this partition; 0 until it waits
+	nextFetch Position      // where the next fetch begins
+	end       int64         // the offset after the last committed record, as last seen
+	deadline  time.Duration // the value of Source.pollTime at which the merge stops waiting for this partition; 0 until it waits
 }
 
 // isBehind reports whether the partition's next record exists and has not been fetched.
-func (q *queue) isBehind() bool { return len(q.records) == 0 && q.fetched.Next < q.end }
+func (q *queue) isBehind() bool { return len(q.records) == 0 && q.nextFetch.Next < q.end }
 
 // isTrimmed reports whether the queue ends in a placeholder.
 func (q *queue) isTrimmed() bool {
@@ -61,7 +61,7 @@ func (q *queue) push(r *kgo.Record) {
 	e := &entry{epoch: r.LeaderEpoch, control: r.Attrs.IsControl(),
 		Record: Record{Topic: q.id.topic, Partition: q.id.number, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}}
 	q.records, q.bytes = append(q.records, e), q.bytes+e.size()
-	q.fetched, q.end, q.deadline = Position{r.Offset + 1, r.LeaderEpoch}, max(q.end, r.Offset+1), 0
+	q.nextFetch, q.end, q.deadline = Position{r.Offset + 1, r.LeaderEpoch}, max(q.end, r.Offset+1), 0
 }
 
 // truncate keeps the first n entries.
@@ -73,7 +73,7 @@ func (q *queue) truncate(n int) {
 }
 
 // prefetchLimit returns the size in bytes above which a queue's partition is paused.
-func (s *Source) prefetchLimit() int { return min(maxQueueBytes, s.capacity/2/len(s.queues)) }
+func (s *Source) prefetchLimit() int { return min(maxQueueBytes, s.maxQueuedBytes/2/len(s.queues)) }
 
 // trim handles an overflow of the buffer: it keeps the earliest records up to half of the capacity, and returns the partitions
 // from which it discarded some.
@@ -82,7 +82,7 @@ func (s *Source) trim() (ids []partitionID) {
 	for _, q := range s.queues {
 		buffered += q.bytes
 	}
-	if buffered <= s.capacity {
+	if buffered <= s.maxQueuedBytes {
 		return nil
 	}
 	var remainders queueHeap // copies of the queues, from which a trial merge removes the records to keep
@@ -92,14 +92,14 @@ func (s *Source) trim() (ids []partitionID) {
 		}
 	}
 	heap.Init(&remainders)
-	for kept := 0; kept < s.capacity/2 && len(remainders) > 0; remainders.advance() {
+	for kept := 0; kept < s.maxQueuedBytes/2 && len(remainders) > 0; remainders.advance() {
 		kept += remainders[0].records[0].size()
 	}
 	for _, rest := range remainders {
 		if q, first := s.queues[rest.id], rest.records[0]; !first.placeholder {
 			q.truncate(len(q.records) - len(rest.records))
 			first.Key, first.Value, first.placeholder = nil, nil, true
-			q.records, q.bytes, q.fetched = append(q.records, first), q.bytes+first.size(), Position{first.Offset, first.epoch}
+			q.records, q.bytes, q.nextFetch = append(q.records, first), q.bytes+first.size(), Position{first.Offset, first.epoch}
 			ids = append(ids, q.id)
 		}
 	}
@@ -107,15 +107,15 @@ func (s *Source) trim() (ids []partitionID) {
 }
 
 // readyQueues returns a heap of the non-empty queues, or nil while the merge must wait for a partition that may have earlier records.
-func (s *Source) readyQueues() (filled queueHeap) {
+func (s *Source) readyQueues() (ready queueHeap) {
 	mustWait := false
 	for _, q := range s.queues {
 		if len(q.records) > 0 {
-			filled = append(filled, q)
+			ready = append(ready, q)
 		} else if q.isBehind() {
 			if q.deadline == 0 {
 				q.deadline = s.pollTime + idlePartitionTimeout
-			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so the wait lasts while they fill in turn
+			} else if s.filledAt < q.deadline { // a fetch serves only some partitions, so extend the wait while others are still receiving records
 				q.deadline = max(q.deadline, s.filledAt+idlePartitionTimeout)
 			}
 			mustWait = mustWait || s.pollTime < q.deadline // compaction may have removed the records
@@ -124,16 +124,16 @@ func (s *Source) readyQueues() (filled queueHeap) {
 	if mustWait {
 		return nil
 	}
-	heap.Init(&filled)
-	return filled
+	heap.Init(&ready)
+	return ready
 }
 
 // Take calls take with the fetched records in timestamp order until it returns false, and advances the offsets past them.
 func (s *Source) Take(take func(*Record) (more bool)) {
-	for filled := s.readyQueues(); len(filled) > 0 && !filled[0].records[0].placeholder; {
-		q, e := filled[0], filled[0].records[0]
+	for ready := s.readyQueues(); len(ready) > 0 && !ready[0].records[0].placeholder; {
+		q, e := ready[0], ready[0].records[0]
 		q.records[0], q.bytes = nil, q.bytes-e.size()
-		filled.advance()
+		ready.advance()
 		s.offsets[q.id.topic].Partitions[q.id.number] = Position{e.Offset + 1, e.epoch}
 		if !e.control && !take(&e.Record) || q.isBehind() {
 			return

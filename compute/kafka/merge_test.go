@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMergeWaitsForSlowFetches fills three of four partitions over a slow link. The records of the last one never come.
+// TestMergeWaitsForSlowFetches fills three of four partitions over a slow link. The records of the fourth never arrive.
 func TestMergeWaitsForSlowFetches(t *testing.T) {
 	t.Parallel()
 	s := &Source{queues: map[partitionID]*queue{}}

@@ -160,11 +160,11 @@ func (s *Source) startPartitions(ctx context.Context, ids []partitionID, newTopi
 	}
 	for _, id := range ids {
 		at, stored := s.offsets[id.topic].Partitions[id.number]
-		after, skips := cfg.After[id.topic]
+		after, hasStartOffset := cfg.After[id.topic] // the configured offset after which a new source starts
 		committed, inGroup := group[id]
 		switch {
 		case stored:
-		case newTopics[id.topic] && skips:
+		case newTopics[id.topic] && hasStartOffset:
 			at = Position{after + 1, noEpoch}
 		case newTopics[id.topic] && inGroup:
 			at = Position{committed.Offset, noEpoch}
@@ -179,7 +179,7 @@ func (s *Source) startPartitions(ctx context.Context, ids []partitionID, newTopi
 			}
 			at = Position{nearest, noEpoch}
 		}
-		s.offsets[id.topic].Partitions[id.number], s.queues[id] = at, &queue{id: id, fetched: at}
+		s.offsets[id.topic].Partitions[id.number], s.queues[id] = at, &queue{id: id, nextFetch: at}
 		s.client.ResumeFetchPartitions(id.asSet())
 	}
 	s.client.UpdateFetchMaxBytes(maxFetchBytes, int32(min(max(s.prefetchLimit()/2, minPartitionBytes), maxPartitionBytes)))
@@ -196,18 +196,18 @@ func (s *Source) consume(ids []partitionID) {
 		if from[id.topic] == nil {
 			from[id.topic] = map[int32]kgo.Offset{}
 		}
-		at := s.queues[id].fetched
+		at := s.queues[id].nextFetch
 		from[id.topic][id.number] = kgo.NoResetOffset().At(at.Next).WithEpoch(at.Epoch)
 	}
 	s.client.AddConsumePartitions(from)
 }
 
-// reportLoss notes a gap in a topic for Lost. It fails instead unless the source is configured to skip lost offsets.
+// reportLoss records a gap in a topic for TakeLosses if the source is configured to skip lost offsets. Otherwise it returns an error.
 func (s *Source) reportLoss(description string) error {
 	if !s.client.cfg.SkipLost {
 		return fmt.Errorf("offsets are lost: %s; to go on, deploy the source with lost.offsets = 'skip'", description)
 	}
-	s.lost = append(s.lost, "offsets are lost: "+description)
+	s.losses = append(s.losses, "offsets are lost: "+description)
 	return nil
 }
 

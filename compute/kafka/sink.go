@@ -15,18 +15,18 @@ import (
 // idHeader lets consumers recognise a record that a sink without transactions has repeated.
 const idHeader = "selvedge-id"
 
-// Sink writes records in transactions, each with a mark: the caller's checkpoint. Kafka can commit only consumer group offsets
-// atomically with records, so the mark is stored as the metadata of an offset, and that offset counts the transactions. A Sink
-// belongs to one goroutine.
+// Sink writes records in transactions, each together with the caller's checkpoint, called a mark. Kafka can commit only
+// consumer group offsets atomically with records, so the mark is stored as the metadata of an offset, and that offset counts
+// the transactions. A Sink belongs to one goroutine.
 type Sink struct {
-	client *client
-	id     string // the transactional id, and the name of the group
-	count  int64  // of committed transactions
+	client  *client
+	id      string // the transactional id, and the name of the group
+	txCount int64  // the number of committed transactions
 }
 
 // RefusedError reports that the cluster has rejected a record, or the batch that contains it.
 type RefusedError struct {
-	Index int // of the first such record
+	Index int // the index of the first rejected record
 	Cause error
 }
 
@@ -51,8 +51,8 @@ func OpenSink(ctx context.Context, cfg Config, id string) (s *Sink, mark string,
 		}
 		offsets, err := s.client.groupOffsets(ctx, id)
 		for _, p := range offsets {
-			if p.Offset > s.count && p.Metadata != nil {
-				s.count, mark = p.Offset, *p.Metadata
+			if p.Offset > s.txCount && p.Metadata != nil {
+				s.txCount, mark = p.Offset, *p.Metadata
 			}
 		}
 		return err
@@ -141,17 +141,17 @@ func (s *Sink) addMark(ctx context.Context, topic, mark string) error {
 	if added.ErrorCode != 0 {
 		return kerr.ErrorForCode(added.ErrorCode)
 	}
-	s.count++
+	s.txCount++
 	commit, p := kmsg.NewPtrTxnOffsetCommitRequest(), kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	commit.TransactionalID, commit.Group, commit.ProducerID, commit.ProducerEpoch = s.id, s.id, producer, epoch
-	p.Offset, p.Metadata = s.count, &mark
+	p.Offset, p.Metadata = s.txCount, &mark
 	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	got, err := commit.RequestWith(ctx, s.client)
 	if err != nil {
 		return err
 	}
 	if len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 1 {
-		return errors.New("the broker does not confirm it")
+		return errors.New("the broker did not confirm the offset commit")
 	}
 	return kerr.ErrorForCode(got.Topics[0].Partitions[0].ErrorCode)
 }

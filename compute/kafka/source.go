@@ -23,13 +23,13 @@ const (
 // Source reads topics. It merges their partitions by the timestamps of the records, so that the events of a backlog are not late for time windows.
 // It belongs to one goroutine.
 type Source struct {
-	client       *client
-	decompressor *decompressor
-	offsets      Offsets // after the records that Take has given
-	queues       map[partitionID]*queue
-	lost         []string      // for the next call of Lost
-	refreshAt    time.Duration // monotonic
-	capacity     int           // of all queues, in bytes
+	client         *client
+	decompressor   *decompressor
+	offsets        Offsets // the positions after the records that Take has delivered
+	queues         map[partitionID]*queue
+	losses         []string      // for the next call of TakeLosses
+	refreshAt      time.Duration // monotonic
+	maxQueuedBytes int           // for all queues together
 
 	// pollTime is the total time spent polling. The merge measures its timeouts by it, because the caller may pause for long.
 	pollTime time.Duration
@@ -47,7 +47,7 @@ func OpenSource(ctx context.Context, cfg Config, from Offsets) (*Source, error) 
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, capacity: maxBufferBytes}
+	s := &Source{client: c, decompressor: d, offsets: from.clone(), queues: map[partitionID]*queue{}, maxQueuedBytes: maxBufferBytes}
 	if err := s.refreshIfDue(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -66,12 +66,12 @@ func (o Offsets) clone() Offsets {
 // Close ends the connections.
 func (s *Source) Close() { s.client.close() }
 
-// Offsets returns the offsets after the records that Take has given.
+// Offsets returns the positions after the records that Take has delivered.
 func (s *Source) Offsets() Offsets { return s.offsets.clone() }
 
-// Lost describes the gaps in the topics that the source has skipped since the last call.
-func (s *Source) Lost() (lost []string) {
-	lost, s.lost = s.lost, nil
+// TakeLosses describes the gaps in the topics that the source has skipped since the last call.
+func (s *Source) TakeLosses() (lost []string) {
+	lost, s.losses = s.losses, nil
 	return lost
 }
 
@@ -89,11 +89,11 @@ func (s *Source) Wait(ctx context.Context) error {
 	if err := s.refreshIfDue(ctx); err != nil {
 		return err
 	}
-	if filled := s.readyQueues(); len(filled) > 0 {
-		if !filled[0].records[0].placeholder {
+	if ready := s.readyQueues(); len(ready) > 0 {
+		if !ready[0].records[0].placeholder {
 			return nil
 		}
-		filled.refill()
+		ready.refill()
 	}
 	for _, q := range s.queues {
 		switch full := q.bytes > s.prefetchLimit() || q.isTrimmed(); {

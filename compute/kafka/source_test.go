@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Package pipelinerunner has the other tests of sources and sinks.
+// stoppedClock is a clock whose monotonic time never advances. The other tests of sources and sinks are in package pipelinerunner.
 
 type stoppedClock struct{ env.Clock }
 
@@ -26,8 +26,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// openBacklog returns a source for a topic that has each record in a batch of its own. The clock of the source stands still, so its merge
-// waits for a slow machine.
+// openBacklog returns a source for a topic that has each record in a batch of its own. The source's clock is stopped, so that
+// no partition times out as idle on a slow machine.
 func openBacklog(t *testing.T, partitions int32, codec kgo.CompressionCodec, records []*kgo.Record) *Source {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "in"))
 	check(t, err)
@@ -48,7 +48,7 @@ func openBacklog(t *testing.T, partitions int32, codec kgo.CompressionCodec, rec
 	return source
 }
 
-// wantRecords compares what a source gives with the produced records. It returns the most bytes that the source has held.
+// wantRecords compares the records from a source with the produced ones. It returns the peak number of buffered bytes.
 func wantRecords(t *testing.T, s *Source, want []*kgo.Record) (peak int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -71,8 +71,8 @@ func wantRecords(t *testing.T, s *Source, want []*kgo.Record) (peak int) {
 	return peak
 }
 
-// inTurn returns records whose times rise, and which go to the partitions in turn.
-func inTurn(count, partitions int, size func(partition int) int) (records []*kgo.Record) {
+// roundRobinRecords returns records with increasing timestamps, assigned to the partitions round-robin.
+func roundRobinRecords(count, partitions int, size func(partition int) int) (records []*kgo.Record) {
 	start := time.Now().Add(-time.Hour)
 	for i := range count {
 		records = append(records, &kgo.Record{Partition: int32(i % partitions), Timestamp: start.Add(time.Duration(i) * time.Second), Value: make([]byte, size(i%partitions))})
@@ -83,30 +83,30 @@ func inTurn(count, partitions int, size func(partition int) int) (records []*kgo
 // TestPartitionsMergeByTime reads a backlog in which one partition needs several fetches and the other only one.
 func TestPartitionsMergeByTime(t *testing.T) {
 	t.Parallel()
-	records := inTurn(12, 2, func(partition int) int { return partition * 300_000 })
+	records := roundRobinRecords(12, 2, func(partition int) int { return partition * 300_000 })
 	wantRecords(t, openBacklog(t, 2, kgo.NoCompression(), records), records)
 }
 
 // TestCompressedBacklogComesInParts reads 48 MB that fit into one response.
 func TestCompressedBacklogComesInParts(t *testing.T) {
 	t.Parallel()
-	records := inTurn(50, 2, func(int) int { return 960_000 })
+	records := roundRobinRecords(50, 2, func(int) int { return 960_000 })
 	if wantRecords(t, openBacklog(t, 2, kgo.Lz4Compression(), records), records) >= 50*960_000 {
 		t.Error("the source held all records at once")
 	}
 }
 
-// TestBacklogLargerThanTheBuffer has more partitions than records fit into the buffer.
+// In TestBacklogLargerThanTheBuffer, the buffer cannot hold one record of every partition.
 func TestBacklogLargerThanTheBuffer(t *testing.T) {
 	t.Parallel()
 	const partitions, buffer = 70, 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
-	records := inTurn(3*partitions, partitions, func(int) int { return random.IntN(70_000) })
+	records := roundRobinRecords(3*partitions, partitions, func(int) int { return random.IntN(70_000) })
 	for _, r := range records[partitions:] {
 		r.Partition = random.Int32N(partitions)
 	}
 	source := openBacklog(t, partitions, kgo.NoCompression(), records)
-	source.capacity = buffer
+	source.maxQueuedBytes = buffer
 	if peak := wantRecords(t, source, records); peak > buffer {
 		t.Errorf("the source held %d bytes", peak)
 	}

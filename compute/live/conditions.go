@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Condition holds for a document whose field is in a closed range.
+// Condition matches the documents whose field at Path is in a closed range. Live queries use conditions to skip changes that
+// cannot affect their results.
 type Condition struct {
 	Path      []string
 	Low, High []byte // as value.AppendKey encodes them; a nil High means no bound
@@ -127,7 +128,7 @@ func (s *conditionFinder) conditions(v *ast.Variable, e ast.Expr) []Condition {
 	}
 	op, path, side := b.Op, pathOf(v, b.L), b.R
 	if path == nil && b.Op != ast.OpIn {
-		op, path, side = mirrored(b.Op), pathOf(v, b.R), b.L
+		op, path, side = swapOperands(b.Op), pathOf(v, b.R), b.L
 	}
 	constant, ok := s.constant(side)
 	if path == nil || !ok {
@@ -160,7 +161,8 @@ func inList(path []string, list value.Value) []Condition {
 	return out
 }
 
-func mirrored(op ast.Op) ast.Op {
+// swapOperands returns the comparison that is equivalent to op when its operands are exchanged.
+func swapOperands(op ast.Op) ast.Op {
 	switch op {
 	case ast.OpLess:
 		return ast.OpGreater

@@ -14,36 +14,36 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maker makes random queries over the collections c and d.
-type maker struct{ env.Rand }
+// generator makes random queries over the collections c and d.
+type generator struct{ env.Rand }
 
-func (m maker) of(list ...string) string { return list[env.Below(m.Rand, uint64(len(list)))] }
+func (m generator) pick(list ...string) string { return list[env.Below(m.Rand, uint64(len(list)))] }
 
-func (m maker) constant() string {
-	return m.of("0", "1", "2", "3", "4", `"k1"`, `"k2"`, `"c/k1"`, "null", "@p", "1.5", "2 - 1", "[1]")
+func (m generator) constant() string {
+	return m.pick("0", "1", "2", "3", "4", `"k1"`, `"k2"`, `"c/k1"`, "null", "@p", "1.5", "2 - 1", "[1]")
 }
 
-func (m maker) filter(deep int) string {
-	field := m.of("x.a", "x.b", "x.o.a", "x.a", "x._key", "x._id", "x.list[0]")
+func (m generator) filter(depth int) string {
+	field := m.pick("x.a", "x.b", "x.o.a", "x.a", "x._key", "x._id", "x.list[0]")
 	switch n := env.Below(m.Rand, 12); {
-	case deep > 0 && n < 3:
-		return "(" + m.filter(deep-1) + " " + m.of("AND", "AND", "OR") + " " + m.filter(deep-1) + ")"
+	case depth > 0 && n < 3:
+		return "(" + m.filter(depth-1) + " " + m.pick("AND", "AND", "OR") + " " + m.filter(depth-1) + ")"
 	case n == 3:
 		return field + " IN [" + m.constant() + ", " + m.constant() + "]"
 	case n == 4:
-		return field + " IN " + m.of("@list", "@p", "x.list")
+		return field + " IN " + m.pick("@list", "@p", "x.list")
 	case n == 5:
 		return "NOT (" + field + " == " + m.constant() + ")"
 	case n == 6:
-		return m.constant() + m.of(" == ", " < ", " >= ") + field
+		return m.constant() + m.pick(" == ", " < ", " >= ") + field
 	case n == 7:
-		return field + m.of(" < ", " >= ", " != ") + m.constant()
+		return field + m.pick(" < ", " >= ", " != ") + m.constant()
 	}
-	return field + m.of(" == ", " == ", " > ", " <= ") + m.constant()
+	return field + m.pick(" == ", " == ", " > ", " <= ") + m.constant()
 }
 
-func (m maker) query() string {
-	shape := m.of(
+func (m generator) query() string {
+	shape := m.pick(
 		"FOR x IN c FILTER F RETURN x",
 		"FOR x IN c FILTER F FILTER F RETURN x.b",
 		"FOR x IN c SORT x.b, x._key FILTER F LIMIT 2 RETURN x",
@@ -66,10 +66,10 @@ func (m maker) query() string {
 	return shape
 }
 
-func (m maker) document(key string) value.Value {
+func (m generator) document(key string) value.Value {
 	text := fmt.Sprintf(`{"_key":"%s","b":%d`, key, env.Below(m.Rand, 4))
 	if env.Below(m.Rand, 5) > 0 {
-		text += fmt.Sprintf(`,"a":%s,"o":{"a":%d},"list":[%d]`, m.of("0", "1", "2", "3", "4", `"k1"`, "1.0", "null", "[1]"), env.Below(m.Rand, 5), env.Below(m.Rand, 5))
+		text += fmt.Sprintf(`,"a":%s,"o":{"a":%d},"list":[%d]`, m.pick("0", "1", "2", "3", "4", `"k1"`, "1.0", "null", "[1]"), env.Below(m.Rand, 5), env.Below(m.Rand, 5))
 	}
 	v, err := value.Parse([]byte(text+"}"), value.DefaultLimits)
 	if err != nil {
@@ -78,20 +78,20 @@ func (m maker) document(key string) value.Value {
 	return v
 }
 
-// world is some live queries over data that change.
-type world struct {
+// fixture holds live queries over changing data, and the matcher that finds the queries which a write may affect.
+type fixture struct {
 	*testing.T
-	maker
+	generator
 	data    *memory.Data
 	matcher *live.Matcher[int]
 	texts   []string
-	reads   []live.Reads
+	reads   []live.ReadSet
 	results []string
 	bind    map[string]value.Value
 }
 
-// bound gives the parameters that a text names.
-func (w *world) bound(text string) map[string]value.Value {
+// usedParameters returns the bind parameters that a query text mentions.
+func (w *fixture) usedParameters(text string) map[string]value.Value {
 	bind := map[string]value.Value{}
 	for name, v := range w.bind {
 		if strings.Contains(text, "@"+name) {
@@ -101,21 +101,21 @@ func (w *world) bound(text string) map[string]value.Value {
 	return bind
 }
 
-func (w *world) result(text string) string {
-	out := querytest.Naive(w.Context(), w.data, text, w.bound(text))
+func (w *fixture) result(text string) string {
+	out := querytest.Naive(w.Context(), w.data, text, w.usedParameters(text))
 	if out.Err != nil {
 		w.Fatalf("%s: %v", text, out.Err)
 	}
 	return string(value.AppendJSON(nil, value.Array(out.Rows...)))
 }
 
-func (w *world) open(text string) {
-	checked, err := querytest.Check(nil, text, w.bound(text))
+func (w *fixture) open(text string) {
+	checked, err := querytest.Check(nil, text, w.usedParameters(text))
 	if err != nil {
 		w.Fatalf("%s: %v", text, err)
 	}
 	found := live.Conditions(checked, w.bind)
-	reads := live.Reads{Collections: map[string][]live.Condition{}}
+	reads := live.ReadSet{Collections: map[string][]live.Condition{}}
 	for _, name := range []string{"c", "d"} {
 		if strings.Contains(text, "IN "+name+" ") || strings.Contains(text, "("+name+")") || name == "c" {
 			reads.Collections[name] = found[name]
@@ -125,9 +125,9 @@ func (w *world) open(text string) {
 	w.texts, w.reads, w.results = append(w.texts, text), append(w.reads, reads), append(w.results, w.result(text))
 }
 
-// change writes one document and tells what happened to it.
-func (w *world) change() live.Change {
-	c := live.Change{Collection: w.of("c", "c", "d"), Key: w.of("k0", "k1", "k2", "k3", "k4", "k5")}
+// writeRandom inserts, replaces or removes a random document, and returns the change.
+func (w *fixture) writeRandom() live.Change {
+	c := live.Change{Collection: w.pick("c", "c", "d"), Key: w.pick("k0", "k1", "k2", "k3", "k4", "k5")}
 	t, err := w.data.Begin(w.Context())
 	if err != nil {
 		w.Fatal(err)
@@ -157,12 +157,12 @@ func (w *world) change() live.Change {
 	return c
 }
 
-// Whenever the result of a query is another one after a commit, the matcher has found the query, and it spares many runs.
+// The matcher reports every query whose result a commit changes, and skips many of the unaffected ones.
 func TestMatcherFindsWhatChanges(t *testing.T) {
 	t.Parallel()
-	changed, spared := 0, 0
+	changed, skipped := 0, 0
 	for seed := range uint64(8) {
-		w := &world{T: t, maker: maker{env.Seeded(seed)}, data: memory.New(), matcher: live.NewMatcher[int](),
+		w := &fixture{T: t, generator: generator{env.Seeded(seed)}, data: memory.New(), matcher: live.NewMatcher[int](),
 			bind: map[string]value.Value{"p": value.Int(int64(seed % 4)), "list": value.Array(value.Int(1), value.String("k3")), "@c": value.String("c")}}
 		w.data.Create(rows.Collection{Name: "c"})
 		w.data.Create(rows.Collection{Name: "d"})
@@ -170,18 +170,18 @@ func TestMatcherFindsWhatChanges(t *testing.T) {
 			w.open(w.query())
 		}
 		for range 40 {
-			c := w.change()
+			c := w.writeRandom()
 			hit := map[int]bool{}
 			w.matcher.Match(&c, func(i int) { hit[i] = true })
 			for i, text := range w.texts {
 				now := w.result(text)
 				switch {
 				case now != w.results[i] && !hit[i]:
-					t.Fatalf("seed %d: %s was not found by a change of %s/%s from %s to %s", seed, text, c.Collection, c.Key, c.Before, c.After)
+					t.Fatalf("seed %d: %s was not matched by a change of %s/%s from %s to %s", seed, text, c.Collection, c.Key, c.Before, c.After)
 				case now != w.results[i]:
 					changed++
 				case !hit[i]:
-					spared++
+					skipped++
 				}
 				w.results[i] = now
 			}
@@ -197,7 +197,7 @@ func TestMatcherFindsWhatChanges(t *testing.T) {
 			t.Errorf("seed %d: conditions are left without a query", seed)
 		}
 	}
-	if changed < 300 || spared < 2000 {
-		t.Errorf("%d results changed, %d runs were spared", changed, spared)
+	if changed < 300 || skipped < 2000 {
+		t.Errorf("%d results changed, %d runs were skipped", changed, skipped)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Reads is the read set of a live query.
-type Reads struct {
+// ReadSet describes the documents that a live query depends on.
+type ReadSet struct {
 	Everything  bool
 	Collections map[string][]Condition // nil conditions: every document
 }
@@ -17,7 +17,7 @@ type Reads struct {
 type Change struct {
 	Collection, Key string
 	Before, After   []byte // JSON; empty when there was, or is, no document
-	Unknown         bool   // the previous content of the document is unknown
+	BeforeUnknown   bool   // the previous content of the document is unknown
 }
 
 // Matcher finds the live queries whose result a change can affect. T identifies a query. A Matcher is not safe for concurrent
@@ -53,7 +53,7 @@ func (m *Matcher[T]) HasReaders(collection string) bool {
 }
 
 // Add adds a live query.
-func (m *Matcher[T]) Add(t T, r Reads) {
+func (m *Matcher[T]) Add(t T, r ReadSet) {
 	if r.Everything {
 		m.everything[t] = struct{}{}
 	}
@@ -74,7 +74,7 @@ func (m *Matcher[T]) Add(t T, r Reads) {
 }
 
 // Remove removes a live query that was added with the same reads.
-func (m *Matcher[T]) Remove(t T, r Reads) {
+func (m *Matcher[T]) Remove(t T, r ReadSet) {
 	delete(m.everything, t)
 	for name, conditions := range r.Collections {
 		collReaders := m.readers[name]
@@ -158,7 +158,7 @@ func (m *Matcher[T]) Match(c *Change, hit func(T)) {
 	for t := range collReaders.unconditional {
 		hit(t)
 	}
-	all := c.Key == "" || c.Unknown
+	all := c.Key == "" || c.BeforeUnknown
 	var buffer [2][64]byte
 	for _, f := range collReaders.fields {
 		if all {

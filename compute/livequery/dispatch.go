@@ -17,20 +17,21 @@ type Dispatchers struct {
 	byFabric map[*fabric.Fabric]*dispatcher
 }
 
-// dispatcher reads the change feed of one fabric, and signals the watches that each change can affect.
+// dispatcher reads the change feed of one fabric, and signals the watches that each change can affect. It measures progress in
+// commit groups: the consecutively numbered batches of a location's group commit. The feed calls such a number an order.
 type dispatcher struct {
 	owner  *Dispatchers
 	fabric *fabric.Fabric
 	stop   context.CancelFunc
 	refs   int // guarded by owner.mu
 
-	mu         sync.Mutex
-	matcher    *live.Matcher[*Watch]
-	err        error         // why it has ended
-	dispatched uint64        // all commit groups up to this number were dispatched
-	started    uint64        // the newest group whose dispatch has begun
-	advanced   chan struct{} // closed when dispatched rises or the dispatcher fails; nil without waiters
-	done       <-chan struct{}
+	mu              sync.Mutex
+	matcher         *live.Matcher[*Watch]
+	err             error         // why it has ended
+	dispatchedGroup uint64        // all commit groups up to this number were dispatched
+	startedGroup    uint64        // the newest group whose dispatch has begun
+	advanced        chan struct{} // closed when dispatchedGroup rises or the dispatcher fails; nil without waiters
+	done            <-chan struct{}
 }
 
 // Watch signals the changes that can affect one query.
@@ -39,8 +40,8 @@ type Watch struct {
 	changed    chan struct{} // holds an element when something has changed
 
 	// Guarded by dispatcher.mu.
-	reads     live.Reads
-	signalled uint64 // the newest commit group that may have a change for the watch
+	reads          live.ReadSet
+	signalledGroup uint64 // the newest commit group that may have a change for the watch
 }
 
 // Open begins to watch a fabric.
@@ -56,7 +57,7 @@ func (ds *Dispatchers) Open(f *fabric.Fabric) (*Watch, error) {
 		}
 		var ctx context.Context
 		ctx, d.stop = context.WithCancel(context.Background())
-		d.done, d.dispatched = ctx.Done(), feed.LastOrder()
+		d.done, d.dispatchedGroup = ctx.Done(), feed.LastOrder()
 		if ds.byFabric == nil {
 			ds.byFabric = map[*fabric.Fabric]*dispatcher{}
 		}
@@ -64,10 +65,10 @@ func (ds *Dispatchers) Open(f *fabric.Fabric) (*Watch, error) {
 		go d.run(ctx, feed)
 	}
 	d.refs++
-	w := &Watch{dispatcher: d, reads: live.Reads{Everything: true}, changed: make(chan struct{}, 1)}
+	w := &Watch{dispatcher: d, reads: live.ReadSet{Everything: true}, changed: make(chan struct{}, 1)}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	w.signalled = max(d.dispatched, d.started) // the caller reads earlier groups from the log
+	w.signalledGroup = max(d.dispatchedGroup, d.startedGroup) // the caller reads earlier groups from the log
 	d.matcher.Add(w, w.reads)
 	return w, nil
 }
@@ -90,7 +91,7 @@ func (w *Watch) Close() {
 }
 
 // Narrow restricts the watch to what a query reads.
-func (w *Watch) Narrow(r live.Reads) {
+func (w *Watch) Narrow(r live.ReadSet) {
 	w.dispatcher.mu.Lock()
 	defer w.dispatcher.mu.Unlock()
 	w.dispatcher.matcher.Remove(w, w.reads)
@@ -104,20 +105,20 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 // Err returns the error that ended the watch, or nil.
 func (w *Watch) Err() error { return w.dispatcher.failure() }
 
-// MayHaveChanges reports whether the commit groups in the range (read, wanted] may contain a change for the watch. A reader that
+// MayHaveChanges reports whether the commit groups in the range (after, upTo] may contain a change for the watch. A reader that
 // follows the log itself can sleep as long as they contain none.
-func (w *Watch) MayHaveChanges(read, wanted uint64) bool {
+func (w *Watch) MayHaveChanges(after, upTo uint64) bool {
 	w.dispatcher.mu.Lock()
 	defer w.dispatcher.mu.Unlock()
-	return read < wanted && (read < w.signalled || w.dispatcher.dispatched < wanted)
+	return after < upTo && (after < w.signalledGroup || w.dispatcher.dispatchedGroup < upTo)
 }
 
 // Await returns when all changes up to a durable commit group were dispatched, or when the dispatcher has ended.
-func (w *Watch) Await(ctx context.Context, wanted uint64) error {
+func (w *Watch) Await(ctx context.Context, group uint64) error {
 	d := w.dispatcher
 	for {
 		d.mu.Lock()
-		if d.dispatched >= wanted || d.err != nil {
+		if d.dispatchedGroup >= group || d.err != nil {
 			d.mu.Unlock()
 			return nil
 		}
@@ -138,7 +139,7 @@ func (w *Watch) Await(ctx context.Context, wanted uint64) error {
 
 // signal records that a commit group may have a change for the watch.
 func (w *Watch) signal(group uint64) {
-	w.signalled = max(w.signalled, group)
+	w.signalledGroup = max(w.signalledGroup, group)
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -195,7 +196,7 @@ func (d *dispatcher) run(ctx context.Context, feed *fabric.Feed) {
 func (d *dispatcher) advance(group uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.dispatched = group
+	d.dispatchedGroup = group
 	d.wake()
 }
 
@@ -210,7 +211,7 @@ func (d *dispatcher) wake() {
 func (d *dispatcher) restart(group uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.dispatched = group
+	d.dispatchedGroup = group
 	d.matcher.ForEach(func(w *Watch) { w.signal(group) })
 	d.wake()
 }
@@ -226,12 +227,12 @@ func (d *dispatcher) fail(err error) {
 func (d *dispatcher) dispatch(changes []fabric.FeedChange, group uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.dispatched, d.started = max(d.dispatched, group-1), group
+	d.dispatchedGroup, d.startedGroup = max(d.dispatchedGroup, group-1), group
 	d.wake()
 	hit := func(w *Watch) { w.signal(group) }
 	for i := range changes {
 		c := &changes[i]
 		// Document is nil if the document has changed again. The later change has that text in Before.
-		d.matcher.Match(&live.Change{Collection: c.Collection, Key: c.Key, Before: c.Before, After: c.Document, Unknown: c.Before == nil}, hit)
+		d.matcher.Match(&live.Change{Collection: c.Collection, Key: c.Key, Before: c.Before, After: c.Document, BeforeUnknown: c.Before == nil}, hit)
 	}
 }

@@ -1,8 +1,7 @@
-// Package livequery runs queries whose results follow the data.
+// Package livequery runs live queries: subscriptions that deliver a query's result and then keep it up to date.
 //
-// A Query delivers its whole result once, and then the changes of it. Equal
-// queries of callers with equal rights share one execution. One of the callers
-// that wait in Next is the leader, and runs the query for all.
+// A Query delivers its whole result once, and then only the differences. Identical queries of callers with the same permissions
+// share one execution. One of the callers that wait in Next is the leader, and runs the query for all.
 //
 // An execution runs again when its Watch signals a change. Each fabric with
 // watches has one dispatcher, which reads the change feed and matches each

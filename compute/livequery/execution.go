@@ -23,13 +23,13 @@ const queueRetryInterval = 250 * time.Millisecond
 // execution runs a query for all the Query values that share it. One of them at a time is the leader, which waits for
 // changes and runs the query on its own goroutine.
 type execution struct {
-	key       executionKey
-	refs      int             // guarded by Registry.mu
-	ctx       context.Context // ends with the last reference
-	stop      context.CancelFunc
-	watch     *Watch
-	leader    chan struct{} // holds an element while there is a leader
-	requested chan struct{} // holds an element while a query waits for its first result
+	key          executionKey
+	refs         int             // guarded by Registry.mu
+	ctx          context.Context // ends with the last reference
+	stop         context.CancelFunc
+	watch        *Watch
+	leader       chan struct{} // holds an element while there is a leader
+	runRequested chan struct{} // holds an element while a query waits for its first result
 
 	mu               sync.Mutex
 	runs             uint64 // the number of runs that have begun
@@ -41,13 +41,13 @@ type execution struct {
 	stale     bool          // the data may have changed since the last run
 	notBefore time.Duration // the end of the cooldown
 	refreshAt time.Duration // when Request.Every makes the result stale; 0 for never
-	reads     live.Reads
+	reads     live.ReadSet
 	strategy  strategy
 }
 
 func newExecution(key executionKey, watch *Watch) *execution {
 	ctx, stop := context.WithCancel(context.Background())
-	return &execution{key: key, ctx: ctx, stop: stop, watch: watch, leader: make(chan struct{}, 1), requested: make(chan struct{}, 1), changed: make(chan struct{})}
+	return &execution{key: key, ctx: ctx, stop: stop, watch: watch, leader: make(chan struct{}, 1), runRequested: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
 // result is the outcome of a run.
@@ -69,7 +69,7 @@ func (r *result) changesSince(number uint64, rows []string) []live.Splice {
 // requestRun makes the leader run the query without waiting for a change or the cooldown.
 func (e *execution) requestRun() {
 	select {
-	case e.requested <- struct{}{}:
+	case e.runRequested <- struct{}{}:
 	default:
 	}
 }
@@ -81,8 +81,8 @@ func (e *execution) latest() (result, <-chan struct{}) {
 	return e.result, e.changed
 }
 
-// lead waits until the query has to run, runs it as q and publishes the result. The caller is the leader.
-func (e *execution) lead(ctx context.Context, q *Query) error {
+// runAsLeader waits until the query is due, runs it on behalf of q and publishes the result. The caller must be the leader.
+func (e *execution) runAsLeader(ctx context.Context, q *Query) error {
 	if newest, _ := e.latest(); newest.number > q.lastSeenRun {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (e *execution) lead(ctx context.Context, q *Query) error {
 		e.needsFirstResult = e.needsFirstResult || first
 		e.mu.Unlock()
 		e.stale = true
-		if q.started && errcode.From(err).Code == errcode.QueueFull {
+		if q.sentFirstResult && errcode.From(err).Code == errcode.QueueFull {
 			e.notBefore = q.clock.Monotonic() + queueRetryInterval
 			return nil
 		}
@@ -120,7 +120,7 @@ func (e *execution) lead(ctx context.Context, q *Query) error {
 	if e.key.every > 0 {
 		e.refreshAt = ended + e.key.every
 	}
-	e.narrow(q, read)
+	e.narrowWatch(q, read)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.result = result{number: number, rows: rows, previous: e.result.number, changes: live.Changes(e.result.rows, rows)}
@@ -155,7 +155,7 @@ func (e *execution) waitForSignal(ctx context.Context, clock env.Clock, timeout 
 		expired = timer.C()
 	}
 	select {
-	case <-e.requested:
+	case <-e.runRequested:
 		return true, nil
 	case <-e.watch.Changed():
 		e.stale = true
@@ -169,28 +169,28 @@ func (e *execution) waitForSignal(ctx context.Context, clock env.Clock, timeout 
 	return false, nil
 }
 
-// narrow restricts the watch to what the last run read, unless it covers that already.
-func (e *execution) narrow(q *Query, read map[string]bool) {
-	if e.covers(read) {
+// narrowWatch restricts the watch to what the last run read, unless it covers that already.
+func (e *execution) narrowWatch(q *Query, read map[string]bool) {
+	if e.watchCovers(read) {
 		return
 	}
 	e.stale = e.reads.Collections != nil // a collection that is read for the first time was not watched
-	e.reads = live.Reads{Collections: map[string][]live.Condition{}, Everything: q.registry.readsDynamically(e.key.text)}
+	e.reads = live.ReadSet{Collections: map[string][]live.Condition{}, Everything: q.registry.readsDynamically(e.key.text)}
 	var conditions map[string][]live.Condition
 	if !q.request.Options.FailOnWarning { // with that option any document can fail the query
 		conditions = live.ConditionsOf(q.request.Text, q.request.Bind)
 	}
 	for name := range read {
 		e.reads.Collections[name] = nil
-		if q.caller.SeesAll(name) { // a hidden field is null to the query, but not to the dispatcher
+		if q.caller.CanReadAll(name) { // a hidden field is null to the query, but not to the dispatcher
 			e.reads.Collections[name] = conditions[name]
 		}
 	}
 	e.watch.Narrow(e.reads)
 }
 
-// covers reports whether the watch was narrowed and includes all these collections.
-func (e *execution) covers(read map[string]bool) bool {
+// watchCovers reports whether the watch was narrowed and includes all these collections.
+func (e *execution) watchCovers(read map[string]bool) bool {
 	if e.reads.Everything {
 		return true
 	}

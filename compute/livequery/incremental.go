@@ -20,7 +20,8 @@ const (
 	buildFactor = 10
 )
 
-// Choose returns the plan of a circuit that maintains a live query, or else the reason why it must be rerun after each change.
+// Choose returns the plan of a circuit that maintains a live query, or else the reason why the query must be rerun after each
+// change. strong means that the client asks for linearizable reads.
 func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, reason string) {
 	switch plan, reason = circuit.CompileText(r.Text, r.Bind); {
 	case plan == nil:
@@ -69,7 +70,7 @@ func (e *execution) evaluate(q *Query, first bool) (rows []string, read map[stri
 // usesCircuit reports whether the execution has a circuit that can replace the next run.
 func (e *execution) usesCircuit(q *Query, first bool) bool {
 	c := e.strategy.circuit
-	if c == nil || q.caller.Scope() != e.key.Scope || first && c.readsViews() {
+	if c == nil || q.caller.Scope() != e.key.Scope || first && c.readsMaterialized() { // the Scope changes with the caller's permissions
 		return false
 	}
 	_, readable := q.caller.CircuitEnv(c.plan.Collections) // their properties may have changed since the build
@@ -117,8 +118,8 @@ type circuitReply struct {
 	err   error // ends the circuit
 }
 
-// readsViews reports whether a source is a materialized query. A run waits until such a source has a new client's writes; a circuit does not.
-func (c *liveCircuit) readsViews() bool {
+// readsMaterialized reports whether a source is a materialized query. A run waits until such a source has a new client's writes; a circuit does not.
+func (c *liveCircuit) readsMaterialized() bool {
 	return slices.ContainsFunc(c.plan.Collections, func(name string) bool {
 		coll, exists := c.fabric.Collection(name)
 		return exists && coll.Derived
@@ -190,10 +191,10 @@ func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner)
 	const maxSteps = 8
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	wanted := c.fabric.NewestOrder()
+	wanted := c.fabric.NewestOrder() // the sequence number of the latest group commit
 	for i := 0; i < maxSteps && !current && err == nil; i++ {
 		_, err = runner.Step(ctx)
-		current = err == nil && runner.Exact() && runner.Feed.LastOrder() >= wanted
+		current = err == nil && runner.IsExact() && runner.Feed.LastOrder() >= wanted
 	}
 	return current, err
 }

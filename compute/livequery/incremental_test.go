@@ -25,7 +25,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// client follows a live query whose runs use the naive evaluator, and claim to have read many documents.
+// client subscribes to a live query. Its full runs use the naive evaluator and report many documents read, so that the query
+// switches to a circuit, which updates the result incrementally.
 type client struct {
 	fixedRights
 	*fixture
@@ -36,7 +37,7 @@ type client struct {
 	rows   []string
 	runs   int
 
-	timeouts int // so many of the next runs time out
+	timeouts int // the number of upcoming runs that time out
 }
 
 func (x *fixture) check(err error) {
@@ -45,7 +46,7 @@ func (x *fixture) check(err error) {
 	}
 }
 
-func (x *fixture) follow(text string) *client {
+func (x *fixture) subscribe(text string) *client {
 	ctx, cancel := context.WithCancel(x.t.Context())
 	c := &client{fixture: x, text: text, hidden: "o0", close: cancel}
 	c.query = x.registry.Open(ctx, env.RealClock(), c, livequery.Request{Text: text})
@@ -54,13 +55,13 @@ func (x *fixture) follow(text string) *client {
 }
 
 func (c *client) Scope() livequery.Scope { return livequery.Scope{Fabric: c.fabric, Rights: c.hidden} }
-func (c *client) SeesAll(string) bool    { return false }
+func (c *client) CanReadAll(string) bool { return false }
 
 func (c *client) CircuitEnv([]string) (circuitrunner.Env, bool) {
 	hidden := c.hidden
 	return circuitrunner.Env{Engine: query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)}),
-		Turn: func(context.Context) (rows.Turn, func(time.Duration)) { return nil, func(time.Duration) {} },
-		Show: func(_ string, document value.Value) (value.Value, bool) {
+		AcquireCPU: func(context.Context) (rows.Turn, func(time.Duration)) { return nil, func(time.Duration) {} },
+		FilterDocument: func(_ string, document value.Value) (value.Value, bool) {
 			owner, _ := document.Get("owner")
 			if key, _ := document.Get("_key"); key.Str() == "panic" {
 				panic("a bug")
@@ -98,7 +99,7 @@ func (c *client) evaluate() (texts []string, err error) {
 	return texts, err
 }
 
-// compare applies the messages of the next seconds, and checks that they lead to the result of the query.
+// compare applies the messages of the next five seconds, and checks that they produce the query's current result.
 func (c *client) compare() error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 	defer cancel()
@@ -130,6 +131,7 @@ func (x *fixture) writeRandom(random env.Rand) {
 	x.check(err)
 }
 
+// scratchTables counts the temporary tables in which circuits keep their state.
 func (x *fixture) scratchTables() (n int) {
 	synctest.Wait()
 	view, tables := x.fabric.View(), x.fabric.Streams().Tables()
@@ -152,7 +154,7 @@ func TestCircuitsReplaceRuns(t *testing.T) {
 			_, _, err := x.fabric.CreateIndex(t.Context(), "read", fabric.IndexSpec{Type: "ttl", Fields: []string{"ends"}})
 			x.check(err)
 			x.writeRandom(random)
-			c := x.follow(text)
+			c := x.subscribe(text)
 			for _, event := range []struct {
 				name string
 				runs int
@@ -177,7 +179,7 @@ func TestCircuitsReplaceRuns(t *testing.T) {
 					t.Fatalf("%s: %d runs and %d tables after %s, want %d and 1", text, c.runs, x.scratchTables(), event.name, event.runs)
 				}
 			}
-			second := x.follow(text)
+			second := x.subscribe(text)
 			c.close()
 			if second.close(); x.scratchTables() != 0 {
 				t.Error("cells are left after the queries have closed")
@@ -186,11 +188,12 @@ func TestCircuitsReplaceRuns(t *testing.T) {
 	}
 }
 
+// If a circuit's state exceeds the size limit, the query falls back to full runs.
 func TestWithoutRoomTheQueryRunsAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newLimitedFixture(t, fabric.Limits{StateBytes: 1})
-		c := x.follow("FOR d IN read RETURN d._key")
+		c := x.subscribe("FOR d IN read RETURN d._key")
 		for i := range 3 {
 			x.insert("read", fmt.Sprint(i))
 			x.check(c.compare())
@@ -205,7 +208,7 @@ func TestAFailingDocumentEndsTheQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newFixture(t)
-		c := x.follow("FOR d IN read FOR i IN d.missing RETURN i")
+		c := x.subscribe("FOR d IN read FOR i IN d.missing RETURN i")
 		x.insert("read", "1")
 		if err := c.compare(); err == nil || !strings.Contains(err.Error(), "array expected") {
 			t.Errorf("got %v, want the error of a run", err)
@@ -213,7 +216,8 @@ func TestAFailingDocumentEndsTheQuery(t *testing.T) {
 	})
 }
 
-// Only a run waits until a materialized query has the writes of a new client.
+// A new client's first result must come from a full run, even after a timeout: only a run waits until a materialized query
+// includes that client's writes.
 func TestAFirstRunThatTimesOutIsRepeatedAsARun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -221,7 +225,7 @@ func TestAFirstRunThatTimesOutIsRepeatedAsARun(t *testing.T) {
 		_, err := x.fabric.CreateCollection(t.Context(), fabric.CollectionSpec{Name: "sums", Type: fabric.DocumentCollection, Local: true,
 			Extra: map[string]string{schema.ExtraMaterialized: "{}"}}, nil)
 		x.check(err)
-		first := x.follow("FOR d IN sums RETURN d")
+		first := x.subscribe("FOR d IN sums RETURN d")
 		second := &client{fixture: x, text: first.text, hidden: first.hidden, timeouts: 1}
 		second.query = x.registry.Open(t.Context(), env.RealClock(), second, livequery.Request{Text: second.text})
 		if x.check(second.compare()); second.runs != 1 || x.scratchTables() != 1 {
@@ -234,7 +238,7 @@ func TestAPanicEndsOnlyTheCircuit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newFixture(t)
-		c := x.follow("FOR d IN read RETURN d._key")
+		c := x.subscribe("FOR d IN read RETURN d._key")
 		x.insert("read", "panic")
 		if x.check(c.compare()); c.runs != 2 || x.scratchTables() != 0 {
 			t.Errorf("%d runs and %d tables, want 2 and none", c.runs, x.scratchTables())

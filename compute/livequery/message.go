@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/live"
 )
 
-// Message is the whole result, which comes first, or a change of it.
+// Message is an update for the client of a live query. The first has the whole result in Rows, and later ones have Changes.
 type Message struct {
 	Whole   bool
 	Rows    []string

@@ -30,21 +30,22 @@ type Request struct {
 	Every   time.Duration // unless 0, the query also runs at this interval
 }
 
-// Caller runs one live query with the rights of the client that opened it.
+// Caller runs one live query with the permissions of the client that opened it.
 type Caller interface {
-	// Scope returns the present scope. It changes when the rights of the client do.
+	// Scope returns the current Scope, which changes with the client's permissions.
 	Scope() Scope
 	// Refresh reloads the permissions that depend on documents. All other methods use the permissions of the last Refresh.
 	Refresh() error
-	// Watch returns a context that also ends when Refresh may have an effect.
+	// Watch returns a context that is also cancelled when those documents may have changed.
 	Watch(ctx context.Context) (context.Context, context.CancelFunc)
-	// SeesAll reports whether the client sees all documents and fields of a collection.
-	SeesAll(collection string) bool
-	// Run runs the query once. It calls reads, possibly from several goroutines, for each collection that the query reads,
-	// and row with the JSON text of each row. An error of row ends the run. It returns how many documents it has read.
-	Run(ctx context.Context, reads func(collection string), row func(text []byte) error) (scanned int64, err error)
-	// CircuitEnv returns the present rights and resources of the client, for use on any goroutine and after the client has gone.
-	// It returns false unless the client may read these collections without waiting for other locations.
+	// CanReadAll reports whether the client sees all documents and fields of a collection.
+	CanReadAll(collection string) bool
+	// Run runs the query once. It calls onRead, possibly from several goroutines, for each collection that the query reads, and
+	// onRow with the JSON text of each row. An error from onRow ends the run. It returns how many documents it has read.
+	Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (scanned int64, err error)
+	// CircuitEnv returns the client's current permissions and resources for an incremental execution (a circuit). They may be used
+	// on any goroutine, even after the client has disconnected. It returns false unless the client may read these collections
+	// without waiting for other locations.
 	CircuitEnv(collections []string) (circuitrunner.Env, bool)
 }
 
@@ -63,17 +64,17 @@ type Query struct {
 	clock    env.Clock
 	caller   Caller
 	request  Request
-	ctx      context.Context // of the connection
+	ctx      context.Context // ends with the connection
 	key      executionKey    // includes the scope of the current execution
 
 	// These change under registry.mu.
 	execution *execution
 	closed    bool
 
-	lastSeenRun uint64   // the results of runs up to this one are not delivered
-	rows        []string // the result that the client has
-	baseRun     uint64   // the run that produced rows, or 0 if it belongs to another execution
-	started     bool     // the whole result was delivered
+	lastSeenRun     uint64   // the results of runs up to this one are not delivered
+	rows            []string // the result that the client has
+	baseRun         uint64   // the run that produced rows, or 0 if it belongs to another execution
+	sentFirstResult bool     // later messages hold only changes
 }
 
 // Open begins a live query, which ends with ctx. The query first runs in Next.
@@ -89,9 +90,9 @@ func (q *Query) Next(ctx context.Context) (Message, error) {
 	for {
 		watched, stop := q.caller.Watch(ctx)
 		m, err := q.next(watched)
-		woken := watched.Err() != nil && ctx.Err() == nil
+		needsRefresh := watched.Err() != nil && ctx.Err() == nil
 		stop()
-		if !woken || !errors.Is(err, context.Canceled) {
+		if !needsRefresh || !errors.Is(err, context.Canceled) {
 			return m, err
 		}
 	}
@@ -107,7 +108,7 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		if q.execution != nil {
 			newest, changed = q.execution.latest()
 		}
-		moved, err := q.followScope()
+		moved, err := q.reattachIfNeeded()
 		switch {
 		case err != nil:
 			return Message{}, err
@@ -125,7 +126,7 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 		select {
 		case <-changed:
 		case q.execution.leader <- struct{}{}:
-			leadErr = q.execution.lead(ctx, q)
+			leadErr = q.execution.runAsLeader(ctx, q)
 			<-q.execution.leader
 		case <-ctx.Done():
 			return Message{}, ctx.Err()
@@ -133,8 +134,8 @@ func (q *Query) next(ctx context.Context) (Message, error) {
 	}
 }
 
-// followScope attaches the query to the execution of the caller's present scope, and reports whether the execution has changed.
-func (q *Query) followScope() (moved bool, err error) {
+// reattachIfNeeded attaches the query to the execution of the caller's present scope, and reports whether the execution has changed.
+func (q *Query) reattachIfNeeded() (moved bool, err error) {
 	if err := q.caller.Refresh(); err != nil {
 		return false, err
 	}
@@ -144,13 +145,13 @@ func (q *Query) followScope() (moved bool, err error) {
 	return false, nil
 }
 
-// deliver returns the message that brings the client to a result.
+// deliver returns the message that updates the client to r, and records r as the client's result.
 func (q *Query) deliver(r *result) Message {
 	m := Message{Whole: true, Rows: r.rows}
-	if q.started {
+	if q.sentFirstResult {
 		m = Message{Changes: r.changesSince(q.baseRun, q.rows)}
 	}
-	q.lastSeenRun, q.baseRun, q.rows, q.started = r.number, r.number, r.rows, true
+	q.lastSeenRun, q.baseRun, q.rows, q.sentFirstResult = r.number, r.number, r.rows, true
 	return m
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// fixedRights is for callers without memberships.
+// fixedRights is embedded by callers whose permissions do not depend on stored data, and so need no refresh.
 type fixedRights struct{}
 
 func (fixedRights) Refresh() error { return nil }
@@ -27,15 +27,15 @@ func (fixedRights) Watch(ctx context.Context) (context.Context, context.CancelFu
 // keyLister stands in for the query engine: its rows are the keys of the collection "read".
 type keyLister struct {
 	fixedRights
-	scope livequery.Scope
-	runs  int
-	hides string // a key that the client may not see
+	scope     livequery.Scope
+	runs      int
+	hiddenKey string // a key that the client may not see
 
 	queueFullUntil time.Time
 }
 
 func (k *keyLister) Scope() livequery.Scope { return k.scope }
-func (k *keyLister) SeesAll(string) bool    { return true }
+func (k *keyLister) CanReadAll(string) bool { return true }
 
 func (k *keyLister) CircuitEnv([]string) (circuitrunner.Env, bool) { return circuitrunner.Env{}, false }
 
@@ -47,7 +47,7 @@ func (k *keyLister) Run(_ context.Context, reads func(string), row func([]byte) 
 	reads("read")
 	v := k.scope.Fabric.View()
 	defer func() { _ = v.Close() }()
-	return 0, v.Each("read", "", false, func(d fabric.Document) bool { return d.Key == k.hides || row([]byte(d.Key)) == nil })
+	return 0, v.Each("read", "", false, func(d fabric.Document) bool { return d.Key == k.hiddenKey || row([]byte(d.Key)) == nil })
 }
 
 type fixture struct {
@@ -87,7 +87,7 @@ func (x *fixture) insert(collection, key string) {
 	}
 }
 
-// expect checks the next message; an empty want is for none within a minute.
+// expect checks the next message. An empty want means that no message may arrive within a minute.
 func (x *fixture) expect(q *livequery.Query, want string) {
 	x.t.Helper()
 	ctx, cancel := context.WithTimeout(x.t.Context(), time.Minute)
@@ -104,6 +104,7 @@ func (x *fixture) expect(q *livequery.Query, want string) {
 
 const firstInsert = `{"changes":[{"at":0,"remove":0,"insert":[1]}]}`
 
+// Clients share the runs of a query only if they have the same fabric and permissions.
 func TestOnlyEqualScopesShareRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,6 +135,7 @@ func TestOtherCollectionsCauseNoRun(t *testing.T) {
 	})
 }
 
+// With Request.Every, a query runs periodically even if no data changes.
 func TestEveryRunsWithoutChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -146,8 +148,8 @@ func TestEveryRunsWithoutChanges(t *testing.T) {
 	})
 }
 
-// A query moves to another execution when its rights change. The changes that this execution shares are relative to its
-// own previous result, which the client never had.
+// A query moves to another shared execution when its permissions change. That execution's diffs are relative to its own
+// previous result, which the client never had.
 func TestChangeOfRightsDiffsAgainstTheClientsRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -157,17 +159,17 @@ func TestChangeOfRightsDiffsAgainstTheClientsRows(t *testing.T) {
 		x.expect(q, firstInsert)
 		caller.scope.Rights = "renamed"
 		x.expect(q, "")
-		caller.scope.Rights, caller.hides = "restricted", "1"
+		caller.scope.Rights, caller.hiddenKey = "restricted", "1"
 		x.expect(q, `{"changes":[{"at":0,"remove":1,"insert":[]}]}`)
 	})
 }
 
-// revokedInRun loses its right to the key "1" while the run that finds it is under way.
+// revokedInRun is a caller that loses its permission to read the key "1" during the run that finds it.
 type revokedInRun struct{ keyLister }
 
 func (r *revokedInRun) Refresh() error {
 	if r.runs > 0 {
-		r.scope.Rights, r.hides = "fewer", "1"
+		r.scope.Rights, r.hiddenKey = "fewer", "1"
 	}
 	return nil
 }

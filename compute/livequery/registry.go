@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// Registry holds the executions of the live queries at a location. The zero value is ready for concurrent use.
+// Registry lets identical live queries at a location share one execution, if their Scopes (fabric and permissions) are equal.
+// The zero value is ready for concurrent use.
 type Registry struct {
 	dispatchers Dispatchers
 	quota       quota

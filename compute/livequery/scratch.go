@@ -18,8 +18,8 @@ const (
 	maxConcurrentBuilds = 2
 )
 
-// A circuit keeps changed cells in memory up to these limits. Steps are limited too, because cells that are added and deleted again
-// take memory without counting as dirty.
+// A circuit buffers the changed entries (cells) of its state table in memory up to these limits. The number of steps, or
+// batches of input, is limited too, because cells that are added and deleted again take memory without counting as dirty.
 const (
 	spillBytes = 256 << 10
 	spillSteps = 256
@@ -34,12 +34,12 @@ type quota struct {
 
 	mu      sync.Mutex
 	total   usage
-	tenants map[string]usage // of those that have circuits
+	tenants map[string]usage // only tenants that have circuits
 }
 
 type usage struct {
 	circuits int
-	bytes    int64 // of their tables
+	bytes    int64 // the size of their state tables
 }
 
 // admit counts a new circuit. It returns false if the tenant has used up its share.
@@ -106,7 +106,7 @@ func (s *scratchSink) Change(c circuit.Change) error {
 		s.idBytes, s.bytes = s.idBytes+len(c.ID), s.bytes+len(text)
 		s.ids, s.rows = slices.Insert(s.ids, at, c.ID), slices.Insert(s.rows, at, text)
 	}
-	if len(s.rows) > 2*maxRows || s.idBytes+s.bytes > 2*maxBytes { // within a step, new rows can come before old ones go
+	if len(s.rows) > 2*maxRows || s.idBytes+s.bytes > 2*maxBytes { // within a step, rows may be added before others are retracted
 		return errResultTooLarge
 	}
 	return nil

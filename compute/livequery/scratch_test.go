@@ -2,6 +2,7 @@ package livequery
 
 import "testing"
 
+// A tenant gets at most half of the circuits (incremental queries) that other tenants leave free.
 func TestATenantLeavesCircuitsForOthers(t *testing.T) {
 	t.Parallel()
 	var q quota

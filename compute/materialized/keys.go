@@ -18,7 +18,7 @@ const (
 // ValueField is the name of the field that holds the value of a row that is not an object.
 const ValueField = "value"
 
-// Row returns a row as a document. It removes the system members, and wraps a value that is not an object.
+// Row returns a result row as a document. It removes the system fields, and wraps a value that is not an object.
 func Row(v value.Value) value.Value {
 	if v.Kind() != value.KindObject {
 		return value.Object(value.Member{Name: ValueField, Value: v})

@@ -28,10 +28,10 @@ type Plan struct {
 	RefreshReason string        // why it needs them
 	keys          keySource
 
-	Reads         []string // the collections that the text names
-	Everything    bool     // a function such as DOCUMENT can read any collection
-	Traverses     bool     // it follows edges, which can lead to any collection
-	TimeDependent bool     // the result depends on the time
+	Reads              []string // the collections that the text names
+	ReadsAnyCollection bool     // a function such as DOCUMENT can read any collection
+	Traverses          bool     // it follows edges, which can lead to any collection
+	TimeDependent      bool     // the result depends on the time
 }
 
 // HasSourceKeys reports whether each row has the key of its source document or group, as in a simple query (see simpleQuery). A
@@ -96,8 +96,8 @@ func (p *Plan) inspect(b *ast.Block) error {
 		case strings.HasPrefix(f.Name, "CURRENT_"):
 			refuse("%s() depends on the caller, and a materialized query has the same rows for everybody", f.Name)
 		case f.Reads:
-			p.Everything = true
-		case f.Stable:
+			p.ReadsAnyCollection = true
+		case f.Stable: // constant within one run, but not between runs
 			p.TimeDependent = true
 		default:
 			refuse("%s() gives another result each time, so no stored result would be up to date", f.Name)

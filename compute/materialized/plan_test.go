@@ -12,7 +12,7 @@ import (
 func TestPlans(t *testing.T) {
 	t.Parallel()
 	const keyedByResult = "incremental, with the keys of a full refresh"
-	for text, because := range map[string]string{
+	for text, wantReason := range map[string]string{
 		`FOR o IN orders RETURN o`: "",
 		`FOR o IN orders FILTER o.n > 1 LET x = o.n * 2 SORT x RETURN {x}`:               "",
 		`FOR o IN orders RETURN {_key: o._key, n: o.n}`:                                  "",
@@ -41,12 +41,12 @@ func TestPlans(t *testing.T) {
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", text, err)
-		case because == "" || because == keyedByResult:
-			if p.Circuit == nil || p.HasSourceKeys() != (because == "") {
-				t.Errorf("%s: simple is %v, the reason for refreshes %q", text, p.HasSourceKeys(), p.RefreshReason)
+		case wantReason == "" || wantReason == keyedByResult:
+			if p.Circuit == nil || p.HasSourceKeys() != (wantReason == "") {
+				t.Errorf("%s: HasSourceKeys is %v, the refresh reason is %q", text, p.HasSourceKeys(), p.RefreshReason)
 			}
-		case p.Circuit != nil || !strings.Contains(p.RefreshReason, because):
-			t.Errorf("%s: because %q; want a reason with %s", text, p.RefreshReason, because)
+		case p.Circuit != nil || !strings.Contains(p.RefreshReason, wantReason):
+			t.Errorf("%s: the refresh reason is %q; want a reason with %s", text, p.RefreshReason, wantReason)
 		}
 	}
 	for text, want := range map[string]string{

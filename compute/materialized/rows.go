@@ -32,10 +32,10 @@ const (
 // ErrKeyCollision says that only a full refresh can assign the keys of the rows.
 var ErrKeyCollision = errors.New("the _key values of its rows collide")
 
-// Rows turns the changes of a plan's circuit into changes of documents.
+// Rows turns the output of an incremental query (a circuit), which is added and retracted rows, into document writes.
 type Rows struct {
 	Plan  *Plan
-	Cells aggregate.Cells               // those of the circuit
+	Cells aggregate.Cells               // the circuit's state table
 	Write func(key string, text []byte) // a nil text removes the document; the last call for a key counts
 }
 
@@ -84,6 +84,7 @@ func nthKey(key string, n int) string {
 	return NumberedKey(key, n)
 }
 
+// changeNumbered applies a change to a row whose key comes from the row itself. Duplicates get the keys KEY:2, KEY:3 and so on.
 func (r *Rows) changeNumbered(c circuit.Change) error {
 	key, explicit := resultKey(c.Value)
 	before, wasExplicit := r.count(key)

@@ -43,20 +43,20 @@ func withKeys(body *ast.Block) (*ast.Block, keySource) {
 		for _, g := range groups {
 			values.Items = append(values.Items, ref(g.Var))
 		}
-		return s.returning(values, s.returnOp.Expr), fromGroup
+		return s.withReturn(values, s.returnOp.Expr), fromGroup
 	case s.returnOp.Distinct:
 		row := &ast.Variable{}
 		s.ops = append(s.ops, &ast.Collect{Groups: []ast.Group{{Var: row, Expr: s.returnOp.Expr}}})
-		return s.returning(&ast.Array{Items: []ast.Expr{ref(row)}}, ref(row)), fromGroup
+		return s.withReturn(&ast.Array{Items: []ast.Expr{ref(row)}}, ref(row)), fromGroup
 	}
 	key := &ast.Attribute{Of: ref(s.document), Name: "_key"}
 	switch {
 	case explicitKey != nil && (s.unnests || !ast.Same(explicitKey, key)):
 		return body, fromResult
 	case s.unnests:
-		return s.returning(key, s.returnOp.Expr), fromDocumentAndOrdinal
+		return s.withReturn(key, s.returnOp.Expr), fromDocumentAndOrdinal
 	}
-	return s.returning(key, s.returnOp.Expr), fromDocument
+	return s.withReturn(key, s.returnOp.Expr), fromDocument
 }
 
 func asSimpleQuery(body *ast.Block) (s simpleQuery, simple bool) {
@@ -95,7 +95,7 @@ func isSimpleAggregate(a ast.Aggregate) bool {
 	return slices.Contains([]string{"LENGTH", "SUM", "AVERAGE", "MIN", "MAX"}, f.Name)
 }
 
-func (s *simpleQuery) returning(key, row ast.Expr) *ast.Block {
+func (s *simpleQuery) withReturn(key, row ast.Expr) *ast.Block {
 	return &ast.Block{Ops: append(s.ops, &ast.Return{Expr: &ast.Array{Items: []ast.Expr{key, row}}})}
 }
 

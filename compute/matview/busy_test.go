@@ -11,24 +11,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Who writes all the time keeps nobody waiting for rows.
+// Continuous writes do not starve a reader that waits for a materialized query to catch up.
 func TestReadersDoNotWaitForWriters(t *testing.T) {
 	t.Parallel()
-	p := first(t)
+	p := newLocation(t)
 	defer p.close()
-	p.collection("orders")
+	p.createCollection("orders")
 	p.define("number", `FOR o IN orders COLLECT WITH COUNT INTO n RETURN n`)
 	views := p.views.Load()
 	views.Notify()
 	p.check(views.AwaitBuilt(t.Context(), "number"))
 
-	const most = 20_000 // a reader that waits for an end sees this many
+	const maxWrites = 20_000 // reached only if the reader waits until the writers finish
 	var written atomic.Int64
 	var writers sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	for w := range 4 {
 		writers.Go(func() {
-			for n := 0; n < most/4 && ctx.Err() == nil; n++ {
+			for n := 0; n < maxWrites/4 && ctx.Err() == nil; n++ {
 				write := fabric.NewWrite(fabric.Insert, "orders", fmt.Sprint(w, "-", n), value.Object())
 				if _, err := p.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 					t.Error(err)
@@ -41,8 +41,8 @@ func TestReadersDoNotWaitForWriters(t *testing.T) {
 	for range 20 {
 		p.check(views.Await(t.Context(), []string{"number"}))
 	}
-	if n := written.Load(); n == most {
-		t.Errorf("the reads came back when the writers had ended")
+	if n := written.Load(); n == maxWrites {
+		t.Errorf("the reads returned only after the writers had finished")
 	}
 	stop()
 	writers.Wait()

@@ -13,20 +13,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// in runs a test on a place with the collection orders, in virtual time.
-func in(t *testing.T, test func(p *place)) {
+// withOrders runs a test in virtual time, at a location with the collection orders.
+func withOrders(t *testing.T, test func(p *location)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := first(t)
+		p := newLocation(t)
 		defer p.close()
-		p.collection("orders")
+		p.createCollection("orders")
 		test(p)
 	})
 }
 
-func (p *place) state(name string) matview.State {
+func (p *location) state(name string) matview.State {
 	p.Helper()
-	settled()
+	awaitIdle()
 	s, ok := p.views.Load().State(name)
 	if !ok {
 		p.Fatalf("nothing keeps %s up to date", name)
@@ -34,9 +34,9 @@ func (p *place) state(name string) matview.State {
 	return s
 }
 
-func (p *place) want(name string, keys ...string) {
+func (p *location) wantKeys(name string, keys ...string) {
 	p.Helper()
-	settled()
+	awaitIdle()
 	if rows, have := p.rows(name); !slices.Equal(have, keys) {
 		p.Fatalf("%s has %v, want %v: %s", name, have, keys, strings.Join(rows, " "))
 	}
@@ -44,19 +44,19 @@ func (p *place) want(name string, keys ...string) {
 
 func TestSourcesComeAndGo(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.put("orders", "a", `{"city":"Oslo"}`)
 		p.define("copy", `FOR o IN orders RETURN {city: o.city}`)
 		p.define("number", `FOR o IN orders COLLECT city = o.city WITH COUNT INTO n RETURN {city, n}`)
-		p.want("copy", "a")
-		p.want("number", "Oslo")
+		p.wantKeys("copy", "a")
+		p.wantKeys("number", "Oslo")
 		p.check(p.fabric.SchemaUpdate(p.Context(), fabric.DropCollection("orders")))
-		p.want("copy")
-		p.want("number")
-		p.collection("orders")
+		p.wantKeys("copy")
+		p.wantKeys("number")
+		p.createCollection("orders")
 		p.put("orders", "b", `{"city":"Rome"}`)
-		p.want("copy", "b")
-		p.want("number", "Rome")
+		p.wantKeys("copy", "b")
+		p.wantKeys("number", "Rome")
 		p.check(p.fabric.SchemaUpdate(p.Context(), fabric.DropCollection("orders")))
 		series, err := fabric.ParseSeries(parse(p, `{"time":"at","values":["city"]}`))
 		p.check(err)
@@ -64,42 +64,42 @@ func TestSourcesComeAndGo(t *testing.T) {
 		p.check(err)
 		p.commit(fabric.NewWrite(fabric.Insert, "orders", "", parse(p, `{"at":1000,"city":7}`)))
 		if s := p.state("copy"); s.Incremental || !s.Complete {
-			p.Errorf("over points: %+v", s)
+			p.Errorf("over a time series: %+v", s)
 		}
 		if rows, _ := p.rows("copy"); !slices.Equal(rows, []string{`{"city":7}`}) {
-			p.Errorf("over points: %v", rows)
+			p.Errorf("over a time series: %v", rows)
 		}
 		p.check(p.fabric.SchemaUpdate(p.Context(), fabric.DropCollection("orders")))
-		p.collection("orders")
+		p.createCollection("orders")
 		p.put("orders", "c", `{"city":"Lima"}`)
-		settled()
-		p.want("copy", "c")
+		awaitIdle()
+		p.wantKeys("copy", "c")
 	})
 }
 
 func TestDefinitionsChange(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.put("orders", "a", `{"n":1}`)
 		p.define("copy", `FOR o IN orders RETURN o`)
-		p.want("copy", "a")
+		p.wantKeys("copy", "a")
 		p.define("copy", `FOR o IN orders COLLECT n = o.n RETURN {n}`)
-		p.want("copy", "1")
-		there := p.second()
-		defer there.close()
-		there.want("copy", "1")
+		p.wantKeys("copy", "1")
+		remote := p.addLocation()
+		defer remote.close()
+		remote.wantKeys("copy", "1")
 		p.check(matview.DefineIndex(p.Context(), p.fabric, "copy", fabric.IndexSpec{Name: "by_n", Type: "persistent", Fields: []string{"n"}}))
-		there.pull(p)
-		settled()
-		for _, at := range []*place{p, there} {
+		remote.pull(p)
+		awaitIdle()
+		for _, at := range []*location{p, remote} {
 			if in, _ := at.fabric.Collection("copy"); len(in.Indexes) != 1 || in.Indexes[0].Name != "by_n" {
 				t.Errorf("%s has the indexes %+v", at.name, in.Indexes)
 			}
 		}
 		p.check(matview.Drop(p.Context(), p.fabric, "copy"))
-		there.pull(p)
-		settled()
-		for _, at := range []*place{p, there} {
+		remote.pull(p)
+		awaitIdle()
+		for _, at := range []*location{p, remote} {
 			for _, c := range []string{"copy", matview.Catalogue + "_copy"} {
 				if _, still := at.fabric.Collection(c); still {
 					t.Errorf("%s still has %s", at.name, c)
@@ -109,16 +109,16 @@ func TestDefinitionsChange(t *testing.T) {
 	})
 }
 
-// What cannot be a row is left out and named, and comes back when it can.
+// A document whose rows cannot be computed or stored is left out and named in the state. Its rows appear once it is corrected.
 func TestImpossibleRowsAreLeftOut(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("items", `FOR o IN orders FOR i IN 1..o.n RETURN {i}`)
 		p.define("names", `FOR o IN orders FOR name IN o.names RETURN {name}`)
 		p.commit(fabric.NewWrite(fabric.Upsert, "orders", "many", parse(p, `{"n":30000,"names":["x"]}`)),
 			fabric.NewWrite(fabric.Upsert, "orders", "two", parse(p, `{"n":2,"names":null}`)))
-		p.want("items", "two:0", "two:1")
-		p.want("names", "many:0")
+		p.wantKeys("items", "two:0", "two:1")
+		p.wantKeys("names", "many:0")
 		for name, document := range map[string]string{"items": "orders/many", "names": "orders/two"} {
 			if s := p.state(name); !strings.Contains(s.LeftOut, document) || s.Fault != "" || !s.Complete {
 				p.Errorf("%s: %+v", name, s)
@@ -126,26 +126,26 @@ func TestImpossibleRowsAreLeftOut(t *testing.T) {
 		}
 		p.put("orders", "many", `{"n":1,"names":[]}`)
 		p.put("orders", "two", `{"n":1,"names":["y"]}`)
-		p.want("items", "many:0", "two:0")
-		p.want("names", "two:0")
+		p.wantKeys("items", "many:0", "two:0")
+		p.wantKeys("names", "two:0")
 		if s := p.state("items"); s.LeftOut != "" {
 			p.Errorf("corrected: %+v", s)
 		}
 	})
 }
 
-// A document whose contribution cannot be remembered is left out, also after a restart, and its group keeps the others.
+// A document whose contribution to a group is too large to store is left out, also after a restart. The group keeps its other documents.
 func TestGroupsKeepWhatTheyHave(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("groups", `FOR o IN orders COLLECT c = o.c AGGREGATE n = COUNT(), lo = MIN(o.text), hi = MAX(o.text) RETURN {n}`)
 		p.put("orders", "a", `{"c":"x","text":"a"}`)
-		settled()
+		awaitIdle()
 		long := value.Object(value.Member{Name: "c", Value: value.String("x")}, value.Member{Name: "text", Value: value.String(strings.Repeat("l", 3<<20))})
 		p.commit(fabric.NewWrite(fabric.Upsert, "orders", "long", long))
-		settled()
+		awaitIdle()
 		p.put("orders", "b", `{"c":"x","text":"b"}`)
-		settled()
+		awaitIdle()
 		for _, when := range []string{"at first", "after a restart"} {
 			if rows, _ := p.rows("groups"); !slices.Equal(rows, []string{`{"n":2}`}) {
 				p.Errorf("%s: %v", when, rows)
@@ -154,15 +154,15 @@ func TestGroupsKeepWhatTheyHave(t *testing.T) {
 				p.Errorf("%s: %+v", when, s)
 			}
 			p.crash(0)
-			settled()
+			awaitIdle()
 		}
 	})
 }
 
-// A document can leave thousands of groups for thousands of others.
+// One update can move a document from thousands of groups to thousands of others.
 func TestDocumentsMoveBetweenManyGroups(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("groups", `FOR o IN orders FOR i IN o.from..o.from + 5999 COLLECT g = i WITH COUNT INTO n RETURN {n}`)
 		for _, from := range []int{0, 10_000} {
 			p.put("orders", "a", fmt.Sprintf(`{"from":%d}`, from))
@@ -174,10 +174,10 @@ func TestDocumentsMoveBetweenManyGroups(t *testing.T) {
 	})
 }
 
-// A build over many documents goes on while some of them change, and through crashes.
+// The initial build over many documents completes despite concurrent writes and crashes.
 func TestBuildsGoOn(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		const number = 5000
 		for from := 0; from < number; from += 1000 {
 			var writes []fabric.Write
@@ -196,15 +196,15 @@ func TestBuildsGoOn(t *testing.T) {
 				p.crash(0)
 			}
 		}
-		settled()
-		p.same(all, "a build with crashes")
+		awaitIdle()
+		p.wantUpToDate(all, "a build with crashes")
 	})
 }
 
-// A location that was away for longer than its history builds the rows anew, and keeps none of documents that are gone.
+// A materialized query that was stopped for longer than the log retention is rebuilt, and keeps no rows of removed documents.
 func TestRowsOutliveHistory(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		all := map[string]string{"copy": `FOR o IN orders RETURN {n: o.n}`, "spread": `FOR o IN orders FOR i IN 1..o.n RETURN {i}`,
 			"sums": `FOR o IN orders COLLECT even = o.n % 2 == 0 AGGREGATE s = SUM(o.n) RETURN {even, s}`}
 		for i := range 6 {
@@ -213,23 +213,23 @@ func TestRowsOutliveHistory(t *testing.T) {
 		for name, text := range all {
 			p.define(name, text)
 		}
-		settled()
-		p.views.Load().Close() // from here on nothing follows
+		awaitIdle()
+		p.views.Load().Close() // stops updating the materialized queries
 		p.commit(fabric.NewWrite(fabric.Remove, "orders", "o3", value.Null()), fabric.NewWrite(fabric.Remove, "orders", "o4", value.Null()))
 		p.fabric.SetStable(p.fabric.Seen())
 		time.Sleep(30 * 24 * time.Hour)
 		p.put("orders", "o5", `{"n":8}`)
 		time.Sleep(24 * time.Hour)
 		p.crash(0)
-		settled()
-		p.same(all, "a long absence")
+		awaitIdle()
+		p.wantUpToDate(all, "a long absence")
 	})
 }
 
-// TestReadsWaitAfterADrop has more rows than one step removes.
+// After the source is dropped, a read waits until all rows are removed, even if that takes several batches.
 func TestReadsWaitAfterADrop(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		for batch := range 5 {
 			var writes []fabric.Write
 			for i := range 500 {
@@ -238,7 +238,7 @@ func TestReadsWaitAfterADrop(t *testing.T) {
 			p.commit(writes...)
 		}
 		p.define("copy", `FOR o IN orders RETURN o`)
-		settled()
+		awaitIdle()
 		p.check(p.fabric.SchemaUpdate(p.Context(), fabric.DropCollection("orders")))
 		p.check(p.views.Load().Await(p.Context(), []string{"copy"}))
 		if rows, _ := p.rows("copy"); len(rows) > 0 {
@@ -250,11 +250,11 @@ func TestReadsWaitAfterADrop(t *testing.T) {
 // TestRedefinedIndexIsRebuiltOnce changes an index in one step, as a location sees it that receives its drop and its creation together.
 func TestRedefinedIndexIsRebuiltOnce(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("copy", `FOR o IN orders RETURN o`)
 		define := func(name, field string) fabric.Index {
 			p.check(matview.DefineIndex(p.Context(), p.fabric, "copy", fabric.IndexSpec{Name: name, Type: "fulltext", Fields: []string{field}})) // this type has defaults
-			settled()
+			awaitIdle()
 			coll, _ := p.fabric.Collection("copy")
 			x, _ := coll.IndexNamed("words")
 			return x

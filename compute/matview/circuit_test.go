@@ -19,8 +19,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stepwise restarts the maintenance. The returned function lets it work until it next asks for the processor.
-func (p *place) stepwise() (step func()) {
+// restartStepwise restarts the maintenance of materialized queries in a paused state. Each call of step lets it run until it
+// next requests a turn on the processor.
+func (p *location) restartStepwise() (step func()) {
 	p.views.Load().Close()
 	turns := make(chan struct{}, 1)
 	views := matview.New(matview.Config{Fabric: p.fabric, Area: "test", Queries: p.engine, Clock: env.RealClock(),
@@ -39,10 +40,11 @@ func (p *place) stepwise() (step func()) {
 	}
 }
 
-// Earlier versions kept the state in a second collection.
+// Earlier versions kept a materialized query's state in a second collection. After an upgrade, the old rows stay readable until
+// the rebuilt ones replace them.
 func TestOldRowsStayReadableUntilTheSwap(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		const text, oldState = "FOR o IN orders COLLECT c = o.c WITH COUNT INTO n RETURN {n}", matview.Catalogue + "_counts"
 		p.views.Load().Close()
 		p.define("counts", text)
@@ -56,31 +58,31 @@ func TestOldRowsStayReadableUntilTheSwap(t *testing.T) {
 			fabric.NewWrite(fabric.Insert, "counts", "gone", parse(p, `{"n":7}`))}})
 		p.check(err)
 		p.put("orders", "a", `{"c":"new"}`)
-		p.stepwise()()
-		if p.want("counts", "gone"); p.state("counts").Complete {
+		p.restartStepwise()()
+		if p.wantKeys("counts", "gone"); p.state("counts").Complete {
 			p.Error("the old rows count as complete")
 		}
 		p.put("orders", "b", `{"c":"later"}`)
 		p.crash(0)
-		p.want("counts", "later", "new")
+		p.wantKeys("counts", "later", "new")
 		if _, left := p.fabric.Collection(oldState); left || !p.state("counts").Complete {
 			p.Errorf("the old state is left: %v; %+v", left, p.state("counts"))
 		}
 	})
 }
 
-// One document has more partners than a commit takes, and the location crashes between two parts.
+// One document joins with more rows than fit into one commit, and the location crashes between two of the commits.
 func TestLargeChangesComeInParts(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		const orders = 40
-		p.collection("cities")
+		p.createCollection("cities")
 		for i := range orders {
 			p.put("orders", fmt.Sprint(i), fmt.Sprintf(`{"city":"Oslo","n":%d}`, i))
 		}
 		p.define("joined", "FOR o IN orders FOR c IN cities FILTER c._key == o.city RETURN {_key: o._key, text: c.text}")
-		settled()
-		step := p.stepwise()
+		awaitIdle()
+		step := p.restartStepwise()
 		p.commit(fabric.NewWrite(fabric.Insert, "cities", "Oslo", value.Object(value.Member{Name: "text", Value: value.String(strings.Repeat("x", 450_000))})))
 		step()
 		if _, keys := p.rows("joined"); len(keys) == 0 || len(keys) == orders || p.state("joined").Complete {
@@ -94,10 +96,11 @@ func TestLargeChangesComeInParts(t *testing.T) {
 	})
 }
 
-// A filter on the time forces full refreshes, whose keys applications know.
+// Incremental maintenance (a circuit) must give rows the same keys as a full refresh, because applications rely on them. A
+// filter on the time forces full refreshes for the comparison.
 func TestCircuitsKeepTheKeysOfRefreshes(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		for name, row := range map[string]string{"named": "{_key: o.k, n: o.n}", "hashed": "o.k"} {
 			p.define(name, "FOR o IN orders SORT o.n, o._key LIMIT 5 RETURN "+row)
 			p.define(name+"_refreshed", "FOR o IN orders FILTER DATE_NOW() > 0 SORT o.n, o._key LIMIT 5 RETURN "+row)
@@ -106,7 +109,7 @@ func TestCircuitsKeepTheKeysOfRefreshes(t *testing.T) {
 			p.Helper()
 			s := p.state(name)
 			const pairs = "FOR r IN %s RETURN [r._key, r.n, r.value]"
-			if got, want := p.result(fmt.Sprintf(pairs, name)), p.result(fmt.Sprintf(pairs, name+"_refreshed")); !slices.Equal(got, want) || s.Incremental != incremental {
+			if got, want := p.runQuery(fmt.Sprintf(pairs, name)), p.runQuery(fmt.Sprintf(pairs, name+"_refreshed")); !slices.Equal(got, want) || s.Incremental != incremental {
 				p.Fatalf("%s has %s, want %s: %+v", name, got, want, s)
 			}
 		}
@@ -128,25 +131,26 @@ func TestCircuitsKeepTheKeysOfRefreshes(t *testing.T) {
 
 func TestAFailingRowFailsARanking(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("first", "FOR o IN orders FOR i IN o.items SORT i LIMIT 1 RETURN {_key: i}")
 		p.put("orders", "a", `{"items":7}`)
 		if s := p.state("first"); s.Incremental || !strings.Contains(s.Fault, "array expected") {
 			p.Errorf("%+v", s)
 		}
 		p.put("orders", "a", `{"items":["y","x"]}`)
-		p.want("first", "x")
+		p.wantKeys("first", "x")
 	})
 }
 
+// While storage is full, a materialized query still removes rows but adds none. It catches up afterwards.
 func TestViewsOnlyShrinkWithoutStorage(t *testing.T) {
 	t.Parallel()
-	t.Run("incremental", func(t *testing.T) { onlyShrinks(t, "a.n == b.n", true) })
-	t.Run("refreshed", func(t *testing.T) { onlyShrinks(t, "a.n <= b.n", false) })
+	t.Run("incremental", func(t *testing.T) { checkOnlyShrinks(t, "a.n == b.n", true) })
+	t.Run("refreshed", func(t *testing.T) { checkOnlyShrinks(t, "a.n <= b.n", false) })
 }
 
-func onlyShrinks(t *testing.T, join string, incremental bool) {
-	in(t, func(p *place) {
+func checkOnlyShrinks(t *testing.T, join string, incremental bool) {
+	withOrders(t, func(p *location) {
 		var full atomic.Bool
 		p.views.Load().Close()
 		p.views.Store(matview.New(matview.Config{Fabric: p.fabric, Area: "test", Queries: p.engine, Clock: env.RealClock(), CheckGrowth: func() error {
@@ -158,7 +162,7 @@ func onlyShrinks(t *testing.T, join string, incremental bool) {
 		want := func(keys ...string) {
 			p.Helper()
 			time.Sleep(time.Second) // the cooldown of a refresh
-			p.want("pairs", keys...)
+			p.wantKeys("pairs", keys...)
 		}
 		p.define("pairs", "FOR a IN orders FOR b IN orders FILTER "+join+" RETURN {_key: CONCAT(a._key, b._key)}")
 		p.put("orders", "a", `{"n":1}`)
@@ -179,14 +183,14 @@ func onlyShrinks(t *testing.T, join string, incremental bool) {
 	})
 }
 
-// A snapshot restarts the numbers of commit groups.
+// Installing a snapshot restarts the numbering of group commits. Reads must still wait for a materialized query that is behind.
 func TestReadsWaitAfterASnapshot(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("all", "FOR o IN orders RETURN o.n")
-		other := p.second()
+		other := p.addLocation()
 		defer other.close()
-		step := other.stepwise()
+		step := other.restartStepwise()
 		catchUp := func() {
 			for step(); !other.state("all").Complete; {
 				step()
@@ -197,8 +201,8 @@ func TestReadsWaitAfterASnapshot(t *testing.T) {
 		}
 		catchUp()
 		p.pull(other)
-		other.install(p, 2)
-		settled()
+		other.installSnapshot(p, 2)
+		awaitIdle()
 		if !other.views.Load().IsBehind("all") {
 			p.Error("reads do not wait for the rebuild")
 		}
@@ -206,7 +210,7 @@ func TestReadsWaitAfterASnapshot(t *testing.T) {
 			p.Error("reads wait after the rebuild")
 		}
 		other.put("orders", "b", `{}`)
-		if settled(); !other.views.Load().IsBehind("all") {
+		if awaitIdle(); !other.views.Load().IsBehind("all") {
 			p.Error("reads do not wait for a write")
 		}
 	})
@@ -214,11 +218,11 @@ func TestReadsWaitAfterASnapshot(t *testing.T) {
 
 func TestAReadThatWaitsAcrossASnapshotEnds(t *testing.T) {
 	t.Parallel()
-	in(t, func(p *place) {
+	withOrders(t, func(p *location) {
 		p.define("all", "FOR o IN orders RETURN o.n")
-		other := p.second()
+		other := p.addLocation()
 		defer other.close()
-		step := other.stepwise()
+		step := other.restartStepwise()
 		for step(); !other.state("all").Complete; {
 			step()
 		}
@@ -228,8 +232,8 @@ func TestAReadThatWaitsAcrossASnapshotEnds(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- other.views.Load().Await(p.Context(), []string{"all"}) }()
 		p.pull(other)
-		other.install(p, 2)
-		if settled(); len(ended) > 0 {
+		other.installSnapshot(p, 2)
+		if awaitIdle(); len(ended) > 0 {
 			p.Fatal("the read does not wait for the rebuild")
 		}
 		for other.views.Load().IsBehind("all") {

@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// The rows of a view are in a local collection, which would hide a replicated collection of the same name. A location refuses
-// to create both, but two locations can each create one at the same time. Every location that then sees both renames the query.
-// Concurrent renames are harmless, because they write the same options.
+// The rows of a view (a materialized query) are in a local collection, which would hide a replicated ("shared") collection of
+// the same name. A location refuses to create both, but two locations can each create one at the same time. Every location that
+// then sees both renames the query. Concurrent renames are harmless, because they write the same options to the catalogue.
 
 const (
 	collisionSuffix = "_query"
@@ -38,9 +38,9 @@ func (v *Views) resolveCollisions() (errs error) {
 			continue
 		}
 		newName := alternativeName(name, func(newName string) bool {
-			_, query := defined[newName]
-			_, collection := f.Collection(newName)
-			return !query && !collection
+			_, isQuery := defined[newName]
+			_, isCollection := f.Collection(newName)
+			return !isQuery && !isCollection
 		})
 		if err := rename(v.ctx, f, name, newName); err != nil {
 			errs = errors.Join(errs, err)

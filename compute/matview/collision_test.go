@@ -9,16 +9,17 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Two locations use a name at the same moment, one for a collection and the other for a materialized query. Both have both in the end.
+// Two locations concurrently use one name, for a collection and for a materialized query. Both end up with the collection under
+// that name and the query under a new one.
 func TestACollectionKeepsItsName(t *testing.T) {
 	t.Parallel()
-	for name, exchange := range map[string]func(here, there *place){
-		"the collection comes to the query": func(here, there *place) { there.pull(here); settled(); here.pull(there) },
-		"the query comes to the collection": func(here, there *place) { here.pull(there); settled(); there.pull(here) },
-		"both at once": func(here, there *place) {
+	for name, exchange := range map[string]func(here, there *location){
+		"the collection comes to the query": func(here, there *location) { there.pull(here); awaitIdle(); here.pull(there) },
+		"the query comes to the collection": func(here, there *location) { here.pull(there); awaitIdle(); there.pull(here) },
+		"both at once": func(here, there *location) {
 			here.pull(there)
 			there.pull(here)
-			settled()
+			awaitIdle()
 			here.pull(there)
 			there.pull(here)
 		},
@@ -27,26 +28,26 @@ func TestACollectionKeepsItsName(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				const text = `FOR o IN orders RETURN o.n`
-				here := first(t)
+				here := newLocation(t)
 				defer here.close()
-				here.collection("orders")
+				here.createCollection("orders")
 				here.put("orders", "a", `{"n":1}`)
 				here.define("other", text)
-				there := here.second()
+				there := here.addLocation()
 				defer there.close()
-				settled()
-				here.collection("sums")
+				awaitIdle()
+				here.createCollection("sums")
 				here.put("sums", "mine", `{"sum":7}`)
 				there.define("sums", text)
 				there.check(matview.DefineIndex(t.Context(), there.fabric, "sums", fabric.IndexSpec{Name: "byValue", Type: "persistent", Fields: []string{"value"}}))
-				settled()
+				awaitIdle()
 				exchange(here, there)
-				settled()
-				for _, p := range []*place{here, there} {
+				awaitIdle()
+				for _, p := range []*location{here, there} {
 					if documents, _ := p.rows("sums"); !slices.Equal(documents, []string{`{"sum":7}`}) {
 						t.Errorf("%s: the collection has %q", p.name, documents)
 					}
-					p.same(map[string]string{"sums_query": text, "other": text}, "the exchange")
+					p.wantUpToDate(map[string]string{"sums_query": text, "other": text}, "the exchange")
 					if in, _ := p.fabric.Collection("sums_query"); in == nil || len(in.Indexes) != 1 {
 						t.Errorf("%s: the query has lost its index: %+v", p.name, in)
 					}

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// A commit wakes the queries that it can concern, and no others. Readers wait for those alone.
+// A commit wakes only the materialized queries that it can affect, and readers wait only for those.
 func TestOnlyConcernedQueriesWake(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := first(t)
+		p := newLocation(t)
 		defer p.close()
-		p.collection("orders")
-		p.collection("others")
+		p.createCollection("orders")
+		p.createCollection("others")
 		queries := map[string]string{"open": `FOR o IN orders FILTER o.state == "open" RETURN o.n`, "every": `FOR o IN orders RETURN o.n`}
 		for name, text := range queries {
 			p.define(name, text)
 		}
-		settled()
+		awaitIdle()
 		views := p.views.Load()
 		commit := func(collection, state string, woken ...string) {
 			t.Helper()
@@ -30,10 +30,10 @@ func TestOnlyConcernedQueriesWake(t *testing.T) {
 			p.put(collection, "a", fmt.Sprintf(`{"state":%q,"n":%d}`, state, time.Now().UnixNano()))
 			began := time.Now()
 			p.check(views.Await(t.Context(), []string{"open", "every"}))
-			if waited := time.Since(began); waited > 0 { // in virtual time: something had to wake by itself
+			if waited := time.Since(began); waited > 0 { // virtual time advances only if the reader had to wait for a timer
 				t.Errorf("a reader waited %s after a write of the state %s to %s", waited, state, collection)
 			}
-			p.same(queries, "a write to "+collection)
+			p.wantUpToDate(queries, "a write to "+collection)
 			synctest.Wait()
 			for _, name := range woken {
 				if views.ReadUpTo(name) == before[name] {
@@ -54,12 +54,12 @@ func TestOnlyConcernedQueriesWake(t *testing.T) {
 		commit("orders", "gone", "every")
 
 		before := views.ReadUpTo("open")
-		for n := range 200 { // the log does not wait for those that sleep
+		for n := range 200 { // unaffected queries must still advance their log position
 			p.put("others", fmt.Sprint(n), `{}`)
 		}
 		synctest.Wait()
 		if views.ReadUpTo("open") == before {
-			t.Error("a query that nothing concerns falls behind the log")
+			t.Error("an unaffected query falls behind the log")
 		}
 	})
 }

@@ -17,7 +17,7 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 	core, order := f.Core(), f.NewestOrder()
 	v.wakeIdle()
 	for _, coll := range f.Schema().All() {
-		for coll.Derived && !v.isCaughtUp(coll.Name, core, order) {
+		for coll.Derived && !v.isCaughtUp(coll.Name, core, order) { // a derived collection holds the rows of a materialized query
 			if state, _ := v.State(coll.Name); state.Fault != "" { // its text may quote data
 				return fmt.Errorf("the materialized query %s has failed: repair or drop it", coll.Name)
 			}
@@ -29,7 +29,8 @@ func (v *Views) AwaitAll(ctx context.Context) error {
 	return nil
 }
 
-// isCaughtUp reports whether a query's rows include all commit groups of core up to the sequence number order, or have been dropped.
+// isCaughtUp reports whether a query has been dropped, or its rows include all group commits up to the sequence number order.
+// That number is valid only for core, the fabric's state machine, which is replaced when a snapshot is installed.
 func (v *Views) isCaughtUp(name string, core *fabric.Core, order uint64) bool {
 	w := v.find(name)
 	if w == nil {

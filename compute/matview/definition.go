@@ -28,14 +28,15 @@ type Definition struct {
 	Indexes   []fabric.IndexSpec `json:"-"`
 }
 
-// tag returns a marker that is stored with the collections of a query, to tell them from those of an earlier definition.
-func (d *Definition) tag() string {
+// fingerprint returns the text that is stored with a query's collection, to distinguish it from the collection of an earlier definition.
+func (d *Definition) fingerprint() string {
 	// Raising the version drops the rows of all views. The state has a version of its own, in the checkpoint.
 	return string(value.AppendJSON(nil, value.Object(value.Member{Name: "query", Value: value.String(d.Query)}, value.Member{Name: "version", Value: value.Int(1)})))
 }
 
+// owns reports whether a collection was created for this definition.
 func (d *Definition) owns(coll *fabric.Collection) bool {
-	return coll.Extra[schema.ExtraMaterialized] == d.tag() && coll.Extra[schema.ExtraPlacement] == d.placement()
+	return coll.Extra[schema.ExtraMaterialized] == d.fingerprint() && coll.Extra[schema.ExtraPlacement] == d.placement()
 }
 
 // QueryOf returns the query whose rows a collection holds.

@@ -1,9 +1,9 @@
 package matview
 
-// ReadUpTo is the number of the group of commits up to which a materialized query has read the log.
+// ReadUpTo returns the number of the last group commit that a materialized query has read from the log.
 func (v *Views) ReadUpTo(name string) uint64 {
-	one := v.find(name).status
-	one.mu.Lock()
-	defer one.mu.Unlock()
-	return one.order
+	status := v.find(name).status
+	status.mu.Lock()
+	defer status.mu.Unlock()
+	return status.order
 }

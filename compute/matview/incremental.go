@@ -13,11 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 )
 
-// fallback says why and for how long a view with a circuit uses full refreshes.
+// fallback says why and for how long a materialized view reruns its whole query (full refreshes), although it has a circuit: a
+// dataflow that could maintain it incrementally.
 type fallback struct {
 	reason string
 	until  time.Duration // monotonic
-	count  int           // how often this has happened since the circuit's result was last exact
+	count  int           // fallbacks since the circuit last had a consistent result
 }
 
 // runIncremental builds the rows and then applies each change of the sources. It returns nil when the view has to start over.
@@ -54,7 +55,7 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 		return err
 	}
 	cfg := &v.views.cfg
-	env := circuitrunner.Env{Turn: cfg.Turn, Engine: cfg.Queries, Area: cfg.Area}
+	env := circuitrunner.Env{AcquireCPU: cfg.Turn, Engine: cfg.Queries, FabricKey: cfg.Area}
 	runner, err := circuitrunner.New(env, v.plan.Circuit, w.table, w, w.checkpoint.Progress)
 	if err != nil {
 		return err
@@ -62,10 +63,10 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 	v.status.update(func(s *State) { s.Fault, s.Complete = "", w.checkpoint.isComplete() })
 	for {
 		idle, err := runner.Step(ctx)
-		if err == nil && runner.Exact() && w.checkpoint.Staging {
+		if err == nil && runner.IsExact() && w.checkpoint.Staging { // a rebuild has reached a consistent result
 			err = w.swap(ctx)
 		}
-		if err == nil && runner.Exact() {
+		if err == nil && runner.IsExact() {
 			v.fallback.count = 0
 			v.status.markCaughtUp(w.table.Core(), runner.Feed.LastOrder())
 		}

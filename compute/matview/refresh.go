@@ -60,11 +60,11 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
+		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder() // the position in the log that this refresh includes
 		read, err := v.refresh(ctx)
 		<-v.views.cfg.RefreshSlots
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change
-			v.fail(err)
+			v.recordFailure(err)
 			err = v.waitUntilDue(ctx, watch, max(failedCooldown, cooldownFactor*(clock.Monotonic()-began)), retryInterval)
 			if err == nil {
 				continue
@@ -73,7 +73,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if incremental, reason := v.mode(); incremental || reason != v.status.get().Because { // the source changed its kind
+		if incremental, reason := v.mode(); incremental || reason != v.status.get().Because { // the reason for full refreshes has changed
 			return nil
 		}
 		v.status.update(func(s *State) { s.Fault = "" })
@@ -92,7 +92,8 @@ func (v *view) runRefreshes(ctx context.Context) error {
 	}
 }
 
-// dropCircuit deletes the view's cells, because they would not match the rows after a refresh. It creates the view's collection if necessary.
+// dropCircuit deletes the state of incremental maintenance (the circuit), because it would not match the rows after a refresh.
+// It creates the view's collection if necessary.
 func (v *view) dropCircuit(ctx context.Context) error {
 	id, err := v.ensureCollection(ctx)
 	if err != nil {
@@ -104,8 +105,8 @@ func (v *view) dropCircuit(ctx context.Context) error {
 }
 
 // readSet returns what to watch for a query that reads these collections.
-func (v *view) readSet(names map[string]bool) live.Reads {
-	out := live.Reads{Everything: v.plan.Everything, Collections: map[string][]live.Condition{}}
+func (v *view) readSet(names map[string]bool) live.ReadSet {
+	out := live.ReadSet{Everything: v.plan.ReadsAnyCollection, Collections: map[string][]live.Condition{}}
 	conditions := live.ConditionsOf(v.definition.Query, value.Null())
 	for name := range names {
 		out.Collections[name] = conditions[name]
@@ -223,7 +224,7 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 			key := materialized.RegionKey(v.fabric.Scope.Region, keys.Next(row))
 			row = materialized.Row(row)
 			if bytes += len(key) + row.Memory(); len(out) == maxResultRows || bytes > maxResultBytes {
-				return nil, nil, fmt.Errorf("the result has more than %d rows or %d MiB, which is the most for a query that runs again as a whole: add FILTER or LIMIT",
+				return nil, nil, fmt.Errorf("the result has more than %d rows or %d MiB, the limit for a query that needs full refreshes: add FILTER or LIMIT",
 					maxResultRows, maxResultBytes>>20)
 			}
 			out[key] = row
@@ -236,15 +237,15 @@ func (v *view) runQuery(ctx context.Context) (map[string]value.Value, map[string
 
 // startQuery waits for the tenant's share of the processor and starts a query. Unless it fails, the caller must call end.
 func (v *view) startQuery(ctx context.Context, r query.Request) (run *query.Execution, end func(), err error) {
-	turn, release := v.views.cfg.Turn(ctx)
-	r.Turn = turn
+	cpuSlot, release := v.views.cfg.Turn(ctx)
+	r.Turn = cpuSlot
 	if run, err = v.views.cfg.Queries.Start(ctx, r); err != nil {
 		release(0)
 		return nil, nil, err
 	}
 	return run, func() {
-		charged := run.Settled()
-		_ = run.Close() // closing only frees memory
+		charged := run.Settled() // the CPU time that the run has already charged
+		_ = run.Close()          // closing only frees memory
 		release(charged)
 	}, nil
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A placed collection keeps its rows in regions: child fabrics that only some locations of the parent fabric hold.
-// A query over placed collections is maintained in each of their regions. The parent has its collection with a placement and no rows,
-// as it has for any placed collection, so reads are routed to the regions.
+// A placed collection keeps its rows in regions: child fabrics that only some locations of the parent fabric hold. Its
+// placement is the rule that assigns rows to regions. A query over placed collections is maintained in each of their regions.
+// As for any placed collection, the parent has an empty collection with a placement, so reads are routed to the regions.
 
 // PlacementOf returns the placement of a query's rows, which is nil if it reads no placed collection.
 func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
@@ -30,7 +30,7 @@ func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
 		return nil, nil
 	}
 	source, first := plan.Reads[i], scope.Placement(f, plan.Reads[i])
-	if plan.Everything || plan.Traverses {
+	if plan.ReadsAnyCollection || plan.Traverses {
 		return nil, fmt.Errorf("%s is stored in regions, where a materialized query names each collection in a FOR: leave out traversals and functions such as DOCUMENT", source)
 	}
 	for _, name := range plan.Reads {
@@ -38,10 +38,10 @@ func PlacementOf(f *fabric.Fabric, text string) (*region.Placement, error) {
 			return nil, fmt.Errorf("%s is not stored in the same regions as %s: leave it out, and join it when you read the rows", name, source)
 		}
 	}
-	if first.By != "" {
+	if first.By != "" { // a field chooses the region of a source row; result keys begin with their region
 		return &region.Placement{By: region.KeyField}, nil
 	}
-	return &region.Placement{Here: scope.Regions(first)}, nil
+	return &region.Placement{Here: scope.Regions(first)}, nil // rows stay in the region in which they are written
 }
 
 func (d *Definition) placement() string {
@@ -91,7 +91,7 @@ func (v *Views) Unbuilt() (names []string) {
 		return nil
 	}
 	catalogue, _ := parent.Collection(Catalogue)
-	if v.built.Load() == catalogue {
+	if v.builtCatalogue.Load() == catalogue {
 		return nil
 	}
 	defined, err := v.definitions()
@@ -101,7 +101,7 @@ func (v *Views) Unbuilt() (names []string) {
 		}
 	}
 	if names == nil && err == nil {
-		v.built.Store(catalogue)
+		v.builtCatalogue.Store(catalogue)
 	}
 	return names
 }

@@ -26,14 +26,14 @@ func (l *logTimes) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// TestFailuresBackOff has a view that cannot create its collections. It logs each attempt.
+// A materialized query that cannot create its collection retries with exponential backoff. The test takes the times of the attempts from the log.
 func TestFailuresBackOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const text = `FOR o IN orders RETURN o.n`
-		p := first(t)
+		p := newLocation(t)
 		defer p.close()
-		p.collection("orders")
+		p.createCollection("orders")
 		p.put("orders", "a", `{"n":1}`)
 		p.views.Load().Close()
 		p.check(matview.Define(t.Context(), p.fabric, "numbers", matview.Definition{Query: text}))
@@ -45,7 +45,7 @@ func TestFailuresBackOff(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		p.fabric.AllowWrites("test")
 		time.Sleep(5 * time.Second)
-		p.same(map[string]string{"numbers": text}, "the failures")
+		p.wantUpToDate(map[string]string{"numbers": text}, "the failures")
 		views.Close()
 		const ms = time.Millisecond
 		if want := []time.Duration{0, 250 * ms, 750 * ms, 1750 * ms, 3750 * ms, 7750 * ms, 12750 * ms}; !slices.Equal(log.times, want) {

@@ -13,12 +13,13 @@ type State struct {
 	Incremental bool    // changed documents are applied one by one; otherwise each change causes a full refresh
 	Because     string  // why it needs full refreshes
 	Complete    bool    // false during a build, and between the parts of a large change
-	Progress    float64 // of the build, in percent
-	Fault       string  // why it is not up to date
+	Progress    float64 // the progress of the build, in percent
+	Fault       string  // the error that keeps it from being up to date
 	LeftOut     string  // the documents or rows that were skipped, and why
 }
 
-// status tracks the progress of a view. The goroutine of the view changes it, and readers wait on it.
+// status tracks the progress of a materialized view. The view's goroutine changes it, and readers wait on it. Progress is
+// measured in orders: the sequence numbers of this location's group commits.
 type status struct {
 	fabric *fabric.Fabric
 	done   chan struct{} // closed when the goroutine of the view has ended
@@ -27,7 +28,7 @@ type status struct {
 	state      State
 	order      uint64           // the rows include all commit groups up to this one
 	core       *fabric.Core     // the Core that order refers to; installing a snapshot replaces it and restarts the orders
-	rebuilding bool             // complete rows are being rebuilt or changed in parts, which readers wait for
+	rebuilding bool             // the rows were complete and are being rebuilt or changed in several commits; readers wait for the end
 	watch      *livequery.Watch // signals the changes that can affect the view; nil at first
 	changed    chan struct{}    // closed when state or order changes
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// stagedCell returns the key under which a rebuild keeps a new row in the state table, while readers still see the old rows.
+// stagedCell returns the key of the state table entry (cell) in which a rebuild stages a new row, while readers still see the old rows.
 func stagedCell(key string) []byte { return append([]byte{stagedPrefix}, key...) }
 
 // swap replaces the old rows by the staged ones, in one commit if they fit. The staged cells are deleted by the last commit, so a swap

@@ -61,11 +61,11 @@ func (v *view) run() {
 		return
 	}
 	maintain := func(ctx context.Context) (err error) {
-		if v.definition.Placement != nil && v.fabric.Scope.Region == "" {
+		if v.definition.Placement != nil && v.fabric.Scope.Region == "" { // the rows are stored in regions (child fabrics), and this is their parent
 			return v.runInParent(ctx)
 		}
 		err = v.checkSourcesInRegion()
-		// The view starts over when a snapshot has replaced the fabric, or the source has changed its kind.
+		// The view starts over when a snapshot has replaced the fabric, or its mode has changed.
 		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
 			incremental, reason := v.mode()
 			v.status.update(func(s *State) { s.Incremental, s.Because = incremental, reason })
@@ -77,11 +77,11 @@ func (v *view) run() {
 		}
 		return err
 	}
-	compute.Retry(v.ctx, v.views.cfg.Clock, retryPolicy(), maintain, v.fail)
+	compute.Retry(v.ctx, v.views.cfg.Clock, retryPolicy(), maintain, v.recordFailure)
 }
 
-// fail records why the rows are not up to date.
-func (v *view) fail(err error) {
+// recordFailure records why the rows are not up to date.
+func (v *view) recordFailure(err error) {
 	v.status.update(func(s *State) { s.Fault = err.Error() })
 	v.views.cfg.Log.Warn("a materialized query is not up to date", "fabric", v.fabric.Name(), "query", v.name, "error", err)
 }
@@ -144,7 +144,7 @@ func (v *view) publishSkipped() {
 func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err error) {
 	if _, exists := v.fabric.Collection(v.name); !exists {
 		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,
-			Extra: map[string]string{schema.ExtraMaterialized: v.definition.tag()}}
+			Extra: map[string]string{schema.ExtraMaterialized: v.definition.fingerprint()}}
 		if v.definition.Placement != nil {
 			spec.Extra[schema.ExtraPlacement] = v.definition.placement()
 		}
@@ -166,7 +166,7 @@ func (v *view) setIndexes(list []fabric.IndexSpec) {
 	v.mu.Unlock()
 	if _, exists := v.fabric.Collection(v.name); exists {
 		if err := v.reconcileIndexes(v.ctx); err != nil && v.ctx.Err() == nil {
-			v.views.cfg.Log.Warn("the indexes of a materialized query are not those that are defined", "fabric", v.fabric.Name(), "query", v.name, "error", err)
+			v.views.cfg.Log.Warn("the indexes of a materialized query do not match its definition", "fabric", v.fabric.Name(), "query", v.name, "error", err)
 		}
 	}
 }

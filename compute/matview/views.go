@@ -52,8 +52,8 @@ type Config struct {
 	Area    string                       // identifies the fabric in the query engine
 	Queries *query.Engine                // its limits apply to each maintenance step
 	Hidden  func(collection string) bool // names collections that no query reads; nil for none
-	// Turn waits for a CPU slot, whose time is charged to the tenant. end releases it, and takes the time that was already charged
-	// through turn. Nil means no waiting.
+	// Turn waits for a CPU slot, whose time is charged to the tenant. end releases the slot; its argument is the time that was
+	// already charged through turn. Nil means no waiting.
 	Turn         func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
 	CheckGrowth  func() error  // fails while the tenant stores so much that views must not grow; nil for no limit
 	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
@@ -63,17 +63,17 @@ type Config struct {
 
 // Views maintains the materialized queries of one fabric. It is safe for concurrent use.
 type Views struct {
-	cfg          Config
-	visibleStore rows.Store // without the hidden collections; created with the first definition
-	watches      livequery.Dispatchers
-	schema       atomic.Pointer[schema.Schema]     // as of the last Notify
-	catalogue    atomic.Pointer[fabric.Collection] // in that schema
-	built        atomic.Pointer[fabric.Collection] // the last catalogue for which Unbuilt was empty
-	groups       atomic.Uint64                     // counts durable commit groups
-	dirty        chan struct{}                     // holds an element when the catalogue has changed
-	ctx          context.Context
-	stop         context.CancelFunc
-	work         sync.WaitGroup
+	cfg            Config
+	visibleStore   rows.Store // without the hidden collections; created with the first definition
+	watches        livequery.Dispatchers
+	schema         atomic.Pointer[schema.Schema]     // as of the last Notify
+	catalogue      atomic.Pointer[fabric.Collection] // in that schema
+	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue for which Unbuilt was empty
+	commitGroups   atomic.Uint64                     // counts durable commit groups
+	dirty          chan struct{}                     // holds an element when the catalogue has changed
+	ctx            context.Context
+	stop           context.CancelFunc
+	work           sync.WaitGroup
 
 	mu      sync.Mutex
 	running map[string]*view
@@ -107,7 +107,7 @@ func New(cfg Config) *Views {
 
 // Notify starts a reconcile if the definitions have changed. Call it after each durable commit group; it is cheap otherwise.
 func (v *Views) Notify() {
-	if v.groups.Add(1)%advanceEveryGroups == 0 {
+	if v.commitGroups.Add(1)%advanceEveryGroups == 0 {
 		v.wakeIdle()
 	}
 	all := v.cfg.Fabric.Schema()
@@ -199,7 +199,7 @@ func (v *Views) reconcile() (done bool) {
 		<-w.status.done
 	}
 	if err := v.dropObsolete(defined); err != nil {
-		v.cfg.Log.Warn("a materialized query that was dropped is still there", "fabric", v.cfg.Fabric.Name(), "error", err)
+		v.cfg.Log.Warn("cannot delete the rows of a dropped materialized query", "fabric", v.cfg.Fabric.Name(), "error", err)
 		done = false
 	}
 	for name, d := range defined {

@@ -24,8 +24,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// place is a fabric with its materialized queries at one location, in a bubble of virtual time.
-type place struct {
+// location is one replica of a fabric with its materialized queries. Most tests run it in virtual time.
+type location struct {
 	*testing.T
 	name   string
 	db     *memory.DB
@@ -34,15 +34,15 @@ type place struct {
 	engine *query.Engine
 }
 
-func (p *place) check(err error) {
+func (p *location) check(err error) {
 	p.Helper()
 	if err != nil {
 		p.Fatalf("%s: %v", p.name, err)
 	}
 }
 
-// open starts the fabric on what its store holds.
-func (p *place) open() {
+// open opens the fabric on the existing store, and starts maintaining its materialized queries.
+func (p *location) open() {
 	p.Helper()
 	machine := env.Real()
 	p.engine = query.New(query.Config{Clock: machine.Clock, Random: machine.Rand, Limits: query.Limits{Workers: 1}})
@@ -58,15 +58,15 @@ func (p *place) open() {
 	v.Notify()
 }
 
-func (p *place) close() {
+func (p *location) close() {
 	p.views.Load().Close()
 	if err := p.fabric.Close(); err != nil {
 		p.Errorf("%s: %v", p.name, err)
 	}
 }
 
-// crash ends the fabric as a kill does: a part of what was not synced may be on disk.
-func (p *place) crash(keep int) {
+// crash simulates a kill and a restart. At most keep of the unsynced writes survive.
+func (p *location) crash(keep int) {
 	p.Helper()
 	after := p.db.Crash(func(pending int) int { return min(pending, keep) })
 	p.views.Load().Close()
@@ -75,27 +75,27 @@ func (p *place) crash(keep int) {
 	p.open()
 }
 
-// first makes a place of its own.
-func first(t *testing.T) *place {
+// newLocation creates a fabric and returns its first location.
+func newLocation(t *testing.T) *location {
 	t.Helper()
-	p := &place{T: t, name: "here", db: memory.New(memory.Options{})}
+	p := &location{T: t, name: "here", db: memory.New(memory.Options{})}
 	p.open()
 	p.check(p.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "test", Name: "here", Address: "a:1"}))
 	return p
 }
 
-// second makes another location of the fabric, with a snapshot of the first.
-func (p *place) second() *place {
+// addLocation joins a second location to the fabric, initialized from a snapshot of p.
+func (p *location) addLocation() *location {
 	p.Helper()
 	p.check(p.fabric.AppendMember(p.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "there", Address: "b:1"}))
-	o := &place{T: p.T, name: "there", db: memory.New(memory.Options{})}
+	o := &location{T: p.T, name: "there", db: memory.New(memory.Options{})}
 	o.open()
-	o.install(p, 2)
+	o.installSnapshot(p, 2)
 	return o
 }
 
-// install takes a snapshot of another location.
-func (p *place) install(from *place, self clock.Origin) {
+// installSnapshot installs a snapshot of another location. self is p's replica id.
+func (p *location) installSnapshot(from *location, self clock.Origin) {
 	p.Helper()
 	s, err := from.fabric.OpenSnapshot(p.Context())
 	p.check(err)
@@ -110,11 +110,11 @@ func (p *place) install(from *place, self clock.Origin) {
 }
 
 // pull merges what another location has committed.
-func (p *place) pull(from *place) {
+func (p *location) pull(from *location) {
 	p.Helper()
 	origin := from.fabric.Core().Self()
 	for {
-		synctest.Wait() // what was applied before is durable then
+		synctest.Wait() // until the entries applied so far are durable
 		at := p.fabric.Status().Vector.At(origin)
 		data, _, err := from.fabric.ReadLog(origin, at, 1<<20)
 		p.check(err)
@@ -132,13 +132,13 @@ func (p *place) pull(from *place) {
 	}
 }
 
-func (p *place) collection(name string) {
+func (p *location) createCollection(name string) {
 	p.Helper()
 	_, err := p.fabric.CreateCollection(p.Context(), fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection}, nil)
 	p.check(err)
 }
 
-func (p *place) define(name, text string) {
+func (p *location) define(name, text string) {
 	p.Helper()
 	p.check(matview.Define(p.Context(), p.fabric, name, matview.Definition{Query: text}))
 }
@@ -152,19 +152,19 @@ func parse(t testing.TB, text string) value.Value {
 	return v
 }
 
-func (p *place) put(collection, key, text string) {
+func (p *location) put(collection, key, text string) {
 	p.Helper()
 	p.commit(fabric.NewWrite(fabric.Upsert, collection, key, parse(p, text)))
 }
 
-func (p *place) commit(writes ...fabric.Write) {
+func (p *location) commit(writes ...fabric.Write) {
 	p.Helper()
 	_, err := p.fabric.Commit(context.Background(), fabric.Transaction{Writes: writes})
 	p.check(err)
 }
 
-// result runs a query, and gives its rows as documents, in order of their text.
-func (p *place) result(text string) []string {
+// runQuery runs a query and returns its rows as JSON documents, sorted as text.
+func (p *location) runQuery(text string) []string {
 	p.Helper()
 	run, err := p.engine.Start(context.Background(), query.Request{Text: text, Fabric: "test", Store: rowset.New(p.fabric, rowset.Options{})})
 	p.check(err)
@@ -180,8 +180,8 @@ func (p *place) result(text string) []string {
 	return out
 }
 
-// rows gives the rows of a materialized query in order of their text, and their keys.
-func (p *place) rows(name string) (out, keys []string) {
+// rows returns the stored rows of a materialized query, sorted as text, and their keys.
+func (p *location) rows(name string) (out, keys []string) {
 	p.Helper()
 	state := p.fabric.View()
 	defer func() { _ = state.Close() }()
@@ -196,27 +196,28 @@ func (p *place) rows(name string) (out, keys []string) {
 	return out, keys
 }
 
-// settled waits until nothing happens any more.
-func settled() {
+// awaitIdle waits until all background work has finished.
+func awaitIdle() {
 	synctest.Wait()
-	time.Sleep(2 * time.Second) // queries that run again rest in between
+	time.Sleep(2 * time.Second) // covers the cooldown between full refreshes
 	synctest.Wait()
 }
 
-// same compares all materialized queries with their queries.
-func (p *place) same(queries map[string]string, why string) {
+// wantUpToDate compares the stored rows of each materialized query with a fresh run of its text. after names the preceding
+// event, for the failure message.
+func (p *location) wantUpToDate(queries map[string]string, after string) {
 	p.Helper()
 	for name, text := range queries {
 		have, _ := p.rows(name)
-		want := p.result(text)
+		want := p.runQuery(text)
 		if !slices.Equal(have, want) {
 			state, _ := p.views.Load().State(name)
-			p.Fatalf("%s after %s: %s\nhas the rows  %s\nits result is %s\nstate %+v", p.name, why, text, strings.Join(have, " "), strings.Join(want, " "), state)
+			p.Fatalf("%s after %s: %s\nhas the rows  %s\nits result is %s\nstate %+v", p.name, after, text, strings.Join(have, " "), strings.Join(want, " "), state)
 		}
 	}
 }
 
-// queries are those of the property test; more says which of them have to run again.
+// queries maps the names of the materialized queries in TestRowsAreTheResult to their texts.
 var queries = map[string]string{
 	"filtered": `FOR o IN orders FILTER o.total > 3 RETURN {city: o.city, total: o.total * 2}`,
 	"whole":    `FOR o IN orders SORT o.total RETURN o`,
@@ -234,16 +235,16 @@ var queries = map[string]string{
 	"gathered": `FOR o IN orders COLLECT city = o.city INTO keys = o._key RETURN {city, keys: SORTED(keys)}`,
 }
 
-// history changes the data of two locations at random.
-type history struct {
+// workload changes the data of two locations at random.
+type workload struct {
 	*testing.T
 	env.Rand
-	here, there *place
+	here, there *location
 }
 
-func (h *history) below(n int) int { return int(h.Uint64() % uint64(n)) }
+func (h *workload) below(n int) int { return int(h.Uint64() % uint64(n)) }
 
-func (h *history) order() value.Value {
+func (h *workload) randomOrder() value.Value {
 	cities := []string{`"Berlin"`, `"New York"`, `"7"`, `7`, `null`, `"Oslo"`}
 	var items []string
 	for range h.below(4) {
@@ -260,7 +261,7 @@ func (h *history) order() value.Value {
 }
 
 // write changes up to three documents in one transaction.
-func (h *history) write(at *place) string {
+func (h *workload) write(at *location) string {
 	var writes []fabric.Write
 	what := at.name + ":"
 	for range 1 + h.below(3) {
@@ -268,7 +269,7 @@ func (h *history) write(at *place) string {
 		if slices.ContainsFunc(writes, func(w fabric.Write) bool { return w.Key == key }) {
 			continue
 		}
-		w := fabric.NewWrite(fabric.Upsert, "orders", key, h.order())
+		w := fabric.NewWrite(fabric.Upsert, "orders", key, h.randomOrder())
 		switch h.below(5) {
 		case 0:
 			w = fabric.NewWrite(fabric.Remove, "orders", key, value.Null())
@@ -283,8 +284,8 @@ func (h *history) write(at *place) string {
 	return what
 }
 
-// step does something, and says what.
-func (h *history) step() string {
+// step performs a random action and returns its description.
+func (h *workload) step() string {
 	at := h.here
 	if h.below(3) == 0 {
 		at = h.there
@@ -315,21 +316,21 @@ func (h *history) step() string {
 		return "a crash of " + at.name
 	}
 	h.here.pull(h.there)
-	h.there.install(h.here, 2)
+	h.there.installSnapshot(h.here, 2)
 	return "a snapshot"
 }
 
-// Whatever happens to the documents, at both locations the rows are the results of the queries.
+// After any random sequence of writes, merges, crashes and snapshots, the stored rows at both locations equal the results of the queries.
 func TestRowsAreTheResult(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](3, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				h := &history{T: t, Rand: env.Seeded(seed), here: first(t)}
+				h := &workload{T: t, Rand: env.Seeded(seed), here: newLocation(t)}
 				defer h.here.close()
-				h.here.collection("orders")
-				h.here.collection("cities")
+				h.here.createCollection("orders")
+				h.here.createCollection("cities")
 				_, _, err := h.here.fabric.CreateIndex(t.Context(), "orders", fabric.IndexSpec{Type: "ttl", Fields: []string{"ends"}})
 				h.here.check(err)
 				for range 10 {
@@ -338,16 +339,16 @@ func TestRowsAreTheResult(t *testing.T) {
 				for name, text := range queries {
 					h.here.define(name, text)
 				}
-				h.there = h.here.second()
+				h.there = h.here.addLocation()
 				defer h.there.close()
-				settled()
-				h.here.same(queries, "the first build")
-				h.there.same(queries, "the first build")
+				awaitIdle()
+				h.here.wantUpToDate(queries, "the first build")
+				h.there.wantUpToDate(queries, "the first build")
 				for range 40 {
 					what := h.step()
-					settled()
-					h.here.same(queries, what)
-					h.there.same(queries, what)
+					awaitIdle()
+					h.here.wantUpToDate(queries, what)
+					h.there.wantUpToDate(queries, what)
 				}
 			})
 		})

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// BenchmarkBuild builds the rows of groups over documents that are there; an operation is one document.
+// BenchmarkBuild measures the initial build of a grouping query over existing documents. One operation is one document.
 func BenchmarkBuild(b *testing.B) {
 	machine := env.Real()
 	f, err := fabric.Open(fabric.Config{Name: "test", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1}})

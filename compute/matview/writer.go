@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The cells of a view besides those of its plan:
+// Besides the state of its incremental query (circuit), a view's key-value table has these entries (cells):
 //
 //	checkpointCell       -> the checkpoint, as JSON
 //	stagedPrefix | _key  -> a row of a rebuild
@@ -25,7 +25,7 @@ const (
 	stagedPrefix
 )
 
-// checkpointEveryGroups is how often an idle view stores its checkpoint, so that a restart finds its position in the log.
+// checkpointEveryGroups is how often, in group commits, an idle view stores its checkpoint, so that a restart finds its position in the log.
 const checkpointEveryGroups = 10_000
 
 var errRowFailed = errors.New("a row cannot be computed incrementally")
@@ -38,6 +38,7 @@ type checkpoint struct {
 	Skipped map[string]string `json:"skipped"`
 }
 
+// isComplete reports whether the visible rows are a consistent (Exact) result of the query.
 func (c *checkpoint) isComplete() bool { return c.Exact && !c.Staging }
 
 // writer stores the result of a circuit as the rows of a view.
@@ -94,8 +95,8 @@ func (w *writer) addPending(key string, text []byte) {
 
 func (w *writer) Pending() (rows, bytes int) { return len(w.pending), w.pendingBytes }
 
-// Failure leaves out a document or group of a simple query. In other queries a missing row could make further ones wrong, so a
-// failure switches the view to full refreshes.
+// Failure skips the failed document or group if each row depends on only one (Plan.HasSourceKeys). In other queries a missing
+// row could make further ones wrong, so a failure switches the view to full refreshes.
 func (w *writer) Failure(f circuit.Failure) error {
 	label := "the document " + f.Collection + "/" + f.Key
 	if f.Key == "" {
@@ -119,7 +120,7 @@ func (w *writer) Commit(ctx context.Context, p circuitrunner.Progress) error {
 		return nil
 	}
 	if w.checkpoint.Progress = p; !p.Exact {
-		percent := min(99, 100*float64(p.Read)/float64(max(1, circuitrunner.SourceSize(v.fabric, v.plan.Circuit))))
+		percent := min(99, 100*float64(p.DocumentsScanned)/float64(max(1, circuitrunner.SourceSize(v.fabric, v.plan.Circuit))))
 		v.status.markIncomplete()
 		v.status.update(func(s *State) { s.Progress = percent })
 	}

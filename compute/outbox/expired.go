@@ -18,7 +18,7 @@ func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count
 	if !exists || coll.Stream == nil {
 		return "", 0, nil
 	}
-	if !coll.Local {
+	if !coll.Local { // a replicated stream has a partitioned subscription, which all locations share
 		s, err := partition.Lookup(log, name)
 		if err != nil || s == nil {
 			return "", 0, err
@@ -26,7 +26,7 @@ func CountExpired(v *fabric.View, log stream.Log, name string) (id string, count
 		skipped, err := s.Skipped(v, coll)
 		return s.ID, int64(skipped), err
 	}
-	parked, err := stream.ParkedTable{Log: log, ID: fabric.PositionTable(coll, name)}.Summary(v, coll)
+	parked, err := stream.ParkedTable{Log: log, ID: fabric.PositionTable(coll, name)}.Summary(v, coll) // delayed and failed messages are stored separately
 	if err != nil {
 		return "", 0, err
 	}

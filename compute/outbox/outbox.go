@@ -50,7 +50,8 @@ type Sender struct {
 
 	// Only a pipeline has these.
 	Inputs []*pipeline.Stream // its sources, some of which may take replies
-	// AddSources records which rights are needed to read the replies. It runs before each reply, because a user may have recreated the reply stream.
+	// AddSources records the data from which the replies derive, so that reading them needs the same permissions. It runs before
+	// each reply, because a user may have recreated the reply stream.
 	AddSources func(context.Context) error
 }
 
@@ -72,7 +73,7 @@ func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) (e
 		return errcode.Fail(errcode.BadParameter, "the message is not a request: %v", err)
 	}
 	var effect func(context.Context, compute.Tx) error
-	if _, isQuery := content.Get("worker"); isQuery && grant.Function == nil {
+	if _, isQuery := content.Get("worker"); isQuery && grant.Function == nil { // "worker" is the name of a saved query
 		effect, err = s.queryEffect(&grant, m, content)
 	} else {
 		effect, err = s.send(ctx, &grant, m, content)
@@ -80,7 +81,7 @@ func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) (e
 	if err != nil {
 		return err
 	}
-	if _, replies := content.Get(CallMember); replies && s.AddSources != nil {
+	if _, expectsReply := content.Get(CallField); expectsReply && s.AddSources != nil {
 		if err := s.AddSources(ctx); err != nil {
 			return errors.Join(consumer.ErrUnavailable, err)
 		}
@@ -96,7 +97,7 @@ func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content valu
 	}
 	parameters, _ := content.Get("parameters")
 	return func(ctx context.Context, tx compute.Tx) error {
-		tx.Storage().CausedBy(consumer.Depth(&m.Message), nil) // that depth already includes the pipeline
+		tx.Storage().CausedBy(consumer.Depth(&m.Message), nil) // passes on the depth of the trigger chain, which already counts the pipeline
 		reply := s.replyTo(content, 0)
 		result, more, err := tx.RunSinkQuery(ctx, name.Str(), parameters)
 		switch {
@@ -109,9 +110,9 @@ func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content valu
 	}, nil
 }
 
-// send sends a request. It returns the work of the transaction that acknowledges it, which publishes the answer if a function asks for that.
+// send sends a request. It returns the body of the transaction that acknowledges the request and publishes any response that was asked for.
 func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage, content value.Value) (func(context.Context, compute.Tx) error, error) {
-	r, redactor, err := s.decodeRequest(ctx, grant, content.Without(CallMember))
+	r, redactor, err := s.decodeRequest(ctx, grant, content.Without(CallField))
 	if err != nil {
 		return nil, err
 	}
@@ -126,10 +127,10 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	at, start := s.Env.Clock.WallMs(), s.Env.Clock.Monotonic()
 	span := startRequestSpan(ctx, &r)
 	answer, err := s.Env.HTTP.Send(ctx, &r, key)
-	r.URL, answer.Location = redactor.Text(r.URL), redactor.Text(answer.Location) // logs, faults and answers show them
+	r.URL, answer.Location = redactor.MaskText(r.URL), redactor.MaskText(answer.Location) // logs, faults and answers show them
 	delivery := requests.Delivery{At: at, Took: s.Env.Clock.Monotonic() - start, ID: id, Attempt: attempt, Method: r.Method, Server: requests.Server(r.URL), Status: answer.Status}
 	if err != nil {
-		delivery.Error = redactor.Text(err.Error())
+		delivery.Error = redactor.MaskText(err.Error())
 	}
 	endRequestSpan(span, &delivery)
 	s.Env.Deliveries.Add(s.Consumer.Subscription, delivery)
@@ -181,20 +182,20 @@ func (s *Sender) decodeRequest(ctx context.Context, grant *Grant, content value.
 	}
 	switch r, err = requests.FromValue(content); {
 	case err != nil:
-		return r, nil, errcode.Fail(errcode.BadParameter, "the message is not a request: %s", redactor.Text(err.Error()))
+		return r, nil, errcode.Fail(errcode.BadParameter, "the message is not a request: %s", redactor.MaskText(err.Error()))
 	case r.Granted(grant.Hosts):
 		return r, redactor, nil
 	case grant.Function == nil:
 		return r, nil, errcode.Fail(errcode.Forbidden, "no sink of the pipeline sends requests to this host")
 	}
-	return r, nil, errcode.Fail(errcode.Forbidden, "the function may send no requests to %s any more", errcode.Quote(redactor.Text(r.Host())))
+	return r, nil, errcode.Fail(errcode.Forbidden, "the function may send no requests to %s any more", errcode.Quote(redactor.MaskText(r.Host())))
 }
 
 // functionError returns the error for the outcome of a function's request. If the function asked for the response, any status counts as success.
 func (s *Sender) functionError(redactor *function.Redactor, r *requests.Request, answer *requests.Answer, err error) error {
 	switch {
 	case err != nil:
-		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s: %s", s.Name, r.Method, r.URL, redactor.Text(err.Error())).WithCause(err)
+		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s: %s", s.Name, r.Method, r.URL, redactor.MaskText(err.Error())).WithCause(err)
 	case r.Reply == "" && !answer.Accepted():
 		return errcode.Fail(errcode.FunctionFailed, "%s: %s %s was answered with %d, which is not tried again%s",
 			s.Name, r.Method, r.URL, answer.Status, answer.RedirectHint()).WithCause(requests.ErrPermanent)
@@ -242,7 +243,7 @@ func (s *Sender) Failed(ctx context.Context, m stream.LeasedMessage, cause error
 	m.Failed = uint16(attempt - 1) // the fault counts the attempts of earlier copies too
 	if fn != nil {
 		s.Env.Log.Warn("a request of a function cannot be sent", "function", s.Name, "message", stream.MessageID(&m.Message), "error", s.Env.Loggable(cause))
-		return s.Consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
+		return s.Consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultFields()...)
 	}
 	reason := cause.Error()
 	if e := (*errcode.Error)(nil); errors.As(cause, &e) {

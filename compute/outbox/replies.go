@@ -11,13 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CallMember is the JSON field that an outbox message has if its sink has a sink.id. Call builds its value.
-const CallMember = "call"
+// CallField is the JSON field that an outbox message has if its pipeline sink has a sink.id, which pairs the sink with the
+// sources that receive its responses (replies). Call builds its value.
+const CallField = "call"
 
-// publishBatch is the number of events of a reply that are published in one call.
-const publishBatch = 500
+// maxEventsPerPublish is the number of events of a reply that are published in one call.
+const maxEventsPerPublish = 500
 
-// Call returns the value of CallMember. It records the sink and the row, so that the reply can be routed to the sources that consume it.
+// Call returns the value of CallField. It records the sink and the row, so that the reply can be routed to the sources that consume it.
 func Call(sinkID string, row value.Value) value.Value {
 	return value.Object(value.Member{Name: "sink", Value: value.String(sinkID)}, value.Member{Name: "row", Value: row})
 }
@@ -32,7 +33,7 @@ type reply struct {
 
 // replyTo finds the sources that take the reply to a message.
 func (s *Sender) replyTo(content value.Value, status int) reply {
-	call, _ := content.Get(CallMember)
+	call, _ := content.Get(CallField)
 	id, _ := call.Get("sink")
 	r := reply{sinkID: id.Str(), status: status}
 	r.row, _ = call.Get("row")
@@ -53,8 +54,8 @@ func (r *reply) property(name string) value.Value {
 	return field
 }
 
-// publishReply publishes the events of a reply in the transaction that acknowledges its message. A reply that a source cannot read
-// becomes a fault that is never retried, because the call has succeeded.
+// publishReply publishes the events of a reply in the transaction that acknowledges its request. A reply that a source cannot
+// parse becomes a fault (dead letter) that is never retried, because the call has succeeded.
 func (s *Sender) publishReply(ctx context.Context, tx compute.Tx, m *stream.LeasedMessage, r *reply, payload []byte) error {
 	depth := consumer.Depth(&m.Message)
 	for _, source := range r.sources {
@@ -71,7 +72,7 @@ func (s *Sender) publishReply(ctx context.Context, tx compute.Tx, m *stream.Leas
 		for _, event := range events {
 			messages = append(messages, consumer.Message{Value: value.Lazy(event), Depth: depth})
 		}
-		for part := range slices.Chunk(messages, publishBatch) {
+		for part := range slices.Chunk(messages, maxEventsPerPublish) {
 			if err := tx.Publish(ctx, to, part); err != nil {
 				return err
 			}

@@ -79,7 +79,7 @@ func (s *Sender) retry(ctx context.Context, m *stream.LeasedMessage, cause error
 	err := s.Env.DB.Forward(tracing.NewContext(ctx, span), m, s.Consumer.Stream, []consumer.Message{next})
 	errcode.EndSpan(span, err)
 	if err != nil {
-		s.Env.Log.Warn("the wait that a receiver asks for cannot be stored, and ends if the location stops", "stream", s.Consumer.Stream, "error", err)
+		s.Env.Log.Warn("cannot store a Retry-After delay; it is lost if the location restarts", "stream", s.Consumer.Stream, "error", err)
 		return consumer.Retry(m, delay)
 	}
 	return nil

@@ -16,7 +16,7 @@ func startRequestSpan(ctx context.Context, r *requests.Request) *tracing.Span {
 	if span == nil {
 		return nil
 	}
-	if _, own := r.Header(tracing.Header); !own {
+	if _, hasTraceparent := r.Header(tracing.Header); !hasTraceparent {
 		r.Headers = append(slices.Clip(r.Headers), value.Member{Name: tracing.Header, Value: value.String(span.Context().Traceparent())})
 	}
 	return span

@@ -11,8 +11,9 @@ import (
 // maxAdHocRows limits the rows of an ad hoc query.
 const maxAdHocRows = 10_000
 
-// TranslateAdHoc parses an ad hoc query over a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ... LIMIT
-// ... OFFSET ... It returns a query in C8QL, in which the collection is @@table and each row is an array of the columns.
+// TranslateAdHoc parses an ad hoc query over a table of the program: SELECT ... FROM table [condition] WHERE ... ORDER BY ...
+// LIMIT ... OFFSET ... It translates it to C8QL, the database's query language. There the collection is @@table, and each row
+// is an array of the columns.
 func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err error) {
 	if len(src) > MaxTextBytes {
 		return "", nil, errorAt(src, 0, fmt.Sprintf("the query has %d bytes, more than %d", len(src), MaxTextBytes), "write a shorter one")
@@ -37,7 +38,7 @@ func (p *Program) TranslateAdHoc(src string) (query string, table *Stream, err e
 	if c.err != nil {
 		return "", nil, c.err
 	}
-	if c.mistake != nil {
+	if c.mistake != nil { // the query is valid, but would give wrong results
 		return "", nil, c.mistake
 	}
 	return query, table, nil
@@ -76,7 +77,7 @@ func (p *parser) adHocQuery() *adHocQuery {
 		case p.acceptKeyword("OFFSET"):
 			q.offset = p.rowCount()
 		default:
-			p.unexpected("SELECT, FROM, WHERE, ORDER BY, LIMIT or OFFSET; other questions are queries in C8QL")
+			p.unexpected("SELECT, FROM, WHERE, ORDER BY, LIMIT or OFFSET; use C8QL for other queries")
 		}
 	}
 	for p.isSymbol(";") {
@@ -118,7 +119,7 @@ func (q *adHocQuery) toC8QL(r *resolver, table *Stream) string {
 	var b strings.Builder
 	b.WriteString("FOR d IN @@table")
 	if filter := conjoin(q.filters, q.where); filter != nil {
-		b.WriteString(" FILTER " + r.translate(condition(r.inputExpr(filter))))
+		b.WriteString(" FILTER " + r.translate(simplifyCondition(r.inputExpr(filter))))
 	}
 	for i, e := range q.order {
 		b.WriteString([]string{" SORT ", ", "}[min(i, 1)] + translate(e))

@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
+// An ad hoc SELECT on a pipeline's table is translated to valid C8QL, or refused with a reason.
 func TestQuestionsAreQueries(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE STREAM s (k STRING); CREATE TABLE t WITH (collection = 'totals') (k STRING, n LONG); INSERT INTO t SELECT k, 1 AS n FROM s;`)
@@ -64,11 +65,12 @@ func runOnSample(t *testing.T, text string) string {
 	return got[0].Items()[0].String()
 }
 
+// An expression has the same value in an ad hoc query as in a pipeline program, in both language versions.
 func TestQuestionsHaveTheMeaningsOfPrograms(t *testing.T) {
 	t.Parallel()
 	for i, language := range []string{"", language2} {
 		p := mustRead(t, language+sampleTable)
-		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}}, meanings...) {
+		for _, m := range append([][3]string{{"i" + strings.Repeat(" + i", 99), "700", "700"}}, expressionCases...) {
 			text, _, err := p.TranslateAdHoc("SELECT " + m[0] + " AS x FROM docs")
 			if err != nil {
 				t.Fatalf("%s: %v", m[0], err)
@@ -80,7 +82,7 @@ func TestQuestionsHaveTheMeaningsOfPrograms(t *testing.T) {
 	}
 }
 
-// TestAdHocFunctionsTreatNullAsProgramsDo calls each function with its example, and with null in each place.
+// TestAdHocFunctionsTreatNullAsProgramsDo calls each function with its example, and with null for each argument in turn.
 func TestAdHocFunctionsTreatNullAsProgramsDo(t *testing.T) {
 	t.Parallel()
 	p, compared := mustRead(t, sampleTable), 0
@@ -101,7 +103,7 @@ func TestAdHocFunctionsTreatNullAsProgramsDo(t *testing.T) {
 				continue
 			}
 			compared++
-			want := results(t, "CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+call+" AS x FROM s;", sampleRow)
+			want := runProgram(t, "CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+call+" AS x FROM s;", sampleRow)
 			if got := "o{'x':" + strings.ReplaceAll(runOnSample(t, text), `"`, "'") + "}"; got != want {
 				t.Errorf("%s gives %s, and in a program %s", call, got, want)
 			}

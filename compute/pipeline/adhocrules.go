@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// An ad hoc query runs as C8QL, which applies the caller's permissions and uses indexes. This file spells out in C8QL
-// what Lookup and the operators of pipelines do with nulls and casts. A rule is a C8QL template, in which @a0 is the first operand.
+// An ad hoc query runs as C8QL, the database's query language, which applies the caller's permissions and uses indexes. The
+// functions (see Lookup) and operators of pipelines treat nulls and casts differently from C8QL, so this file reproduces their
+// behaviour with rules. A rule is a C8QL template, in which @a0 is the first operand.
 
 const (
 	numberText     = `'^\\s*[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?\\s*$'`

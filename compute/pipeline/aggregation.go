@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A named aggregation becomes a table for each of its units of time, with a document for each period and group, and an
-// UPDATE OR INSERT that adds each event. So the open period can be read, and no event is late.
+// CREATE AGGREGATION declares a rollup. It is rewritten to one table for each of its time units, with a document for each
+// period (time bucket) and group, and an UPDATE OR INSERT that adds each event. The current period can therefore be read, and
+// no event is too late.
 
 // periodField holds the start of a document's period, in Unix milliseconds.
 const periodField = "AGG_TIMESTAMP"
@@ -117,7 +118,7 @@ func (c *checker) readAggregation(p *parser) {
 	if c.aggregations == nil {
 		c.aggregations = map[string]*aggregation{}
 	}
-	c.aggregations[a.text], c.extended = a, true
+	c.aggregations[a.text], c.usesNewerSyntax = a, true // older releases cannot run an extended program
 }
 
 func (a *aggregation) readOptions(p *parser, c *checker) {
@@ -210,8 +211,8 @@ func (u *upsert) add(field name, inserted, updated ast.Expr) {
 
 // partial adds a document field for a partial aggregate: a sum, minimum, maximum or last value. It returns the expression for that field
 // in a new document or, if update is set, in an existing one.
-func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
-	text := ast.String(ast.Rewrite(of, func(e ast.Expr) ast.Expr {
+func (u *upsert) partial(kind string, arg ast.Expr, update bool) ast.Expr {
+	text := ast.String(ast.Rewrite(arg, func(e ast.Expr) ast.Expr {
 		if u.parser.fractions[e] { // v / 2.0 differs from v / 2
 			return callOf(u.pos, string(Double), e)
 		}
@@ -226,12 +227,12 @@ func (u *upsert) partial(kind string, of ast.Expr, update bool) ast.Expr {
 		merged = callOf(u.pos, kind, old, merged)
 	}
 	if !slices.ContainsFunc(u.statement.columns, func(c selectColumn) bool { return c.text == field }) {
-		u.add(name{field, u.pos.Offset}, of, merged)
+		u.add(name{field, u.pos.Offset}, arg, merged)
 	}
 	if update {
 		return merged
 	}
-	return of
+	return arg
 }
 
 // rewrite rewrites a column in terms of the partial aggregates that documents store. See partial for update.

@@ -33,7 +33,7 @@ func (a *annotationCall) read(p *parser) {
 	}
 	for !p.accept(")") && p.err == nil {
 		if p.isSymbol("@") {
-			p.extended = true
+			p.usesNewerSyntax = true
 			var nested annotationCall
 			nested.read(p)
 			for _, s := range nested.settings {
@@ -54,10 +54,10 @@ func (a *annotationCall) read(p *parser) {
 	}
 }
 
-// ignoredAnnotations says why some annotations of the reference system have no effect.
+// ignoredAnnotations are accepted for compatibility with the service whose API Selvedge also serves. Each maps to the reason why it has no effect.
 var ignoredAnnotations = map[string]string{
 	"purge":          "windows and patterns free their state, and running totals stay",
-	"async":          adaptsToLoad,
+	"async":          autoTuningReason,
 	"app:instances":  "the placement says where a pipeline runs",
 	"app:playback":   "windows always go by the time of events",
 	"app:statistics": "pipelines always count their events",
@@ -76,7 +76,7 @@ func (p *parser) annotation(c *checker) {
 	case p.err != nil:
 	case classicForms[lower] != "" || lower == "onerror":
 		a.text = lower
-		if c.pending = append(c.pending, a); !p.isSymbol("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
+		if c.pendingAnnotations = append(c.pendingAnnotations, a); !p.isSymbol("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
 			p.unexpected("DEFINE STREAM or DEFINE TABLE after @" + written)
 		}
 	case ignoredAnnotations[lower] != "":
@@ -88,7 +88,8 @@ func (p *parser) annotation(c *checker) {
 	}
 }
 
-// annotate applies an annotation. For an invalid one it returns a hint that says what is valid.
+// annotate applies an annotation. For an invalid one it returns a hint that says what is valid. Annotations that older releases
+// reject set c.extended.
 func (c *checker) annotate(annotation, option, text string) (hint string) {
 	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
 		return ""
@@ -105,7 +106,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 	case "description":
 		c.Description = text
 	case "qlversion":
-		c.imported = true
+		c.compatMode = true
 		if text != "1" && text != "2" {
 			return "versions of the language are '1' and '2'"
 		}
@@ -120,18 +121,18 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		if text != "1" && text != "2" {
 			return "the language is '1' or '2'"
 		}
-		c.Language, c.explicitLanguage, c.extended = int(text[0]-'0'), true, true
+		c.Language, c.explicitLanguage, c.usesNewerSyntax = int(text[0]-'0'), true, true
 	case "idle":
-		if c.Idle, c.extended = NeverIdle, true; !strings.EqualFold(text, "never") {
+		if c.Idle, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
 			c.Idle, hint = parseDuration(text)
 		}
 	case "provisional":
-		c.extended = true
+		c.usesNewerSyntax = true
 		if c.Provisional, hint = parseDuration(text); c.Provisional == 0 {
 			return "write a time such as '10 sec'"
 		}
 	case "state":
-		if c.LocalState, c.extended = text == "local", true; !c.LocalState && text != "replicated" {
+		if c.LocalState, c.usesNewerSyntax = text == "local", true; !c.LocalState && text != "replicated" {
 			return "the state is 'replicated' or 'local'"
 		}
 	case "late":

@@ -67,7 +67,7 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 		q.Change, q.Filter = Put, &ast.Binary{Pos: posAt(s.at), Op: ast.OpEqual, L: foundKey, R: nullLiteral(s.at)}
 	}
 	if q.Change == Patch && len(set) == 0 {
-		c.fail(s.into.at, "nothing of "+table.Name+" is set", "select columns that it has, or write SET field = expression: it has "+formatFieldNames(table.Fields))
+		c.fail(s.into.at, "the statement sets no field of "+table.Name, "select columns that it has, or write SET field = expression: it has "+formatFieldNames(table.Fields))
 	}
 	for i := 0; q.Change != Remove && i < len(set); i++ {
 		w := set[i]
@@ -99,7 +99,8 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 	c.Queries = append(c.Queries, q)
 }
 
-// explainInvalidSet explains why the placement ByOrigin cannot set a field to e, which reads the document or the event time.
+// explainInvalidSet explains why a field cannot be set to e, which reads the document or the event time, under the placement
+// ByOrigin: each location processes only the events that were published there.
 func (j *Join) explainInvalidSet(field string, e ast.Expr) (message, hint string) {
 	readsDocument := false
 	ast.Walk(e, func(e ast.Expr) bool {
@@ -128,4 +129,4 @@ func (c *checker) keyOf(s *statement, j *Join, foundKey ast.Expr, insert bool) a
 }
 
 // newKey returns an expression that generates a key for a document without one.
-func newKey(offset int) ast.Expr { return findFunction("UUID", 0).apply(posAt(offset), nil) }
+func newKey(offset int) ast.Expr { return findFunction("UUID", 0).expandCall(posAt(offset), nil) }

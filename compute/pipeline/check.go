@@ -20,7 +20,7 @@ func Read(src string) (*Program, error) {
 	c := read(src, 1, "")
 	if placement := c.inferPlacement(); placement != "" {
 		c = read(src, 1, placement)
-		c.extended = true
+		c.usesNewerSyntax = true // older releases cannot run the program
 		c.warn("the program names no placement and runs with '" + string(placement) + "': write @App:placement above it to choose one")
 	}
 	if c.err != nil {
@@ -29,7 +29,8 @@ func Read(src string) (*Program, error) {
 	return c.Program, nil
 }
 
-// read parses and checks a program. language and placement apply unless the program declares its own; an empty placement means ByOrigin.
+// read parses and checks a program. The language version and the placement, which says where events are processed, apply unless
+// the program declares its own. An empty placement means ByOrigin: at the location where each event was published.
 func read(src string, language int, placement Placement) *checker {
 	c := newChecker(&Program{src: src, Language: language, Placement: cmp.Or(placement, ByOrigin), Lateness: defaultLateness})
 	c.explicitPlacement = placement != ""
@@ -38,7 +39,7 @@ func read(src string, language int, placement Placement) *checker {
 		return c
 	}
 	p.program(c)
-	if c.err, c.extended = p.err, c.extended || p.extended; c.err == nil {
+	if c.err, c.usesNewerSyntax = p.err, c.usesNewerSyntax || p.usesNewerSyntax; c.err == nil {
 		c.check()
 	}
 	return c
@@ -54,7 +55,7 @@ func (c *checker) inferPlacement() Placement {
 		return q.Window != nil || q.Pattern != nil || q.StreamJoin != nil || q.Rate != nil
 	}
 	switch {
-	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.imported && c.aggregations == nil:
+	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil:
 	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
 		return Everywhere
 	case c.err != nil: // the default placement may have caused the error; if not, the second pass reports it again
@@ -77,13 +78,13 @@ type checker struct {
 	explicitPlacement bool      // the program declares its placement
 	err               *parse.Error
 
-	imported     bool                    // the program was written for the reference system: it has @App:qlVersion or is classic
-	classic      bool                    // the program uses the older syntax with @source, @sink or @store
-	pending      []annotationCall        // annotations that wait for their declaration
-	aggregations map[string]*aggregation // by name
-	fractions    map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
-	callTypes    map[ast.Expr]Type       // the types of expanded calls
-	differences  map[string]bool         // the differences between the languages that affect the program (differences.go)
+	compatMode         bool                    // the program was written for the service that Selvedge is compatible with: it has @App:qlVersion or is classic
+	classic            bool                    // the program uses the older syntax with @source, @sink or @store
+	pendingAnnotations []annotationCall        // annotations that wait for their declaration
+	aggregations       map[string]*aggregation // by name
+	fractions          map[ast.Expr]bool       // the literals that are written as DOUBLE, such as 2.0
+	callTypes          map[ast.Expr]Type       // the types of expanded calls
+	differences        map[string]bool         // the differences between the languages that affect the program (differences.go)
 }
 
 func (c *checker) fail(at int, message, hint string) {
@@ -208,15 +209,15 @@ func (c *checker) checkQuery(s *statement) {
 	if c.err != nil {
 		return
 	}
-	q.Filter = condition(r.inputExpr(s.filters))
+	q.Filter = simplifyCondition(r.inputExpr(s.filters))
 	r.resolveWindow(s)
 	r.setWindowEvents(s)
 	if q.Window == nil {
-		q.Filter = conjoin(q.Filter, condition(r.inputExpr(s.where)))
+		q.Filter = conjoin(q.Filter, simplifyCondition(r.inputExpr(s.where)))
 	}
 	for _, w := range r.columns(s) {
 		if slices.ContainsFunc(q.Select, func(existing Column) bool { return existing.Name == w.text }) {
-			c.fail(w.at, "the column "+w.text+" is there twice", "name one of them otherwise with AS")
+			c.fail(w.at, "the column "+w.text+" is there twice", "rename one of them with AS")
 		}
 		q.Select = append(q.Select, Column{w.text, r.resultExpr(w.expr)})
 	}
@@ -224,7 +225,7 @@ func (c *checker) checkQuery(s *statement) {
 		r.resolveWhere(s)
 	}
 	if s.having != nil {
-		q.Having = conjoin(q.Having, condition(r.havingExpr(s.having)))
+		q.Having = conjoin(q.Having, simplifyCondition(r.havingExpr(s.having)))
 	}
 	if c.err != nil {
 		return
@@ -257,7 +258,7 @@ func (r *resolver) columns(s *statement) (out []selectColumn) {
 	if q.Pattern != nil || q.Join != nil && q.Join.Table != nil || q.StreamJoin != nil {
 		r.fail(s.at, "SELECT * takes the fields of one stream, and there are several", "write the columns, as in a.machine AS machine")
 	}
-	r.extended = r.extended || q.Join != nil
+	r.usesNewerSyntax = r.usesNewerSyntax || q.Join != nil
 	for _, f := range q.From.Fields {
 		e := ast.Expr(&ast.Ref{Pos: posAt(s.at), Name: f.Name})
 		if s.firstRow {
@@ -333,11 +334,11 @@ func (c *checker) input(from name) *Stream {
 
 // orderColumns puts the columns into the order of the output stream's fields.
 func (c *checker) orderColumns(s *statement, q *Query) {
-	if c.imported && len(q.Select) == len(q.Into.Fields) { // the reference system goes by position
+	if c.compatMode && len(q.Select) == len(q.Into.Fields) { // compatible programs match columns by position
 		for i, f := range q.Into.Fields {
 			if column := &q.Select[i]; q.Into.fieldIndex(column.Name) < 0 && !slices.ContainsFunc(q.Select, func(other Column) bool { return other.Name == f.Name }) {
 				c.warn("the column " + column.Name + " fills the field " + f.Name + " of " + q.Into.Name + ", which has its position")
-				column.Name, c.extended = f.Name, true
+				column.Name, c.usesNewerSyntax = f.Name, true
 			}
 		}
 	}

@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// classicForms maps each annotation of the reference system's older ("classic") syntax to the kind of declaration that it stands for.
+// classicForms maps each annotation of the older ("classic") syntax, which Selvedge accepts for compatibility, to the kind of
+// declaration that it stands for.
 var classicForms = map[string]form{"source": formSource, "sink": formSink, "store": formStore}
 
 // declareAnnotated declares a stream or table with the annotations that precede it. Each @sink after the first classic
 // annotation becomes a sink of its own, with a query that copies the rows.
 func (c *checker) declareAnnotated(p *parser, s *Stream) {
-	annotations := c.pending
-	c.pending = nil
+	annotations := c.pendingAnnotations
+	c.pendingAnnotations = nil
 	slices.SortStableFunc(annotations, func(a, b annotationCall) int { return strings.Compare(b.text, a.text) }) // @source before @sink
 	var copies []*Stream
 	for i, a := range annotations {
@@ -44,10 +45,11 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 	}
 }
 
-// apply applies the settings of an annotation as options.
+// apply applies the settings of an annotation as options of s. It marks the program as extended, which older releases cannot
+// run. A classic annotation also makes version 2 of the language the default.
 func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
-	if c.extended = true; classicForms[a.text] != "" {
-		if c.classic, c.imported = true, true; !c.explicitLanguage {
+	if c.usesNewerSyntax = true; classicForms[a.text] != "" {
+		if c.classic, c.compatMode = true, true; !c.explicitLanguage {
 			c.Language = 2
 		}
 	}

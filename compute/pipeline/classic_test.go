@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// TestAddedSyntax runs what versions without state tables refuse, in both languages.
+// TestAddedSyntax runs, in both language versions, the syntax that releases without state tables refuse. Such programs must report NeedsCells.
 func TestAddedSyntax(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -35,13 +35,14 @@ func TestAddedSyntax(t *testing.T) {
 	} {
 		for _, language := range []string{"", language2} {
 			program := language + "CREATE STREAM s (k STRING, v LONG); " + text
-			if got := results(t, program, threeEvents...); got != want || !mustRead(t, program).NeedsCells() {
+			if got := runProgram(t, program, threeEvents...); got != want || !mustRead(t, program).NeedsCells() {
 				t.Errorf("%s%s gives %s, want %s and a need for cells", language, text, got, want)
 			}
 		}
 	}
 }
 
+// classicProgram uses the older syntax of the compatible API, with "define stream" and annotations.
 const classicProgram = `@App:name('parcels') @App:instances('2')
 @source(stream.list = 'scans', type = 'c8streams', replication.type = 'global', @map(type = 'json')) define stream Scans (k string, v int);
 @store(type = 'c8db', collection = 'loads', @map(type = 'json')) define table Loads (_key string, half long);
@@ -53,7 +54,7 @@ from Halves insert into Loads;`
 func TestClassicProgram(t *testing.T) {
 	t.Parallel()
 	const row = "{'_key':'a','half':2}"
-	if got := results(t, classicProgram, threeEvents...); got != "halves"+row+" Halves"+row+" loads"+row {
+	if got := runProgram(t, classicProgram, threeEvents...); got != "halves"+row+" Halves"+row+" loads"+row {
 		t.Errorf("the program gives %s", got)
 	}
 	p := mustRead(t, classicProgram)
@@ -65,6 +66,7 @@ func TestClassicProgram(t *testing.T) {
 	}
 }
 
+// TestChosenPlacement checks the placement that a program gets: which events it processes together, and at which location.
 func TestChosenPlacement(t *testing.T) {
 	t.Parallel()
 	const classic, count = "@source(type = 'c8streams') define stream s (v int); ", "from s select count() as n insert into o;"
@@ -112,7 +114,7 @@ func TestNamedAggregation(t *testing.T) {
 		"WITHIN '2026-02-01 05:30:00 +05:30', '2027-01-01' PER 'hours'": "o{'mean':8,'n':1,'spread':0,'total':8}",
 	} {
 		for _, language := range []string{"", language2} {
-			if got := results(t, language+aggregationProgram+periods, events...); got != want {
+			if got := runProgram(t, language+aggregationProgram+periods, events...); got != want {
 				t.Errorf("%s%s gives %s, want %s", language, periods, got, want)
 			}
 		}
@@ -153,7 +155,7 @@ func TestClassicProgramOfTheManual(t *testing.T) {
 	}
 	_, program, _ := strings.Cut(string(page), "```sql\n")
 	program, _, _ = strings.Cut(program, "```")
-	got := results(t, program, `{"lift": "a", "kilograms": 600}`, `{"lift": "b", "kilograms": 80}`, `{"lift": "a", "kilograms": 701}`)
+	got := runProgram(t, program, `{"lift": "a", "kilograms": 600}`, `{"lift": "b", "kilograms": 80}`, `{"lift": "a", "kilograms": 701}`)
 	if want := "loads{'_key':'a','average':650.5} overloads{'average':650.5,'lift':'a'} loads{'_key':'b','average':80}"; got != want {
 		t.Errorf("the program gives %s, want %s", got, want)
 	}

@@ -19,7 +19,7 @@ type joinClause struct {
 	filter         ast.Expr
 	unidirectional [2]bool // UNIDIRECTIONAL: only rows of this side produce results
 	on             ast.Expr
-	within         []ast.Expr // the times of a join with an aggregation
+	within         []ast.Expr // the time range of a join with an aggregation
 	per            name       // its unit of time
 	groupColumns   []string   // see aggregation.groupColumns
 }
@@ -134,7 +134,7 @@ func (p *parser) rate() *Rate {
 		p.next()
 		p.next()
 		if r.Every < 1 || r.Every > maxWindowRows || r.Kind == RateSnapshot {
-			p.fail(begin.at, "no output rate", "write 1 to "+strconv.Itoa(maxWindowRows)+" EVENTS, and after SNAPSHOT a time")
+			p.fail(begin.at, "invalid output rate", "write 1 to "+strconv.Itoa(maxWindowRows)+" EVENTS, and after SNAPSHOT a time")
 		}
 		return r
 	}
@@ -159,7 +159,7 @@ func (p *parser) changeClause(s *statement) {
 	s.change, s.into = c, p.name("the name of a table")
 	if p.acceptKeyword("FOR") {
 		s.readEvents(p)
-		p.extended = true
+		p.usesNewerSyntax = true // older releases reject this syntax
 	}
 	if c.kind == Patch && p.acceptKeyword("SET") {
 		for more := true; more && p.err == nil; more = p.accept(",") {
@@ -274,7 +274,7 @@ func (t *Trigger) setSchedule(p *parser, text string, at int) {
 		return
 	}
 	if period := secondsPeriod(text); period > 0 {
-		p.extended, text = true, "every "+strconv.FormatInt(period, 10)+"ms"
+		p.usesNewerSyntax, text = true, "every "+strconv.FormatInt(period, 10)+"ms"
 	}
 	var err error
 	if t.At, err = parseSchedule(text); err != nil {
@@ -314,7 +314,7 @@ func (s *statement) readEvents(p *parser) {
 	for events, keyword := range []string{CurrentEvents: "CURRENT", ExpiredEvents: "EXPIRED", AllEvents: "ALL"} {
 		if p.acceptKeyword(keyword) {
 			p.expectKeyword("EVENTS")
-			s.events, p.extended = Events(events), p.extended || Events(events) != CurrentEvents
+			s.events, p.usesNewerSyntax = Events(events), p.usesNewerSyntax || Events(events) != CurrentEvents
 			return
 		}
 	}

@@ -9,7 +9,9 @@ import (
 // maxInputs limits the streams of the fabric that a program reads.
 const maxInputs = 10
 
-// markInputsAndOutputs decides which streams are inputs and outputs in the fabric.
+// markInputsAndOutputs decides which streams are inputs and outputs in the fabric, and which are internal to the program. It
+// checks them against the program's placement, which says where an event is processed: where it was published (ByOrigin), by
+// its key, at one location, or at every location.
 func (c *checker) markInputsAndOutputs() {
 	inputs := 0
 	for _, s := range c.Streams {
@@ -33,7 +35,7 @@ func (c *checker) markInputsAndOutputs() {
 	}
 	for _, q := range c.Queries {
 		if slices.ContainsFunc(q.Into.lookupFields, func(field string) bool { return field != keyField }) && !slices.ContainsFunc(q.Select, func(column Column) bool { return column.Name == keyField }) {
-			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)}) // so that a later row of the same step finds the document
+			q.Select = append(q.Select, Column{keyField, newKey(q.Into.at)}) // so that a later row of the same transaction finds the document
 		}
 		if q.Into.Table && !q.Into.Local && q.Window != nil && c.Placement == ByOrigin && q.Into.fieldIndex("_key") >= 0 {
 			c.fail(q.Into.at, "each location has results of its own for the events that were published there, and would overwrite those of the others in "+q.Into.Name,
@@ -71,9 +73,9 @@ func (c *checker) checkPlacement(s *Stream) {
 	case s.Input && s.Local && !everywhere:
 		c.fail(s.at, s.Name+" is a local stream", "read a stream that all locations have, or write @App:placement('everywhere') above the program")
 	case s.Trigger != nil && s.read && c.Placement != SingleLocation && !everywhere:
-		c.fail(s.at, "the program works at several places, and "+s.Name+" would come at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
+		c.fail(s.at, "the program runs at several locations, and "+s.Name+" would come at each of them", "write @App:placement('one') above the program, or give the trigger a pipeline of its own")
 	case everywhere && s.Output && s.Sink.Kind != "" && s.Sink.Kind != ToLog:
-		c.fail(s.at, "each location would send the rows of "+s.Name, "write another placement than 'everywhere'")
+		c.fail(s.at, "each location would send the rows of "+s.Name, "choose a placement other than 'everywhere'")
 	case everywhere && s.Output && s.Sink.Kind == "" && !s.Local:
 		kind := "STREAM"
 		if s.Table {

@@ -19,7 +19,7 @@ const (
 
 // mapping says how a source turns a Kafka record, or the reply to a sink's call, into events.
 type mapping struct {
-	text       bool                      // the payload is not JSON
+	isText     bool                      // the payload is not JSON
 	enclosing  []string                  // the path to the events
 	patterns   map[string]*regexp.Regexp // by their names in lower case
 	attributes []attribute
@@ -46,7 +46,7 @@ func (m *mapping) applyOption(option, setting string) (hint string, known bool) 
 	switch kind, name, _ := strings.Cut(option, "."); {
 	case option == "type" && strings.EqualFold(setting, "passThrough"):
 	case option == "type":
-		m.text, hint = parseChoice(setting, "text", "json")
+		m.isText, hint = parseChoice(setting, "text", "json")
 	case option == "enclosing.element" && setting == "$.*": // the elements of an array or the content of the envelope, as by default
 	case option == "enclosing.element":
 		m.enclosing, hint = parseJSONPath(setting)
@@ -102,11 +102,11 @@ func (m *mapping) addAttribute(field, from string) (hint string) {
 func (m *mapping) resolve(fields []Field) (hint string) {
 	const textHint = `take fields from a text with map.regex.A = '(.*)', map.attributes = "line = 'A[1]'"`
 	switch {
-	case !m.text && len(m.patterns) > 0:
+	case !m.isText && len(m.patterns) > 0:
 		return "write map.type = 'text', or leave out map.regex"
-	case m.text && len(m.enclosing) > 0:
+	case m.isText && len(m.enclosing) > 0:
 		return "leave out map.enclosing.element: a text has no members"
-	case m.text && len(m.attributes) == 0:
+	case m.isText && len(m.attributes) == 0:
 		return textHint
 	}
 	for i := range m.attributes {
@@ -122,7 +122,7 @@ func (m *mapping) resolve(fields []Field) (hint string) {
 		if slices.ContainsFunc(m.attributes[:i], func(earlier attribute) bool { return earlier.field == a.field }) {
 			return "name " + abbreviate(a.field) + " only once in map.attributes"
 		}
-		if pattern := m.patterns[a.pattern]; m.text && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
+		if pattern := m.patterns[a.pattern]; m.isText && a.property == "" && (pattern == nil || a.group > pattern.NumSubexp()) {
 			return textHint
 		}
 	}
@@ -141,7 +141,7 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 	for _, item := range items {
 		event := item
 		if inner, _ := item.Get("event"); inner.Kind() == value.KindObject && len(item.Members()) == 1 && s.fieldIndex("event") < 0 {
-			event = inner // the envelope of the reference system
+			event = inner // unwraps {"event": {...}}, for compatibility
 		}
 		if event.Kind() != value.KindObject {
 			if len(m.attributes) == 0 {
@@ -167,7 +167,7 @@ func (s *Stream) Events(payload []byte, property func(name string) value.Value) 
 
 // items returns the part of a payload for each event.
 func (m *mapping) items(payload []byte) ([]value.Value, error) {
-	if m.text {
+	if m.isText {
 		return []value.Value{value.String(strings.ToValidUTF8(string(payload), "\uFFFD"))}, nil
 	}
 	if len(payload) == 0 && len(m.attributes) > 0 { // properties may be all that the source wants
@@ -207,7 +207,7 @@ func (s *Stream) attributeValue(a *attribute, item value.Value, property func(st
 	switch {
 	case a.property != "":
 		v = property(a.property)
-	case !m.text:
+	case !m.isText:
 		v = valueAtPath(item, a.path)
 	default:
 		found := m.patterns[a.pattern].FindStringSubmatch(item.Str())

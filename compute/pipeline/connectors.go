@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// ToKafka is the kind of a sink whose rows wait in its Stream.Target until they are sent to Kafka.
+// ToKafka is the kind of a Kafka sink. Its rows are queued in the stream named by Stream.Target until they are sent.
 const ToKafka SinkKind = "kafka"
 
 // These suffixes end the names of the streams that hold the messages of connectors.
@@ -163,7 +163,7 @@ func parseChoice(setting, first, second string) (isFirst bool, hint string) {
 
 func (k *Connector) setStatus(pattern string) (hint string) {
 	var err error
-	k.status, err = regexp.Compile("^(?:" + strings.ReplaceAll(pattern, `\\`, `\`) + ")$") // the reference system's examples double the backslash
+	k.status, err = regexp.Compile("^(?:" + strings.ReplaceAll(pattern, `\\`, `\`) + ")$") // programs written for the compatible API may double the backslash
 	for status := 200; err == nil && status < 600; status++ {
 		if k.status.MatchString(strconv.Itoa(status)) {
 			return ""
@@ -187,20 +187,21 @@ func (s *Stream) completeConnector() (hint string) {
 	return s.Connector.mapping.resolve(s.Fields)
 }
 
-// linkConnector names the stream of a connector, and finds the sink of a source of replies.
+// linkConnector names the stream that queues a connector's messages, and finds the sink that belongs to a source of replies. It
+// also checks the connector against the program's placement, the rule for which location processes an event.
 func (c *checker) linkConnector(s *Stream) {
 	k := s.Connector
 	if k == nil || k.Kafka == nil && k.repliesOf == "" {
 		return
 	}
 	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil }) {
-		c.Placement = SingleLocation // the origin of the records changes when another location takes over the source
+		c.Placement = SingleLocation // the publishing location changes when another location takes over the source
 	}
 	switch {
 	case c.Name == "":
 		c.fail(s.at, s.Name+" needs a stream that is named after the pipeline", "write @App:name('...') above the program")
 	case c.Placement == Everywhere || s.Local:
-		c.fail(s.at, "one location handles each message of "+s.Name, "write another placement than 'everywhere', and leave out replication.type")
+		c.fail(s.at, "one location handles each message of "+s.Name, "choose a placement other than 'everywhere', and leave out replication.type")
 	case c.Placement == ByKey && k.repliesOf != "":
 		c.fail(s.at, "the replies of "+s.Name+" have no key, so they would not meet the events that caused them", "write @App:placement('one') above the program")
 	case c.Placement == ByOrigin && k.repliesOf != "" && c.combinesRowsOf(s, c.statements):
@@ -226,7 +227,7 @@ func (c *checker) linkConnector(s *Stream) {
 	}
 }
 
-// combinesRowsOf reports whether the rows of a source, or rows made of them, reach a join of streams, a pattern or a window.
+// combinesRowsOf reports whether the rows of a source, or rows derived from them, reach a join of streams, a pattern or a window.
 func (p *Program) combinesRowsOf(source *Stream, statements []*statement) bool {
 	isStream := func(n name) bool {
 		return !slices.ContainsFunc(p.Streams, func(s *Stream) bool { return s.Table && s.Name == n.text })

@@ -52,6 +52,7 @@ func TestConnectorErrorsSayWhatToWrite(t *testing.T) {
 	}
 }
 
+// A program that reads the replies to its own calls cannot be partitioned by key, because replies have none.
 func TestRepliesRefuseThePlacementKey(t *testing.T) {
 	t.Parallel()
 	_, err := pipeline.Read(`@App:name('p') @App:placement('key') CREATE STREAM s (n LONG);
@@ -77,6 +78,7 @@ func TestConnectorProgramsThatCannotWork(t *testing.T) {
 	}
 }
 
+// A query that aggregates replies, or matches them with other events, makes the program run at a single location.
 func TestRepliesMeetTheirEventsAtOneLocation(t *testing.T) {
 	t.Parallel()
 	const calls = `@App:name('p') @App:language('2') CREATE STREAM s (n LONG); CREATE TABLE t (n LONG);

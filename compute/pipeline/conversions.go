@@ -49,9 +49,9 @@ func unitConversions() (out []Function) {
 			for rest := to.size; rest != 0; {
 				divisor, rest = rest, divisor%rest
 			}
-			times, by := from.size/divisor, to.size/divisor
+			numerator, denominator := from.size/divisor, to.size/divisor
 			out = append(out, Function{conversionFamily, name, "number", "From " + from.name + " to " + to.name + ".",
-				fmt.Sprintf("@number * %d / %d", times, by), fmt.Sprintf("%s:%s(%d)", conversionFamily, name, by), fmt.Sprint(times)})
+				fmt.Sprintf("@number * %d / %d", numerator, denominator), fmt.Sprintf("%s:%s(%d)", conversionFamily, name, denominator), fmt.Sprint(numerator)})
 		}
 	}
 	return out

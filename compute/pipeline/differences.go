@@ -58,7 +58,7 @@ func (p *Program) languageWarnings() []string {
 // findDifferences calls record for each difference between the languages that affects a checked query.
 func (q *Query) findDifferences(record func(meaning string)) {
 	expressions := []ast.Expr{q.Filter, q.Having}
-	var matches []ast.Expr // null keys match nothing in either language
+	var matchConditions []ast.Expr // null keys match nothing in either language
 	for _, column := range q.Select {
 		expressions = append(expressions, column.Expr)
 	}
@@ -69,7 +69,7 @@ func (q *Query) findDifferences(record func(meaning string)) {
 		record(sortsEvents)
 	}
 	for i := 0; q.Pattern != nil && i < len(q.Pattern.Stages); i++ {
-		matches = append(matches, q.Pattern.Stages[i].Filter)
+		matchConditions = append(matchConditions, q.Pattern.Stages[i].Filter)
 	}
 	if q.HasFractionalKeys() {
 		record(equatesNumbers)
@@ -78,10 +78,10 @@ func (q *Query) findDifferences(record func(meaning string)) {
 		expressions = append(expressions, q.Each.Source)
 	}
 	if q.Join != nil {
-		matches = append(matches, q.Join.On)
+		matchConditions = append(matchConditions, q.Join.On)
 	}
 	if j := q.StreamJoin; j != nil {
-		matches, expressions = append(matches, j.On), append(expressions, j.Sides[0].Filter, j.Sides[1].Filter)
+		matchConditions, expressions = append(matchConditions, j.On), append(expressions, j.Sides[0].Filter, j.Sides[1].Filter)
 		if j.Sides[0].Outer || j.Sides[1].Outer {
 			record(outerJoinsWait)
 		}
@@ -96,7 +96,7 @@ func (q *Query) findDifferences(record func(meaning string)) {
 			expressions = append(expressions, a.Arg)
 		}
 	}
-	for i, e := range slices.Concat(matches, expressions) {
+	for i, e := range slices.Concat(matchConditions, expressions) {
 		ast.Walk(e, func(e ast.Expr) bool {
 			if q.From.comparesOwnFields(e) {
 				record(threeValuedLogic)
@@ -105,7 +105,7 @@ func (q *Query) findDifferences(record func(meaning string)) {
 			case !ok:
 			case call.Name == quotientCall:
 				record(dividesIntegers)
-			case strings.HasPrefix(call.Name, logicPrefix), call.Name == presentCall && i >= len(matches):
+			case strings.HasPrefix(call.Name, logicPrefix), call.Name == presentCall && i >= len(matchConditions):
 				record(threeValuedLogic)
 			}
 			return true
@@ -152,7 +152,7 @@ func (w *Window) findDifferences(record func(meaning string)) {
 	if w.Kind == Sliding || w.Kind == LastRows || w.Kind == Batch || needsOrder && w.Kind != Running {
 		record(sortsEvents)
 	}
-	if w.Shared {
+	if w.Shared { // all groups share one window
 		record(sharesLength)
 	}
 	if w.Offset != 0 {

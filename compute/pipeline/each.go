@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// Each produces one row for each element of a list, or for each member of an object.
+// Each is the plan of an UNNEST: it produces one row for each element of a list, or for each field of an object.
 type Each struct {
 	Stream *Stream
 	Source ast.Expr // the list or object, over the fields of Stream
@@ -59,7 +59,7 @@ func (p *parser) tokenizerCall() *eachCall {
 // resolveTokenizer builds the input of a query that iterates over a list or an object.
 func (r *resolver) resolveTokenizer(s *statement) {
 	if strings.EqualFold(s.tokenizer.text, "json:tokenizeAsObject") {
-		s.tokenizer.text, r.extended = "json:tokenize", true
+		s.tokenizer.text, r.usesNewerSyntax = "json:tokenize", true // older releases reject this alias
 	}
 	i := slices.IndexFunc(tokenizers, func(t Tokenizer) bool { return strings.EqualFold(t.Name, s.tokenizer.text) })
 	if i < 0 {
@@ -91,7 +91,7 @@ func (r *resolver) resolveTokenizer(s *statement) {
 	for i := range args {
 		args[i] = r.inputExpr(s.tokenizer.args[i])
 	}
-	r.query.Each = &Each{Stream: from, Source: f.apply(posAt(s.tokenizer.at), args)}
+	r.query.Each = &Each{Stream: from, Source: f.expandCall(posAt(s.tokenizer.at), args)}
 	for i := range from.Fields {
 		if name := &row.Fields[i].Name; *name == t.KeyField || *name == t.ValueField { // the element's fields hide stream fields of the same name
 			*name = hiddenField

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Expressions are parsed into the AST of C8QL. Names are not resolved yet: a Ref has no variable, and a Call has the name that
-// was written.
+// Expressions are parsed into the AST of C8QL, the database's query language. Names are not resolved yet: a Ref has no
+// variable, and a Call has the name that was written.
 
 // precedence lists the binary operators, from the lowest precedence to the highest.
 var precedence = []map[string]ast.Op{
@@ -294,7 +294,7 @@ func (p *parser) numberLiteral(t *token) ast.Expr {
 	}
 	literal := &ast.Literal{Pos: posAt(t.at), Value: v}
 	if strings.ContainsAny(p.src[t.at:t.end], ".eEfFdD") {
-		p.fractions[literal] = true
+		p.fractions[literal] = true // the literal has the type DOUBLE, even if its value is whole
 	}
 	return literal
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Declaration is a kind of CREATE statement.
+// Declaration documents a kind of CREATE statement. The tables in this file supply the reference page and the hints in error messages.
 type Declaration struct {
 	form form
 	// Example shows the declaration in a program.

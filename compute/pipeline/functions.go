@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Function describes a function that programs can call. The checker and the reference page share this table.
+// Function describes a built-in function of pipeline programs (streaming SQL). Each is a macro that expands to an expression of
+// C8QL, the query language. The checker and the reference page share these descriptions.
 type Function struct {
 	Family string // the part before the colon, empty for the core functions
 	Name   string
@@ -64,8 +65,8 @@ func (f *Function) arity() (minArgs, maxArgs int) {
 	return minArgs, maxArgs
 }
 
-// apply returns the C8QL expression for a call.
-func (f *Function) apply(pos ast.Pos, args []ast.Expr) ast.Expr {
+// expandCall returns the C8QL expression for a call.
+func (f *Function) expandCall(pos ast.Pos, args []ast.Expr) ast.Expr {
 	bindings := map[string]ast.Expr{}
 	for i, p := range f.params() {
 		name := strings.Trim(p, "[].")
@@ -126,7 +127,7 @@ func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// findFunction looks up a function that all releases have.
+// findFunction looks a function up in the original table, which every release supports.
 func findFunction(name string, args int) *Function { return findFunctionIn(functions, name, args) }
 
 // findFunctionIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
@@ -166,7 +167,7 @@ func (c *checker) lookupFunction(e *ast.Call) *Function {
 	}
 	added := cmp.Or(findFunctionIn(addedFunctions, e.Name, n), findFunctionIn(aggregationFunctions, e.Name, n))
 	if added.acceptsArgCount(n) {
-		c.extended = true
+		c.usesNewerSyntax = true
 		return added
 	}
 	if f := cmp.Or(original, added); f != nil {

@@ -14,8 +14,9 @@ const (
 	toInteger         = `TO_NUMBER(@text) < 0 ? CEIL(TO_NUMBER(@text)) : FLOOR(TO_NUMBER(@text))`
 )
 
-// functions are the built-in functions that all releases have. The columns are: family, name, parameters, documentation, definition in C8QL,
-// example and its result.
+// functions lists the built-in functions that every release supports. The columns are: family, name, parameters, documentation,
+// definition in C8QL (the query language), example and its result. In the documentation, a "step" is the batch of events that a
+// pipeline processes in one transaction.
 var functions = []Function{
 	{"", "between", "value, low, high", "Whether a value lies between two others or is one of them. `value BETWEEN low AND high` means the same.", `IN_RANGE(@value, @low, @high, true, true)`, `between(2, 1, 3) AND 3 BETWEEN 1 AND 3`, `true`},
 	{"", "cast", "value, type", "The same as convert.", convertDefinition, `cast(1, 'string')`, `"1"`},

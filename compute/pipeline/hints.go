@@ -10,7 +10,7 @@ import (
 // The tables in this file supply the hints of errors: what to write in place of a misspelling, or of syntax from SQL or another system.
 
 const (
-	createIndexHint = "make the index beside the program, with selvedge index create"
+	createIndexHint = "create the index outside the program, with selvedge index create"
 	createTableHint = "write CREATE TABLE name (...) and a query INSERT INTO name"
 )
 
@@ -27,18 +27,18 @@ var foreignDeclarations = map[string]string{
 
 // foreignWords are SQL keywords that this language lacks.
 var foreignWords = map[string]string{
-	"ALTER":    "write the declaration as it is to be, and deploy the program again",
+	"ALTER":    "edit the declaration, and deploy the program again",
 	"DEFAULT":  "leave it out: a field that a message lacks is null, and default(field, value) gives another value",
-	"DISTINCT": "write GROUP BY for different rows, and distinctCount(x) to count different values",
+	"DISTINCT": "write GROUP BY for distinct rows, and distinctCount(x) to count distinct values",
 	"DROP":     "leave it out: selvedge pipeline drop removes a pipeline, selvedge stream drop a stream, selvedge collection drop a table",
-	"EMIT":     "leave it out: a query gives each row when it comes",
+	"EMIT":     "leave it out: a query emits each row as it arrives",
 	"KEY":      "the key of a document is its field _key: write _key STRING",
 	"MERGE":    "write UPDATE OR INSERT INTO table ON table._key == ... SELECT ...",
 	"PRIMARY":  "the key of a document is its field _key: write _key STRING",
 	"TRUNCATE": "write DELETE table ON condition, or run selvedge collection truncate",
 	"UNION":    "write a query for each part, with the same name after INSERT INTO",
 	"UPSERT":   "write UPDATE OR INSERT INTO",
-	"VALUES":   "write SELECT ... FROM a stream: a program handles rows that come",
+	"VALUES":   "write SELECT ... FROM a stream: a program handles rows as they arrive",
 	"WITHIN":   "WITHIN belongs to patterns: streams that are joined have WINDOW SLIDING_TIME(5 sec)",
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Language 2 infers types, for integer division and to cast columns. Long stands for INT and LONG,
-// Double for FLOAT and DOUBLE, and the empty type for an unknown one.
+// Version 2 of the pipeline language ("language 2") infers types, for integer division and to cast columns. Long stands for INT
+// and LONG, Double for FLOAT and DOUBLE, and the empty type for an unknown one.
 
 func (t Type) widened() Type {
 	switch t {

@@ -42,10 +42,10 @@ func (r *resolver) resolveJoin(s *statement) {
 	if s.join == nil {
 		return
 	}
-	j.On = condition(r.inputExpr(s.join.on))
+	j.On = simplifyCondition(r.inputExpr(s.join.on))
 	if s.join.filter != nil {
 		r.stage = s.join.alias.text
-		j.On = conjoin(j.On, condition(r.inputExpr(s.join.filter)))
+		j.On = conjoin(j.On, simplifyCondition(r.inputExpr(s.join.filter)))
 		r.stage = ""
 	}
 	if r.err != nil {
@@ -96,8 +96,8 @@ func (r *resolver) addTableFields(s *statement, j *Join, row *Stream) {
 	}
 }
 
-// findJoinKey finds an equality between a field of the documents and an expression over the stream, by which documents are looked up. An empty name
-// stands for any field.
+// findJoinKey searches a join condition for an equality between a table field and an expression over the stream, which can
+// drive the lookup of documents. If name is not empty, only that field qualifies.
 func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr) {
 	b, ok := e.(*ast.Binary)
 	if !ok {

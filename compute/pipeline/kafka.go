@@ -17,16 +17,16 @@ type Kafka struct {
 	// These are names of secrets, or empty.
 	PasswordSecret, CASecret, CertificateSecret, KeySecret string
 
-	// Only a source has these.
+	// Source options.
 	Topics     []string
 	Partitions []int32          // nil for all
 	After      map[string]int64 // by topic, the last offset that a new source skips
 	Latest     bool             // a new source skips the records that exist
 	Group      string           // the consumer group whose offsets a new source starts from; empty for none
 	NoCommits  bool             // the source does not report its offsets to that group
-	SkipLost   bool             // lost offsets cause a fault instead of stopping the source
+	SkipLost   bool             // offsets that Kafka no longer has are reported as a fault (dead letter) instead of stopping the source
 
-	// Only a sink has these. The texts can contain {{field}}.
+	// Sink options. The strings can contain {{field}} placeholders.
 	Topic, Key, Partition string
 	NoTransactions        bool
 	LocalDurability       bool // rows are sent before a second location has them
@@ -87,7 +87,7 @@ func (k *Connector) applyKafkaOption(isSource bool, option, setting string) (hin
 		return "", true
 	case option == "is.binary.message", option == "seq.enabled", option == "sequence.id":
 		if !strings.EqualFold(setting, "false") {
-			hint = "leave it out: records are JSON, and count once without sequence numbers"
+			hint = "leave it out: records are JSON, and are processed once without sequence numbers"
 		}
 		return hint, true
 	}
@@ -151,7 +151,7 @@ func (k *Kafka) applySourceOption(option, setting string) (hint string, known bo
 	switch option {
 	case "topic.list", "topic":
 		if k.Topics = commaList(setting); slices.ContainsFunc(k.Topics, func(t string) bool { return !IsKafkaTopic(t) }) {
-			hint = "write topics of letters, digits and the signs . _ -, with commas between them"
+			hint = "write topics of letters, digits and the characters . _ -, with commas between them"
 		}
 	case "partition.no.list":
 		for item := range strings.SplitSeq(setting, ",") {
@@ -187,7 +187,7 @@ func (k *Kafka) applySinkOption(option, setting string) (hint string, known bool
 	switch sample := placeholderRegexp.ReplaceAllString(setting, "0"); option {
 	case "topic":
 		if k.Topic = setting; !IsKafkaTopic(sample) {
-			hint = "write one topic of letters, digits, the signs . _ - and {{field}}"
+			hint = "write one topic of letters, digits, the characters . _ - and {{field}}"
 		}
 	case "partition.no":
 		k.Partition = setting
@@ -232,7 +232,7 @@ func (k *Kafka) complete(s *Stream) (hint string) {
 			return "add the topics of topic.offsets.map to topic.list"
 		}
 	}
-	if s.fieldIndex(k.Key) >= 0 { // as in the sinks that are streams
+	if s.fieldIndex(k.Key) >= 0 { // as in stream sinks, a bare field name selects that field
 		k.Key = "{{" + k.Key + "}}"
 	}
 	for _, found := range placeholderRegexp.FindAllStringSubmatch(k.Topic+" "+k.Key+" "+k.Partition, -1) {

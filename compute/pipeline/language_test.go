@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// language2 is the annotation that selects version 2 of the pipeline language.
 const language2 = "@App:language('2') "
 
 func mustRead(t *testing.T, text string) *pipeline.Program {
@@ -30,9 +31,10 @@ func mustCompile(t *testing.T, text string) *flow.Plan {
 	return plan
 }
 
-// results runs a program with empty tables until its windows close. Events are a second apart, and can begin with the name
-// of their stream. A function in JavaScript gives its first argument. Rows for the tables of aggregations are left out.
-func results(t *testing.T, text string, events ...string) string {
+// runProgram runs a program with empty tables until its windows close, and returns the output rows. Events are a second apart,
+// and can begin with the name of their stream. Every JavaScript function is stubbed to return its first argument. Rows for the
+// tables of aggregations are left out.
+func runProgram(t *testing.T, text string, events ...string) string {
 	t.Helper()
 	plan := mustCompile(t, text)
 	step := &flow.Step{Now: 1, Upto: 10_000_000, Random: func() uint64 { return 1 },
@@ -61,8 +63,8 @@ const (
 	sampleRow    = `{"i": 7, "d": 7, "t": "12.5"}`
 )
 
-// meanings has expressions over sampleRow, with their values in languages 1 and 2.
-var meanings = [][3]string{
+// expressionCases has expressions over sampleRow, with their values in languages 1 and 2.
+var expressionCases = [][3]string{
 	{"none != 1", "true", "null"}, {"none == none", "true", "null"}, {"i == d", "true", "true"}, {"none == null", "true", "true"}, {"none IS NOT NULL", "false", "false"},
 	{"none < 1", "false", "null"}, {"NOT (none > 1)", "true", "null"}, {"NOT i > 8", "true", "true"}, {"none + 1 == none * 2", "true", "null"},
 	{"none IN (1, null)", "true", "null"}, {"i NOT IN (1, none)", "true", "null"}, {"i IN (7, none)", "true", "true"}, {"i NOT IN (1, 2)", "true", "true"},
@@ -79,13 +81,13 @@ var meanings = [][3]string{
 
 func TestMeaningsOfExpressions(t *testing.T) {
 	t.Parallel()
-	for _, m := range meanings {
+	for _, m := range expressionCases {
 		for i, language := range []string{"", language2} {
 			program, want := language+"CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+m[0]+" AS x FROM s;", "o{'x':"+m[1+i]+"}"
 			if !slices.Contains([]string{"null", "false", "0"}, m[1+i]) {
 				want += " passed{'i':7}"
 			}
-			if got := results(t, program+"INSERT INTO passed SELECT i FROM s["+m[0]+"];", sampleRow); got != want {
+			if got := runProgram(t, program+"INSERT INTO passed SELECT i FROM s["+m[0]+"];", sampleRow); got != want {
 				t.Errorf("%s%s gives %s, want %s", language, m[0], got, want)
 			}
 			if warnings := mustRead(t, program).Warnings([]string{"s", "o"}); m[1] != m[2] && len(warnings) != 1-i {
@@ -95,7 +97,7 @@ func TestMeaningsOfExpressions(t *testing.T) {
 	}
 }
 
-// TestMeaningsOfQueries also requires a warning exactly where the languages can differ.
+// TestMeaningsOfQueries checks the results of queries in both language versions, and requires a warning exactly where they can differ.
 func TestMeaningsOfQueries(t *testing.T) {
 	t.Parallel()
 	const input = "@App:placement('one') CREATE STREAM s (k STRING, v LONG); "
@@ -115,7 +117,7 @@ func TestMeaningsOfQueries(t *testing.T) {
 			"o{'_key':'a'} o{'_key':'a','n':4}", "o{'_key':'a'} o{'_key':'a','n':null}", "missing field"},
 	} {
 		for language, want := range map[string]string{"": c.first, "@App:language('1') ": c.first, language2: c.second} {
-			if got := results(t, language+input+c.text, threeEvents...); got != want {
+			if got := runProgram(t, language+input+c.text, threeEvents...); got != want {
 				t.Errorf("%s%s gives %s, want %s", language, c.text, got, want)
 			}
 			p := mustRead(t, language+input+c.text)
@@ -166,7 +168,7 @@ func TestFunctionsOfLanguage2(t *testing.T) {
 		calls[f.Example] = strings.ReplaceAll(f.Result, `"`, "'")
 	}
 	for call, want := range calls {
-		if got := results(t, language2+"CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+call+" AS x FROM s", sampleRow); got != "o{'x':"+want+"}" {
+		if got := runProgram(t, language2+"CREATE STREAM s "+sampleFields+"; INSERT INTO o SELECT "+call+" AS x FROM s", sampleRow); got != "o{'x':"+want+"}" {
 			t.Errorf("%s gives %s, want %s", call, got, want)
 		}
 	}

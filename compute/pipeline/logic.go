@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Language 2 has the three-valued logic of SQL. Its operators become calls, because those of C8QL never give null.
+// Version 2 of the pipeline language has the three-valued logic of SQL. Its operators compile to function calls, because the
+// operators of C8QL, the underlying query language, never return null.
 
 // logicPrefix begins the names of these calls.
 const logicPrefix = "SQL_"
@@ -61,15 +62,15 @@ func isNull(e ast.Expr) bool {
 	return ok && l.Value.IsNull()
 }
 
-// condition simplifies an expression for a place where null and false have the same effect. The plain operators that
-// it restores are faster, and joins and patterns find their keys in them.
-func condition(e ast.Expr) ast.Expr {
+// simplifyCondition turns three-valued calls back into ordinary operators, for contexts in which null and false have the same
+// effect. Ordinary operators are faster, and joins and patterns can extract their lookup keys from them.
+func simplifyCondition(e ast.Expr) ast.Expr {
 	call, ok := e.(*ast.Call)
 	if !ok {
 		return e
 	}
 	if call.Name == logicBetween {
-		return findFunction("between", len(call.Args)).apply(call.Pos, call.Args)
+		return findFunction("between", len(call.Args)).expandCall(call.Pos, call.Args)
 	}
 	op, ok := logicOperator(call.Name)
 	if !ok {
@@ -78,7 +79,7 @@ func condition(e ast.Expr) ast.Expr {
 	plain := &ast.Binary{Pos: call.Pos, Op: op, L: call.Args[0], R: call.Args[1]}
 	switch op {
 	case ast.OpAnd, ast.OpOr:
-		plain.L, plain.R = condition(plain.L), condition(plain.R)
+		plain.L, plain.R = simplifyCondition(plain.L), simplifyCondition(plain.R)
 	case ast.OpNotEqual:
 		return e
 	case ast.OpIn:

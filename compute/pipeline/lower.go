@@ -29,7 +29,8 @@ func (c *checker) lower() {
 	}
 }
 
-// refuseUnusedWindows refuses a window that the statement would not apply. Language 1 keeps accepting what earlier versions have accepted.
+// refuseUnusedWindows rejects a window that the statement would ignore. Version 1 of the language still accepts the programs
+// that earlier releases accepted.
 func (c *checker) refuseUnusedWindows(s *statement) {
 	refuse := func(w *windowCall) {
 		if w != nil && (c.Language == 2 || w.unique != nil) {
@@ -54,7 +55,7 @@ const ownQueryHint = "write a query with only this window and INSERT INTO, and r
 // faultPrefix begins the name of a fault stream, which receives the rows on which a query fails.
 const faultPrefix = "!"
 
-// declareFaults declares the fault stream of a stream. If no query reads it, failures stay faults of the pipeline.
+// declareFaults declares the fault stream of s, if a query reads it. Otherwise failed rows remain dead letters of the whole pipeline.
 func (c *checker) declareFaults(s *Stream) {
 	faults := faultPrefix + s.Name
 	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) {
@@ -79,7 +80,7 @@ func (c *checker) readsFaultsOf(s, other *statement) bool {
 
 // lowerWindow rewrites a window that other windows can express.
 func (c *checker) lowerWindow(s *statement) {
-	w := *s.window // queries share the call of CREATE WINDOW
+	w := *s.window // copy, because the queries that use one CREATE WINDOW share its windowCall
 	if c.Language == 2 {
 		s.window = &w
 	}
@@ -105,7 +106,7 @@ func (c *checker) lowerWindow(s *statement) {
 			s.window = &windowCall{name: name{"SLIDING_LENGTH", w.at}, unique: callOf(posAt(w.at), "list:create", keys...), unbounded: true}
 			return
 		}
-		if s.events == AllEvents { // no row ever leaves
+		if s.events == AllEvents { // rows never expire from this window
 			s.events = CurrentEvents
 		}
 		c.insertUpstream(s, &statement{groups: keys, having: isFirst, ordered: c.Language == 2})
@@ -120,23 +121,23 @@ func (c *checker) lowerWindow(s *statement) {
 	}
 }
 
-// insertUpstream removes the window of s, and inserts another statement, first, between s and its input.
-func (c *checker) insertUpstream(s, first *statement) {
+// insertUpstream removes the window of s, and inserts the statement upstream between s and its input.
+func (c *checker) insertUpstream(s, upstream *statement) {
 	if s.join != nil || s.tokenizer != nil || s.stages != nil || s.events != CurrentEvents {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
-	between := "the rows of " + s.from.text + " for " + s.into.text
+	intermediate := "the rows of " + s.from.text + " for " + s.into.text
 	if s.part != nil {
-		between = "#" + between
+		intermediate = "#" + intermediate
 	}
-	first.target = between // stored state is matched by Target, so it must not depend on the order of statements
-	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == between }) {
-		between += "'"
+	upstream.target = intermediate // stored state is matched by Target, so it must not depend on the order of statements
+	for slices.ContainsFunc(c.statements, func(other *statement) bool { return other.into.text == intermediate }) {
+		intermediate += "'"
 	}
-	first.at, first.selectAll, first.part, first.into = s.at, true, s.part, name{between, s.at}
-	first.from, first.alias, first.filters = s.from, s.alias, s.filters
-	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), first.into, nil, nil
-	c.statements, c.extended = append(c.statements, first), true
+	upstream.at, upstream.selectAll, upstream.part, upstream.into = s.at, true, s.part, name{intermediate, s.at}
+	upstream.from, upstream.alias, upstream.filters = s.from, s.alias, s.filters
+	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), upstream.into, nil, nil
+	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true
 }
 
 // lowerExternalTime makes the first argument of a window the event time of its input.
@@ -160,5 +161,5 @@ func (c *checker) lowerExternalTime(s *statement, w *windowCall) {
 			w.args = w.args[:1]
 		}
 	}
-	s.window, c.extended = w, true
+	s.window, c.usesNewerSyntax = w, true
 }

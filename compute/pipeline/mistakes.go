@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// A mistake is a construct that compiles but does not do what it says. Its meaning cannot change: stored programs would lose
-// their state or their outputs, and locations of older versions would compute other results.
+// A mistake is a construct that compiles but does not behave as written. The compiler reports it and keeps the behaviour: a
+// change would make stored programs lose their state or outputs, and locations that run older versions would compute different
+// results.
 
 // CheckDeploy returns an error for a program that must not be newly deployed. A stored one still runs, unless CheckNew fails too.
 func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.mistake) }
@@ -25,7 +26,8 @@ func (p *Program) reportMistake(at int, wrongResults bool, message, hint string)
 	}
 }
 
-// checkDroppedOptions reports the options of CREATE STREAM ... AS SELECT without fields, which do not reach the inferred stream.
+// checkDroppedOptions reports options that are ignored because their CREATE STREAM ... AS SELECT declares no fields: the
+// inferred stream does not inherit them.
 func (p *Program) checkDroppedOptions(fieldless []*Stream) {
 	for _, s := range fieldless {
 		changesOutput := s.Target != s.Name || s.keyName != "" || s.Local
@@ -37,7 +39,8 @@ func (p *Program) checkDroppedOptions(fieldless []*Stream) {
 	}
 }
 
-// checkSessionKey reports a query that lacks the key of a named session window. In language 1, only the first query gets it.
+// checkSessionKey reports a query that reads a named session window without grouping by its key. Version 1 of the language
+// applies that key only to the first such query.
 func (p *Program) checkSessionKey(s *statement) {
 	key := s.window.sessionKey
 	if key == nil {
@@ -64,6 +67,7 @@ func (p *Program) checkConversion(at int, typeName ast.Expr, adHoc bool) {
 	if meant != written && meant != Object {
 		hint = "write '" + strings.ToLower(string(meant)) + "'"
 	}
-	// A number may serve as well, as in a concatenation. Only an ad hoc query is refused, because its reply has no warnings.
+	// The resulting number may still be usable, for example in a concatenation. Only an ad hoc query is rejected, because its reply
+	// cannot carry warnings.
 	p.reportMistake(at, adHoc && (meant == String || meant == Bool || meant == Object), "a conversion treats the unknown type '"+abbreviate(text)+"' as 'double'", hint)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// Likely mistakes cause a warning, and some fail a deployment. The program still parses, so that a stored one keeps running.
 func TestMistakesWarnAndStoredProgramsRun(t *testing.T) {
 	t.Parallel()
 	const (

@@ -13,12 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Names of functions that C8QL lacks. The checker generates calls to them.
+// Names of native functions, which are implemented in Go because the query language C8QL lacks them. The checker generates calls to them.
 const (
 	quotientCall  = "QUOTIENT"
 	presentCall   = "IS_PRESENT"
 	periodKeyCall = "PERIOD_KEY"
-	// scriptCall differs from fn.Script, whose calls with constant arguments run only once in a step.
+	// scriptCall calls a user-defined script. It replaces fn.Script, which with constant arguments would be evaluated only once per batch of events.
 	scriptCall = "CALL_SCRIPT"
 )
 

@@ -8,14 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// C8QL treats null as 0 or as the empty string, which would turn a missing sensor reading into a value. Pipelines therefore
-// propagate nulls. They do so by changing how expressions are evaluated and leave their text as it is, because stored state is
+// The query language C8QL treats null as 0 or as the empty string, which would turn a missing sensor reading into a value.
+// Pipelines therefore propagate nulls. They change how expressions are evaluated and not their text, because stored state is
 // identified by that text.
 
 // nullGuard names a function that gives its first argument, or null if any other is null. The function Text omits these guards.
 const nullGuard = "NULL_GUARD"
 
-// maxGuardedNodes limits an expression with its null guards, which repeat arguments.
+// maxGuardedNodes limits the AST nodes of an expression including its null guards, which duplicate arguments.
 const maxGuardedNodes = 8 * maxExprNodes
 
 // strictFunctions are the functions of C8QL that give null in a pipeline if an argument is null.
@@ -87,8 +87,8 @@ func withoutGuards(e ast.Expr) ast.Expr {
 	})
 }
 
-// guardKeys makes the equalities between different rows of a join or pattern fail for null. Otherwise all rows that lack
-// a key would match each other. The stream is that of the joined rows.
+// guardKeys makes the equalities between different rows of a join or pattern fail for null. Otherwise all rows that lack a key
+// would match each other. s describes the joined row.
 func (s *Stream) guardKeys(condition ast.Expr) ast.Expr {
 	b, ok := condition.(*ast.Binary)
 	if !ok {
@@ -107,14 +107,14 @@ func (s *Stream) guardKeys(condition ast.Expr) ast.Expr {
 
 // qualifiersIn returns the stages or join sides whose fields an expression reads.
 func (s *Stream) qualifiersIn(e ast.Expr) map[string]bool {
-	owners := map[string]bool{}
+	qualifiers := map[string]bool{}
 	ast.Walk(e, func(e ast.Expr) bool {
 		if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var.ID < len(s.Fields) {
-			owners[s.Fields[x.Var.ID].qualifier] = true
+			qualifiers[s.Fields[x.Var.ID].qualifier] = true
 		}
 		return true
 	})
-	return owners
+	return qualifiers
 }
 
 // resolveRunningTotal resolves a SET expression that reads the document. Its + and - treat null as 0, so that a total can start

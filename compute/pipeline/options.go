@@ -20,7 +20,7 @@ func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 		case refusedTypes[strings.ToLower(text)] != "":
 			return refusedTypes[strings.ToLower(text)]
 		case table != (text == "database") || !table && text != "stream":
-			return map[bool]string{true: "the type is 'database'", false: "the type is 'stream', and of a source 'database' for the changes of a collection"}[table]
+			return map[bool]string{true: "the type is 'database'", false: "the type is 'stream'; a source can also be 'database', to read the changes of a collection"}[table]
 		}
 	case "topic.field":
 		if s.topicName = text; s.form != formSource || text == "" {
@@ -69,7 +69,7 @@ func (p *Program) StartsEarliest(input string) bool {
 	return earliest
 }
 
-// The reference system has other names for some options and types.
+// These tables translate the option and type names of the reference system, the third-party service whose API Selvedge also serves.
 var (
 	optionSynonyms = map[string]string{"collection.name": "collection", "stream.type": "replication.type", "source.type": "type", "sink.type": "type", "on.error": "onerror.action"}
 	typeSynonyms   = map[string]string{"c8streams": "stream", "c8db": "database", "logger": "log"}
@@ -91,23 +91,23 @@ func (c *checker) canonicalOption(s *Stream, written, writtenText string) (optio
 	case strings.HasPrefix(option, "attributes."):
 		option = "map." + option
 	}
-	c.extended = c.extended || option != written || text != writtenText
+	c.usesNewerSyntax = c.usesNewerSyntax || option != written || text != writtenText
 	return option, text
 }
 
-const adaptsToLoad = "pipelines adapt to the load"
+const autoTuningReason = "pipelines adapt to the load"
 
 // ignoredOptions says why some options of the reference system have no effect.
 var ignoredOptions = map[string]string{
-	"batch.size": adaptsToLoad, "batch.flush.time.ms": adaptsToLoad, "num.consumers": adaptsToLoad, "num.io.threads": adaptsToLoad, "num.listener.threads": adaptsToLoad,
-	"receiver.queue.size": adaptsToLoad, "subscription.type": adaptsToLoad, "subscription.mode": adaptsToLoad,
+	"batch.size": autoTuningReason, "batch.flush.time.ms": autoTuningReason, "num.consumers": autoTuningReason, "num.io.threads": autoTuningReason, "num.listener.threads": autoTuningReason,
+	"receiver.queue.size": autoTuningReason, "subscription.type": autoTuningReason, "subscription.mode": autoTuningReason,
 	"priority":     "a log has no priorities",
-	"receiver.url": "streams take messages at the address of the location",
+	"receiver.url": "messages are published through the API of the location",
 }
 
 // warnIgnored warns of a setting that has no effect.
 func (p *Program) warnIgnored(what, why string) {
-	p.extended = true
+	p.usesNewerSyntax = true
 	p.warn(what + " has no effect: " + why)
 }
 
@@ -116,7 +116,7 @@ func (c *checker) applyOtherOption(s *Stream, option, text string) (hint string)
 	switch {
 	case option == "onerror.action":
 		action := strings.ToLower(text)
-		if s.onError, c.extended = action == "stream", true; !s.onError && action != "log" && action != "wait" {
+		if s.onError, c.usesNewerSyntax = action == "stream", true; !s.onError && action != "log" && action != "wait" {
 			return "it is 'log', 'wait' or 'stream'"
 		}
 		return ""

@@ -33,17 +33,17 @@ const (
 	formAggregation form = "AGGREGATION"
 )
 
-// parser reads a program statement by statement. After the first error it is at the end of the text.
+// parser reads a program statement by statement. After the first error it skips to the end of the text, which ends all parsing loops.
 type parser struct {
-	src       string
-	tokens    []token
-	current   token
-	previous  token // the last token that was consumed
-	err       *parse.Error
-	depth     int               // nesting depth of the current expression
-	nodes     int               // how many nodes the current expression has
-	extended  bool              // the text has syntax that older releases reject; see Program.extended
-	fractions map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
+	src             string
+	tokens          []token
+	current         token
+	previous        token // the last token that was consumed
+	err             *parse.Error
+	depth           int               // nesting depth of the current expression
+	nodes           int               // how many nodes the current expression has
+	usesNewerSyntax bool              // the text has syntax that older releases reject; see Program.usesNewerSyntax
+	fractions       map[ast.Expr]bool // the literals that are written as DOUBLE, such as 2.0; shared with the checker
 }
 
 // statement is a parsed query, such as INSERT INTO ... SELECT, before its names are resolved.
@@ -96,7 +96,7 @@ type windowCall struct {
 	args       []argument
 	unique     ast.Expr // the key of a unique window; nil for other windows
 	sessionKey ast.Expr // the key of a session, once a query has moved it from args to its groups
-	unbounded  bool     // it counts rows, without a limit
+	unbounded  bool     // the window counts rows and has no size limit
 }
 
 // argument is an argument of a window: a duration or an expression.
@@ -189,7 +189,7 @@ func (p *parser) program(c *checker) {
 			p.fail(p.current.at, fmt.Sprintf("the program has more than %d statements", maxStatements), "divide it into several pipelines")
 			return
 		}
-		if statements++; statements > maxStatements { // an empty statement skipped the check above, and such a program may be stored
+		if statements++; statements > maxStatements { // an empty statement can bypass the check above; only warn, because such a program may already be stored
 			c.warn(fmt.Sprintf("the program has more than %d statements: divide it into several pipelines", maxStatements))
 		}
 		switch {
@@ -205,8 +205,8 @@ func (p *parser) program(c *checker) {
 		default:
 			p.unexpected("CREATE, INSERT INTO, UPDATE, DELETE or PARTITION")
 		}
-		if len(c.pending) > 0 {
-			p.fail(c.pending[0].at, "@"+c.pending[0].text+" has no stream or table", "write it before DEFINE STREAM or DEFINE TABLE")
+		if len(c.pendingAnnotations) > 0 {
+			p.fail(c.pendingAnnotations[0].at, "@"+c.pendingAnnotations[0].text+" has no stream or table", "write it before DEFINE STREAM or DEFINE TABLE")
 		}
 		if p.current.kind != tokenEOF && p.previous.kind != tokenScript {
 			p.expect(";")
@@ -259,7 +259,7 @@ func (p *parser) create(c *checker) {
 			s.window = p.window()
 			if p.acceptKeyword("OUTPUT") {
 				if !p.acceptKeyword("ALL") && !p.acceptKeyword("CURRENT") {
-					p.fail(p.current.at, "a query says which rows of a window it takes", "leave OUTPUT out, and write INSERT EXPIRED EVENTS INTO in the query")
+					p.fail(p.current.at, "the query, not the window, selects expired events", "leave OUTPUT out, and write INSERT EXPIRED EVENTS INTO in the query")
 				}
 				p.expectKeyword("EVENTS")
 			}
@@ -318,7 +318,7 @@ func (p *parser) fields(s *Stream) {
 		}
 		p.next()
 		if s.fieldIndex(f.Name) >= 0 {
-			p.fail(n.at, "the field "+abbreviate(n.text)+" is there twice", "give each field a name of its own")
+			p.fail(n.at, "the field "+abbreviate(n.text)+" is declared twice", "give each field a name of its own")
 		}
 		if s.Fields = append(s.Fields, f); len(s.Fields) > maxFields {
 			p.fail(n.at, fmt.Sprintf("%s has more than %d fields", s.Name, maxFields), "gather some of them into an OBJECT")
@@ -347,7 +347,7 @@ func typeNamed(name *token) Type {
 func (p *parser) dottedName() name {
 	part := func(what string) name {
 		if t := p.current; t.kind == tokenWord { // keywords too, as in group.id
-			p.extended = p.extended || reserved[strings.ToUpper(t.text)]
+			p.usesNewerSyntax = p.usesNewerSyntax || reserved[strings.ToUpper(t.text)]
 			p.next()
 			return name{t.text, t.at}
 		}
@@ -379,14 +379,14 @@ func (p *parser) options(c *checker, s *Stream) {
 	}
 }
 
-// query reads INSERT INTO ... SELECT ... FROM ..., or an UPDATE or DELETE. The clauses may come in any order, because the
-// reference system's older ("classic") syntax begins with FROM.
+// query reads INSERT INTO ... SELECT ... FROM ..., or an UPDATE or DELETE. The clauses may come in any order, to accept the
+// older ("classic") syntax of compatible systems, which begins with FROM.
 func (p *parser) query(s *statement) *statement {
 	for p.err == nil && !p.isSymbol(";") && p.current.kind != tokenEOF && (s.part == nil || !p.current.is("END")) {
 		switch {
 		case s.into.text == "" && p.acceptKeyword("INSERT"):
 			if p.acceptKeyword("EVENTS") { // short for CURRENT EVENTS
-				p.extended = true
+				p.usesNewerSyntax = true
 			}
 			s.readEvents(p)
 			p.expectKeyword("INTO")
@@ -445,7 +445,7 @@ func (p *parser) expectDuration() int64 {
 	begin := p.current.at
 	ms, _ := p.duration()
 	if ms == 0 {
-		p.fail(begin, "a time is missing", "write one such as 5 sec")
+		p.fail(begin, "a duration is missing", "write one such as 5 sec")
 	}
 	return ms
 }
@@ -507,7 +507,7 @@ func (p *parser) window() *windowCall {
 	w := &windowCall{name: p.name("a window such as TUMBLING_TIME(5 sec)")}
 	unique := strings.EqualFold(w.text, "unique") && p.accept(":")
 	if unique {
-		p.extended, w.text = true, p.name("a window such as SLIDING_TIME(key, 5 sec)").text
+		p.usesNewerSyntax, w.text = true, p.name("a window such as SLIDING_TIME(key, 5 sec)").text
 	}
 	p.expect("(")
 	for p.err == nil && !p.accept(")") {

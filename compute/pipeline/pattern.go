@@ -40,7 +40,7 @@ func (r *resolver) resolvePattern(s *statement) {
 	for i := range p.Stages {
 		resolved, parsed := &p.Stages[i], &s.stages[i]
 		r.stage = resolved.Name
-		resolved.Filter = condition(r.inputExpr(parsed.filter))
+		resolved.Filter = simplifyCondition(r.inputExpr(parsed.filter))
 		r.checkReferences(i, parsed.filter)
 		if r.err != nil {
 			return
@@ -58,17 +58,17 @@ func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 	paired, last := st.Pair != "" || second, i == len(p.Stages)-1
 	switch {
 	case st.Absent > 0 && i == 0:
-		r.fail(at, "a pattern begins with a row that comes", "write what comes before: every a=... -> NOT "+s.stages[i].from.text+" FOR 5 sec")
+		r.fail(at, "a pattern cannot begin with NOT ... FOR", "write what comes before: every a=... -> NOT "+s.stages[i].from.text+" FOR 5 sec")
 	case paired && (st.Max > 0 || st.Absent > 0):
-		r.fail(at, "a row with AND or OR has no number and no time", "write a query for each of the cases")
+		r.fail(at, "a row with AND or OR cannot have a repetition or FOR", "write a query for each of the cases")
 	case st.Never && !paired:
-		r.fail(at, "it is not said how long "+s.stages[i].from.text+" must not come", "write NOT "+s.stages[i].from.text+" FOR 5 sec, or AND and the row until which it must not come")
+		r.fail(at, "NOT "+s.stages[i].from.text+" has no duration", "write NOT "+s.stages[i].from.text+" FOR 5 sec, or AND and the row that ends the wait")
 	case st.Never && (st.Pair == Either || second && (p.Stages[i-1].Pair == Either || p.Stages[i-1].Never)):
-		r.fail(at, "NOT without FOR needs a row that comes", "write NOT a AND b")
+		r.fail(at, "NOT without FOR needs AND with a row that is not negated", "write NOT a AND b")
 	case p.Adjacent && (st.Never || st.Absent > 0):
-		r.fail(at, "a sequence has no NOT: no other row comes between its rows", "write -> in place of the commas")
+		r.fail(at, "a sequence cannot use NOT, because its rows are consecutive", "write -> in place of the commas")
 	case st.Max > 0 && st.Min == 0 && (i == 0 || last):
-		r.fail(at, "a pattern begins and ends with a row that comes", "leave "+st.Name+" out, or write + in place of * and ?")
+		r.fail(at, "a pattern cannot begin or end with an optional row", "leave "+st.Name+" out, or write + in place of * and ?")
 	case st.Never && (i == 0 || i == 1 && second):
 		r.reportMistake(at, false, "NOT has no effect at the start of a pattern", "write the row that begins the match first, as in x=s -> NOT a AND b")
 	}
@@ -142,7 +142,7 @@ func (r *resolver) resolveIndexedRow(e *ast.Attribute) ast.Expr {
 		r.fail(e.Pos.Offset, owner.Name+" is one row", "write "+owner.Name+"."+e.Name+", or "+owner.Name+"=stream<2:5> for several rows")
 	case from.stageFieldIndex(owner.Name, e.Name) < 0:
 		r.fail(e.Pos.Offset, owner.Name+" has no field "+abbreviate(e.Name), "it has "+formatFieldNames(from.fieldsOf(owner.Name)))
-	case hasReference(index.Index): // locations of earlier versions could not compile it
+	case hasReference(index.Index): // locations that run older releases could not compile it
 		r.fail(e.Pos.Offset, "the position in "+owner.Name+"[...] cannot depend on a field", "write a fixed position, as in "+owner.Name+"[0] or "+owner.Name+"[last]")
 	default:
 		out := &ast.Attribute{Pos: e.Pos, Name: e.Name, Of: &ast.Index{Pos: e.Pos, Of: ref(e.Pos, from.Row[rowsField]), Index: index.Index}}

@@ -66,16 +66,16 @@ func (s *stage) isBareStream() bool { return s.text == "" && !s.negated && s.max
 func (p *parser) stages(s *statement, first stage) {
 	s.stages = []stage{first}
 	for separator := ""; p.err == nil && p.atStageSeparator(); {
-		last, sign := &s.stages[len(s.stages)-1], p.current
+		last, separatorToken := &s.stages[len(s.stages)-1], p.current
 		switch {
-		case sign.kind == tokenWord:
-			if last.pair = PairKind(strings.ToUpper(sign.text)); len(s.stages) > 1 && s.stages[len(s.stages)-2].pair != "" {
-				p.fail(sign.at, "a third row with AND or OR", "write a query for each of the cases")
+		case separatorToken.kind == tokenWord:
+			if last.pair = PairKind(strings.ToUpper(separatorToken.text)); len(s.stages) > 1 && s.stages[len(s.stages)-2].pair != "" {
+				p.fail(separatorToken.at, "AND and OR combine only two rows", "write a query for each of the cases")
 			}
-		case separator != "" && separator != sign.text:
-			p.fail(sign.at, "unexpected "+sign.String()+" in a pattern", "expected "+separator+" as before: -> when other rows may come between two, and a comma when none may")
+		case separator != "" && separator != separatorToken.text:
+			p.fail(separatorToken.at, "unexpected "+separatorToken.String()+" in a pattern", "expected "+separator+" as before: -> when other rows may come between two, and a comma when none may")
 		default:
-			separator, s.adjacent = sign.text, sign.text == ","
+			separator, s.adjacent = separatorToken.text, separatorToken.text == ","
 		}
 		if p.next(); p.current.is("EVERY") {
 			p.fail(p.current.at, "EVERY belongs before the first row", "leave it out here, or write two queries: one for the rows before, and one that reads its results")
@@ -133,6 +133,6 @@ func (p *parser) repetition(s *stage) {
 		s.minRows, s.maxRows = max(0, s.minRows), read(maxStageRows)
 	}
 	if p.expect(">"); s.minRows > s.maxRows || s.maxRows < 1 || s.maxRows > maxStageRows {
-		p.fail(begin, "no number of rows", fmt.Sprintf("write <3>, <2:5>, <2:> or <:5>, with up to %d rows", maxStageRows))
+		p.fail(begin, "invalid repetition count", fmt.Sprintf("write <3>, <2:5>, <2:> or <:5>, with up to %d rows", maxStageRows))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/parse"
 )
 
-// TestTopicsAreStreams reads the topics of devices, which are keys of a stream.
+// An MQTT source reads the stream that is named by the first level of its topic.
 func TestTopicsAreStreams(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE SOURCE s WITH (type = 'mqtt', topic = 'sensors/#') (v DOUBLE); INSERT CURRENT EVENTS INTO o SELECT v FROM s;`)
@@ -19,7 +19,7 @@ func TestTopicsAreStreams(t *testing.T) {
 	}
 }
 
-const declared = `CREATE STREAM readings (machine STRING, temperature DOUBLE, extra OBJECT);
+const streamDeclarations = `CREATE STREAM readings (machine STRING, temperature DOUBLE, extra OBJECT);
 CREATE STREAM results (machine STRING, average DOUBLE);
 `
 
@@ -50,50 +50,50 @@ INSERT INTO latest SELECT readings.machine AS _key, temperature FROM readings;`)
 	}
 }
 
-// TestErrorsNameThePlace has programs with one mistake each: the line and column, what is wrong, and the hint.
+// TestErrorsNameThePlace parses programs with one mistake each, and checks the error's line, column, message and hint.
 func TestErrorsNameThePlace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []mistake{
-		{declared + "INSERT INTO results SELEKT machine FROM readings;", 3, 21, "unexpected 'SELEKT'", "did you mean SELECT? Expected SELECT, FROM"},
-		{declared + "INSERT INTO results SELECT machine, temperatur AS average FROM readings;", 3, 37, "readings has no field temperatur", "did you mean temperature? It has machine, temperature, extra"},
-		{declared + "INSERT INTO results SELECT machine, str:uper(machine) AS average FROM readings;", 3, 37, "unknown function str:uper()", "str:upper()"},
-		{declared + "INSERT INTO results SELECT machine, upper(machine) AS average FROM readings;", 3, 37, "unknown function upper()", "did you mean str:upper()?"},
-		{declared + "INSERT INTO results SELECT machine, str:upper() AS average FROM readings;", 3, 37, "wrong number of arguments", "write str:upper(text)"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings[avg(temperature) > 2];", 3, 64, "avg() adds up rows", "after HAVING"},
-		{declared + "INSERT INTO results FROM readings;", 3, 1, "results has the field average, which", "add it to SELECT"},
-		{declared + "INSERT INTO results SELECT machine;", 3, 1, "the query has no FROM", "SELECT ... FROM"},
-		{declared + "INSERT INTO x SELECT * FROM readings WINDOW TUMBLING_EXTERNAL_TIME(at, 5 sec);", 3, 45, "windows go by the time of events", "event.time = 'field'"},
-		{declared + "INSERT INTO x SELECT * FROM readings#list:explode(extra);", 3, 38, "unknown function list:explode() after a stream", "#list:tokenize(list)"},
+		{streamDeclarations + "INSERT INTO results SELEKT machine FROM readings;", 3, 21, "unexpected 'SELEKT'", "did you mean SELECT? Expected SELECT, FROM"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, temperatur AS average FROM readings;", 3, 37, "readings has no field temperatur", "did you mean temperature? It has machine, temperature, extra"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, str:uper(machine) AS average FROM readings;", 3, 37, "unknown function str:uper()", "str:upper()"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, upper(machine) AS average FROM readings;", 3, 37, "unknown function upper()", "did you mean str:upper()?"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, str:upper() AS average FROM readings;", 3, 37, "wrong number of arguments", "write str:upper(text)"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM readings[avg(temperature) > 2];", 3, 64, "avg() adds up rows", "after HAVING"},
+		{streamDeclarations + "INSERT INTO results FROM readings;", 3, 1, "results has the field average, which", "add it to SELECT"},
+		{streamDeclarations + "INSERT INTO results SELECT machine;", 3, 1, "the query has no FROM", "SELECT ... FROM"},
+		{streamDeclarations + "INSERT INTO x SELECT * FROM readings WINDOW TUMBLING_EXTERNAL_TIME(at, 5 sec);", 3, 45, "windows go by the time of events", "event.time = 'field'"},
+		{streamDeclarations + "INSERT INTO x SELECT * FROM readings#list:explode(extra);", 3, 38, "unknown function list:explode() after a stream", "#list:tokenize(list)"},
 		{"CREATE STREAM s WITH (event.time = 'at') (a LONG);", 1, 15, "not complete", "the time is a field: a"},
-		{declared + "INSERT INTO results SELECT machine FROM readings;", 3, 1, "results has the field average", "add it to SELECT"},
-		{declared + "INSERT INTO results SELECT machine, temperature AS average, 1 AS more FROM readings;", 3, 1, "results has no field more", "it has machine, average"},
-		{declared + "INSERT INTO results SELECT machine, temperature + 1 FROM readings;", 3, 53, "unexpected 'FROM'", "AS and the name"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM nothing;", 3, 55, "nothing is not declared", "declare it first"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW WOBBLY(5 sec);", 3, 71, "unknown window WOBBLY", "known are TUMBLING_TIME(3 sec)"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW TUMBLNG_TIME(5 sec);", 3, 71, "unknown window TUMBLNG_TIME", "did you mean TUMBLING_TIME?"},
-		{declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW TUMBLING_TIME(5);", 3, 71, "the window needs its size", "TUMBLING_TIME(3 sec)"},
-		{declared + "INSERT INTO readings SELECT * FROM readings;", 3, 1, "readings gets what is made of it", "another stream"},
-		{declared + "INSERT INTO results SELECT machine, 'a AS average FROM readings;", 3, 37, "the string does not end", "close it with '"},
-		{declared + "/* no end", 3, 1, "the comment does not end", "*/"},
-		{declared + "DROP STREAM readings;", 3, 1, "unexpected 'DROP'", "selvedge stream drop"},
-		{declared + "INSRT INTO x SELECT machine FROM readings;", 3, 1, "unexpected 'INSRT'", "did you mean INSERT?"},
-		{declared + "INSERT INTO x SELECT DISTINCT machine FROM readings;", 3, 31, "unexpected 'machine'", "GROUP BY"},
-		{declared + "INSERT INTO x SELECT machine FROM reading;", 3, 35, "reading is not declared", "did you mean readings? Declare it first"},
-		{declared + "INSERT INTO x SELECT avrg(temperature) AS t FROM readings;", 3, 22, "unknown function avrg()", "did you mean avg()?"},
-		{declared + "INSERT INTO x SELECT now() AS t FROM readings;", 3, 22, "unknown function now()", "write currentTimeMillis()"},
-		{declared + "INSERT INTO x SELECT str:lenght(machine) AS t FROM readings;", 3, 22, "unknown function str:lenght()", "did you mean str:length()?"},
-		{declared + "INSERT INTO x SELECT machine FROM readings WHERE temperature > 1 && machine == 'a';", 3, 66, "unexpected character &", "write AND"},
-		{declared + "INSERT INTO x SELECT machine FROM readings WHERE CASE machine WHEN 'a' THEN true;", 3, 81, "unexpected ';'", "END"},
+		{streamDeclarations + "INSERT INTO results SELECT machine FROM readings;", 3, 1, "results has the field average", "add it to SELECT"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, temperature AS average, 1 AS more FROM readings;", 3, 1, "results has no field more", "it has machine, average"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, temperature + 1 FROM readings;", 3, 53, "unexpected 'FROM'", "AS and the name"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM nothing;", 3, 55, "nothing is not declared", "declare it first"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW WOBBLY(5 sec);", 3, 71, "unknown window WOBBLY", "known are TUMBLING_TIME(3 sec)"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW TUMBLNG_TIME(5 sec);", 3, 71, "unknown window TUMBLNG_TIME", "did you mean TUMBLING_TIME?"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM readings WINDOW TUMBLING_TIME(5);", 3, 71, "the window needs its size", "TUMBLING_TIME(3 sec)"},
+		{streamDeclarations + "INSERT INTO readings SELECT * FROM readings;", 3, 1, "readings gets what is made of it", "another stream"},
+		{streamDeclarations + "INSERT INTO results SELECT machine, 'a AS average FROM readings;", 3, 37, "the string does not end", "close it with '"},
+		{streamDeclarations + "/* no end", 3, 1, "the comment does not end", "*/"},
+		{streamDeclarations + "DROP STREAM readings;", 3, 1, "unexpected 'DROP'", "selvedge stream drop"},
+		{streamDeclarations + "INSRT INTO x SELECT machine FROM readings;", 3, 1, "unexpected 'INSRT'", "did you mean INSERT?"},
+		{streamDeclarations + "INSERT INTO x SELECT DISTINCT machine FROM readings;", 3, 31, "unexpected 'machine'", "GROUP BY"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM reading;", 3, 35, "reading is not declared", "did you mean readings? Declare it first"},
+		{streamDeclarations + "INSERT INTO x SELECT avrg(temperature) AS t FROM readings;", 3, 22, "unknown function avrg()", "did you mean avg()?"},
+		{streamDeclarations + "INSERT INTO x SELECT now() AS t FROM readings;", 3, 22, "unknown function now()", "write currentTimeMillis()"},
+		{streamDeclarations + "INSERT INTO x SELECT str:lenght(machine) AS t FROM readings;", 3, 22, "unknown function str:lenght()", "did you mean str:length()?"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM readings WHERE temperature > 1 && machine == 'a';", 3, 66, "unexpected character &", "write AND"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM readings WHERE CASE machine WHEN 'a' THEN true;", 3, 81, "unexpected ';'", "END"},
 		{"CREATE TABLE t (id STRING PRIMARY KEY, n LONG);", 1, 27, "unexpected 'PRIMARY'", "_key STRING"},
 		{"CREATE TABLE t (id STRING, PRIMARY KEY (id));", 1, 36, "unexpected 'KEY'", "_key STRING"},
 		{"CREATE TABLE t (id STRING NOT NULL);", 1, 27, "unexpected 'NOT'", "can be null"},
 		{"CREATE TABEL t (id STRING);", 1, 8, "unexpected 'TABEL'", "did you mean TABLE?"},
-		{declared + "INSERT INTO x SELECT machine FROM readings WHERE a ~ 2;", 3, 52, "unexpected character ~", "quotes"},
-		{declared + "INSERT INTO x SELECT machine FROM EVERY a=readings -> b=readings;", 3, 22, "several rows of the pattern have a field machine", "a.machine"},
-		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings[temperature > b.temperature] -> b=readings;", 3, 66, "names a row that comes later", "after that row"},
-		{declared + "INSERT INTO x SELECT a.machine FROM NOT readings FOR 5 sec -> a=readings;", 3, 41, "begins with a row", "every a="},
-		{declared + "INSERT INTO x SELECT machine FROM EVERY readings -> readings;", 3, 53, "two rows of the pattern are called readings", "readings2=readings"},
-		{declared, 3, 1, "the program has no query", "INSERT INTO"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM readings WHERE a ~ 2;", 3, 52, "unexpected character ~", "quotes"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM EVERY a=readings -> b=readings;", 3, 22, "several rows of the pattern have a field machine", "a.machine"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM EVERY a=readings[temperature > b.temperature] -> b=readings;", 3, 66, "names a row that comes later", "after that row"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM NOT readings FOR 5 sec -> a=readings;", 3, 41, "begins with a row", "every a="},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM EVERY readings -> readings;", 3, 53, "two rows of the pattern are called readings", "readings2=readings"},
+		{streamDeclarations, 3, 1, "the program has no query", "INSERT INTO"},
 		{"CREATE STREAM s (a TEXT);", 1, 20, "unexpected 'TEXT'", "write STRING. Expected the type of a: STRING, INT"},
 		{"CREATE STREAM s;", 1, 15, "s has no fields", "write them"},
 		{"CREATE STREAM s (a INT, a INT);", 1, 25, "there twice", "name of its own"},
@@ -111,51 +111,51 @@ func TestErrorsNameThePlace(t *testing.T) {
 	}
 }
 
-// TestErrorsOfFurtherClauses is the same for what stands around several streams, tables and sinks.
+// TestErrorsOfFurtherClauses checks the errors for joins, patterns, partitions, tables, triggers and sinks.
 func TestErrorsOfFurtherClauses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []mistake{
-		{declared + "INSERT INTO x SELECT a.machine FROM readings AS a JOIN results AS b ON a.machine == b.machine;", 3, 56, "neither stream keeps rows", "WINDOW SLIDING_TIME"},
-		{declared + "INSERT INTO x SELECT a.machine FROM readings WINDOW TUMBLING_TIME(5 sec) AS a JOIN results AS b ON a.machine == b.machine;", 3, 53, "keep the rows of a time", "SLIDING_LENGTH(10)"},
-		{declared + "INSERT INTO x SELECT a.machine FROM readings, results;", 3, 37, "a sequence, whose rows need names", "write JOIN"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings, c=readings;", 3, 61, "unexpected ',' in a pattern", "expected -> as before"},
-		{declared + "INSERT INTO x SELECT a.machine FROM EVERY (a=readings -> b=readings) -> c=readings;", 3, 70, "after EVERY (...)", "the whole pattern"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> EVERY b=readings;", 3, 51, "EVERY belongs before the first row", "two queries"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings<5:2> -> b=readings;", 3, 47, "no number of rows", "<2:5>"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings*;", 3, 53, "begins and ends with a row", "write +"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings AND b=readings OR c=readings;", 3, 63, "a third row", "a query for each"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings -> NOT b=readings;", 3, 57, "how long", "FOR 5 sec"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings AND b=readings[machine == a.machine];", 3, 71, "names a row that comes later", "WHERE"},
-		{declared + "INSERT INTO x SELECT a.machine FROM a=readings, NOT b=readings FOR 5 sec, c=readings;", 3, 55, "a sequence has no NOT", "write ->"},
-		{declared + "INSERT INTO x SELECT a[0].machine FROM a=readings -> b=readings;", 3, 22, "a is one row", "write a.machine"},
-		{declared + "INSERT INTO x SELECT a[0].machin AS m FROM a=readings+ -> b=readings;", 3, 22, "a has no field machin", "it has machine, temperature, extra"},
-		{declared + "INSERT INTO x SELECT machine FROM readings ORDER BY machine;", 3, 44, "a stream has no 'ORDER'", "SORT and LIMIT"},
-		{declared + "PARTITION WITH (machine OF results) BEGIN INSERT INTO x SELECT machine FROM readings; END;", 3, 43, "a row of readings belongs", "PARTITION WITH (field OF readings)"},
-		{declared + "INSERT INTO #x SELECT machine FROM readings;", 3, 13, "#x is a stream within a partition", "without #"},
-		{declared + "UPDATE nothing ON nothing._key == machine SELECT machine FROM readings;", 3, 8, "nothing is not a table", "CREATE TABLE nothing"},
-		{declared + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET n = t.n + 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "each location adds", "@App:placement('one')"},
-		{declared + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET m = 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "t has no field m", "it has _key, n"},
-		{declared + "CREATE TRIGGER tick EVERY 5 sec; INSERT INTO x SELECT machine FROM readings; INSERT INTO y SELECT triggered_time FROM tick;", 3, 16, "would come at each of them", "@App:placement('one')"},
-		{"@App:late('readings') " + declared + "INSERT INTO x SELECT machine FROM readings;", 1, 37, "reads readings and writes to it", "another stream"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM readings AS a JOIN results AS b ON a.machine == b.machine;", 3, 56, "neither stream keeps rows", "WINDOW SLIDING_TIME"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM readings WINDOW TUMBLING_TIME(5 sec) AS a JOIN results AS b ON a.machine == b.machine;", 3, 53, "keep the rows of a time", "SLIDING_LENGTH(10)"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM readings, results;", 3, 37, "a sequence, whose rows need names", "write JOIN"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings, c=readings;", 3, 61, "unexpected ',' in a pattern", "expected -> as before"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM EVERY (a=readings -> b=readings) -> c=readings;", 3, 70, "after EVERY (...)", "the whole pattern"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings -> EVERY b=readings;", 3, 51, "EVERY belongs before the first row", "two queries"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings<5:2> -> b=readings;", 3, 47, "no number of rows", "<2:5>"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings -> b=readings*;", 3, 53, "begins and ends with a row", "write +"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings AND b=readings OR c=readings;", 3, 63, "a third row", "a query for each"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings -> NOT b=readings;", 3, 57, "how long", "FOR 5 sec"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings AND b=readings[machine == a.machine];", 3, 71, "names a row that comes later", "WHERE"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM a=readings, NOT b=readings FOR 5 sec, c=readings;", 3, 55, "a sequence has no NOT", "write ->"},
+		{streamDeclarations + "INSERT INTO x SELECT a[0].machine FROM a=readings -> b=readings;", 3, 22, "a is one row", "write a.machine"},
+		{streamDeclarations + "INSERT INTO x SELECT a[0].machin AS m FROM a=readings+ -> b=readings;", 3, 22, "a has no field machin", "it has machine, temperature, extra"},
+		{streamDeclarations + "INSERT INTO x SELECT machine FROM readings ORDER BY machine;", 3, 44, "a stream has no 'ORDER'", "SORT and LIMIT"},
+		{streamDeclarations + "PARTITION WITH (machine OF results) BEGIN INSERT INTO x SELECT machine FROM readings; END;", 3, 43, "a row of readings belongs", "PARTITION WITH (field OF readings)"},
+		{streamDeclarations + "INSERT INTO #x SELECT machine FROM readings;", 3, 13, "#x is a stream within a partition", "without #"},
+		{streamDeclarations + "UPDATE nothing ON nothing._key == machine SELECT machine FROM readings;", 3, 8, "nothing is not a table", "CREATE TABLE nothing"},
+		{streamDeclarations + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET n = t.n + 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "each location adds", "@App:placement('one')"},
+		{streamDeclarations + "CREATE TABLE t (_key STRING, n LONG); UPDATE t SET m = 1 ON t._key == machine SELECT machine FROM readings;", 3, 52, "t has no field m", "it has _key, n"},
+		{streamDeclarations + "CREATE TRIGGER tick EVERY 5 sec; INSERT INTO x SELECT machine FROM readings; INSERT INTO y SELECT triggered_time FROM tick;", 3, 16, "would come at each of them", "@App:placement('one')"},
+		{"@App:late('readings') " + streamDeclarations + "INSERT INTO x SELECT machine FROM readings;", 1, 37, "reads readings and writes to it", "another stream"},
 		{"CREATE TRIGGER tick WITH (expression = '* * *');", 1, 40, "the trigger never fires", "EVERY 5 sec"},
-		{"@App:placement('everywhere') " + declared + "INSERT INTO results SELECT machine, 1 AS average FROM readings;", 2, 15, "results is not local", "CREATE STREAM LOCAL results"},
+		{"@App:placement('everywhere') " + streamDeclarations + "INSERT INTO results SELECT machine, 1 AS average FROM readings;", 2, 15, "results is not local", "CREATE STREAM LOCAL results"},
 		{"CREATE SINK s WITH (type = 'http', publisher.url = 'https://{{host}}/') (host STRING);", 1, 36, "cannot have publisher.url", "after the host"},
 		{"CREATE SINK s WITH (type = 'http') (host STRING);", 1, 13, "not complete", "publisher.url"},
 		{"CREATE SINK s WITH (type = 'mqtt', topic = 'a/{{b}}') (host STRING);", 1, 13, "not complete", "{{b}} is not a field"},
 		{"CREATE SINK s WITH (topic = 'a') (host STRING);", 1, 21, "cannot have topic", "type = 'mqtt'"},
-		{declared + "INSERT INTO x SELECT a.machine FROM EVERY a=readings -> b=readings[machin == a.machine];", 3, 68, "has no field machin", "did you mean machine? It has"},
-		{declared + "INSERT INTO x SELECT a.machine FROM readings WINDOW SLIDING_TIME(1 sec) AS a JOIN results AS b ON a.machine == b.machin;", 3, 112, "b has no field machin", "It has machine, average"},
-		{declared + "CREATE TABLE t (n LONG); INSERT INTO x SELECT a.machine FROM readings AS a JOIN t ON t.key == a.machine;", 3, 86, "t has no field key", "did you mean _key? It has n, _key"},
-		{declared + "CREATE TABLE t (n LONG); INSERT INTO x SELECT machine FROM readings RIGHT JOIN t ON t._key == machine;", 3, 80, "unmatched documents", "FROM stream LEFT JOIN t"},
-		{declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 58, "insert a document of its own", "t._key"},
-		{"@App:placement('one') " + declared + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t SET m = 'x' ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 64, "says which document is meant", "out of SET"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM EVERY a=readings -> b=readings[machin == a.machine];", 3, 68, "has no field machin", "did you mean machine? It has"},
+		{streamDeclarations + "INSERT INTO x SELECT a.machine FROM readings WINDOW SLIDING_TIME(1 sec) AS a JOIN results AS b ON a.machine == b.machin;", 3, 112, "b has no field machin", "It has machine, average"},
+		{streamDeclarations + "CREATE TABLE t (n LONG); INSERT INTO x SELECT a.machine FROM readings AS a JOIN t ON t.key == a.machine;", 3, 86, "t has no field key", "did you mean _key? It has n, _key"},
+		{streamDeclarations + "CREATE TABLE t (n LONG); INSERT INTO x SELECT machine FROM readings RIGHT JOIN t ON t._key == machine;", 3, 80, "unmatched documents", "FROM stream LEFT JOIN t"},
+		{streamDeclarations + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 58, "insert a document of its own", "t._key"},
+		{"@App:placement('one') " + streamDeclarations + "CREATE TABLE t (m STRING, n LONG); UPDATE OR INSERT INTO t SET m = 'x' ON t.m == machine SELECT machine, 1 AS n FROM readings;", 3, 64, "says which document is meant", "out of SET"},
 		{"CREATE SOURCE s WITH (type = 'mqtt', topic = '+/a/b') (a INT);", 1, 38, "s cannot have topic", "'sensors/#'"},
 	} {
 		c.check(t)
 	}
 }
 
-// mistake is a program with one: its place, what is wrong, and the hint.
+// mistake is an invalid program with the expected position, message and hint of its error.
 type mistake struct {
 	text         string
 	line, column int
@@ -177,7 +177,7 @@ func (c *mistake) check(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(declared + "INSERT INTO results SELECT machine, avg(temperature) AS average FROM readings[temperature > 0.5e3] WINDOW TUMBLING_TIME(5 sec) GROUP BY machine HAVING average != 3;")
+	f.Add(streamDeclarations + "INSERT INTO results SELECT machine, avg(temperature) AS average FROM readings[temperature > 0.5e3] WINDOW TUMBLING_TIME(5 sec) GROUP BY machine HAVING average != 3;")
 	f.Add("@App:name('x') CREATE TABLE t WITH (collection = 'u') (_key STRING); INSERT INTO t SELECT str:concat('a', \"b\", `c`) AS _key FROM t;")
 	f.Add("CREATE STREAM s (v INT); INSERT INTO o SELECT a[0].v, b[last - 1].v AS w FROM EVERY (a=s[v > 1]<2:5> -> NOT s AND b=s OR c=s+, d=s?) WITHIN 1 min;")
 	f.Add("CREATE WINDOW w (v INT) time(5 sec) output all events; INSERT INTO w SELECT CASE WHEN value IN (1, 2) THEN 1 ELSE NULL END AS v FROM s#list:tokenize(l) AS e WHERE value NOT LIKE 'a%' AND e.index BETWEEN 1 AND 2;")
@@ -198,7 +198,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// TestWarnings has a program for a fabric whose names are nearly those that the program has.
+// A stream or collection that the fabric lacks causes a warning, which suggests a similar existing name if there is one.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE STREAM readngs (m STRING); CREATE STREAM doors (m STRING); CREATE SOURCE sale WITH (type = 'database') (n LONG); CREATE TABLE machines (_key STRING);
@@ -216,7 +216,7 @@ the stream alarm is new and empty: did you mean alarms?`; got != want {
 	}
 }
 
-// TestExpressionsStaySmall has calls that stand for expressions which name an argument twice. One in the other, they would double each time.
+// Oversized expressions are refused. Some calls expand to an expression that uses an argument twice, so nesting them doubles the size at each level.
 func TestExpressionsStaySmall(t *testing.T) {
 	t.Parallel()
 	const begin = "CREATE STREAM s (x LONG); INSERT INTO o SELECT "
@@ -230,7 +230,7 @@ func TestExpressionsStaySmall(t *testing.T) {
 	}
 }
 
-// TestTotalsKeepTheirText reads a total that all versions have to write in the same way: what windows have stored is found by that.
+// All versions must print the argument of an aggregate in the same way, because that text identifies the window's stored state.
 func TestTotalsKeepTheirText(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE STREAM s (o OBJECT); INSERT INTO t SELECT sum(json:getObject(o, '$.a.b')) AS sum FROM s WINDOW TUMBLING_TIME(1 sec);`)
@@ -246,7 +246,7 @@ func TestTotalsKeepTheirText(t *testing.T) {
 func TestSubscriptOfStageIsConstant(t *testing.T) {
 	t.Parallel()
 	for _, subscript := range []string{"b.temperature", "average + 1"} {
-		c := mistake{declared + "INSERT INTO x SELECT a[" + subscript + "].machine AS m FROM a=readings<2> -> b=readings -> c=results;", 3, 22, "cannot depend on a field", "a[last]"}
+		c := mistake{streamDeclarations + "INSERT INTO x SELECT a[" + subscript + "].machine AS m FROM a=readings<2> -> b=readings -> c=results;", 3, 22, "cannot depend on a field", "a[last]"}
 		c.check(t)
 	}
 }
@@ -261,7 +261,7 @@ func TestEventTimeInSet(t *testing.T) {
 		c.check(t)
 	}
 	if _, err := pipeline.Read(tables + "UPDATE t SET seen = eventTime ON t._key == k SELECT k, eventTimestamp() AS eventTime FROM s;"); err != nil {
-		t.Errorf("the form of the hint: %v", err)
+		t.Errorf("the form that the hint suggests is refused: %v", err)
 	}
 }
 
@@ -272,7 +272,7 @@ func TestIgnoredClausesAreReported(t *testing.T) {
 		"a=readings -> b=results JOIN t ON t._key == a.machine":            "a JOIN after a pattern",
 		"a=results -> b=readings#list:tokenize(extra)":                     "a tokenizer after a pattern",
 	} {
-		p, err := pipeline.Read(declared + "CREATE TABLE t (_key STRING); INSERT INTO x SELECT a.machine AS m FROM " + from + ";")
+		p, err := pipeline.Read(streamDeclarations + "CREATE TABLE t (_key STRING); INSERT INTO x SELECT a.machine AS m FROM " + from + ";")
 		if err != nil {
 			t.Fatalf("a stored program with %s must stay readable: %v", want, err)
 		}

@@ -15,9 +15,9 @@ type Program struct {
 	Lateness          int64    // how late events may arrive, in milliseconds
 	Earliest          bool     // the last subscription.initial.position is Earliest; see StartsEarliest
 	Late              string   // the stream that gets late events; empty when they are dropped
-	Mistakes          []string // the warnings about constructs that do not do what they say
+	Mistakes          []string // warnings about constructs that compile but do not behave as written
 	Streams           []*Stream
-	Queries           []*Query // in the order in which rows pass them
+	Queries           []*Query // in dataflow order: the writers of a stream precede its readers
 
 	Language    int   // the version of the pipeline language: 1 or 2
 	Idle        int64 // the milliseconds after which a drained input is idle, or NeverIdle
@@ -27,7 +27,7 @@ type Program struct {
 
 	src              string
 	explicitLanguage bool     // the program declares its language
-	extended         bool     // it has syntax that versions without state tables refuse
+	usesNewerSyntax  bool     // the program uses syntax that releases without state tables reject; see NeedsCells
 	warnings         []string // found while checking
 	ignoredClause    error    // see CheckNew
 	mistake          error    // see CheckDeploy
@@ -36,8 +36,9 @@ type Program struct {
 // NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
 
-// NeedsCells reports whether the program uses anything that releases without state tables (feature.Cells) cannot read.
-func (p *Program) NeedsCells() bool { return p.extended || p.UsesConnectors() }
+// NeedsCells reports whether the program needs feature.Cells, under which pipeline state is stored as the key-value entries
+// (cells) of a state table. Releases without that feature cannot read such a program.
+func (p *Program) NeedsCells() bool { return p.usesNewerSyntax || p.UsesConnectors() }
 
 // CheckNew returns an error if the program has a clause without effect. Such a program must not be deployed or run.
 // Earlier versions stored such programs, so Read still accepts them: users must be able to view, replace and drop them.
@@ -86,7 +87,7 @@ type Field struct {
 type Stream struct {
 	Name      string
 	Target    string // its name in the fabric
-	ChangesOf string // the collection whose changes it has; empty for other streams
+	ChangesOf string // the collection whose change events it carries; empty for other streams
 	Table     bool   // a collection
 	Local     bool   // not replicated: each location has its own
 	Fields    []Field
@@ -102,8 +103,8 @@ type Stream struct {
 	Connector    *Connector // set for Kafka sources and sinks, and for the sinks and sources of calls with replies; otherwise nil
 	streamOption string     // an option already applied with its meaning for ordinary streams; a later connector type is then an error
 
-	// Faults receives the rows of this stream on which a query fails, with the message as a last field, _error. If it is nil,
-	// they are faults of the pipeline.
+	// Faults is the error stream: it receives the rows of this stream on which a query fails, with the message in an extra last
+	// field, _error. If it is nil, those rows become dead letters of the whole pipeline.
 	Faults *Stream
 
 	// Row holds the variables of a row: the fields, then EventTime.
@@ -161,7 +162,7 @@ type Query struct {
 	Pattern    *Pattern       // nil for none
 	Join       *Join          // nil for none; otherwise From has the fields of both sides
 	StreamJoin *StreamJoin    // nil for none
-	Each       *Each          // nil for none; otherwise From has the element as well
+	Each       *Each          // unnests a list or object, and From then includes the element; nil for none
 	Parts      []PartitionKey // inside PARTITION WITH, one for each stream that the query reads
 	Filter     ast.Expr       // over a row of From; nil for none
 	Window     *Window        // nil when each row gives one row
@@ -169,7 +170,7 @@ type Query struct {
 	Having     ast.Expr       // over the same row as Select; nil for none
 	Rate       *Rate          // nil when rows are emitted at once
 	Change     Change         // what rows do to a table
-	Ordered    bool           // its running or sliding window needs rows in the order of their times, in either language
+	Ordered    bool           // its running or sliding window needs rows in event-time order, in both language versions
 }
 
 // Change is what a row does to a table.
@@ -313,7 +314,7 @@ type Window struct {
 // Events specifies when a sliding window emits a row.
 type Events uint8
 
-// The kinds of events. The result for a row that leaves has the totals without that row, and the time at which it leaves.
+// The kinds of events. The result for an expired row has the aggregates without that row, and the time of the expiry.
 const (
 	CurrentEvents Events = iota // when a row arrives
 	ExpiredEvents               // when a row leaves

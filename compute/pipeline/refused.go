@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// These tables hold hints for the parts of the reference system's language that are not supported. A test checks that
-// docs/compat.md contains each hint.
+// These tables hold hints for unsupported parts of the streaming SQL of the reference system, the third-party service whose API
+// Selvedge also serves. A test checks that docs/compat.md contains each hint.
 
 const (
 	mappingHint      = "leave it out: declare the fields of the JSON messages, and reshape them in a query"
@@ -56,7 +56,7 @@ var refusedFunctions = map[string]string{
 	"log":          "write the rows to a sink of the type 'log', or math:log() for a logarithm",
 }
 
-// refusedFunctionHint returns the hint for a function of the reference system, or the empty text.
+// refusedFunctionHint returns the hint for an unsupported function, or "" if there is none.
 func refusedFunctionHint(name string) string {
 	name = strings.ToLower(name)
 	return cmp.Or(refusedFunctions[name], refusedFunctions[name[:strings.IndexByte(name, ':')+1]])

@@ -10,7 +10,7 @@ import (
 )
 
 // TestRefusalsAreDocumented requires that each example in the manual's table of refusals fails with the hint beside it, and
-// that the table has all hints for the reference system's types, windows, functions and annotations.
+// that the table has the hints for all unsupported types, windows, functions and annotations of the compatible API.
 func TestRefusalsAreDocumented(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/compat.md")

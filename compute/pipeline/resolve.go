@@ -21,7 +21,7 @@ func (r *resolver) inputExpr(e ast.Expr) ast.Expr {
 	return r.walk(e, func(e ast.Expr) (ast.Expr, bool) {
 		if call, ok := e.(*ast.Call); ok {
 			if _, aggregate := aggregateTable[strings.ToLower(call.Name)]; aggregate {
-				r.fail(call.Pos.Offset, call.Name+"() adds up rows, and this is a condition for each of them", "write conditions over totals after HAVING")
+				r.fail(call.Pos.Offset, call.Name+"() is an aggregate, but this expression is evaluated for each row", "write conditions over totals after HAVING")
 			}
 			if strings.EqualFold(call.Name, "windowStart") {
 				r.fail(call.Pos.Offset, "there is no window", "write WINDOW TUMBLING_TIME(5 sec) after the input")
@@ -46,7 +46,7 @@ func (r *resolver) groupExpr(e ast.Expr) (ast.Expr, bool) {
 		kind := strings.ToLower(call.Name)
 		t, aggregate := aggregateTable[kind]
 		if kind == "list:collect" && len(call.Args) == 2 {
-			t.args, t.expression, r.extended = 2, "@other ? UNIQUE(@total) : @total", true
+			t.args, t.expression, r.usesNewerSyntax = 2, "@other ? UNIQUE(@total) : @total", true
 		}
 		if aggregate {
 			if len(call.Args) != t.args && (kind != "count" || len(call.Args) > 1) && (t.defaultArgument == "" || len(call.Args) != 1) {
@@ -134,21 +134,21 @@ func (r *resolver) havingExpr(e ast.Expr) ast.Expr {
 // resolveWhere resolves WHERE in a query with a window. The condition filters input rows, or result rows if it refers to results.
 func (r *resolver) resolveWhere(s *statement) {
 	if filter := r.tryInputExpr(s.where); filter != nil {
-		r.query.Filter = conjoin(r.query.Filter, condition(filter))
+		r.query.Filter = conjoin(r.query.Filter, simplifyCondition(filter))
 		return
 	}
-	r.query.Having = condition(r.havingExpr(s.where))
+	r.query.Having = simplifyCondition(r.havingExpr(s.where))
 }
 
-// walk resolves an expression from its root. special resolves the nodes that it knows; the rest are fields of the input and functions.
-func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast.Expr {
+// walk resolves an expression top-down. It offers each node to override first, and resolves the rest as input fields, operators and function calls.
+func (r *resolver) walk(e ast.Expr, override func(ast.Expr) (ast.Expr, bool)) ast.Expr {
 	if e == nil || r.err != nil {
 		return e
 	}
-	if out, ok := special(e); ok {
+	if out, ok := override(e); ok {
 		return out
 	}
-	resolve := func(e ast.Expr) ast.Expr { return r.walk(e, special) }
+	resolve := func(e ast.Expr) ast.Expr { return r.walk(e, override) }
 	switch e := e.(type) {
 	case *ast.Ref:
 		return r.resolveField(e)
@@ -189,7 +189,7 @@ func (r *resolver) walk(e ast.Expr, special func(ast.Expr) (ast.Expr, bool)) ast
 		}
 		return &ast.Array{Pos: e.Pos, Items: items}
 	case *ast.Ternary:
-		return &ast.Ternary{Pos: e.Pos, Cond: condition(resolve(e.Cond)), Then: resolve(e.Then), Else: resolve(e.Else)}
+		return &ast.Ternary{Pos: e.Pos, Cond: simplifyCondition(resolve(e.Cond)), Then: resolve(e.Then), Else: resolve(e.Else)}
 	case *ast.Call:
 		args := make([]ast.Expr, len(e.Args))
 		for i := range args {
@@ -247,7 +247,7 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	case f.Name == "between":
 		return callOf(e.Pos, logicBetween, args...)
 	case f.Name == "ifThenElse":
-		args[0] = condition(args[0])
+		args[0] = simplifyCondition(args[0])
 	case f.Definition == convertDefinition && r.resultType(f, args) == Object:
 		return args[0]
 	case f.Params == "json, path" && r.typeOf(args[0]) == String:
@@ -256,9 +256,9 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	}
 	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards
 	// maxExprNodes, because stored programs were checked without them.
-	out := f.apply(e.Pos, args)
+	out := f.expandCall(e.Pos, args)
 	if exceedsNodes(out, maxGuardedNodes) || exceedsNodes(withoutGuards(out), maxExprNodes) {
-		r.fail(e.Pos.Offset, fmt.Sprintf(tooManyNodesFormat, maxExprNodes)+" with what "+f.qualifiedName()+"() stands for", "compute a part of it in a query before")
+		r.fail(e.Pos.Offset, fmt.Sprintf(tooManyNodesFormat, maxExprNodes)+" once "+f.qualifiedName()+"() is expanded", "compute a part of it in an upstream query")
 	}
 	if r.Language == 2 {
 		r.callTypes[out] = r.resultType(f, args)

@@ -26,9 +26,9 @@ func (c *checker) readScript(p *parser) {
 	}
 	lower := strings.ToLower(n.text)
 	if _, isAggregate := aggregateTable[lower]; isAggregate || findFunction(n.text, 0) != nil || c.scriptIndex(n.text) >= 0 || lower == "eventtimestamp" || lower == "windowstart" || !identifierRegexp.MatchString(n.text) {
-		p.fail(n.at, "a function cannot be called "+abbreviate(n.text), "give it a name of its own, of letters, digits and _")
+		p.fail(n.at, "a function cannot be named "+abbreviate(n.text), "give it a name of its own, of letters, digits and _")
 	}
-	c.Scripts, c.extended = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns}), true
+	c.Scripts, c.usesNewerSyntax = append(c.Scripts, Script{Name: n.text, Body: p.current.text, Returns: returns}), true
 	p.next()
 }
 

@@ -74,12 +74,12 @@ func (s *Stream) applySinkOption(option, setting string) (hint string, known boo
 		return "", false
 	case "key":
 		if s.form != formSink && s.form != formStream || s.Sink.Kind != "" {
-			return "messages of streams have keys", true
+			return "only streams and stream sinks can have a key", true
 		}
 		s.keyName = setting
 	case "event.time":
 		if s.form != formSource && s.form != formStream {
-			return "streams and sources have times", true
+			return "only streams and sources can have event.time", true
 		}
 		s.timeName = setting
 	case "prefix":
@@ -128,7 +128,7 @@ func (s *Stream) applySinkOption(option, setting string) (hint string, known boo
 
 // checkAddress requires a literal host, so that the program determines where its rows are sent.
 func checkAddress(text string) string {
-	const hint = "write an address such as 'https://example.org/alarms/{{machine}}', with fields after the host alone"
+	const hint = "write an address such as 'https://example.org/alarms/{{machine}}', with fields only after the host"
 	u, err := url.Parse(strings.NewReplacer("{{", "", "}}", "").Replace(text))
 	if err != nil || u.Host == "" || u.User != nil || u.Scheme != "https" && u.Scheme != "http" {
 		return hint
@@ -149,7 +149,7 @@ func (s *Stream) completeOptions() string {
 	case s.Sink.Kind == ToHTTP && s.Sink.Target == "":
 		return "write publisher.url = 'https://example.org/alarms'"
 	case s.Sink.KeyField != "" && s.fieldIndex(s.Sink.KeyField) < 0:
-		return "the idempotency key is a field: " + formatFieldNames(s.Fields)
+		return "the idempotency key must be one of the fields: " + formatFieldNames(s.Fields)
 	case s.Sink.Kind == ToQuery && s.Sink.Target == "":
 		return "write query.worker.name = 'name'"
 	case s.Sink.Kind == ToMQTT && s.Sink.Target == "":
@@ -160,12 +160,12 @@ func (s *Stream) completeOptions() string {
 	}
 	if s.Key = -1; s.keyName != "" {
 		if s.Key = s.fieldIndex(s.keyName); s.Key < 0 {
-			return "the key is a field: " + formatFieldNames(s.Fields)
+			return "the key must be one of the fields: " + formatFieldNames(s.Fields)
 		}
 	}
 	if s.Time = -1; s.timeName != "" {
 		if s.Time = s.fieldIndex(s.timeName); s.Time < 0 {
-			return "the time is a field: " + formatFieldNames(s.Fields)
+			return "event.time must be one of the fields: " + formatFieldNames(s.Fields)
 		}
 	}
 	for rest := s.Sink.Target; s.Sink.Kind != ToLog; {

@@ -9,7 +9,7 @@ import (
 
 // joinStreams builds the input of a query that joins two streams.
 func (r *resolver) joinStreams(s *statement) {
-	m, j := &StreamJoin{}, s.join
+	resolved, j := &StreamJoin{}, s.join
 	row := &Stream{Name: "the join", at: s.from.at}
 	if s.alias.text == "" {
 		s.alias = s.from
@@ -19,25 +19,25 @@ func (r *resolver) joinStreams(s *statement) {
 		r.fail(j.other.at, "both sides are called "+names[0].text, "give one another name with AS")
 		return
 	}
-	for i := range m.Sides {
+	for i := range resolved.Sides {
 		from := r.input(inputs[i])
-		m.Sides[i] = Side{From: from, First: len(row.Fields), Outer: j.outer[i]}
-		if r.applySideWindow(&m.Sides[i], sideWindows[i]); j.unidirectional[i] {
-			m.Sides[i].Kind = ""
+		resolved.Sides[i] = Side{From: from, First: len(row.Fields), Outer: j.outer[i]}
+		if r.applySideWindow(&resolved.Sides[i], sideWindows[i]); j.unidirectional[i] {
+			resolved.Sides[i].Kind = ""
 		}
 		for _, f := range from.Fields {
 			row.Fields = append(row.Fields, Field{f.Name, f.Type, names[i].text})
 		}
 	}
-	if m.Sides[0].Kind == "" && m.Sides[1].Kind == "" {
-		r.fail(j.other.at, "neither stream keeps rows for the other one to meet", "write WINDOW SLIDING_TIME(1 min) after one or both of them")
+	if resolved.Sides[0].Kind == "" && resolved.Sides[1].Kind == "" {
+		r.fail(j.other.at, "neither stream of the join has a window that keeps its rows", "write WINDOW SLIDING_TIME(1 min) after one or both of them")
 	}
 	row.initRowVariables()
-	r.query.From, r.query.StreamJoin = row, m
+	r.query.From, r.query.StreamJoin = row, resolved
 	for i, filter := range []ast.Expr{s.filters, j.filter} {
-		side := &m.Sides[i]
+		side := &resolved.Sides[i]
 		r.stage = names[i].text
-		side.Filter = condition(r.inputExpr(filter))
+		side.Filter = simplifyCondition(r.inputExpr(filter))
 		ast.Walk(side.Filter, func(e ast.Expr) bool {
 			if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != row.EventTime && (x.Var.ID < side.First || x.Var.ID >= side.First+len(side.From.Fields)) {
 				r.fail(filter.At().Offset, "the condition of "+names[i].text+" names a row of the other stream", "write it after ON")
@@ -46,9 +46,9 @@ func (r *resolver) joinStreams(s *statement) {
 		})
 	}
 	r.stage, s.filters = "", nil
-	if m.On = condition(r.inputExpr(j.on)); r.err == nil {
-		m.findJoinKey(m.On)
-		m.On = row.guardKeys(m.On)
+	if resolved.On = simplifyCondition(r.inputExpr(j.on)); r.err == nil {
+		resolved.findJoinKey(resolved.On)
+		resolved.On = row.guardKeys(resolved.On)
 	}
 }
 
@@ -65,7 +65,7 @@ func (r *resolver) applySideWindow(side *Side, w *windowCall) {
 		return
 	}
 	if side.Kind, side.Size = windows[i].Kind, w.size(windows[i].Rows); side.Kind != Sliding && side.Kind != LastRows || side.Size <= 0 {
-		r.fail(w.at, "the streams of a join keep the rows of a time, or a number of rows", "write WINDOW SLIDING_TIME(1 min) or WINDOW SLIDING_LENGTH(10); totals of the result have a window after ON")
+		r.fail(w.at, "the streams of a join need sliding windows with a positive size", "write WINDOW SLIDING_TIME(1 min) or WINDOW SLIDING_LENGTH(10); to aggregate the result, add a window after ON")
 	}
 }
 
@@ -136,7 +136,7 @@ func (r *resolver) resolvePartitionKeys(s *statement) {
 		if from.inner == nil {
 			i := slices.IndexFunc(s.part.keys, func(k partKey) bool { return k.stream.text == from.Name })
 			if i < 0 {
-				r.fail(s.at, "the partition does not say to which part a row of "+from.Name+" belongs", "write PARTITION WITH (field OF "+from.Name+")")
+				r.fail(s.at, "the partition has no key for "+from.Name, "write PARTITION WITH (field OF "+from.Name+")")
 				return
 			}
 			part.Key = (&resolver{checker: r.checker, query: &Query{From: from}}).inputExpr(s.part.keys[i].key)

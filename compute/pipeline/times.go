@@ -30,7 +30,7 @@ func parseTime(c *fn.Context, args []value.Value) value.Value {
 		}
 		return value.Null()
 	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil { // as time:dateAdd gives it
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil { // time:dateAdd can return Unix milliseconds as a string
 		return fn.Call(c, "DATE_TIMESTAMP", []value.Value{value.Int(ms)})
 	}
 	if ms, ok := calendar.Parse(strings.Replace(strings.Replace(text, " +", "+", 1), " -", "-", 1)); ok {
@@ -103,7 +103,7 @@ func (c *checker) checkTimeArguments(f *Function, args []ast.Expr) {
 	for i, param := range f.params() {
 		text, constant := stringLiteral(args[i])
 		if _, ok := datepattern.Compile(text); !ok && strings.HasSuffix(strings.ToLower(param), "pattern") {
-			c.fail(args[i].At().Offset, "invalid pattern of a time", "use the letters "+datepattern.Letters+", and put other text into single quotes")
+			c.fail(args[i].At().Offset, "invalid time pattern", "use the letters "+datepattern.Letters+", and put other text into single quotes")
 		}
 		if constant && param == "zone" {
 			c.loadZone(args[i].At().Offset, text)

@@ -106,9 +106,9 @@ func (s *Stream) resolveTopic() (hint string) {
 	return hint
 }
 
-// splitsFields reports whether the filter has a {{field}} and another wildcard. Messages that agree in that field can then have different
+// spreadsFieldOverTopics reports whether the filter has a {{field}} and another wildcard. Messages that agree in that field can then have different
 // topics, and so different message keys.
-func (t *Topic) splitsFields() bool {
+func (t *Topic) spreadsFieldOverTopics() bool {
 	if t == nil || !slices.ContainsFunc(t.fields, func(field int) bool { return field >= 0 }) {
 		return false
 	}
@@ -124,8 +124,8 @@ func (c *checker) checkTopicSources() {
 		if s.Input && s.Topic != nil && slices.ContainsFunc(c.Streams, readsSameStream) {
 			c.fail(s.at, "two sources read "+s.Target, "declare one source, as in '"+s.Target+"/{{kind}}/#', and tell its rows apart with WHERE")
 		}
-		if s.Input && c.Placement == ByKey && s.Topic.splitsFields() {
-			c.fail(s.at, "the placement 'key' keeps whole topics together, so events with the same {{field}} would not meet",
+		if s.Input && c.Placement == ByKey && s.Topic.spreadsFieldOverTopics() {
+			c.fail(s.at, "the placement 'key' keeps whole topics together, so events with the same {{field}} would be processed in different partitions",
 				"use the placement 'one'; or write out all other levels; or write + for each field, and group by the field of topic.field")
 		}
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// OnlyAggregates reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time, the
-// values of GROUP BY, and what is computed from those. groups lists the fields of inputs and tables that these values come from, as "collection.field".
-// Callers use it to enforce data residency policies that let only aggregates leave a region.
+// OnlyAggregates reports whether the rows of a stream provably hold only counts, sums and averages over fixed periods of time,
+// the GROUP BY values, and values computed from those. groups lists the input and table fields from which the GROUP BY values
+// derive, as "collection.field". Callers use it to enforce data residency policies that let only aggregates leave a region (a
+// subset of the locations).
 func (p *Program) OnlyAggregates(s *Stream) (groups []string, ok bool) {
 	t := aggregateProof{program: p, proven: map[*Stream]bool{}, traced: map[*Field]bool{}}
 	if !t.proveStream(s) {
@@ -88,11 +89,11 @@ func (t *aggregateProof) proveQuery(q *Query) bool {
 		return false // other windows emit a row per event, or reveal the times of single events
 	}
 	return !slices.ContainsFunc(w.Keys, func(key ast.Expr) bool { return !t.trace(q, key) }) &&
-		!slices.ContainsFunc(q.Select, func(c Column) bool { return !usesOnly(c.Expr, w.isTotal) })
+		!slices.ContainsFunc(q.Select, func(c Column) bool { return !usesOnly(c.Expr, w.isGroupSummary) })
 }
 
-// isTotal reports whether a variable is a key, a bound, a count, a sum or an average of the window.
-func (w *Window) isTotal(v *ast.Variable) bool {
+// isGroupSummary reports whether a variable is a key, a bound, a count, a sum or an average of the window.
+func (w *Window) isGroupSummary(v *ast.Variable) bool {
 	i := slices.Index(w.Row, v)
 	if n := i - len(w.Keys); n >= 0 && n < len(w.Aggregates) {
 		return slices.Contains([]string{"count", "sum", "avg"}, w.Aggregates[n].Kind)

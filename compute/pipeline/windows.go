@@ -80,7 +80,7 @@ const (
 	firstMonday = 4 * day // after the Unix epoch, which was a Thursday
 )
 
-// maxPanes limits the hops of a hopping window, all of which are merged for each result.
+// maxPanes limits Size/Hop of a hopping window: the number of panes that are merged for each result.
 const maxPanes = 10_000
 
 // setWindowSize reads the size of a window, its hop and its time zone.
@@ -89,15 +89,15 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 	if n := len(call.args) - 1; periodic && n > 0 {
 		if zone, ok := stringLiteral(call.args[n].expr); ok {
 			w.Zone = r.loadZone(call.args[n].at, zone)
-			call.args, r.extended = call.args[:n], true
+			call.args, r.usesNewerSyntax = call.args[:n], true
 		}
 	}
 	if w.Kind == Hopping && len(call.args) == 2 {
-		w.Hop, call.args, r.extended = call.args[1].ms, call.args[:1], true
+		w.Hop, call.args, r.usesNewerSyntax = call.args[1].ms, call.args[:1], true
 	}
-	if r.imported && !form.Rows && len(call.args) == 1 { // the reference system takes a number for milliseconds
+	if r.compatMode && !form.Rows && len(call.args) == 1 { // in programs written for the compatible API, a bare number means milliseconds
 		if l, ok := call.args[0].expr.(*ast.Literal); ok && l.Value.Kind() == value.KindNumber && l.Value.Float64() <= maxDuration {
-			call.args, r.extended = []argument{{ms: int64(l.Value.Float64())}}, true
+			call.args, r.usesNewerSyntax = []argument{{ms: int64(l.Value.Float64())}}, true
 		}
 	}
 	if w.Size = call.size(form.Rows); w.Size <= 0 || w.Kind == Hopping && w.Hop <= 0 {
@@ -127,7 +127,7 @@ func (r *resolver) setCronSchedule(w *Window, call *windowCall) {
 	if len(call.args) == 1 {
 		text, _ = stringLiteral(call.args[0].expr)
 	}
-	r.extended = true
+	r.usesNewerSyntax = true
 	if w.Size = secondsPeriod(text); w.Size > 0 {
 		return
 	}
@@ -191,7 +191,7 @@ func (r *resolver) windowNamed(w *windowCall) int {
 			forms, names = append(forms, f.Form), append(names, f.Names[0])
 		}
 		if strings.Contains(strings.ToUpper(w.text), "EXTERNAL") {
-			r.fail(w.at, "windows go by the time of events", "write the option event.time = 'field' after the stream, and here "+windows[0].Form)
+			r.fail(w.at, "windows always use event time", "write the option event.time = 'field' after the stream, and here "+windows[0].Form)
 		}
 		r.fail(w.at, "unknown window "+abbreviate(w.text), didYouMean(strings.ToUpper(w.text), names, "known are "+strings.Join(forms, ", ")))
 	}

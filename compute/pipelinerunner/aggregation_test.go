@@ -29,9 +29,9 @@ func TestJoinsReadOnlyTheirPeriodsOfAnAggregation(t *testing.T) {
 		}
 		l.publish("s", `{"a": 7, "b": "x", "at": 1500}`, `{"a": 7, "b": "x", "at": 2000}`, `{"a": 7.0, "b": "x", "at": 2999}`,
 			`{"a": 7, "b": "y", "at": 3000}`, `{"a": 8, "b": "x", "at": 4000}`, `{"a": 7, "b": "x", "at": 5000}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.publish("ask", `{"a": 7.00, "b": "x"}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.wantMessages("p-faults", ``)
 		l.wantMessages("ab", `{"n":2002}`)
 		l.wantMessages("onlyA", `{"n":2002} {"n":3001}`)
@@ -48,12 +48,12 @@ func TestAggregationsArePurged(t *testing.T) {
 		event := fmt.Sprintf(`{"at": %d}`, time.Now().Unix()*1000)
 		for _, want := range []string{"[[1],[1]]", "[[],[2]]", "[[],[3]]"} {
 			l.publish("s", event)
-			l.pass(4 * time.Second)
+			l.advance(4 * time.Second)
 			if got := l.query("RETURN [(FOR d IN g_SECONDS RETURN d.n), (FOR d IN g_MINUTES RETURN d.n)]"); got != want {
 				l.t.Errorf("the counts are %s, want %s", got, want)
 			}
 		}
-		l.wantMessages("out", `{"n":1} {"n":2}`) // the last event must not begin its second again
+		l.wantMessages("out", `{"n":1} {"n":2}`) // the last event must not recreate its purged one-second bucket
 		l.wantMessages("p-faults", ``)
 	})
 }

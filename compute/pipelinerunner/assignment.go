@@ -36,7 +36,7 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 	return listed
 }
 
-// updateAssignment updates the assignment of the partitions, because members come and go.
+// updateAssignment recomputes which location should own each partition, because locations join and leave the fabric.
 func (s *subscriptionRun) updateAssignment() {
 	_, members := s.Fabric.Membership()
 	if s.program.hasFixedPartitions() {
@@ -65,11 +65,11 @@ func (d *Definition) assignment(parts []partition.Partition, members member.Tabl
 		a.Allowed = append(a.Allowed, m.Origin)
 	}
 	for i, part := range parts {
-		home := listed[i%len(listed)]
+		owner := listed[i%len(listed)]
 		if from, known := members.ByOrigin(part.Origin); known {
-			home = slices.MinFunc(listed, func(x, y member.Member) int { return cmp.Compare(roundTrip(&from, &x), roundTrip(&from, &y)) })
+			owner = slices.MinFunc(listed, func(x, y member.Member) int { return cmp.Compare(roundTrip(&from, &x), roundTrip(&from, &y)) })
 		}
-		a.Homes[part.Name] = home.Origin
+		a.Homes[part.Name] = owner.Origin
 	}
 	return a
 }

@@ -17,7 +17,7 @@ func TestBackfillJoinsCompletely(t *testing.T) {
 				values = append(values, fmt.Sprintf(`{"id": %d, "at": %d}`, i, (i+1)*10_000))
 			}
 			for _, name := range []string{"a", "b"} {
-				if l.createStream(name); name == "b" { // events without a time, of which one ends the first read of the larger size
+				if l.createStream(name); name == "b" { // add events without a time; at the larger size, one of them ends the first read
 					values = slices.Insert(values, 5, `{"id": -1}`, `{"id": -2}`)
 					values = slices.Insert(values, min(4999, events-5), `{"id": -3}`)
 				}
@@ -28,7 +28,7 @@ func TestBackfillJoinsCompletely(t *testing.T) {
 			const source = ` WITH (event.time = 'at', subscription.initial.position = 'Earliest') (id LONG, at LONG);`
 			l.deploy(`CREATE SOURCE a` + source + `CREATE SOURCE b` + source +
 				`INSERT INTO pairs SELECT a.id AS id FROM a WINDOW SLIDING_TIME(10 sec) JOIN b WINDOW SLIDING_TIME(10 sec) ON a.id == b.id;`)
-			l.pass(5 * time.Second)
+			l.advance(5 * time.Second)
 			if pairs, counts := len(l.messages("pairs")), l.info().Counts; pairs != events || counts.Late != 0 || counts.Faults != 2 {
 				l.t.Errorf("%d pairs of %d, counts %+v", pairs, events, counts)
 			}
@@ -46,7 +46,7 @@ func TestEventsDoNotOvertakeTableWrites(t *testing.T) {
 		l.publish("prices", `{"_key": "lamp", "price": 7}`)
 		l.publish("orders", fmt.Sprintf(`{"item": "lamp", "at": %d}`, time.Now().UnixMilli()-50))
 		l.start()
-		l.pass(15 * time.Second)
+		l.advance(15 * time.Second)
 		l.wantMessages("out", `{"sum":7}`)
 	})
 }

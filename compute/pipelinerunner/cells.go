@@ -22,12 +22,13 @@ type StateTables interface {
 	Reader(v *fabric.View, id fabric.TableID) state.Reader
 }
 
-// stateTable is the key-value store of a partition's state. It is zero for a partition whose state is inline in a version 1 record.
+// stateTable is the key-value store of a partition's state; its entries are called cells. The partition's record, its stored
+// checkpoint, names the table. stateTable is zero if the state is inline in the record, as in the older format (version 1).
 type stateTable struct {
 	tableInfo
 	id    fabric.TableID
 	table *state.Table
-	// stale is true while the store has cells under id that no record accounts for. Steps do not see them, and the next commit drops them.
+	// stale is true while the store has leftover cells under id that no record refers to. Reads ignore them, and the next commit drops them.
 	stale bool
 }
 
@@ -41,38 +42,40 @@ func (p *Processor) usesStateTable() bool {
 func (p *Processor) open(v *fabric.View) (err error) {
 	switch {
 	case p.usesStateTable():
-		err = p.openCells(v)
+		err = p.openTableState(v)
 	case p.program.plan.Program.NeedsCells():
 		err = errcode.Fail(errcode.UpgradeNeeded, "the pipeline waits until all locations have reported that they support %s", feature.Name(feature.Cells))
 	default:
-		if p.run, p.unstored, err = p.program.resume(v, nil, p.stored.flow); errors.Is(err, flow.ErrState) {
+		if p.run, p.needsCheckpoint, err = p.program.resume(v, nil, p.stored.flow); errors.Is(err, flow.ErrState) {
 			p.run, err = p.program.plan.New(), nil
 		}
 	}
 	if err == nil && p.inherits {
 		p.run.Inherit(p.part.Origin)
-		p.unstored = true
+		p.needsCheckpoint = true
 	}
 	return err
 }
 
-func (p *Processor) openCells(v *fabric.View) (err error) {
+// openTableState implements open for a partition with a state table. It starts with an empty state if the table was local to
+// another incarnation of a location, or if no known program wrote it.
+func (p *Processor) openTableState(v *fabric.View) (err error) {
 	info, header, isNewTable := p.stored.table, p.stored.flow, !p.stored.hasTable()
-	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Home
+	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Self
 	if isNewTable {
 		info.name = p.part.Name
 	}
 	if lost || isNewTable && p.program.hasFixedPartitions() {
-		info.localAt = p.cursor.Home
+		info.localAt = p.cursor.Self
 	}
 	if lost {
-		p.program.log.Warn("the windows and totals of a pipeline begin again: they were local to a location that is gone", "pipeline", p.program.def.Name)
+		p.program.log.Warn("the windows and aggregates of a pipeline are reset: their state was local to a location that is gone", "pipeline", p.program.def.Name)
 		info.lost, header = true, nil
 	}
 	if err := p.openTable(v, info, isNewTable || lost); err != nil {
 		return err
 	}
-	if p.run, p.unstored, err = p.program.resume(v, p.cells.table, header); errors.Is(err, flow.ErrState) {
+	if p.run, p.needsCheckpoint, err = p.program.resume(v, p.cells.table, header); errors.Is(err, flow.ErrState) {
 		if err = p.openTable(v, info, true); err == nil {
 			p.run, err = p.program.plan.Open(p.cells.table, nil)
 		}
@@ -83,7 +86,7 @@ func (p *Processor) openCells(v *fabric.View) (err error) {
 	if lost {
 		p.run.Counts = flow.CountsIn(p.stored.flow)
 	}
-	p.run.MaxBytes, p.unstored = p.tables.MaxBytes(), p.unstored || lost || isNewTable && len(header) > 0
+	p.run.MaxBytes, p.needsCheckpoint = p.tables.MaxBytes(), p.needsCheckpoint || lost || isNewTable && len(header) > 0
 	return nil
 }
 
@@ -110,7 +113,7 @@ func (p *Processor) openTable(v *fabric.View, info tableInfo, empty bool) (err e
 	return nil
 }
 
-// begin lets the table read from a view that shows its last commit.
+// begin points the table's reads at the snapshot v, which must include the table's last commit.
 func (c *stateTable) begin(tables StateTables, v *fabric.View) {
 	switch {
 	case c.table == nil:
@@ -131,7 +134,8 @@ func (c *stateTable) size() int64 {
 
 func (c *stateTable) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
 
-// checkpoint returns what a step commits. A step that has only read cells has a write too, which fails if the table was dropped during the step.
+// checkpoint returns the table writes for a step (one transaction) to commit. A step that has only read cells also gets a
+// write, which fails if the table was dropped meanwhile.
 func (c *stateTable) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	next = c.tableInfo
 	if next.bytes, next.steps = c.table.Bytes(), c.steps+1; next.bytes > 0 || c.dirty() || c.stale {
@@ -153,7 +157,7 @@ func (c *stateTable) markCommitted(next tableInfo) {
 	}
 }
 
-// RequireCells fails if a member of the fabric cannot run the program.
+// RequireCells fails if the program needs state tables (feature.Cells) and a location of the fabric does not support them.
 func RequireCells(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
 	if !program.NeedsCells() || f.Streams().Tables().Replicates() {
 		return nil

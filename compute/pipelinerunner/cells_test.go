@@ -18,14 +18,14 @@ import (
 
 var placements = []string{"@App:placement('origin')", "@App:placement('key')", "@App:placement('one')", "@App:placement('everywhere')", "@App:state('local')"}
 
-// sums is a program with a window for each key.
-func sums(annotations string) string {
+// sumProgram returns a program that sums x for each key in one-minute windows.
+func sumProgram(annotations string) string {
 	local := map[bool]string{true: "LOCAL"}[strings.Contains(annotations, "everywhere")]
 	return annotations + ` CREATE STREAM s (k LONG, x LONG); CREATE STREAM ` + local + ` out (sum LONG);
 		INSERT INTO out SELECT sum(x) AS sum FROM s WINDOW TUMBLING_TIME(1 min) GROUP BY k;`
 }
 
-// publishKeys publishes one message for each of some keys.
+// publishKeys publishes one message with the value x for each key from 0 to keys-1.
 func (l *location) publishKeys(keys, x int) {
 	l.t.Helper()
 	var messages []api.StreamMessage
@@ -33,7 +33,7 @@ func (l *location) publishKeys(keys, x int) {
 		messages = append(messages, api.StreamMessage{Key: fmt.Sprint(k), Payload: fmt.Appendf(nil, `{"k":%d,"x":%d}`, k, x), JSON: true})
 	}
 	for batch := range slices.Chunk(messages, 1000) {
-		_, err := api.StreamsOf(l.service).Publish(l.t.Context(), l.call(), "s", batch)
+		_, err := api.StreamsOf(l.service).Publish(l.t.Context(), l.rootCall(), "s", batch)
 		l.check(err)
 	}
 }
@@ -46,7 +46,7 @@ func (l *location) wantSums(keys, sum int) {
 	}
 }
 
-// storedCells counts the cells of all tables in the store.
+// storedCells counts the cells (key-value pairs) of all state tables, by scanning the underlying store.
 func (l *location) storedCells() (n int) {
 	l.t.Helper()
 	v := l.fabric.View()
@@ -61,19 +61,20 @@ func (l *location) storedCells() (n int) {
 	return n
 }
 
-// TestWindowsOutgrowARecord has more groups than a version 1 record holds, and more rows than one step emits. The runner stops while they close.
+// TestWindowsOutgrowARecord has more groups than fit the single record of state format 1, and more rows than one transaction
+// emits. The runner restarts while the window closes.
 func TestWindowsOutgrowARecord(t *testing.T) {
 	t.Parallel()
 	const keys = 50_000
 	atLocation(t, func(l *location) {
-		l.deploy(sums(""))
+		l.deploy(sumProgram(""))
 		l.publishKeys(keys, 7)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		out, _ := l.fabric.Collection("out")
 		<-l.fabric.Streams().Watch(out)
 		l.stop()
 		l.start()
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		if l.wantSums(keys, 7); l.storedCells() > 1 {
 			l.t.Errorf("the closed window has left %d cells", l.storedCells())
 		}
@@ -85,41 +86,42 @@ func TestKeyGroupsShareABacklog(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.stop()
-		l.deploy(sums("@App:placement('key')"))
+		l.deploy(sumProgram("@App:placement('key')"))
 		for range 60 {
 			l.publishKeys(1000, 1)
 		}
 		l.start()
-		l.pass(75 * time.Second)
+		l.advance(75 * time.Second)
 		l.wantSums(1000, 60)
 	})
 }
 
+// A pipeline's state is converted from a single record to cells only once all locations support that feature.
 func TestRecordsConvertAtTheFeatureLevel(t *testing.T) {
 	t.Parallel()
 	var level atomic.Uint32
 	level.Store(feature.Cells - 1)
 	atLocationWith(t, func(cfg *fabric.Config) { cfg.Feature = level.Load }, func(l *location) {
 		for _, annotation := range []string{"@App:language('2')", "@App:state('local')"} {
-			_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: sums(annotation), Active: true})
+			_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: sumProgram(annotation), Active: true})
 			if err == nil || api.AsError(err).Code != errcode.UpgradeNeeded {
 				l.t.Fatalf("deploying %s below the level: %v", annotation, err)
 			}
 		}
-		l.deploy(sums(""))
+		l.deploy(sumProgram(""))
 		l.publishKeys(100, 1)
-		if l.pass(time.Second); l.storedCells() != 0 || l.info().Counts.Events != 100 {
+		if l.advance(time.Second); l.storedCells() != 0 || l.info().Counts.Events != 100 {
 			l.t.Fatalf("below the level there are %d cells: %+v", l.storedCells(), l.info())
 		}
 		level.Store(feature.Cells)
-		if l.pass(11 * time.Second); l.storedCells() < 100 {
+		if l.advance(11 * time.Second); l.storedCells() < 100 {
 			l.t.Fatalf("at the level there are %d cells", l.storedCells())
 		}
-		level.Store(0) // the other members are not heard
+		level.Store(0) // the feature level of the other locations is unknown
 		l.stop()
 		l.start()
 		l.publishKeys(100, 2)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		l.wantSums(100, 3)
 	})
 }
@@ -131,13 +133,13 @@ func TestDeploymentsKeepOrFreeCells(t *testing.T) {
 		atLocation(t, func(l *location) {
 			wantCells := func(after string, held bool) {
 				l.t.Helper()
-				if l.pass(2 * time.Second); held && l.storedCells() < keys || !held && l.storedCells() > 0 {
+				if l.advance(2 * time.Second); held && l.storedCells() < keys || !held && l.storedCells() > 0 {
 					l.t.Fatalf("%s, after %s: %d cells", placement, after, l.storedCells())
 				}
 			}
 			restart := func(change, program string) {
 				l.t.Helper()
-				_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Restart: new(false)})
+				_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: program, Restart: new(false)})
 				if err == nil || api.AsError(err).Code != errcode.PipelineRestarts {
 					l.t.Fatalf("%s without a restart: %v", change, err)
 				}
@@ -146,61 +148,61 @@ func TestDeploymentsKeepOrFreeCells(t *testing.T) {
 				l.publishKeys(keys, 1)
 				wantCells("new messages", true)
 			}
-			weekly := strings.Replace(sums(placement), "1 min", "1 week", 1)
+			weekly := strings.Replace(sumProgram(placement), "1 min", "1 week", 1)
 			l.deploy(weekly)
 			l.publishKeys(keys, 100)
 			wantCells("the first messages", true)
 			restart("another language", "@App:language('2') "+weekly)
-			restart("another window", sums(placement))
-			l.deploy(sums(placement) + `INSERT INTO out SELECT count() AS sum FROM s[x < 0];`)
+			restart("another window", sumProgram(placement))
+			l.deploy(sumProgram(placement) + `INSERT INTO out SELECT count() AS sum FROM s[x < 0];`)
 			if wantCells("another query", true); l.info().State.Bytes < 10*keys {
 				l.t.Errorf("%s: the state is reported as %+v", placement, l.info().State)
 			}
 			l.publishKeys(keys, 2)
-			l.pass(time.Minute)
+			l.advance(time.Minute)
 			l.wantSums(keys, 3)
 			l.publishKeys(keys, 1)
 			wantCells("the last messages", true)
 			l.stop()
-			l.drop()
+			l.dropPipeline()
 			l.start()
-			l.pass(time.Minute)
+			l.advance(time.Minute)
 			wantCells("the removal", false)
 		})
 	}
 }
 
-// TestFailedCommitsLeaveNoCells fails steps that have changed a total: one by a refused row, and some by a missing stream.
+// A failed commit must discard its changes to an aggregate. One commit fails on an invalid row, and others on a missing stream.
 func TestFailedCommitsLeaveNoCells(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`CREATE STREAM s (k STRING); CREATE TABLE t (_key STRING); INSERT INTO t SELECT k AS _key FROM s; INSERT INTO out SELECT count() AS n FROM s;`)
 		l.publish("s", `{"k":"a"}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.publish("s", `{"k":"no/key"}`)
-		l.pass(time.Second)
-		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "out"))
+		l.advance(time.Second)
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "out"))
 		l.publish("s", `{"k":"b"}`)
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		l.createStream("out")
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		if l.wantMessages("out", `{"n":3}`); l.info().Counts.Faults != 1 {
 			l.t.Errorf("counts: %+v", l.info().Counts)
 		}
 	})
 }
 
-// TestAFullStateRefusesNewGroups also shows that the groups which fit go on, and close.
+// When the state is full, events for new groups are refused. The existing groups are still updated and emitted.
 func TestAFullStateRefusesNewGroups(t *testing.T) {
 	t.Parallel()
 	atLocationWith(t, func(cfg *fabric.Config) {
 		cfg.Options.Limits = fabric.DefaultLimits()
 		cfg.Options.Limits.StateBytes = 2000
 	}, func(l *location) {
-		l.deploy(sums(""))
+		l.deploy(sumProgram(""))
 		l.publishKeys(200, 1)
 		l.publishKeys(200, 2)
-		l.pass(65 * time.Second)
+		l.advance(65 * time.Second)
 		refused := int(l.info().Counts.Faults) / 2
 		if l.wantSums(200-refused, 3); refused == 0 {
 			l.t.Error("no event was refused")
@@ -211,11 +213,11 @@ func TestAFullStateRefusesNewGroups(t *testing.T) {
 func TestLocalStateStaysWhereItIs(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		local, verbs := sums("@App:state('local')"), pipelines.Of(l.service)
+		local, verbs := sumProgram("@App:state('local')"), pipelines.Of(l.service)
 		l.deploy(local)
-		_, moved := verbs.Move(l.t.Context(), l.call(), "p", []string{"fra"})
-		_, listed := verbs.Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: local, Locations: []string{"fra"}})
-		_, replicated := verbs.Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: sums("")})
+		_, moved := verbs.Move(l.t.Context(), l.rootCall(), "p", []string{"fra"})
+		_, listed := verbs.Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: local, Locations: []string{"fra"}})
+		_, replicated := verbs.Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: sumProgram("")})
 		for i, err := range []error{moved, listed, replicated} {
 			if err == nil || !strings.Contains(err.Error(), "@App:state") {
 				l.t.Errorf("change %d: %v", i, err)

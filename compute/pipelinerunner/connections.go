@@ -31,7 +31,7 @@ func lateEndpoint(program *pipeline.Program) compute.Endpoint {
 	return compute.Endpoint{Use: compute.Output, Kind: compute.KindStream, Name: program.Late}
 }
 
-// Connections lists what a pipeline reads and writes. backlog is that of all its inputs.
+// Connections lists what a pipeline reads and writes, with traffic counts. backlog is the total for all inputs.
 func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, progress *Progress, backlog int64) (out []compute.Connection) {
 	counts := map[compute.Endpoint]uint64{}
 	for _, c := range traffic.Connections(d.Name, d.id) {
@@ -63,7 +63,7 @@ func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, prog
 	return out
 }
 
-// stepTraffic is what one step has read and written.
+// stepTraffic is what one step (one transaction of a pipeline) has read and written.
 type stepTraffic struct {
 	events []flow.Event
 	rows   []flow.Row

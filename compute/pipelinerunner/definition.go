@@ -31,20 +31,20 @@ const namedStates = "named"
 type Definition struct {
 	Name, Text, User string
 	DeployedAt       int64  // Unix milliseconds
-	Stopped          bool   // messages wait for the pipeline
+	Stopped          bool   // the pipeline is paused, and its input accumulates
 	Locations        string // the comma-separated locations that may run it; empty for all
 	Scope            Scope
 
 	stream      string // the stream of the subscription, when that is not the first input
 	id          string // differs each time that the pipeline is created; empty when needsID is false
 	starts      string // the start positions in the inputs without a subscription: fabric.JoinInputPositions in base64
-	created     string // when the name was first deployed, in Unix milliseconds; empty if an earlier version has deployed it
-	earlier     string // a JSON array of earlier programs, the latest first
-	outboxSince string // the inherited start of the outbox, in Unix milliseconds; empty for a new outbox, or one that already had its subscription
+	created     string // when the name was first deployed, in Unix milliseconds; empty if an older release deployed it
+	earlier     string // a JSON array of the previously deployed programs, newest first
+	outboxSince string // the inherited start of the outbox (the stream of pending sink calls), in Unix milliseconds; empty if it is new or already subscribed
 	formerSinks string // the comma-separated sinks that only earlier programs have, and whose rows may still be in the outbox
 
-	legacyStates      bool   // an earlier version deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
-	legacyFingerprint string // the fingerprint of the last program that such a version deployed
+	legacyStates      bool   // an older release deployed the pipeline, so its states use flow.Plan.WithLegacyFingerprint
+	legacyFingerprint string // the fingerprint of the last program that such a release deployed
 }
 
 // Compile parses and plans a program.
@@ -125,7 +125,7 @@ func List(f *fabric.Fabric) ([]Definition, error) {
 	return list(v)
 }
 
-// ListInherited is like List, but for a region it returns the definitions of the parent fabric.
+// ListInherited is like List, but for a region (a child fabric held by some of the locations) it returns the definitions of the parent fabric.
 func ListInherited(f *fabric.Fabric) ([]Definition, error) {
 	f, err := scope.DefiningFabric(f)
 	if err != nil {

@@ -38,7 +38,7 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	if abandonedStream, err = d.keepSubscription(previous, plan); err != nil {
 		return "", err
 	}
-	if abandonedStream == "" || len(slices.Concat(previous.kafkaLinks())) > 0 { // a former sink of Kafka needs its program too
+	if abandonedStream == "" || len(slices.Concat(previous.kafkaLinks())) > 0 { // a removed Kafka sink also needs the program that declared it
 		d.keepPrograms(previous)
 	}
 	if d.id == previous.id {
@@ -59,7 +59,7 @@ func needsID(plan *flow.Plan) bool {
 func (d *Definition) keepSubscription(previous *Definition, plan *flow.Plan) (abandoned string, err error) {
 	old, err := Compile(previous.Text)
 	if err != nil {
-		return "", nil // a later version wrote it
+		return "", nil // a newer release wrote the program
 	}
 	subscribed := previous.SubscribedStream(old)
 	continues := len(old.Inputs)+len(plan.Inputs) == 0 || Reads(plan, subscribed) ||
@@ -71,10 +71,10 @@ func (d *Definition) keepSubscription(previous *Definition, plan *flow.Plan) (ab
 		}
 		return subscribed, nil
 	case old.Program.Placement != plan.Program.Placement:
-		return "", errcode.Fail(errcode.BadParameter, "the pipeline has the placement %s, and cannot change to %s: drop it first; its backlog and what its windows hold is lost then",
+		return "", errcode.Fail(errcode.BadParameter, "the pipeline has the placement %s, and cannot change to %s: drop it first; this discards its backlog and window state",
 			old.Program.Placement, plan.Program.Placement)
 	case old.Program.LocalState != plan.Program.LocalState && subscribed != "":
-		return "", errcode.Fail(errcode.BadParameter, "@App:state of a pipeline cannot change: drop it first; its backlog and what its windows hold is lost then")
+		return "", errcode.Fail(errcode.BadParameter, "@App:state of a pipeline cannot change: drop it first; this discards its backlog and window state")
 	}
 	if previous.id != "" {
 		d.id = previous.id
@@ -122,7 +122,7 @@ func (d *Definition) earlierPrograms() (texts []string) {
 
 func fingerprint(plan *flow.Plan) string { return strconv.FormatUint(plan.Fingerprint(), 16) }
 
-// keepSinks records the sinks that the new program lacks, so that they still get the rows that are in the outbox.
+// keepSinks records the sinks that the new program lacks, so that they still receive the rows queued in the outbox, the stream of pending sink calls.
 func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	current := outboxSinks(plan)
 	former := slices.DeleteFunc(previous.sinks(), func(sink string) bool { return slices.Contains(current, sink) })
@@ -130,8 +130,8 @@ func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	d.formerSinks = strings.Join(slices.Compact(former), ",")
 }
 
-// StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. What the stream of a connector
-// already holds was meant for an earlier pipeline.
+// StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. A connector's stream
+// always starts at the latest message, because its existing messages were meant for an earlier pipeline.
 func StartFrom(plan *flow.Plan, input string) string {
 	if plan.Program.StartsEarliest(input) && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == input && s.Connector != nil }) {
 		return stream.FromEarliest

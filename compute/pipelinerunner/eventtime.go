@@ -17,11 +17,12 @@ import (
 const (
 	// minWait keeps a reorder buffer, which has a row due every millisecond, from committing that often.
 	minWait = 10 * time.Millisecond
-	// stalledWait replaces minWait while the clocks stand still, as they do during a network partition.
+	// stalledWait replaces minWait while event time is not advancing, as during a network partition.
 	stalledWait = 50 * time.Millisecond
 )
 
-// readHorizon is what a read knows about the messages that it has not returned. See flow.Step for the fields.
+// readHorizon describes how complete the input is after a read, which determines how far watermarks may advance. Its fields
+// mirror those of flow.Step.
 type readHorizon struct {
 	upto, uptoAt int64
 	unread       []flow.Source
@@ -50,7 +51,7 @@ func (p *Processor) needsUpto() bool {
 	return p.run.MillisUntilDue() > 0 || plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1 || plan.Program.Provisional > 0
 }
 
-// nextStepDelay returns how long the next step may wait if no message arrives.
+// nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.
 func (p *Processor) nextStepDelay() time.Duration {
 	ms, shortest := p.run.MillisUntilDue(), minWait
 	if ms == p.lastWait {
@@ -59,23 +60,24 @@ func (p *Processor) nextStepDelay() time.Duration {
 	if p.lastWait = ms; ms == 0 {
 		return idleInterval
 	}
-	if after := p.program.plan.Program.Provisional; after > 0 { // provisional rows become due while the clocks stand still
+	if after := p.program.plan.Program.Provisional; after > 0 { // provisional rows become due even while event time is stalled
 		ms = min(ms, after/4)
 	}
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
 }
 
-// updateHorizon sets p.horizon after a read: which origins are closed, and which still have unread messages.
+// updateHorizon sets p.horizon after a read. It records which origins (incarnations of publishing locations) have closed for
+// good, and which still have unread messages.
 func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 	p.horizon = readHorizon{upto: upto}
 	for _, m := range p.members.Closed() {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}
 	for _, in := range p.inputs {
-		if !p.more || in.index < 0 {
+		if !p.hasMore || in.index < 0 {
 			continue
 		}
-		if in.more && p.part.Origin != 0 { // the partition has no other source, so the backlog need not be searched
+		if in.hasMore && p.part.Origin != 0 { // the partition has no other source, so the backlog need not be searched
 			p.horizon.unread = append(p.horizon.unread, flow.Source{Input: in.index, Origin: p.part.Origin})
 			continue
 		}
@@ -84,7 +86,7 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 			return err
 		}
 		for _, b := range last {
-			if wanted, _ := in.filter.WantsBatch(b.stamp); wanted && in.end.Less(subscription.Before(b.number+1)) {
+			if wanted, _ := in.filter.WantsBatch(b.stamp); wanted && in.readEnd.Less(subscription.Before(b.number+1)) {
 				p.horizon.unread = append(p.horizon.unread, flow.Source{Input: in.index, Origin: b.stamp.Origin})
 			}
 		}
@@ -92,8 +94,8 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 	return nil
 }
 
-// backlogEnds has the last batch of each origin among the batches [from, next) of a stream.
-type backlogEnds struct {
+// lastBatchCache holds the last batch of each origin among the batches [from, next) of a stream.
+type lastBatchCache struct {
 	from, next uint64
 	last       []numberedStamp
 }
@@ -110,28 +112,28 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	if err != nil {
 		return nil, err
 	}
-	ends := p.backlogs[in.streamID]
-	if from := in.end.Number; ends == nil || from < ends.from || from > ends.next {
-		ends = &backlogEnds{from: from, next: from}
-		p.backlogs[in.streamID] = ends
+	cache := p.backlogs[in.streamID]
+	if from := in.readEnd.Number; cache == nil || from < cache.from || from > cache.next {
+		cache = &lastBatchCache{from: from, next: from}
+		p.backlogs[in.streamID] = cache
 	}
-	err = v.Batches(c, ends.next, func(b fabric.Batch) bool {
-		ends.last = slices.DeleteFunc(ends.last, func(earlier numberedStamp) bool { return earlier.stamp.Origin == b.Stamp.Origin })
-		ends.last, ends.next = append(ends.last, numberedStamp{b.Number, b.Stamp}), b.Number+1
+	err = v.Batches(c, cache.next, func(b fabric.Batch) bool {
+		cache.last = slices.DeleteFunc(cache.last, func(earlier numberedStamp) bool { return earlier.stamp.Origin == b.Stamp.Origin })
+		cache.last, cache.next = append(cache.last, numberedStamp{b.Number, b.Stamp}), b.Number+1
 		return true
 	})
-	return ends.last, err
+	return cache.last, err
 }
 
 // watermarkHold returns the input and location that hold back the watermark in a partition's record.
-func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) Hold {
+func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) WatermarkHolder {
 	r, err := decodeRecord(stored)
 	source, ok := plan.HeldBy(r.flow)
 	if err != nil || !ok {
-		return Hold{}
+		return WatermarkHolder{}
 	}
 	origin, _ := members.ByOrigin(source.Origin)
-	return Hold{Stream: plan.Inputs[source.Input].Target, Location: origin.Name}
+	return WatermarkHolder{Stream: plan.Inputs[source.Input].Target, Location: origin.Name}
 }
 
 // These properties of a message carry the flow.Revision of its row.

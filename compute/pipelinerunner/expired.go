@@ -12,8 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Each location deletes expired messages itself, and counts those that a subscription still needed. The rows of a disconnected location can
-// expire before they are replicated, so each location reports its own count. It stores the count that it last reported in reserved.PipelineStates:
+// Retention can delete rows from a pipeline's outbox (its stream of pending sink calls) before they are sent. Each location
+// deletes expired messages itself, and counts those that a subscription still needed. The rows of a disconnected location can
+// expire before they are replicated, so each location reports its own count. It stores the count that it last reported in
+// reserved.PipelineStates:
 //
 //	ID:expired  {"subscription": ID, "count": N}
 const expiredSuffix = ":expired"
@@ -30,7 +32,7 @@ func (r *pipelineRun) watchExpired(ctx context.Context) {
 	}
 }
 
-// reportExpired records a fault if the retention has deleted more unsent rows of the outbox.
+// reportExpired publishes a fault (dead letter) if unsent rows have expired since the last report.
 func (r *pipelineRun) reportExpired(ctx context.Context) error {
 	d := &r.program.def
 	t, err := r.expiredReport()
@@ -82,8 +84,8 @@ func reportedCount(doc value.Value, subscriptionID string) (n int64) {
 	return n
 }
 
-// forgetExpired removes the stored count together with the subscription of the outbox, because a local subscription has no id
-// that would tell its count from that of its successor.
+// forgetExpired removes the stored count when the outbox's subscription is removed. A local subscription has no id, so the
+// count would otherwise be attributed to the next subscription.
 func forgetExpired(ctx context.Context, f *fabric.Fabric, id string) error {
 	if _, exists := f.Collection(reserved.PipelineStates); !exists {
 		return nil

@@ -12,14 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// With @App:state('local'), the cells of an origin's partition are not replicated, so the partition is fixed to that origin. Once the
-// origin is closed, another location processes the remaining messages with an empty state.
+// With @App:state('local'), state tables are not replicated. Each partition holds the messages of one origin (one incarnation
+// of a location), and is pinned, or "fixed", to that origin. Once the origin is closed, because it has left or was evicted,
+// another location processes the remaining messages with an empty state.
 
 // hasFixedPartitions reports whether the partitions of the program's subscription have local state.
 func (p *Program) hasFixedPartitions() bool { return p.subscribed != "" && p.plan.Program.LocalState }
 
-// localPrefix begins the names of the local tables that an incarnation has written. A later incarnation must not reuse them,
-// because they can contain the effects of steps that the fabric has discarded.
+// localPrefix returns the name prefix of the local tables that an incarnation writes. A later incarnation must not reuse them,
+// because they can contain the effects of commits that the fabric has discarded.
 func localPrefix(writer clock.Origin) string { return writer.String() + "/" }
 
 // CheckLocations refuses a list of locations for a pipeline whose partitions cannot move.
@@ -33,7 +34,7 @@ func (d *Definition) CheckLocations() error {
 	return nil
 }
 
-// fixedAssignment reserves the partition of each origin that is not closed for that origin.
+// fixedAssignment makes each origin that is not closed the owner (home) of its own partition.
 func fixedAssignment(members member.Table) *partition.Assignment {
 	a := &partition.Assignment{Homes: map[string]clock.Origin{}, Fixed: true}
 	for _, m := range members.Members() {
@@ -54,13 +55,13 @@ func (s *subscriptionRun) mayOwn(part partition.Partition) bool {
 	return part.Origin == self || origin.State == member.Closed
 }
 
-// dropEarlierTables frees the local cells that earlier incarnations of this location have left.
+// dropEarlierTables drops the local state tables that earlier incarnations of this location have left behind.
 func (s *subscriptionRun) dropEarlierTables(ctx context.Context) error {
 	self, _ := s.Fabric.Membership()
 	v := s.Fabric.View()
 	defer closeView(v)
 	var drops []fabric.CellsWrite
-	err := s.core.Streams().Tables().Each(v, fabric.LocalSubscriptionTable(s.declaration, s.subscription.ID, ""), func(id fabric.TableID, _ int64) bool {
+	err := s.core.Streams().Tables().Each(v, fabric.LocalSubscriptionTable(s.subscriptionKey, s.subscription.ID, ""), func(id fabric.TableID, _ int64) bool {
 		if !strings.HasPrefix(id.Name, localPrefix(self)) {
 			drops = append(drops, fabric.CellsWrite{Table: id, Drop: true})
 		}

@@ -28,7 +28,7 @@ var (
 	exampleHost  = regexp.MustCompile(`[^']*\.example\.org(:\d+)?`)
 )
 
-// TestProgramsOfGuides runs each program of some guides, as the pipeline p and with servers of its own.
+// TestProgramsOfGuides deploys each program of three guides as the pipeline p, with local test servers in place of the example hosts.
 func TestProgramsOfGuides(t *testing.T) {
 	t.Parallel()
 	for page, tests := range map[string][]func(t *testing.T, program string){
@@ -51,7 +51,7 @@ func TestProgramsOfGuides(t *testing.T) {
 }
 
 func runLargeOrders(t *testing.T, program string) {
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"customer":"ann","amount":20}`, `{"customer":"bob","amount":2000}`)
 	l.deploy(strings.NewReplacer("'orders'", "'in'", "'large-orders'", "'out'").Replace(exampleHost.ReplaceAllString(program, b.ListenAddrs()[0])))
 	b.wantKeys("bob")
@@ -69,9 +69,9 @@ func runReadings(t *testing.T, program string) {
 		r := &kgo.Record{Topic: "readings", Key: []byte("press"), Timestamp: start.Add(second * time.Second), Value: fmt.Appendf(nil, `{"celsius":%d}`, 20+2*i)}
 		b.check(producer.ProduceSync(t.Context(), r).FirstErr())
 	}
-	l, ca := onNetwork(t, loopback), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	l, ca := newNetworkedLocation(t, loopback), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, text := range map[string]string{"kafka": login.Pass, "ca": string(ca)} {
-		l.check(functions.Of(l.service).SetSecret(t.Context(), l.call(), name, text))
+		l.check(functions.Of(l.service).SetSecret(t.Context(), l.rootCall(), name, text))
 	}
 	l.deploy(strings.Replace(exampleHost.ReplaceAllString(program, b.ListenAddrs()[0]), "sasl.username", "ssl.ca.secret = 'ca', sasl.username", 1))
 	l.await(func() (any, bool) {
@@ -86,14 +86,14 @@ func runTowns(t *testing.T, program string) {
 	routes.HandleFunc("GET /customers/ann", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"address":{"town":"Ulm"}}`) })
 	server := httptest.NewServer(routes)
 	defer server.Close()
-	l := onNetwork(t, loopback)
+	l := newNetworkedLocation(t, loopback)
 	l.deploy(exampleHost.ReplaceAllString(program, server.URL))
 	l.publish("visits", `{"customer":"ann"}`)
 	l.awaitMessages("located", `{"customer":"ann","town":"Ulm"}`)
 }
 
 func runInitials(t *testing.T, program string) {
-	l := onNetwork(t)
+	l := newNetworkedLocation(t)
 	l.deploy(program)
 	l.publish("people", `{"name":"Ada King Lovelace"}`)
 	l.awaitMessages("badges", `{"letters":"AKL"}`)
@@ -103,11 +103,11 @@ func runOuterJoin(t *testing.T, program string) {
 	atLocation(t, func(l *location) {
 		l.deploy(program)
 		l.publish("bookings", `{"id":"a"}`, `{"id":"b"}`)
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		l.publish("payments", `{"id":"a","amount":5}`)
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		l.wantMessages("settled", `{"amount":5,"id":"a"}`)
-		l.pass(10 * time.Minute)
+		l.advance(10 * time.Minute)
 		l.wantMessages("settled", `{"amount":5,"id":"a"} {"amount":null,"id":"b"}`)
 	})
 }
@@ -115,11 +115,11 @@ func runOuterJoin(t *testing.T, program string) {
 func runProvisionalRevenue(t *testing.T, program string) {
 	atLocation(t, func(l *location) {
 		l.deploy(program)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.publish("sales", `{"product":"tea","amount":2}`, `{"product":"tea","amount":3}`)
-		time.Sleep(80 * time.Second) // the watermark of the fabric stands still, as in a cut
+		time.Sleep(80 * time.Second) // the fabric's watermark does not advance, as in a network partition
 		synctest.Wait()
-		l.pass(15 * time.Second)
+		l.advance(15 * time.Second)
 		l.awaitMessages("revenue", `"total":5`, `"total":5`)
 		if kinds := l.property("revenue", "selvedge-row"); !slices.Equal(kinds, []string{"provisional", "final"}) {
 			l.t.Errorf("the rows are %q", kinds)

@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// With the placement "origin", each origin (incarnation of a location) has a partition, but aggregates and windows belong to the location. So
-// a partition hands its state over to the partition of the next incarnation, in two steps that need no common owner:
+// A location becomes a new incarnation, with a new origin (replica id), when it rejoins or is restored; the old origin is then
+// closed. With the placement "origin", each origin has its own partition, but aggregates and windows belong to the location. So
+// a partition hands its state over to the partition of the next incarnation, in two phases that need no common owner:
 //
 //  1. The owner of the old partition processes its last messages and marks it as final. A final partition takes no more steps.
 //  2. The new partition waits for that mark, and starts from the state of the final partition.
@@ -63,7 +64,7 @@ func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, 
 	}
 	run := &partitionRun{pipelineRun: s.pipelineRun, owned: owned, subscription: s.subscription, record: own.State}
 	self, _ := s.Fabric.Membership()
-	cursor := &Cursor{Home: self, Declaration: s.declaration, SubscriptionID: s.subscription.ID, StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
+	cursor := &Cursor{Self: self, Declaration: s.subscriptionKey, SubscriptionID: s.subscription.ID, StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
 	var inherited []byte
 	if len(own.State) == 0 && history.previous.Origin != 0 && !s.program.hasFixedPartitions() {
 		var ready bool
@@ -77,7 +78,8 @@ func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, 
 	return run, err
 }
 
-// inherit continues from the record of the previous incarnation. It takes over the table that the record names, so no cell is copied.
+// inherit continues from the record (stored checkpoint) of the previous incarnation. It takes over the state table that the
+// record names, without copying it.
 func (p *Processor) inherit(v *fabric.View, previous []byte) (err error) {
 	if p.stored, err = decodeRecord(previous); err != nil {
 		return err
@@ -86,7 +88,7 @@ func (p *Processor) inherit(v *fabric.View, previous []byte) (err error) {
 	return p.open(v)
 }
 
-// inheritedRecord returns the record with which a partition without one starts. ready is false until it is known.
+// inheritedRecord returns the initial record for a partition that has none. ready is false while the previous partition has yet to become final.
 func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) (stored []byte, ready bool, err error) {
 	part := partition.OfOrigin(history.previous.Origin)
 	previous, err := s.subscription.Record(v, part)
@@ -96,14 +98,14 @@ func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) 
 	if previous.Final {
 		return previous.State, true, nil
 	}
-	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // an older version never marks a partition as final
+	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // older releases never mark a partition as final
 		return nil, true, nil
 	}
 	if unused, err := s.allUnused(v, history.earlier); err != nil || unused {
 		return nil, unused, err
 	}
 	if previous.Term == "" {
-		s.set.RequestClaim(part, nil) // it has never had an owner, and only an owner can mark it
+		s.set.RequestClaim(part, nil) // the partition has never had an owner, and only an owner can mark it as final
 	}
 	return nil, false, nil
 }
@@ -138,7 +140,7 @@ func (s *subscriptionRun) hasBacklog(v *fabric.View, part partition.Partition, r
 	return others+backlog > 0, err
 }
 
-// stepOrHandOver does a step of a partition that is not final, and returns how long the next may wait.
+// stepOrHandOver processes one batch of a partition, unless it is final. It returns how long to wait before the next call.
 func (s *subscriptionRun) stepOrHandOver(ctx context.Context, run *partitionRun) (delay time.Duration, err error) {
 	final, err := s.handOver(ctx, run)
 	switch {
@@ -181,10 +183,10 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	level := s.Fabric.FeatureLevel()
 	run.timeLimit = 0
 	if len(next.State) > 0 && s.program.stateful() || feature.Lacks(level, feature.Handover) {
-		return false, nil // an older version starts the next partition without this state, so this partition closes its own windows
+		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
 	}
 	run.timeLimit = history.next.Incarnation.Millis()
-	if history.own.State != member.Closed || run.processor.unstored || level < feature.Handover {
+	if history.own.State != member.Closed || run.processor.needsCheckpoint || level < feature.Handover {
 		return false, nil
 	}
 	if backlog, err := s.hasBacklog(v, run.owned.Partition, &own); err != nil || backlog {

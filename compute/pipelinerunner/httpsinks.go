@@ -22,7 +22,7 @@ func CheckSinks(program *pipeline.Program) error {
 			row = row.With(f.Name, value.String("1"))
 		}
 		if _, err := sinkRequest(&s.Sink, row); err != nil {
-			return fmt.Errorf("the sink %s can send no row: %w", s.Name, err)
+			return fmt.Errorf("the sink %s cannot send any row: %w", s.Name, err)
 		}
 	}
 	return nil

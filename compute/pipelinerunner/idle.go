@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Each message wakes the pipeline, but concerns one partition. The others stay idle: they skip the message, without the checks of ownership
-// and time that a step begins with.
+// Every message wakes the whole pipeline, but belongs to only one partition. The other partitions stay idle: they skip the
+// message without the ownership and time checks that begin a step (one transaction).
 
 // idleFor marks a partition as idle until its next step is due, or its ownership has to be checked again.
 func (r *partitionRun) idleFor(delay time.Duration) {
@@ -35,7 +35,8 @@ func (r *partitionRun) idleTimeLeft() time.Duration {
 	return left
 }
 
-// hasMessages reports whether the partition may have unread messages in the input. It looks at each batch of other partitions once.
+// hasMessages reports whether the partition may have unread messages in the input. It records the batches that belong to other
+// partitions in skippedUpto, so that each is examined only once.
 func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
 	c, err := inputStream(v, in.name)
 	if err != nil || c.ID() != in.streamID || in.consumed.Index != math.MaxUint32 {

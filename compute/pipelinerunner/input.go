@@ -16,10 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maxStepInputBytes limits the memory of decoded batches. Once a step reaches it, the step reads no further batch of that input.
+// maxStepInputBytes limits the decoded batches of one input in a step (one transaction). A step that reaches it reads no further batch of that input.
 const maxStepInputBytes = 8 << 20
 
-// maxDoublings limits how far steps grow during a backlog. Larger steps write each cell less often, and their sorted cells lie closer together.
+// maxDoublings limits how often the step size doubles during a backlog. Larger steps rewrite each state entry less often, and
+// their sorted writes have better locality.
 const maxDoublings = 2
 
 // input reads one stream for one partition.
@@ -28,7 +29,7 @@ type input struct {
 	streamID    string             // fabric.Collection.ID
 	index       int                // in flow.Plan.Inputs; -1 for a subscribed stream that the program does not read
 	readsTopics bool               // the program reads the topics of its messages
-	filter      *partition.Tracker // tells which messages belong to the partition and are not done
+	filter      *partition.Tracker // selects the unprocessed messages of the partition
 
 	// The trackers turn positions into checkpoints. They are nil for the subscribed stream, whose partition does that.
 	tracker     *partition.Tracker
@@ -36,12 +37,12 @@ type input struct {
 
 	consumed    subscription.ID // the program has processed the messages up to this one
 	stored      subscription.ID // the value of consumed that was last stored
-	end         subscription.ID // the value that consumed gets once the program has processed all of events
+	readEnd     subscription.ID // the value that consumed gets once the program has processed all of events
 	skippedUpto uint64          // the batches up to this number have no unread message of the partition
 
 	events   []flow.Event        // the events of the last read, before they are merged with those of other inputs
 	messages []*delivery.Message // the message of each event
-	more     bool                // the stream has messages after them
+	hasMore  bool                // the stream has further unread messages
 
 	doublings int // how many times the next read doubles Program.StepEvents
 }
@@ -84,7 +85,7 @@ func openInputs(v *fabric.View, program *Program, part partition.Partition, curs
 
 // read reads the durable messages of the partition that follow the consumed ones.
 func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.Collection) (uint64, error)) error {
-	in.events, in.messages, in.more, in.end = resetSlice(in.events), resetSlice(in.messages), false, in.consumed
+	in.events, in.messages, in.hasMore, in.readEnd = resetSlice(in.events), resetSlice(in.messages), false, in.consumed
 	c, err := inputStream(v, in.name)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (in *input) read(v *fabric.View, program *Program, durableEnd func(*fabric.
 	if err := in.scan(v, c, program, end); err != nil {
 		return err
 	}
-	if in.doublings = min(in.doublings+1, maxDoublings); !in.more {
+	if in.doublings = min(in.doublings+1, maxDoublings); !in.hasMore {
 		in.doublings = 0
 	}
 	for i, m := range in.messages {
@@ -118,8 +119,8 @@ func resetSlice[T any](buffer []T) []T {
 	return buffer[:0]
 }
 
-// scan collects the messages of the partition from the batches before end. Its limits count the messages of all key groups, so that
-// their partitions stop at the same batch, and share the next ones too.
+// scan collects the partition's messages from the batches before end. Its limits count the messages of all key groups (hash
+// partitions), so that all partitions stop at the same batch and can share the decoding of the following ones.
 func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, end uint64) error {
 	group, groups := in.filter.KeyGroup()
 	from, messages, size := in.consumed.Number, 0, 0
@@ -133,7 +134,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 		}
 		some, all := in.filter.WantsBatch(stored.Stamp)
 		if some && in.index >= 0 && stored.Number > in.skippedUpto {
-			if in.more = stored.Number > in.end.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= maxStepInputBytes); in.more {
+			if in.hasMore = stored.Number > in.readEnd.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= maxStepInputBytes); in.hasMore {
 				return false
 			}
 			var b *routedBatch
@@ -149,13 +150,13 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 				messages, size = messages+len(b.messages), size+len(stored.Data)+len(b.messages)*messageOverheadBytes
 			}
 		}
-		in.end = subscription.Before(stored.Number + 1)
+		in.readEnd = subscription.Before(stored.Number + 1)
 		return true
 	})
 	return errors.Join(err, decodeErr)
 }
 
-// advance returns the consumed position in the form that all locations share.
+// advance converts the consumed position, whose batch numbers are local, to a checkpoint that is valid at every location.
 func (in *input) advance(v *fabric.View) (fabric.InputPosition, error) {
 	position := fabric.InputPosition{StreamID: in.streamID}
 	c, err := inputStream(v, in.name)

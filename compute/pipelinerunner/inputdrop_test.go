@@ -15,16 +15,18 @@ func (l *location) wantError(err error, want string) {
 	}
 }
 
+// An input stream cannot be dropped while its pipeline has provisional rows: early results of open windows, which still have to
+// be finalized or retracted.
 func TestProvisionalRowsKeepTheirInputStream(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		drop := func(name string) error { return api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), name) }
+		drop := func(name string) error { return api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), name) }
 		l.createStream("unrelated")
 		l.emitProvisional("key", 1)
 		l.wantError(drop("s"), "has provisional rows")
 		l.check(drop("unrelated"))
 		l.deploy("@App:placement('key') " + keyedInput + "INSERT INTO copies SELECT k FROM s;")
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.check(drop("s"))
 		l.wantRetracted(1)
 	})
@@ -35,9 +37,9 @@ func TestProvisionalRowsKeepTheirInputCollection(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.createCollection(api.CollectionRequest{Name: "s", Events: true})
 		l.deploy("@App:provisional('1 sec') @App:placement('one') CREATE SOURCE s WITH (type = 'database') (k LONG); " + strings.TrimPrefix(countsByKey, keyedInput))
-		_, err := l.service.DropCollection(l.t.Context(), l.call(), "s")
+		_, err := l.service.DropCollection(l.t.Context(), l.rootCall(), "s")
 		l.wantError(err, "can emit provisional rows")
-		_, err = l.service.SetProperties(l.t.Context(), l.call(), "s", api.PropertiesChange{Events: new(false)})
+		_, err = l.service.SetProperties(l.t.Context(), l.rootCall(), "s", api.PropertiesChange{Events: new(false)})
 		l.wantError(err, "can emit provisional rows")
 	})
 }
@@ -46,10 +48,10 @@ func TestLocalProvisionalRowsOutlastTheirInput(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.emitProvisional("everywhere", 1)
-		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "s"))
-		l.pass(time.Second)
-		l.drop()
-		l.pass(time.Second)
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "s"))
+		l.advance(time.Second)
+		l.dropPipeline()
+		l.advance(time.Second)
 		l.wantRetracted(1)
 	})
 }

@@ -9,18 +9,19 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// A source or sink of Kafka has a stream of its own, which the steps of the pipeline read or write like any other. A link copies
-// between that stream and Kafka. The link has a global subscription of the stream with one partition, which fences it: only the
-// location that owns the partition can commit. The partition also stores the offsets of a source.
+// Each Kafka source or sink has a buffer stream, which the pipeline reads or writes like any other. A link is the connector
+// task that copies between that stream and Kafka. It has a global subscription (a consumer group across locations) with one
+// partition, which fences it: only the location that owns the partition can commit. The partition also stores the offsets of a
+// source.
 
 // linkInfix follows the name of a pipeline in the names of the tasks and subscriptions of its links.
 const linkInfix = ":kafka:"
 
-// kafkaStreams lists the sources and sinks of Kafka in a program.
+// kafkaStreams lists the Kafka sources and sinks of a program.
 func kafkaStreams(text string) []*pipeline.Stream {
 	program, err := pipeline.Read(text)
 	if err != nil {
-		return nil // a later version wrote it
+		return nil // a newer release wrote the program
 	}
 	return slices.DeleteFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Kafka() == nil })
 }
@@ -61,15 +62,15 @@ func (r *Runner) linkTasks(d Definition) (tasks []compute.Task) {
 	}
 	current, former := d.kafkaLinks()
 	for i, s := range slices.Concat(current, former) {
-		tasks = append(tasks, compute.Task{Name: d.Name + linkInfix + s.Target, Version: d, Run: func(ctx context.Context, healthy func()) error {
-			l := link{Config: &r.cfg, def: &d, stream: s, sinkRemoved: i >= len(current), healthy: healthy}
+		tasks = append(tasks, compute.Task{Name: d.Name + linkInfix + s.Target, Version: d, Run: func(ctx context.Context, clearFailure func()) error {
+			l := link{Config: &r.cfg, def: &d, stream: s, sinkRemoved: i >= len(current), clearFailure: clearFailure}
 			return l.run(ctx)
 		}})
 	}
 	return tasks
 }
 
-// OwnerOf returns the pipeline that a stream belongs to, if its name is that of an outbox or of the stream of a connector.
+// OwnerOf returns the pipeline that a stream belongs to, if the stream is named like a pipeline's outbox or connector stream.
 func OwnerOf(stream string) (name string, ok bool) {
 	if name, ok = strings.CutSuffix(stream, OutboxSuffix); ok {
 		return name, true
@@ -77,8 +78,8 @@ func OwnerOf(stream string) (name string, ok bool) {
 	return pipeline.ConnectorOwner(stream)
 }
 
-// Trusts reports whether the pipeline assumes that it has itself published the messages of a stream: it sends them to a sink, or reads them
-// as replies or Kafka records.
+// Trusts reports whether the pipeline assumes that it is the only publisher to a stream. That holds for the streams that it
+// forwards to a sink, and those that it reads as replies or Kafka records.
 func (d *Definition) Trusts(stream string) bool {
 	if stream == d.Name+OutboxSuffix {
 		return d.HasOutbox()

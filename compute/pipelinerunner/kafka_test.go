@@ -24,7 +24,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// broker is a cluster with the topics in, of two partitions, and out, of one.
+// broker is a fake Kafka cluster with the topics "in" (two partitions) and "out" (one).
 type broker struct {
 	*kfake.Cluster
 	t      *testing.T
@@ -68,7 +68,7 @@ func (b *broker) request(q kmsg.Request) kmsg.Response {
 	return got
 }
 
-// wantKeys compares the keys of the committed records in out, up to the last wanted one.
+// wantKeys compares the keys of the committed records in the topic "out", up to the last wanted one.
 func (b *broker) wantKeys(want ...string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
@@ -83,20 +83,21 @@ func (b *broker) wantKeys(want ...string) {
 	}
 }
 
-// source returns a program that copies the topic in to the stream out.
-func (b *broker) source(options string) string {
+// sourceProgram returns a program that copies the topic "in" to the stream "out".
+func (b *broker) sourceProgram(options string) string {
 	return fmt.Sprintf(`@App:name('p') CREATE SOURCE k WITH (type = 'kafka', bootstrap.servers = '%s', topic.list = 'in' %s) (v LONG);
 INSERT INTO out SELECT v FROM k;`, b.ListenAddrs()[0], options)
 }
 
-// sink returns a program that copies the stream s to the topic out.
-func (b *broker) sink(options string) string {
+// sinkProgram returns a program that copies the stream "s" to the topic "out".
+func (b *broker) sinkProgram(options string) string {
 	return fmt.Sprintf(`@App:name('p') CREATE STREAM s (v LONG, text STRING);
 CREATE SINK k WITH (type = 'kafka', bootstrap.servers = '%s', topic = 'out', key = 'v' %s) (v LONG, text STRING); INSERT INTO k SELECT * FROM s;`, b.ListenAddrs()[0], options)
 }
 
-// link returns the subscription of a link, or nil.
-func (l *location) link(name string) (found *partition.Subscription) {
+// linkSubscription returns the subscription of the Kafka link on a stream, or nil. A link is a connector that copies a topic to
+// a pipeline's inbox stream, or its outbox stream to a topic.
+func (l *location) linkSubscription(name string) (found *partition.Subscription) {
 	l.check(partition.Each(stream.NewLog(l.fabric, name, ""), func(s *partition.Subscription) error {
 		if strings.Contains(s.Name, ":kafka:") {
 			found = s
@@ -106,24 +107,25 @@ func (l *location) link(name string) (found *partition.Subscription) {
 	return found
 }
 
+// linkRecord returns the stored progress of a link, with its term: the ownership epoch that fences an earlier owner.
 func (l *location) linkRecord(name string) partition.Record {
 	v := l.fabric.View()
 	defer func() { _ = v.Close() }()
-	record, err := l.link(name).Record(v, partition.Whole())
+	record, err := l.linkSubscription(name).Record(v, partition.Whole())
 	l.check(err)
 	return record
 }
 
 func TestKafkaRecordsCountOnce(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"v":1}`, `broken`, `{"v":"text"}`, `[{"event":{"v":2}},{"v":3}]`)
 	aborting := b.connect(kgo.TransactionalID("other"))
 	b.check(aborting.BeginTransaction())
 	b.check(aborting.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Value: []byte(`{"v":-1}`)}).FirstErr())
 	b.check(aborting.EndTransaction(t.Context(), kgo.TryAbort))
 	b.check(b.client.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Key: []byte("removed")}).FirstErr())
-	l.deploy(b.source(""))
+	l.deploy(b.sourceProgram(""))
 	l.awaitMessages("out", ":1}", ":2}", ":3}")
 
 	l.stop()
@@ -133,12 +135,12 @@ func TestKafkaRecordsCountOnce(t *testing.T) {
 
 	term := value.Object(value.Member{Name: "term", Value: value.String("next")}) // fences the running link, as a handover does
 	_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{
-		fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, l.link("p-k-inbox").Key(partition.Whole()), term)}})
+		fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, l.linkSubscription("p-k-inbox").Key(partition.Whole()), term)}})
 	l.check(err)
 	b.produce(0, `{"v":5}`)
 	l.awaitMessages("out", ":1}", ":2}", ":3}", ":4}", ":5}")
 	l.awaitMessages("p-faults", `"offset":1,"partition":0,"text":"broken","topic":"in"`, "the field v")
-	if l.drop(); l.link("p-k-inbox") != nil {
+	if l.dropPipeline(); l.linkSubscription("p-k-inbox") != nil {
 		t.Error("the subscription of the source outlives its pipeline")
 	}
 }
@@ -151,11 +153,11 @@ func TestKafkaSourceStarts(t *testing.T) {
 		`, group.id = 'g'`:                      {"3", "9"},
 		`, map.attributes = "v = 'trp:offset'"`: {"0", "1", "2", "3"},
 	} {
-		b, l := newBroker(t), onNetwork(t, loopback)
+		b, l := newBroker(t), newNetworkedLocation(t, loopback)
 		b.produce(0, `{"v":1}`, `{"v":2}`, `{"v":3}`)
 		b.request(&kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 			{Topic: "in", TopicID: b.TopicInfo("in").TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 2}}}}})
-		l.deploy(b.source(options))
+		l.deploy(b.sourceProgram(options))
 		l.await(func() (any, bool) { return "no offsets", len(l.linkRecord("p-k-inbox").State) > 0 })
 		l.stop()
 		b.produce(0, `{"v":9}`)
@@ -181,9 +183,9 @@ func TestKafkaLostOffsets(t *testing.T) {
 			b.client = b.connect()
 		},
 	} {
-		b, l := newBroker(t), onNetwork(t, loopback)
+		b, l := newBroker(t), newNetworkedLocation(t, loopback)
 		b.produce(0, `{"v":1}`)
-		l.deploy(b.source(""))
+		l.deploy(b.sourceProgram(""))
 		l.awaitMessages("out", "1")
 		l.stop()
 		lose(b)
@@ -191,24 +193,25 @@ func TestKafkaLostOffsets(t *testing.T) {
 		l.start()
 		l.awaitStatus(want)
 		l.awaitMessages("out", "1")
-		l.deploy(b.source(", lost.offsets = 'skip'"))
+		l.deploy(b.sourceProgram(", lost.offsets = 'skip'"))
 		l.awaitMessages("out", "1", "3")
 		l.awaitMessages("p-faults", want)
 		l.awaitStatus("")
 	}
 }
 
-// TestKafkaSinkRepeatsNothing sets the stored position back, as if the location had crashed after its commit to Kafka.
+// TestKafkaSinkRepeatsNothing rewinds the stored position, as if the location had crashed after its commit to Kafka. Rows are
+// duplicated only if transactions are disabled.
 func TestKafkaSinkRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string][]string{"": {"1", "2", "3"}, ", enable.transactions = 'false'": {"1", "2", "1", "2", "3"}} {
-		b, l := newBroker(t), onNetwork(t, loopback)
-		l.deploy(b.sink(options))
+		b, l := newBroker(t), newNetworkedLocation(t, loopback)
+		l.deploy(b.sinkProgram(options))
 		before := l.linkRecord("p-k-outbox")
 		l.publish("s", `{"v":1}`, `{"v":2}`)
 		b.wantKeys("1", "2")
 		l.stop()
-		back := &fabric.PartitionWrite{Key: l.link("p-k-outbox").Key(partition.Whole()), Term: l.linkRecord("p-k-outbox").Term, Checkpoint: before.Checkpoint}
+		back := &fabric.PartitionWrite{Key: l.linkSubscription("p-k-outbox").Key(partition.Whole()), Term: l.linkRecord("p-k-outbox").Term, Checkpoint: before.Checkpoint}
 		_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "p-k-outbox", Partition: back}}})
 		l.check(err)
 		l.start()
@@ -220,13 +223,13 @@ func TestKafkaSinkRepeatsNothing(t *testing.T) {
 // TestKafkaSinkOutlivesItsProgram removes a sink while the broker refuses to end its transactions.
 func TestKafkaSinkOutlivesItsProgram(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	var healed atomic.Bool
 	b.ControlKey(int16(kmsg.EndTxn), func(q kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		return &kmsg.EndTxnResponse{Version: q.GetVersion(), ErrorCode: 53}, nil, !healed.Load()
 	})
-	l.deploy(b.sink(""))
+	l.deploy(b.sinkProgram(""))
 	l.publish("s", `{"v":1}`, `{"v":2}`)
 	l.awaitStatus("TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
 	l.stop()
@@ -234,15 +237,15 @@ func TestKafkaSinkOutlivesItsProgram(t *testing.T) {
 	healed.Store(true)
 	l.start()
 	b.wantKeys("1", "2")
-	if l.drop(); l.link("p-k-outbox") != nil {
+	if l.dropPipeline(); l.linkSubscription("p-k-outbox") != nil {
 		t.Error("the subscription of the sink outlives its pipeline")
 	}
 }
 
 func TestKafkaRefusedRowsAreFaults(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
-	l.deploy(b.sink(", partition.no = '{{text}}'"))
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
+	l.deploy(b.sinkProgram(", partition.no = '{{text}}'"))
 	l.publish("s", `{"v":1,"text":"0"}`, `{"v":2,"text":"x"}`, `{"v":3,"text":"7"}`, `{"v":4,"text":"`+strings.Repeat("0", 1_001_000)+`"}`, `{"v":5,"text":"0"}`)
 	l.awaitMessages("p-faults", "cannot be the number of a partition", `"v":3`, "MESSAGE_TOO_LARGE")
 	b.wantKeys("1", "5")
@@ -250,32 +253,32 @@ func TestKafkaRefusedRowsAreFaults(t *testing.T) {
 
 func TestKafkaAddressGuard(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t)
+	b, l := newBroker(t), newNetworkedLocation(t)
 	b.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		t.Error("a location without functions.networks has reached a private address")
 		return nil, nil, false
 	})
-	l.deploy(b.source(""))
+	l.deploy(b.sourceProgram(""))
 	l.awaitStatus("not in functions.networks")
 }
 
 func TestKafkaAdvertisedBrokersNeedAGrant(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t, kfake.NumBrokers(2)), onNetwork(t, loopback)
+	b, l := newBroker(t, kfake.NumBrokers(2)), newNetworkedLocation(t, loopback)
 	b.check(b.MoveTopicPartition("in", 0, 1))
 	b.produce(0, `{"v":1}`)
-	l.deploy(b.source(""))
+	l.deploy(b.sourceProgram(""))
 	l.awaitStatus(b.ListenAddrs()[1] + `", and the program does not: add it to broker.hosts`)
 	l.wantMessages("out", "")
-	l.deploy(b.source(", broker.hosts = '" + b.ListenAddrs()[1] + "'"))
+	l.deploy(b.sourceProgram(", broker.hosts = '" + b.ListenAddrs()[1] + "'"))
 	l.awaitMessages("out", "1")
 }
 
 func TestKafkaOutageShowsInTheStatus(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"v":1}`)
-	l.deploy(b.source(""))
+	l.deploy(b.sourceProgram(""))
 	l.awaitMessages("out", "1")
 	var healed atomic.Bool
 	b.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -296,22 +299,22 @@ func TestKafkaWithTLSAndSASL(t *testing.T) {
 	const password = "a long password"
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		b := newBroker(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser(mechanism, "ann", password))
-		l := onNetwork(t, loopback)
+		l := newNetworkedLocation(t, loopback)
 		setSecret := func(name, text string) {
-			l.check(functions.Of(l.service).SetSecret(t.Context(), l.call(), name, text))
+			l.check(functions.Of(l.service).SetSecret(t.Context(), l.rootCall(), name, text))
 		}
 		options := ", security.protocol = 'SASL_SSL', sasl.username = 'ann', sasl.password.secret = 'password', sasl.mechanism = '" + mechanism + "'"
-		if _, err := pipelines.Of(l.service).Deploy(t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: b.source(options), Active: true}); err == nil {
+		if _, err := pipelines.Of(l.service).Deploy(t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: b.sourceProgram(options), Active: true}); err == nil {
 			t.Fatal("a program is deployed without its secret")
 		}
 		setSecret("password", password)
 		if mechanism == "PLAIN" {
-			l.deploy(b.source(options))
+			l.deploy(b.sourceProgram(options))
 			l.awaitStatus("unknown authority")
 		}
 		setSecret("ca", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 		options += ", ssl.ca.secret = 'ca'"
-		l.deploy(b.source(options) + fmt.Sprintf(`CREATE STREAM s (v LONG);
+		l.deploy(b.sourceProgram(options) + fmt.Sprintf(`CREATE STREAM s (v LONG);
 CREATE SINK back WITH (type = 'kafka', bootstrap.servers = '%s', topic = 'in' %s) (v LONG); INSERT INTO back SELECT v FROM s;`, b.ListenAddrs()[0], options))
 		l.publish("s", `{"v":1}`)
 		l.awaitMessages("out", "1")
@@ -321,11 +324,11 @@ CREATE SINK back WITH (type = 'kafka', bootstrap.servers = '%s', topic = 'in' %s
 // TestKafkaStoredOffsets continues from a sample of the stored state.
 func TestKafkaStoredOffsets(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"v":1}`, `{"v":2}`)
 	l.stop()
-	l.deploy(b.source(", auto.offset.reset = 'latest'"))
-	w := &fabric.PartitionWrite{Key: l.link("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
+	l.deploy(b.sourceProgram(", auto.offset.reset = 'latest'"))
+	w := &fabric.PartitionWrite{Key: l.linkSubscription("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
 		State: []byte(`{"offsets":{"in":{"partitions":{"0":{"next":1,"epoch":0}}}},"expired":1,"failure":"earlier","failedAt":1}`)}
 	_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "p-k-inbox", Partition: w}}})
 	l.check(err)
@@ -335,14 +338,15 @@ func TestKafkaStoredOffsets(t *testing.T) {
 	l.awaitMessages("out", "2", "3")
 }
 
-// TestKafkaSourceNoticesOtherCommits stores later offsets under the running term, as a location does that has held the home for a moment.
+// TestKafkaSourceNoticesOtherCommits stores later offsets under the current term, as another location does that owned the link
+// briefly. The source must continue from them.
 func TestKafkaSourceNoticesOtherCommits(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"v":1}`)
-	l.deploy(b.source(""))
+	l.deploy(b.sourceProgram(""))
 	l.awaitMessages("out", "1")
-	w := &fabric.PartitionWrite{Key: l.link("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
+	w := &fabric.PartitionWrite{Key: l.linkSubscription("p-k-inbox").Key(partition.Whole()), Term: l.linkRecord("p-k-inbox").Term,
 		State: []byte(`{"offsets":{"in":{"partitions":{"0":{"next":2,"epoch":0}}}}}`)}
 	_, err := l.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{{Stream: "p-k-inbox", Partition: w}}})
 	l.check(err)

@@ -25,11 +25,11 @@ import (
 )
 
 const (
-	maxLinkRecords = 5000    // the number of records at which a link ends a batch
-	maxLinkBytes   = 2 << 20 // the size at which it does so
+	maxLinkRecords = 5000    // the maximum number of records in a batch
+	maxLinkBytes   = 2 << 20 // the size at which a batch ends
 
-	linkInterval    = time.Second      // how often a link checks who owns its partition
-	failureInterval = 30 * time.Second // the minimum time between two updates of linkState.Failure
+	ownerCheckInterval    = time.Second      // how often a link checks who owns its partition
+	failureReportInterval = 30 * time.Second // the minimum time between two updates of linkState.Failure
 )
 
 // linkState is the checkpoint of a link. It is replicated as JSON in the record of the link's partition.
@@ -45,10 +45,10 @@ type linkState struct {
 // A link stops at its first error. The supervisor then starts a new one, which resumes from the stored linkState.
 type link struct {
 	*Config
-	def         *Definition
-	stream      *pipeline.Stream
-	sinkRemoved bool   // a deployment has removed the sink, and the link only drains its remaining rows
-	healthy     func() // tells the supervisor that the link works
+	def          *Definition
+	stream       *pipeline.Stream
+	sinkRemoved  bool   // a deployment has removed the sink, and the link only drains its remaining rows
+	clearFailure func() // tells the supervisor that the link works
 
 	subscription *partition.Subscription
 	state        linkState // as last loaded or committed
@@ -84,7 +84,7 @@ func (l *link) run(ctx context.Context) (err error) {
 // acquire waits until this location owns the partition. If another owner has stored a failure, acquire returns it as an error,
 // so that the pipeline's status shows it here too.
 func (l *link) acquire(ctx context.Context) error {
-	set, interval := l.Streams.Set(l.subscription), linkInterval
+	set, interval := l.Streams.Set(l.subscription), ownerCheckInterval
 	if l.sinkRemoved {
 		interval = idleInterval
 	}
@@ -98,7 +98,7 @@ func (l *link) acquire(ctx context.Context) error {
 		if l.state.Failure != "" {
 			return statusError(l.state.Failure)
 		}
-		l.healthy()
+		l.clearFailure()
 		if err := env.Sleep(ctx, l.Clock, interval); err != nil {
 			return err
 		}
@@ -164,8 +164,8 @@ func (l *link) readSecrets(ctx context.Context) (err error) {
 	return nil
 }
 
-// verify fails if the link is not allowed to commit. Callers check it first, to avoid work in Kafka that they could not checkpoint.
-func (l *link) verify() error {
+// checkCanCommit fails if the link is not allowed to commit. Callers check it first, to avoid work in Kafka that they could not checkpoint.
+func (l *link) checkCanCommit() error {
 	return errors.Join(l.Fabric.WritesRefused(), l.subscription.Verify(), l.owned.Verify())
 }
 
@@ -179,7 +179,7 @@ func (l *link) recordFailure(ctx context.Context, cause error) error {
 		text = strings.ReplaceAll(text, password, "[secret]") // a broker may quote it
 	}
 	text = "Kafka of " + l.stream.Name + ", at " + l.Location + ": " + strings.ToValidUTF8(text[:min(len(text), 1000)], "")
-	if now := l.Clock.WallMs(); text != l.state.Failure && now >= l.state.FailedAt+failureInterval.Milliseconds() {
+	if now := l.Clock.WallMs(); text != l.state.Failure && now >= l.state.FailedAt+failureReportInterval.Milliseconds() {
 		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, linkState{Offsets: l.state.Offsets, Expired: l.state.Expired, Failure: text, FailedAt: now}); err != nil {
 			return err
 		}
@@ -203,7 +203,7 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 	if stored, err := l.storedRecord(); err != nil || !bytes.Equal(stored, l.record) {
 		return cmp.Or(err, delivery.ErrRepositioned)
 	}
-	positions, advanced, err := l.owned.PositionWrites(&subscription.Position{Upto: upto})
+	positions, onCommitted, err := l.owned.PositionWrites(&subscription.Position{Upto: upto})
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: turn, Messages: out.Messages(), Positions: positions, Certain: true}); err != nil {
 		return stream.CommitError(err)
 	}
-	advanced()
+	onCommitted()
 	l.state, l.record = state, positions[0].Partition.State
 	return nil
 }

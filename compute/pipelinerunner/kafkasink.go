@@ -24,8 +24,8 @@ import (
 // secondCopyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
 const secondCopyTimeout = 3 * time.Second
 
-// sinkLink sends the rows in the stream of a sink to Kafka. It commits in Kafka first, and then its position in the fabric. If it stops in between,
-// the sentMark that it has stored in Kafka tells the next run which rows to skip.
+// sinkLink sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then its position in
+// the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
 	*link
 	sink    *kafka.Sink // nil while it is not connected
@@ -33,20 +33,20 @@ type sinkLink struct {
 	maxRows int // the most rows in the next Kafka transaction; it shrinks to isolate a row that Kafka refuses
 }
 
-// runSink sends rows to Kafka until the context ends or a step fails.
+// runSink sends rows to Kafka until the context ends or a batch fails.
 func (l *sinkLink) runSink(ctx context.Context) error {
 	defer l.disconnect()
 	timer := l.Clock.Timer(idleInterval)
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		changed := l.owned.Changed()
-		more, err := l.step(ctx)
+		more, err := l.sendBatch(ctx)
 		switch {
 		case err != nil:
 			return err
 		case more:
 			continue
-		case l.sinkRemoved: // a location that is cut off may still add rows
+		case l.sinkRemoved: // keep running, because an unreachable location may still add rows
 			l.disconnect()
 		}
 		timer.Reset(idleInterval)
@@ -79,9 +79,9 @@ func (l *sinkLink) connect(ctx context.Context) (err error) {
 	return err
 }
 
-// step sends the next rows, and reports whether more may wait.
-func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
-	if err := l.verify(); err != nil {
+// sendBatch sends the next rows, and reports whether more may be waiting.
+func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
+	if err := l.checkCanCommit(); err != nil {
 		return false, err
 	}
 	if err := l.reportExpired(ctx); err != nil {
@@ -100,8 +100,8 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 		}
 	}
 	out := l.newOutput()
-	if len(scanned.Messages) > 0 && l.sent.forgetDiscarded(l.Fabric) {
-		out.addFault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkMember())
+	if len(scanned.Messages) > 0 && l.sent.rewindDiscarded(l.Fabric) {
+		out.addFault(0, "an eviction or a restore has discarded rows that Kafka already has; it may get them again, under new ids", l.sinkField())
 	}
 	if records := l.unsentRecords(ctx, out, scanned.Messages); len(records) > 0 {
 		var refused *kafka.RefusedError
@@ -124,11 +124,12 @@ func (l *sinkLink) step(ctx context.Context) (more bool, err error) {
 			return false, err
 		}
 	}
-	l.healthy()
+	l.clearFailure()
 	return len(scanned.Messages) > 0, nil
 }
 
-// reportExpired records a fault if the retention has deleted more unsent rows. Each location has its own count, so it can also fall.
+// reportExpired publishes a fault (dead letter) if retention has deleted more unsent rows. Each location keeps its own count,
+// so the count can fall when the owner changes.
 func (l *sinkLink) reportExpired(ctx context.Context) error {
 	v, coll, err := l.owned.Log.Open()
 	if err != nil {
@@ -142,7 +143,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 	out := l.newOutput()
 	if next.Expired > l.state.Expired {
 		out.addFault(0, "rows have expired before they were sent to Kafka: to outlast longer outages, raise the retention of the stream "+l.stream.Target,
-			value.Member{Name: "expired", Value: value.Int(int64(next.Expired - l.state.Expired))}, l.sinkMember())
+			value.Member{Name: "expired", Value: value.Int(int64(next.Expired - l.state.Expired))}, l.sinkField())
 	}
 	return l.commit(ctx, nil, out, l.owned.Position.Upto, next)
 }
@@ -150,7 +151,7 @@ func (l *sinkLink) reportExpired(ctx context.Context) error {
 // awaitSecondCopy waits until rows would survive the loss of this location. Otherwise the next owner would compute them again, under ids that the sentMark
 // does not cover. The rows of other locations already have two copies.
 func (l *sinkLink) awaitSecondCopy(ctx context.Context, messages []delivery.Message) error {
-	self, _ := l.Fabric.Membership()
+	self, _ := l.Fabric.Membership() // self is this location's origin (replica id)
 	own := clock.Row{Origin: self}
 	for i := range messages {
 		if stamp := messages[i].Stamp; stamp.Origin == self {
@@ -186,8 +187,8 @@ func (l *sinkLink) scan() (delivery.ScanResult, error) {
 // unsentRecords returns the records for the rows that Kafka does not have yet, and advances l.sent past them. A row that cannot
 // be converted becomes a fault.
 func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []delivery.Message) (records []kafka.Record) {
-	_, end := l.DB.Turn(ctx)
-	defer end(0)
+	_, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
+	defer releaseCPU(0)
 	for i := range messages {
 		if r, err := sinkRecord(l.cluster.Kafka, &messages[i]); err != nil {
 			l.addFault(out, &messages[i], err)
@@ -199,10 +200,10 @@ func (l *sinkLink) unsentRecords(ctx context.Context, out *Output, messages []de
 }
 
 func (l *sinkLink) addFault(out *Output, m *delivery.Message, cause error) {
-	out.addFault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, l.sinkMember())
+	out.addFault(depthOf(m), cause.Error(), value.Member{Name: "row", Value: consumer.Content(m.Payload, true).Value}, l.sinkField())
 }
 
-func (l *sinkLink) sinkMember() value.Member {
+func (l *sinkLink) sinkField() value.Member {
 	return value.Member{Name: "sink", Value: value.String(l.stream.Name)}
 }
 
@@ -274,8 +275,9 @@ func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
 	return true
 }
 
-// forgetDiscarded moves the mark back to the rows that still exist, and reports whether an eviction or restore has discarded sent rows.
-func (m *sentMark) forgetDiscarded(f *fabric.Fabric) (discarded bool) {
+// rewindDiscarded moves the mark back to the last rows that still exist. It reports whether the eviction or restore of a
+// location has discarded rows that were already sent, which Fabric.Recall lists as Lost.
+func (m *sentMark) rewindDiscarded(f *fabric.Fabric) (discarded bool) {
 	var kept sentMark
 	for _, row := range *m {
 		if recalled := f.Recall(clock.VectorOf(clock.Row{Origin: row.stamp.Origin, Time: row.stamp.Time})); len(recalled.Lost) > 0 {

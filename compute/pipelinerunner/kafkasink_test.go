@@ -23,10 +23,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// Await implements api.Planet. The only location has nobody to wait for.
+// Await implements api.Planet. A single location has no replicas to wait for.
 func (l *location) Await(context.Context, string, string, replication.Want) error { return nil }
 
-// restartWith gives the runner another database.
+// restartWith restarts the pipeline runner with a wrapped database.
 func (l *location) restartWith(wrap func(compute.Database) compute.Database) {
 	l.stop()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -39,9 +39,9 @@ func (l *location) restartWith(wrap func(compute.Database) compute.Database) {
 
 const withoutSink = `CREATE STREAM s (v LONG); INSERT INTO out SELECT v FROM s;`
 
-// stalledSink returns a program whose sink never dials, because its secret is no certificate. It can run in virtual time.
-func (l *location) stalledSink() string {
-	l.check(functions.Of(l.service).SetSecret(l.t.Context(), l.call(), "ca", "not a certificate"))
+// stalledSinkProgram returns a program whose sink never dials, because its CA secret is not a certificate. It can therefore run in virtual time.
+func (l *location) stalledSinkProgram() string {
+	l.check(functions.Of(l.service).SetSecret(l.t.Context(), l.rootCall(), "ca", "not a certificate"))
 	return `@App:name('p') CREATE STREAM s (v LONG);
 CREATE SINK k WITH (type = 'kafka', bootstrap.servers = 'kafka.invalid:1', topic = 'out', security.protocol = 'SSL', ssl.ca.secret = 'ca') (v LONG);
 INSERT INTO k SELECT v FROM s;`
@@ -49,22 +49,22 @@ INSERT INTO k SELECT v FROM s;`
 
 func (l *location) wantRefusal(program, want string) {
 	l.t.Helper()
-	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
+	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	if err == nil || !strings.Contains(err.Error(), want) {
 		l.t.Fatalf("the deployment gives %v, want %s", err, want)
 	}
 }
 
-// TestKafkaRetiredSinkKeepsItsPosition matters because another location may be deploying the sink again at that moment.
+// A sink that is removed from its program keeps its subscription, because another location may be deploying it again concurrently.
 func TestKafkaRetiredSinkKeepsItsPosition(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		l.deploy(l.stalledSink())
-		first := l.link("p-k-outbox").ID
+		l.deploy(l.stalledSinkProgram())
+		first := l.linkSubscription("p-k-outbox").ID
 		l.deploy(withoutSink)
-		l.pass(2 * time.Minute)
+		l.advance(2 * time.Minute)
 		l.awaitStatus("")
-		if l.deploy(l.stalledSink()); l.link("p-k-outbox").ID != first {
+		if l.deploy(l.stalledSinkProgram()); l.linkSubscription("p-k-outbox").ID != first {
 			l.t.Error("the retirement has removed the subscription")
 		}
 	})
@@ -73,15 +73,15 @@ func TestKafkaRetiredSinkKeepsItsPosition(t *testing.T) {
 // TestKafkaLateSubscriptionSkipsNoRow removes the subscription of a sink, as a concurrent deployment does when it fails.
 func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	l.stop()
-	l.deploy(b.sink(""))
-	l.check(functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(t.Context(), "p-k-outbox", l.link("p-k-outbox").Name))
+	l.deploy(b.sinkProgram(""))
+	l.check(functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams).DB.Unsubscribe(t.Context(), "p-k-outbox", l.linkSubscription("p-k-outbox").Name))
 	l.start()
 	l.publish("s", `{"v":1}`)
 	l.awaitMessages("p-k-outbox", "1")
 	l.awaitStatus("deploy the pipeline again")
-	l.deploy(b.sink(""))
+	l.deploy(b.sinkProgram(""))
 	l.publish("s", `{"v":2}`)
 	b.wantKeys("1", "2")
 }
@@ -89,15 +89,15 @@ func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 func TestKafkaUnsentRowsKeepTheirProgram(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		l.deploy(l.stalledSink())
+		l.deploy(l.stalledSinkProgram())
 		l.publish("s", `{"v":1}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.stop()
 		for i := range 32 {
 			l.deploy(withoutSink + strings.Repeat(" ", i+1))
 		}
 		l.wantRefusal(withoutSink, "drop the stream p-k-outbox")
-		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "p-k-outbox"))
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "p-k-outbox"))
 		l.deploy(withoutSink)
 	})
 }
@@ -106,9 +106,9 @@ func TestKafkaFailedDeploymentLeavesNoSubscription(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.createStream("s")
-		_, err := api.StreamsOf(l.service).Subscribe(l.t.Context(), l.call(), "s", "pipeline-p", stream.FromLatest, api.SubscriptionSpec{Type: "shared"})
+		_, err := api.StreamsOf(l.service).Subscribe(l.t.Context(), l.rootCall(), "s", "pipeline-p", stream.FromLatest, api.SubscriptionSpec{Type: "shared"})
 		l.check(err)
-		if l.wantRefusal(l.stalledSink(), "remove it first"); l.link("p-k-outbox") != nil {
+		if l.wantRefusal(l.stalledSinkProgram(), "remove it first"); l.linkSubscription("p-k-outbox") != nil {
 			l.t.Error("the sink has a subscription and no pipeline")
 		}
 	})
@@ -123,16 +123,16 @@ func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
 			l.stop()
 			time.Sleep(after)
 			synctest.Wait()
-			l.pass(time.Second)
+			l.advance(time.Second)
 			l.start()
-			if l.pass(time.Second); (l.link("p-k-outbox") != nil) != kept {
+			if l.advance(time.Second); (l.linkSubscription("p-k-outbox") != nil) != kept {
 				l.t.Fatalf("the subscription is kept: %v", !kept)
 			}
 		}
-		l.deploy(l.stalledSink())
+		l.deploy(l.stalledSinkProgram())
 		restart(time.Hour, true)
-		l.drop()
-		l.deploy(l.stalledSink())
+		l.dropPipeline()
+		l.deploy(l.stalledSinkProgram())
 		_, err := l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Remove, pipelinerunner.Collection, "p", parse("null"))}})
 		l.check(err)
 		restart(0, true) // the deployment may still be running
@@ -143,23 +143,23 @@ func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
 func TestKafkaExpiredRowsAreAFault(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: "p-k-outbox", Retention: time.Minute})
+		_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.rootCall(), api.StreamInfo{Name: "p-k-outbox", Retention: time.Minute})
 		l.check(err)
-		l.deploy(l.stalledSink())
+		l.deploy(l.stalledSinkProgram())
 		l.publish("s", `{"v":1}`, `{"v":2}`)
-		l.pass(3 * time.Minute)
+		l.advance(3 * time.Minute)
 		l.wantMessages("p-k-outbox", "")
 		l.awaitMessages("p-faults", `"expired":2`)
 	})
 }
 
-// cutOff is the database of a location that reaches no other until it is healed.
-type cutOff struct {
+// isolatedDB is the database of a location that cannot reach any other until healed is set.
+type isolatedDB struct {
 	compute.Database
 	healed *atomic.Bool
 }
 
-func (c cutOff) AwaitSecondCopy(context.Context, clock.Vector) error {
+func (c isolatedDB) AwaitSecondCopy(context.Context, clock.Vector) error {
 	if c.healed.Load() {
 		return nil
 	}
@@ -168,10 +168,10 @@ func (c cutOff) AwaitSecondCopy(context.Context, clock.Vector) error {
 
 func TestKafkaSinkWaitsForASecondCopy(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	var healed atomic.Bool
-	l.restartWith(func(db compute.Database) compute.Database { return cutOff{db, &healed} })
-	l.deploy(b.sink(""))
+	l.restartWith(func(db compute.Database) compute.Database { return isolatedDB{db, &healed} })
+	l.deploy(b.sinkProgram(""))
 	l.publish("s", `{"v":1}`)
 	l.awaitStatus("second location")
 	if n := b.PartitionInfo("out", 0).HighWatermark; n > 0 {
@@ -180,20 +180,21 @@ func TestKafkaSinkWaitsForASecondCopy(t *testing.T) {
 	healed.Store(true)
 	b.wantKeys("1")
 	healed.Store(false)
-	l.deploy(b.sink(", durability = 'local'"))
+	l.deploy(b.sinkProgram(", durability = 'local'"))
 	l.publish("s", `{"v":2}`)
 	b.wantKeys("1", "2")
 }
 
-// TestKafkaSinkReportsDiscardedSteps gives Kafka the mark of a row that the fabric does not know, as after a restore of all locations.
+// TestKafkaSinkReportsDiscardedSteps stores in Kafka the checkpoint of a row that the fabric lacks, as after a restore of all
+// locations. The sink must report possible duplicates once, and continue.
 func TestKafkaSinkReportsDiscardedSteps(t *testing.T) {
 	t.Parallel()
-	b, l := newBroker(t), onNetwork(t, loopback)
+	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	l.stop()
-	l.deploy(b.sink(""))
+	l.deploy(b.sinkProgram(""))
 	lost := clock.Stamp{Origin: 2, Time: l.fabric.Seen().At(1)}
 	l.fabric.SetWatermark(lost.Time)
-	b.request(&kmsg.OffsetCommitRequest{Group: "selvedge.demo._system.p." + l.link("p-k-outbox").ID, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+	b.request(&kmsg.OffsetCommitRequest{Group: "selvedge.demo._system.p." + l.linkSubscription("p-k-outbox").ID, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "out", TopicID: b.TopicInfo("out").TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, Metadata: new(fmt.Sprintf("%s-0", lost))}}}}})
 	l.start()
 	l.publish("s", `{"v":1}`)

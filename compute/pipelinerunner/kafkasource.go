@@ -22,20 +22,20 @@ const (
 	maxSourceBacklog    = 50_000
 	backlogPollInterval = 100 * time.Millisecond
 
-	reportInterval = 5 * time.Second // between two commits to the consumer group
+	offsetCommitInterval = 5 * time.Second // between two commits to the consumer group
 )
 
-// sourceLink copies the records of Kafka to the stream of a source, and commits their offsets with them.
+// sourceLink copies Kafka records to a source's buffer stream, and commits their offsets in the same transaction.
 type sourceLink struct {
 	*link
-	source    *kafka.Source
-	unchecked int // events since the last check of the backlog
+	source           *kafka.Source
+	eventsSinceCheck int // events since the last check of the backlog
 
 	reported bool          // the consumer group has the stored offsets
 	reportAt time.Duration // the earliest time of the next report
 }
 
-// runSource copies records from Kafka until the context ends or a step fails.
+// runSource copies records from Kafka until the context ends or a batch fails.
 func (l *sourceLink) runSource(ctx context.Context) (err error) {
 	if err := l.readSecrets(ctx); err != nil {
 		return l.recordFailure(ctx, err)
@@ -44,32 +44,32 @@ func (l *sourceLink) runSource(ctx context.Context) (err error) {
 		return l.recordFailure(ctx, err)
 	}
 	defer l.source.Close()
-	if l.state.Offsets == nil { // at once, because "latest" would mean a later offset to the next run
-		if err := l.step(ctx); err != nil {
+	if l.state.Offsets == nil { // store the start offsets now: after a restart, "latest" would resolve to a later offset
+		if err := l.commitBatch(ctx); err != nil {
 			return err
 		}
 	}
-	for l.unchecked = maxSourceBacklog; ; {
+	for l.eventsSinceCheck = maxSourceBacklog; ; {
 		if err := l.waitForCapacity(ctx); err != nil {
 			return err
 		}
 		if err := l.source.Wait(ctx); err != nil || ctx.Err() != nil {
 			return l.recordFailure(ctx, err)
 		}
-		if err := l.step(ctx); err != nil {
+		if err := l.commitBatch(ctx); err != nil {
 			return err
 		}
-		l.healthy()
+		l.clearFailure()
 		l.reportOffsets(ctx)
 	}
 }
 
 // waitForCapacity waits while the pipeline is far behind. It fails while the tenant has no storage left.
 func (l *sourceLink) waitForCapacity(ctx context.Context) error {
-	for l.unchecked >= maxSourceBacklog {
+	for l.eventsSinceCheck >= maxSourceBacklog {
 		backlog, err := l.backlog(ctx)
 		if err == nil && backlog < maxSourceBacklog {
-			l.unchecked = 0
+			l.eventsSinceCheck = 0
 		} else if err == nil {
 			err = env.Sleep(ctx, l.Clock, backlogPollInterval)
 		}
@@ -80,7 +80,8 @@ func (l *sourceLink) waitForCapacity(ctx context.Context) error {
 	return l.DB.CheckStorage(ctx)
 }
 
-// backlog counts the unprocessed messages of the source. Inputs without the pipeline's subscription are counted together.
+// backlog counts the source's unprocessed messages. If the source is not the input that the pipeline subscribes to, the count
+// covers all such other inputs.
 func (l *sourceLink) backlog(ctx context.Context) (int64, error) {
 	subscribed, name := l.def.SubscribedStream(l.plan), SubscriptionPrefix+l.def.Name
 	if subscribed == l.stream.Target {
@@ -96,15 +97,15 @@ func (l *sourceLink) backlog(ctx context.Context) (int64, error) {
 	return progress.Backlog, err
 }
 
-// step commits the fetched records.
-func (l *sourceLink) step(ctx context.Context) error {
-	if err := l.verify(); err != nil {
+// commitBatch commits the fetched records.
+func (l *sourceLink) commitBatch(ctx context.Context) error {
+	if err := l.checkCanCommit(); err != nil {
 		return err
 	}
-	turn, end := l.DB.Turn(ctx)
-	defer end(0)
+	turn, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
+	defer releaseCPU(0)
 	out := l.newOutput()
-	for _, loss := range l.source.Lost() {
+	for _, loss := range l.source.TakeLosses() {
 		out.addFault(0, loss, value.Member{Name: "source", Value: value.String(l.stream.Name)})
 	}
 	l.source.Take(func(r *kafka.Record) bool {
@@ -131,7 +132,7 @@ func (l *sourceLink) step(ctx context.Context) error {
 	return l.commit(ctx, turn, out, subscription.Before(nextBatch), next)
 }
 
-// add publishes the events of a record, or a fault. A tombstone (a record without a value) has no event.
+// add publishes the events of a record, or a fault (dead letter) if that fails. A tombstone (a record without a value) has no event.
 func (l *sourceLink) add(out *Output, r *kafka.Record) {
 	if r.Value == nil {
 		return
@@ -160,7 +161,7 @@ func (l *sourceLink) add(out *Output, r *kafka.Record) {
 			fault(err.Error())
 		}
 	}
-	l.unchecked += len(events)
+	l.eventsSinceCheck += len(events)
 }
 
 func recordProperties(r *kafka.Record) value.Value {
@@ -179,8 +180,8 @@ func (l *sourceLink) reportOffsets(ctx context.Context) {
 		return
 	}
 	err := l.source.CommitGroupOffsets(ctx)
-	if l.reported, l.reportAt = err == nil, now+reportInterval; err != nil && ctx.Err() == nil {
+	if l.reported, l.reportAt = err == nil, now+offsetCommitInterval; err != nil && ctx.Err() == nil {
 		l.reportAt += time.Minute
-		l.Log.Warn("the consumer group of a pipeline does not take its offsets; it may have other members", "pipeline", l.def.Name, "group", l.cluster.Group, "error", err)
+		l.Log.Warn("a pipeline cannot commit offsets to its Kafka consumer group; the group may have other members", "pipeline", l.def.Name, "group", l.cluster.Group, "error", err)
 	}
 }

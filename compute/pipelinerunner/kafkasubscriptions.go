@@ -65,7 +65,7 @@ func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definit
 	current := kafkaStreams(d.Text)
 	for _, s := range slices.Concat(d.kafkaLinks()) {
 		from := stream.FromLatest
-		if !hasTarget(added, s.Target) { // if its subscription is gone, the previous program has still written rows
+		if !hasTarget(added, s.Target) { // if the subscription has to be recreated, include the rows that the previous program wrote
 			from = time.UnixMilli(previous.DeployedAt).UTC().Format(time.RFC3339Nano)
 		}
 		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil && (hasTarget(current, s.Target) || !isDropped(err)) {
@@ -106,12 +106,12 @@ func ReleaseUnusedLinks(ctx context.Context, env compute.Env, d *Definition) {
 	}
 }
 
-// isObsoleteLink reports whether a subscription is that of a link whose pipeline is dropped or was never stored. all has the definitions
-// that any location has stored before the Unix millisecond upto.
+// isObsoleteLink reports whether a subscription belongs to a link whose pipeline was dropped or never stored. all must include
+// every definition that any location stored before upto, in Unix milliseconds.
 func (r *Runner) isObsoleteLink(s compute.SubscriptionID, all []Definition, upto int64) bool {
 	name, _ := pipeline.ConnectorOwner(s.Stream)
 	created, isLink := strings.CutPrefix(s.Name, SubscriptionPrefix+name+linkInfix)
-	since, _ := strconv.ParseInt(created, 10, 64) // 0 if an earlier version has created the pipeline
+	since, _ := strconv.ParseInt(created, 10, 64) // 0 if an older release created the pipeline
 	if !isLink || upto < since+maxDeploymentTime.Milliseconds() || slices.ContainsFunc(all, func(d Definition) bool { return d.linkSubscription() == s.Name }) {
 		return false
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// With the placement "everywhere", each location processes all messages as one partition. It stores the record in the local
-// collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline, and its cells in a local table.
+// With the placement "everywhere", each location processes all messages as one partition. It stores the checkpoint (record) in
+// the unreplicated collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline. The
+// entries (cells) of the state are in an unreplicated table.
 
 // openLocal resumes a pipeline with the placement "everywhere".
 func (r *pipelineRun) openLocal(ctx context.Context) (*partitionRun, error) {
@@ -34,7 +35,7 @@ func (r *pipelineRun) openLocal(ctx context.Context) (*partitionRun, error) {
 	return &partitionRun{pipelineRun: r, processor: processor, record: stored}, err
 }
 
-// localTable identifies the cells of the pipeline with an id.
+// localTable returns the id of a pipeline's local state table.
 func localTable(id string) fabric.TableID { return fabric.LocalTable("pipeline/" + id) }
 
 // localState returns the state that a pipeline has stored at this location, or nil.
@@ -58,8 +59,9 @@ func (d *Definition) localStateWrite(state []byte) fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, reserved.PipelineStates, d.id, doc)
 }
 
-// dropLocalStates removes the records and cells that this location has of pipelines which no longer exist. It retracts their provisional
-// rows first. A non-empty id limits it to one pipeline, because another one may still be committing its last step.
+// dropLocalStates removes this location's records and cells for pipelines that no longer exist. It first retracts their
+// provisional rows (early window results). A non-empty id limits it to one pipeline, because another dropped pipeline may still
+// be committing its last transaction.
 func dropLocalStates(ctx context.Context, f *fabric.Fabric, id string) error {
 	for {
 		t, err := nextLocalDrop(f, id)

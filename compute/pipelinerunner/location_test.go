@@ -26,7 +26,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// location is one location with one fabric in memory, whose pipelines run in virtual time.
+// location is a test location with one fabric in memory. It runs the pipeline p, which reports failed rows (faults) in the
+// dead-letter stream p-faults.
 type location struct {
 	api.Planet // only the methods below are called
 
@@ -38,7 +39,7 @@ type location struct {
 	stop    func() // stops the runner, and waits for it
 }
 
-// atLocation runs a test in a synctest bubble, which also fails it when a goroutine is left.
+// atLocation runs a test in a synctest bubble, which provides virtual time and fails the test if a goroutine leaks.
 func atLocation(t *testing.T, test func(l *location)) {
 	atLocationWith(t, func(*fabric.Config) {}, test)
 }
@@ -62,7 +63,8 @@ func atLocationWith(t *testing.T, configure func(*fabric.Config), test func(l *l
 	})
 }
 
-// openFabric opens a fabric of one member, where everything durable is stable too, so that promises take effect.
+// openFabric opens a fabric with one location. It marks every durable write as stable (present at all locations), so that
+// declared constraints become active.
 func openFabric(t *testing.T, changes ...func(*fabric.Config)) *fabric.Fabric {
 	compile := func(text string) (*fabric.Predicate, error) {
 		p, err := predicate.Compile(text)
@@ -116,8 +118,8 @@ func (l *location) start() {
 	l.stop = func() { cancel(); runner.Wait() }
 }
 
-// pass lets virtual time pass, and waits until all that it set off is done. It advances the watermark each second, as replication would.
-func (l *location) pass(d time.Duration) {
+// advance lets virtual time pass, and waits for the work that this triggers. It advances the fabric's watermark each second, as replication would.
+func (l *location) advance(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		time.Sleep(min(d, time.Second))
 		synctest.Wait()
@@ -132,56 +134,56 @@ func (l *location) check(err error) {
 	}
 }
 
-func (l *location) call() *api.Call {
+func (l *location) rootCall() *api.Call {
 	return &api.Call{Identity: access.Identity{Tenant: "demo", User: access.RootUser}, Tenant: "demo", FabricName: api.SystemFabric, Fabric: l.fabric}
 }
 
 // deploy deploys a program as the pipeline p.
 func (l *location) deploy(program string) {
 	l.t.Helper()
-	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
+	_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	l.check(err)
 }
 
-func (l *location) drop() {
+func (l *location) dropPipeline() {
 	l.t.Helper()
-	l.check(pipelines.Of(l.service).Drop(l.t.Context(), l.call(), "p"))
+	l.check(pipelines.Of(l.service).Drop(l.t.Context(), l.rootCall(), "p"))
 }
 
 func (l *location) info() pipelines.Info {
 	l.t.Helper()
-	info, err := pipelines.Of(l.service).Get(l.t.Context(), l.call(), "p")
+	info, err := pipelines.Of(l.service).Get(l.t.Context(), l.rootCall(), "p")
 	l.check(err)
 	return info
 }
 
 func (l *location) createCollection(r api.CollectionRequest) {
 	l.t.Helper()
-	_, err := l.service.CreateCollection(l.t.Context(), l.call(), r)
+	_, err := l.service.CreateCollection(l.t.Context(), l.rootCall(), r)
 	l.check(err)
 	synctest.Wait()
 }
 
 func (l *location) createStream(name string) {
 	l.t.Helper()
-	_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.call(), api.StreamInfo{Name: name})
+	_, err := api.StreamsOf(l.service).Create(l.t.Context(), l.rootCall(), api.StreamInfo{Name: name})
 	l.check(err)
 }
 
 func (l *location) saveQuery(name, text string) {
 	l.t.Helper()
-	_, err := l.service.SaveQuery(l.t.Context(), l.call(), &api.SaveRequest{Name: name, Text: text})
+	_, err := l.service.SaveQuery(l.t.Context(), l.rootCall(), &api.SaveRequest{Name: name, Text: text})
 	l.check(err)
 }
 
-// publish publishes JSON values in one batch, so that a pipeline takes them in one step.
+// publish publishes JSON values in one batch, so that a pipeline processes them in one transaction.
 func (l *location) publish(name string, values ...string) {
 	l.t.Helper()
 	var messages []api.StreamMessage
 	for _, v := range values {
 		messages = append(messages, api.StreamMessage{Payload: []byte(v), JSON: true})
 	}
-	_, err := api.StreamsOf(l.service).Publish(l.t.Context(), l.call(), name, messages)
+	_, err := api.StreamsOf(l.service).Publish(l.t.Context(), l.rootCall(), name, messages)
 	l.check(err)
 }
 
@@ -200,7 +202,7 @@ func (l *location) messages(name string) (payloads []string) {
 	return payloads
 }
 
-// wantMessages compares the payloads in a stream, which want separates by spaces.
+// wantMessages compares the payloads in a stream, joined by spaces, with want.
 func (l *location) wantMessages(name, want string) {
 	l.t.Helper()
 	if got := strings.Join(l.messages(name), " "); got != want {
@@ -211,13 +213,13 @@ func (l *location) wantMessages(name, want string) {
 // query returns the rows of a query, separated by commas.
 func (l *location) query(text string) string {
 	l.t.Helper()
-	batch, err := l.service.Query(l.t.Context(), l.call(), &api.QueryRequest{Text: text})
+	batch, err := l.service.Query(l.t.Context(), l.rootCall(), &api.QueryRequest{Text: text})
 	l.check(err)
 	return string(batch.Rows)
 }
 
-// documents counts the documents of a collection, which may be a reserved one.
-func (l *location) documents(collection string) (n int) {
+// countDocuments counts the documents of a collection, which may be a reserved one.
+func (l *location) countDocuments(collection string) (n int) {
 	l.t.Helper()
 	v := l.fabric.View()
 	defer func() { _ = v.Close() }()

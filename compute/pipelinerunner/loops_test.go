@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestLoopsThroughMessagesOfQuerySinksEnd has a saved query publish to the stream that its pipeline reads. The filter only
-// keeps the test finite if the depth is lost.
+// A saved query publishes to the stream that its pipeline reads, and the limit on a message's depth (hop count) must end the
+// loop. The filter only keeps the test finite if the depth is lost.
 func TestLoopsThroughMessagesOfQuerySinksEnd(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -16,7 +16,7 @@ func TestLoopsThroughMessagesOfQuerySinksEnd(t *testing.T) {
 		l.deploy(`CREATE STREAM counts (n LONG);
 			CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM counts;`)
 		l.publish("counts", `{"n":0}`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		if faults := l.messages("p-faults"); len(faults) != 1 || !strings.Contains(faults[0], "circles") || !strings.Contains(faults[0], `"n":16`) {
 			l.t.Errorf("faults: %v", faults)
 		}

@@ -17,8 +17,9 @@ import (
 
 var loopback = netip.MustParsePrefix("127.0.0.1/32")
 
-// onNetwork returns a location whose pipelines may reach some networks. It runs in real time, because sockets block outside of a synctest bubble.
-func onNetwork(t *testing.T, networks ...netip.Prefix) *location {
+// newNetworkedLocation returns a location whose pipelines may reach the given networks. It runs in real time, because blocking
+// on a socket stops the virtual time of synctest.
+func newNetworkedLocation(t *testing.T, networks ...netip.Prefix) *location {
 	machine, l := env.Real(), &location{t: t, fabric: openFabric(t)}
 	users, err := access.Open(access.Config{System: l.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", CheapHashes: true})
 	l.check(err)
@@ -49,7 +50,7 @@ func (l *location) await(condition func() (got any, holds bool)) {
 	}
 }
 
-// awaitMessages waits until a stream has one message for each text, in that order, which contains the text.
+// awaitMessages waits until a stream has as many messages as want, and checks that each contains the corresponding text.
 func (l *location) awaitMessages(name string, want ...string) {
 	l.t.Helper()
 	l.await(func() (any, bool) { got := l.messages(name); return got, len(got) >= len(want) })
@@ -58,7 +59,7 @@ func (l *location) awaitMessages(name string, want ...string) {
 	}
 }
 
-// awaitStatus waits until the status contains a text, or is empty like it.
+// awaitStatus waits until the pipeline's BlockedReason contains want. An empty want waits for an empty reason.
 func (l *location) awaitStatus(want string) {
 	l.t.Helper()
 	l.await(func() (any, bool) {

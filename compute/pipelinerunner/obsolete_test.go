@@ -17,15 +17,15 @@ func TestStartRemovesObsoleteOutboxSubscriptions(t *testing.T) {
 			l.stop()
 			change()
 			l.start()
-			l.pass(10 * time.Second)
+			l.advance(10 * time.Second)
 			if n := l.outboxSubscriptions(); n != want {
 				l.t.Fatalf("after %s the outbox has %d subscriptions, want %d", after, n, want)
 			}
 		}
 		restart(1, "the deployment", func() { l.deploy(querySink) })
 		restart(1, "no change", func() {})
-		restart(1, "a drop and a deployment", func() { l.drop(); l.deploy(querySink) })
-		restart(0, "a drop", l.drop)
+		restart(1, "a drop and a deployment", func() { l.dropPipeline(); l.deploy(querySink) })
+		restart(0, "a drop", l.dropPipeline)
 	})
 }
 
@@ -40,14 +40,15 @@ func (g subscriptionGuard) Unsubscribe(_ context.Context, _, subscription string
 	return nil
 }
 
-// TestSnapshotIsNoDrop empties the fabric, as the first chunk of a snapshot does. A removal could take effect after the last chunk.
+// TestSnapshotIsNoDrop empties the fabric, as the first chunk of a snapshot does. The runner must not mistake that for a
+// dropped pipeline: removing its subscription could take effect after the last chunk.
 func TestSnapshotIsNoDrop(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.restartWith(func(db compute.Database) compute.Database { return subscriptionGuard{db, l.t} })
 		l.deploy(querySink)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.check(l.fabric.Reset())
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 	})
 }

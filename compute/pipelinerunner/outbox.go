@@ -18,8 +18,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A step publishes the rows for sinks of the types http and query-worker to the pipeline's outbox stream, so nothing is
-// sent for a step that was not committed. An outbox.Sender then sends the requests and runs the saved queries.
+// Sinks of the types http and query-worker use a transactional outbox: their rows are published to the pipeline's outbox
+// stream, so nothing is sent for a transaction that does not commit. An outbox.Sender then sends the requests and runs the
+// saved queries.
 
 // These prefixes mark the names of saved queries and of signing secrets in a list of sinks. The other entries are hosts, which contain no slash.
 const (
@@ -27,8 +28,8 @@ const (
 	secretPrefix    = "secret/"
 )
 
-// retireInterval is how often a pipeline checks whether its former sinks have got all their rows. It also gives other locations the time to learn
-// of the new program.
+// retireInterval is how often a pipeline checks whether the sinks that a deployment removed have received all their rows. It
+// also gives other locations time to learn of the new program.
 const retireInterval = time.Minute
 
 // outboxSinks lists the hosts that a program sends requests to, the secrets that sign them, and the saved queries that it runs.
@@ -86,8 +87,8 @@ func (d *Definition) outboxStart() int64 {
 	return d.DeployedAt
 }
 
-// DeclareOutbox creates the subscription of the outbox of a definition that was just stored. The sender would do that only after some seconds.
-// The sender remains the fallback, because a location that is cut off may still replace a program.
+// DeclareOutbox creates the outbox subscription for a definition that was just stored. The sender would do that only after some
+// seconds. It remains the fallback, because a program can also be replaced during a network partition.
 func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
 	if !d.HasOutbox() || !d.Scope.Includes(env.Fabric) {
 		return
@@ -103,7 +104,7 @@ func (d *Definition) Deliveries(env compute.Env) []requests.Delivery {
 	return env.Deliveries.List(d.outboxSubscription())
 }
 
-// FaultOwner describes the pipeline to package faults.
+// FaultOwner describes the pipeline to package faults, which manages its dead letters.
 func (d *Definition) FaultOwner() faults.Owner {
 	owner := faults.Owner{Kind: faults.Pipeline, Name: d.Name, Faults: d.Name + FaultsSuffix}
 	owner.Since, _ = strconv.ParseInt(d.created, 10, 64) // 0 if it is unknown
@@ -131,7 +132,7 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.outboxStart()), Inputs: r.program.plan.Inputs,
 		AddSources: func(ctx context.Context) error { return AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program) }}
 	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
-		r.Log.Warn("a pipeline sends no requests, and goes on later", "pipeline", d.Name, "error", err)
+		r.Log.Warn("the outbox sender of a pipeline failed and will retry", "pipeline", d.Name, "error", err)
 	})
 }
 
@@ -139,7 +140,7 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 	d := &r.program.def
 	if d.Scope.Regional() {
-		return // other regions may still have rows
+		return // the pipeline runs in several regions (child fabrics), and others may still have unsent rows
 	}
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
 		upto := r.Fabric.Streams().PublishedUpto(0).Millis()

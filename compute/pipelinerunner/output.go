@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Output is what a step writes and publishes.
+// Output holds the document writes and messages that a step (one transaction of a pipeline) commits.
 type Output struct {
 	Writes []fabric.Write
 
@@ -26,11 +26,11 @@ type Output struct {
 	batches         []outputBatch
 	traffic         stepTraffic
 
-	// Only a step in a region has these.
-	region        *regionStep
-	exports       []fabric.Write // rows queued for export to the parent fabric
-	subject       string         // the data subject: the person whom the current row or event is about; may be empty
-	subjectClosed bool           // that person's data was erased, or has left the region
+	// These are set only in a region, a child fabric for data that only some locations may store.
+	region               *regionStep
+	exports              []fabric.Write // rows queued for export to the parent fabric
+	subject              string         // the data subject: the person whom the current row or event is about; may be empty
+	subjectErasedOrMoved bool           // that person's data was erased, or has left the region
 }
 
 // outputBatch holds the messages of a step for one stream.
@@ -41,7 +41,8 @@ type outputBatch struct {
 	tags   []delivery.Tag // one for each message, up to the last one that has an MQTT topic
 }
 
-// buildOutput turns a result into writes and messages. messages are those of the step's events.
+// buildOutput turns a result into writes and messages. A row or event that fails becomes a fault (dead letter). messages holds
+// the input message of each event.
 func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
@@ -86,7 +87,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 	}
 	if late := p.program.plan.Program.Late; late != "" {
 		for _, i := range r.Late {
-			if out.setSubject(v, messages[i].Key, nil); !out.subjectClosed {
+			if out.setSubject(v, messages[i].Key, nil); !out.subjectErasedOrMoved {
 				out.publishLate(late, messages[i])
 			}
 		}
@@ -104,7 +105,7 @@ func rowMessage(row *flow.Row, properties []byte) codec.Message {
 }
 
 // retractsInDroppedStream reports whether a row is a retraction for a stream that has since been dropped. The pipeline must not
-// wait for that stream, because possibly only an earlier program wrote to it.
+// wait for that stream, because the current program may no longer write to it.
 func retractsInDroppedStream(v *fabric.View, row *flow.Row) bool {
 	if row.Revision == nil || row.Revision.Kind != flow.Retracted {
 		return false
@@ -180,7 +181,7 @@ func eventMember(m *delivery.Message) value.Member {
 
 // addLoopFault reports a row or message that has reached consumer.MaxDepth.
 func (o *Output) addLoopFault(depth uint8, detail value.Member) {
-	o.addFault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may go in circles", detail)
+	o.addFault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may form a loop", detail)
 }
 
 // addFault publishes to the stream of faults. Other pipelines may read that stream, so a fault has a depth too. A fault beyond consumer.MaxDepth is only
@@ -190,7 +191,7 @@ func (o *Output) addFault(depth uint8, reason string, details ...value.Member) {
 		return
 	}
 	key := fmt.Appendf(nil, "%.254s", o.subject)
-	if o.subjectClosed {
+	if o.subjectErasedOrMoved {
 		key, reason, details = nil, consumer.ErasedOrMovedReason, nil
 	}
 	message := func(reason string, members []value.Member) *codec.Message {

@@ -12,7 +12,7 @@ type compileResult struct {
 	err  error
 }
 
-// Plan is Compile with a cache, for callers that describe a stored pipeline. They share the plan, and must not run it. The runner may be nil.
+// Plan is like Compile with a cache, for callers that only describe a stored pipeline. The plan is shared, and callers must not run it. r may be nil.
 func (r *Runner) Plan(d *Definition) (*flow.Plan, error) {
 	if r == nil {
 		return Compile(d.Text)

@@ -14,17 +14,19 @@ import (
 )
 
 const (
-	// stateBytesPerMicrosecond limits how fast a partition rewrites a version 1 record, so that large windows take larger and fewer steps.
+	// stateBytesPerMicrosecond throttles partitions whose whole state is rewritten with each checkpoint (format version 1), so that
+	// large states commit less often.
 	stateBytesPerMicrosecond = 20
 	// positionInterval is how often a partition commits its position if it has only skipped messages of other partitions.
 	positionInterval = 10 * time.Second
 )
 
-// errUnreadable marks a failure to read cells, which another attempt at the step would repeat.
+// errUnreadable marks a failure to read the state table. Retrying the step would fail in the same way.
 var errUnreadable = errors.New("the state of the pipeline cannot be read")
 
-// Processor takes one partition of the input through a program. A step calls Read, Run, Checkpoint and, after the commit, Committed. When a commit
-// fails, the processor is ahead of what is stored, and the caller discards it. Arguments of type time.Duration are readings of a monotonic clock.
+// Processor runs a program over one partition of its input, one step (transaction) at a time. A step calls Read, Run,
+// Checkpoint and, after the commit, Committed. If a commit fails, the processor is ahead of the stored state, and the caller
+// discards it. Arguments of type time.Duration are readings of a monotonic clock.
 type Processor struct {
 	program *Program
 	part    partition.Partition
@@ -33,18 +35,18 @@ type Processor struct {
 	inputs  []*input
 	region  *regionStep // the region context of the current step; nil outside regions
 
-	stored   record // as it was last committed, or inherited
-	inherits bool   // stored is the record of the previous incarnation
-	run      *flow.Run
-	cells    stateTable
-	unstored bool // run comes from the record of another program, version or incarnation, and has not been stored yet
+	stored          record // the checkpoint as last committed or inherited
+	inherits        bool   // stored comes from the location's previous incarnation; see handover.go
+	run             *flow.Run
+	cells           stateTable
+	needsCheckpoint bool // run was converted from another program, format or incarnation, and is not stored yet
 
 	events   []flow.Event        // the events of the last read
 	messages []*delivery.Message // the message of each event
 	consumed int                 // how many of the events run has taken
-	more     bool                // the inputs have messages after the events
+	hasMore  bool                // the inputs have messages after the events
 	horizon  readHorizon
-	members  member.Table // read before the view of the next Read opens, so that the view has the whole log of each closed origin
+	members  member.Table // read before the next Read's snapshot is opened, so that the snapshot has the whole log of each departed location
 	lastWait int64        // flow.Run.MillisUntilDue after the previous step
 
 	committedAt time.Duration // the time of the last commit
@@ -53,11 +55,11 @@ type Processor struct {
 
 // Cursor is the position of a partition in the stream of its subscription.
 type Cursor struct {
-	Home           clock.Origin // this location
+	Self           clock.Origin // the origin (replica id) of this location
 	Declaration    string       // fabric.SubscriptionKey
 	SubscriptionID string
 	StreamID       string             // Collection.ID
-	Tracker        *partition.Tracker // tells which messages belong to the partition and are not done
+	Tracker        *partition.Tracker // selects the unprocessed messages of the partition
 	Upto           subscription.ID    // all messages up to it are done
 }
 
@@ -67,7 +69,7 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 	if err != nil {
 		return nil, err
 	}
-	program.backlogs = map[string]*backlogEnds{} // a snapshot may have renumbered the batches
+	program.backlogs = map[string]*lastBatchCache{} // a snapshot may have renumbered the batches
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
@@ -75,9 +77,10 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 	return p, p.open(v)
 }
 
-// Read reads the next messages of all inputs, unless some of the last read are pending. The view has all messages that were published up to the Unix
-// millisecond upto, which is 0 when that is unknown. end returns the number of the first batch of a stream that is not durable.
-func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection) (uint64, error)) error {
+// Read reads the next messages of all inputs, unless messages of the last read are still pending. The snapshot v has all
+// messages published up to upto, in Unix milliseconds, which is 0 if unknown. durableEnd returns the number of a stream's first
+// batch that is not yet durable.
+func (p *Processor) Read(v *fabric.View, upto int64, durableEnd func(*fabric.Collection) (uint64, error)) error {
 	if p.cells.table == nil && p.usesStateTable() {
 		if err := p.open(v); err != nil {
 			return err
@@ -86,12 +89,12 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 	if p.Pending() > 0 {
 		return nil
 	}
-	p.events, p.messages, p.consumed, p.more = resetSlice(p.events), resetSlice(p.messages), 0, false
+	p.events, p.messages, p.consumed, p.hasMore = resetSlice(p.events), resetSlice(p.messages), 0, false
 	for _, in := range p.inputs { // one view serves all inputs, so that no message is seen while an earlier one is missed
-		if err := in.read(v, p.program, end); err != nil {
+		if err := in.read(v, p.program, durableEnd); err != nil {
 			return err
 		}
-		p.more = p.more || in.more
+		p.hasMore = p.hasMore || in.hasMore
 	}
 	if len(p.inputs) == 1 {
 		in := p.inputs[0]
@@ -110,7 +113,7 @@ func (p *Processor) Read(v *fabric.View, upto int64, end func(*fabric.Collection
 func (p *Processor) merge() {
 	next, times := make([]int, len(p.inputs)), make([][]int64, len(p.inputs))
 	for i, in := range p.inputs {
-		if times[i] = p.program.plan.MergeTimes(in.events); in.more && len(in.events) > 1 {
+		if times[i] = p.program.plan.MergeTimes(in.events); in.hasMore && len(in.events) > 1 {
 			times[i] = times[i][:len(in.events)-1] // the time of the last event depends on the unread one after it
 		}
 	}
@@ -124,7 +127,7 @@ func (p *Processor) merge() {
 		first := -1
 		for i, in := range p.inputs {
 			if next[i] == len(times[i]) {
-				if in.more {
+				if in.hasMore {
 					first = -1
 					break
 				}
@@ -146,9 +149,9 @@ func (p *Processor) merge() {
 			in.doublings = 0
 		}
 		if next[i] < len(in.messages) { // the next read repeats the rest
-			in.end = in.consumed
+			in.readEnd = in.consumed
 			if next[i] > 0 {
-				in.end = in.messages[next[i]-1].ID
+				in.readEnd = in.messages[next[i]-1].ID
 			}
 		}
 	}
@@ -159,7 +162,7 @@ func (p *Processor) Pending() int { return len(p.events) - p.consumed }
 
 // Idle reports whether a step would have nothing to do: no event is pending, no window is open, and everything is stored.
 func (p *Processor) Idle() bool {
-	return p.Pending() == 0 && p.run.MillisUntilDue() == 0 && !p.hasUnstoredPosition() && !p.unstored
+	return p.Pending() == 0 && p.run.MillisUntilDue() == 0 && !p.hasUnstoredPosition() && !p.needsCheckpoint
 }
 
 // Run takes up to limit pending events through the program, and closes the windows that are due. It fills in the events and the time bound of the
@@ -174,12 +177,12 @@ func (p *Processor) Run(v *fabric.View, step flow.Step, limit int, now time.Dura
 		return nil, false, errors.Join(errUnreadable, err)
 	}
 	p.consume(result.Taken)
-	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.unstored || p.cells.dirty()
+	changed := result.Taken+len(result.Rows)+len(result.Faults) > 0 || result.Fired || p.needsCheckpoint || p.cells.dirty()
 	if changed || p.hasUnstoredPosition() && now-p.committedAt >= positionInterval {
 		out = p.buildOutput(v, &result, p.messages[first:])
 		out.traffic = stepTraffic{events: p.events[first:p.consumed], rows: result.Rows, late: len(result.Late)}
 	}
-	return out, more || result.More || p.more, nil
+	return out, more || result.More || p.hasMore, nil
 }
 
 // consume moves the positions past the next n events.
@@ -189,7 +192,7 @@ func (p *Processor) consume(n int) {
 	}
 	if p.consumed += n; p.Pending() == 0 {
 		for _, in := range p.inputs {
-			in.consumed = in.end
+			in.consumed = in.readEnd
 		}
 	}
 }
@@ -259,7 +262,7 @@ func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 		in.tracker, in.stored = in.nextTracker, in.consumed
 	}
 	p.cells.markCommitted(c.record.table)
-	if p.stored, p.inherits, p.unstored, p.committedAt = c.record, false, false, now; !p.stored.hasTable() {
+	if p.stored, p.inherits, p.needsCheckpoint, p.committedAt = c.record, false, false, now; !p.stored.hasTable() {
 		p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
 	}
 }

@@ -19,8 +19,8 @@ const defaultStepEvents = 5000
 
 // Program is a compiled definition. All processors of a pipeline at one location share it, on one goroutine.
 type Program struct {
-	// StepEvents is the number of messages of one key group, on average, after which a step reads no further batch of an input.
-	// It doubles up to maxDoublings times during a backlog.
+	// StepEvents is the target size of a step (one transaction): the average number of messages per key group (hash partition)
+	// after which it reads no further batch of an input. It doubles up to maxDoublings times during a backlog.
 	StepEvents int
 
 	def             Definition
@@ -30,7 +30,7 @@ type Program struct {
 	reader          batchReader
 	maxMessageBytes int
 	log             *slog.Logger
-	backlogs        map[string]*backlogEnds // by Collection.ID
+	backlogs        map[string]*lastBatchCache // by Collection.ID
 }
 
 // NewProgram compiles a definition for a fabric that accepts messages of up to maxMessageBytes.
@@ -39,7 +39,7 @@ func NewProgram(d *Definition, maxMessageBytes int, log *slog.Logger) (*Program,
 	if err != nil {
 		return nil, err
 	}
-	if d.legacyStates { // during an upgrade, locations of the earlier version have to read the states too
+	if d.legacyStates { // during a rolling upgrade, locations that run the older release must be able to read the states
 		plan = plan.WithLegacyFingerprint()
 	}
 	return &Program{StepEvents: defaultStepEvents, def: *d, plan: plan, subscribed: d.SubscribedStream(plan), starts: d.startPositions(),
@@ -52,9 +52,9 @@ func (p *Program) NextRound() { p.reader.nextRound() }
 // stateful reports whether the program keeps anything from one event to the next.
 func (p *Program) stateful() bool { return len(p.plan.LostStates(nil)) > 0 }
 
-// resume restores the state that this program or an earlier one has stored. It fails with flow.ErrState if no known program
-// wrote that state. adopted is true if another program did. The view must not be older than the record. The table is nil until
-// all members support feature.Cells.
+// resume restores the state that this program or a previously deployed one has stored. It fails with flow.ErrState if no known
+// program wrote that state. adopted is true if a different program did. The snapshot v must not be older than stored. table is
+// nil until all locations support state tables (feature.Cells).
 func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run *flow.Run, adopted bool, err error) {
 	resume, adopt := p.plan.Resume, p.plan.Adopt
 	if table != nil {
@@ -66,7 +66,7 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 	if run, err = resume(stored); !errors.Is(err, flow.ErrState) {
 		return run, false, err
 	}
-	// Another location may run the next program already. Its definition arrives before its state, and the supervisor is about to notice.
+	// Another location may already run a newer program. The definition replicates before the state, so the supervisor is about to restart the pipeline.
 	if current, err := find(v, p.def.Name); err != nil || current != nil && current.Text != p.def.Text {
 		return nil, false, cmp.Or(err, delivery.ErrRepositioned)
 	}
@@ -75,10 +75,10 @@ func (p *Program) resume(v *fabric.View, table *state.Table, stored []byte) (run
 			return run, true, err
 		}
 	}
-	if p.def.Scope.Regional() { // its state can arrive before its definition
+	if p.def.Scope.Regional() { // a region (child fabric) replicates separately, so its state can arrive before the definition
 		return nil, false, errcode.Fail(errcode.RegionUnreachable, "another member has run a program that this location does not have yet; if that persists, drop the pipeline and deploy it again")
 	}
-	p.log.Warn("the windows and totals of a pipeline begin again: no program is known that has stored them", "pipeline", p.def.Name)
+	p.log.Warn("the windows and aggregates of a pipeline are reset: its stored state matches no known program", "pipeline", p.def.Name)
 	return nil, true, flow.ErrState
 }
 
@@ -89,7 +89,7 @@ func (d *Definition) possibleWriters() []*flow.Plan {
 	for _, text := range append([]string{d.Text}, d.earlierPrograms()...) {
 		plan, err := Compile(text)
 		if err != nil {
-			continue // a later version wrote it
+			continue // a newer release wrote the program
 		}
 		at := len(legacy)
 		if fingerprint(plan) == d.legacyFingerprint {

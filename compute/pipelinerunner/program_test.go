@@ -48,18 +48,18 @@ func newProgram(t *testing.T, d *Definition) *Program {
 	return p
 }
 
-// TestStatesKnowTheirQueries resumes stored states of a program after its two queries have changed places. Both samples have counted two low values and a
-// high one.
+// TestStatesKnowTheirQueries resumes stored states after the program's two queries were swapped, and checks that each keeps its
+// own count. Both samples have counted two low values and a high one.
 func TestStatesKnowTheirQueries(t *testing.T) {
 	t.Parallel()
 	const (
-		input   = "CREATE STREAM s (v LONG); "
-		low     = "INSERT INTO out SELECT 'low' AS k, count() AS n FROM s[v < 5]; "
-		high    = "INSERT INTO out SELECT 'high' AS k, count() AS n FROM s[v > 5]; "
-		first   = input + low + high
-		swapped = input + high + low
-		unnamed = "ASfdM5WUORU2AwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
-		named   = "AZP5fT4DYA2cAwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
+		input        = "CREATE STREAM s (v LONG); "
+		low          = "INSERT INTO out SELECT 'low' AS k, count() AS n FROM s[v < 5]; "
+		high         = "INSERT INTO out SELECT 'high' AS k, count() AS n FROM s[v > 5]; "
+		first        = input + low + high
+		swapped      = input + high + low
+		legacyState  = "ASfdM5WUORU2AwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
+		currentState = "AZP5fT4DYA2cAwMAAM0P////////////AQEBAgL///////////8BAAEAAAEAAAQAAAAAAAAA////////////AQABAAABAAACAAAAAAAAAA=="
 	)
 	v := newFabric(t).View()
 	defer closeView(v)
@@ -68,15 +68,15 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 		then    []string // programs that are deployed before the partition runs again
 		adopted bool
 	}{
-		"upgraded":                   {unnamed, nil, false},
-		"upgraded and deployed":      {unnamed, []string{first}, true},
-		"upgraded and changed":       {unnamed, []string{swapped}, true},
-		"upgraded and changed twice": {unnamed, []string{swapped, swapped + " "}, true},
-		"unchanged":                  {named, nil, false},
-		"changed":                    {named, []string{swapped}, true},
-		"changed and back":           {named, []string{swapped, first}, false},
+		"upgraded":                   {legacyState, nil, false},
+		"upgraded and deployed":      {legacyState, []string{first}, true},
+		"upgraded and changed":       {legacyState, []string{swapped}, true},
+		"upgraded and changed twice": {legacyState, []string{swapped, swapped + " "}, true},
+		"unchanged":                  {currentState, nil, false},
+		"changed":                    {currentState, []string{swapped}, true},
+		"changed and back":           {currentState, []string{swapped, first}, false},
 	} {
-		d := Definition{Text: first, legacyStates: c.stored == unnamed}
+		d := Definition{Text: first, legacyStates: c.stored == legacyState}
 		for _, text := range c.then {
 			next := Definition{Text: text}
 			next.keepPrograms(&d)
@@ -100,7 +100,8 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 	}
 }
 
-// TestStatesOfTheNextProgram gives a partition to a location that has the next definition and still runs the previous one. It must not drop the totals.
+// A location receives a partition with the state of the next program while it still runs the previous one. It must refuse to
+// resume instead of discarding the aggregates.
 func TestStatesOfTheNextProgram(t *testing.T) {
 	t.Parallel()
 	const counts = "CREATE STREAM s (v LONG); INSERT INTO n SELECT count() AS n FROM s; "
@@ -115,7 +116,7 @@ func TestStatesOfTheNextProgram(t *testing.T) {
 	v := f.View()
 	defer closeView(v)
 	if _, _, err := newProgram(t, &Definition{Name: "p", Text: counts}).resume(v, nil, newProgram(t, &next).plan.New().State()); !errors.Is(err, delivery.ErrRepositioned) {
-		t.Errorf("it goes on with the old program: %v", err)
+		t.Errorf("the partition resumed with the old program: %v", err)
 	}
 }
 
@@ -139,7 +140,7 @@ func TestLocalCommitsOutliveTheirRun(t *testing.T) {
 	}
 }
 
-// TestFormerSinksKeepTheirGrant takes sinks from a program whose outbox may have rows for them.
+// A pipeline keeps its permission to call removed sinks, because its outbox may still have rows for them.
 func TestFormerSinksKeepTheirGrant(t *testing.T) {
 	t.Parallel()
 	const input = "CREATE STREAM s (x LONG); "
@@ -154,7 +155,8 @@ CREATE SINK tell WITH (type = 'query-worker', query.worker.name = 'tell') (x LON
 	}
 }
 
-// TestFaultsOfWindowsHaveTheirDepth closes a window in a step without messages. Its row fails, and the fault is one deeper than the message in the window.
+// A window closes without a new message, and its row fails. The depth (hop count) of the fault message is one more than that of
+// the message in the window.
 func TestFaultsOfWindowsHaveTheirDepth(t *testing.T) {
 	t.Parallel()
 	program := newProgram(t, &Definition{Text: `CREATE STREAM s (x LONG); INSERT INTO out SELECT str:repeat('ab', sum(x)) AS text FROM s WINDOW TUMBLING_TIME(1 sec);`})
@@ -169,7 +171,8 @@ func TestFaultsOfWindowsHaveTheirDepth(t *testing.T) {
 	}
 }
 
-// TestAssignments has partitions of locations that are on the list, near one that is, and gone.
+// TestAssignments checks which location owns each partition. A location on the pipeline's list keeps its own partition, the
+// others go to the nearest listed one, and unknown names are ignored.
 func TestAssignments(t *testing.T) {
 	t.Parallel()
 	members := member.Table{}

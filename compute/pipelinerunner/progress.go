@@ -7,24 +7,24 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Status is what the record of a partition says about its work, or the sum of several.
+// Status summarizes the record (stored checkpoint) of one partition of a pipeline, or the sum over several partitions.
 type Status struct {
 	Counts    flow.Counts
 	Bytes     int64 // the size of the state
-	InCells   bool  // the state is in a table
+	InCells   bool  // the state is in a state table, not inline in the record
 	Lost      bool  // the partition has lost its unreplicated state, and restarted empty
 	Watermark int64 // in Unix milliseconds; 0 for none
-	HeldBy    Hold
+	HeldBy    WatermarkHolder
 }
 
-// Hold names the input stream and publishing location whose event time holds back a watermark. It is zero if there is none.
-type Hold struct{ Stream, Location string }
+// WatermarkHolder names the input stream and publishing location whose event time holds back a watermark. It is zero if there is none.
+type WatermarkHolder struct{ Stream, Location string }
 
 // Describe decodes the record of a partition. It omits HeldBy, which requires the compiled program.
 func Describe(stored partition.Record) (Status, error) {
 	r, err := decodeRecord(stored.State)
 	s := Status{Counts: flow.CountsIn(r.flow), InCells: r.hasTable(), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
-	if !stored.Final { // the next incarnation counts the table
+	if !stored.Final { // a final partition has handed its table to its successor, which counts it
 		s.Bytes += r.table.bytes
 	}
 	return s, err
@@ -33,7 +33,7 @@ func Describe(stored partition.Record) (Status, error) {
 // Progress is the Status of a pipeline or of one of its partitions, with its backlog.
 type Progress struct {
 	Status
-	Backlog    int64               // unprocessed messages in the inputs without a subscription
+	Backlog    int64               // unprocessed messages in all inputs except the one that the pipeline subscribes to
 	Partitions map[string]Progress // by name
 
 	inputBacklogs map[string]int64 // Backlog by stream
@@ -51,7 +51,7 @@ func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *par
 		p, err := d.partitionProgress(v, plan, members, part, stored)
 		sum.Partitions[part.Name] = p
 		if origin, known := members.ByOrigin(part.Origin); known && origin.State == member.Closed {
-			p.Watermark = 0 // the watermark of a closed origin never advances after its last window
+			p.Watermark = 0 // this incarnation of the location has ended, so its watermark no longer advances
 		}
 		if sum.add(&p); err != nil {
 			return sum, err

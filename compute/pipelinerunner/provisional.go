@@ -23,13 +23,13 @@ import (
 func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	plan, err := Compile(d.Text)
 	if err != nil || d.SubscribedStream(plan) == "" {
-		return nil // a program of a later version can be dropped too
+		return nil // allow dropping a program that only a newer release can compile
 	}
 	return checkDiscard(f, d, plan, "the pipeline cannot be dropped, or lose all its inputs,")
 }
 
-// CheckStreamDrop is CheckDrop for a stream, because dropping it deletes the subscriptions and state of its pipelines. It ignores a name
-// that is not that of a stream.
+// CheckStreamDrop applies CheckDrop to the pipelines that subscribe to a stream, because dropping the stream deletes their
+// subscriptions and state. It does nothing if name is not a stream.
 func CheckStreamDrop(f *fabric.Fabric, name string) error {
 	if coll, exists := f.Collection(name); !exists || coll.Stream == nil {
 		return nil
@@ -54,7 +54,7 @@ func CheckStreamDrop(f *fabric.Fabric, name string) error {
 
 // checkDiscard returns an error that begins with errorPrefix if discarding the state of a pipeline could leave provisional rows.
 func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix string) error {
-	stable := f.Core().Stable() // read before the view opens, so that the view has the steps up to it
+	stable := f.Core().Stable() // the writes that every location has; read first, so that the view includes them
 	v := f.View()
 	defer closeView(v)
 	switch open, err := hasProvisionalRows(f, v, d.Name, d.SubscribedStream(plan)); {

@@ -19,14 +19,15 @@ const (
 	otherInput  = "CREATE STREAM other (k LONG); INSERT INTO copies SELECT k FROM other;"
 )
 
-// emitProvisional lets time pass without the watermark of the fabric, until the stream out has n provisional rows.
+// emitProvisional deploys countsByKey and lets time pass without advancing the fabric's watermark, until the stream out has n
+// provisional rows: early results of open windows, which must later be finalized or retracted.
 func (l *location) emitProvisional(placement string, n int) {
 	head := "@App:provisional('1 sec') @App:placement('" + placement + "') "
 	if placement == "everywhere" {
 		head += "CREATE STREAM LOCAL out (k LONG, n LONG); "
 	}
 	l.deploy(head + countsByKey)
-	l.pass(time.Second)
+	l.advance(time.Second)
 	var events []string
 	for k := range n {
 		events = append(events, fmt.Sprintf(`{"k": %d}`, k))
@@ -48,7 +49,7 @@ func (l *location) wantRetracted(n int) {
 
 func (l *location) wantDropRefused(want string) {
 	l.t.Helper()
-	if err := pipelines.Of(l.service).Drop(l.t.Context(), l.call(), "p"); err == nil || !strings.Contains(err.Error(), want) {
+	if err := pipelines.Of(l.service).Drop(l.t.Context(), l.rootCall(), "p"); err == nil || !strings.Contains(err.Error(), want) {
 		l.t.Fatalf("the drop gives %v, want %s", err, want)
 	}
 	l.wantRefusal(otherInput, want)
@@ -63,8 +64,8 @@ func TestProvisionalRowsPreventADrop(t *testing.T) {
 		l.deploy("@App:placement('key') " + keyedInput + "INSERT INTO copies SELECT k FROM s;")
 		l.wantDropRefused("has provisional rows")
 		l.start()
-		l.pass(time.Second)
-		l.drop()
+		l.advance(time.Second)
+		l.dropPipeline()
 		l.wantRetracted(1)
 	})
 }
@@ -79,23 +80,23 @@ func TestADropWaitsUntilNoLocationEmitsProvisionalRows(t *testing.T) {
 		l.deploy("@App:placement('one') " + countsByKey)
 		l.wantDropRefused("when all locations have")
 		l.fabric.SetStable(l.fabric.Seen())
-		l.pass(time.Second)
-		l.drop()
+		l.advance(time.Second)
+		l.dropPipeline()
 	})
 }
 
 func TestLocalProvisionalRowsAreRetracted(t *testing.T) {
 	t.Parallel()
 	for rows, discard := range map[int]func(*location){
-		1:    (*location).drop,
+		1:    (*location).dropPipeline,
 		2:    func(l *location) { l.deploy(otherInput) },
-		1001: func(l *location) { l.stop(); l.drop(); l.start() }, // more than one commit holds
+		1001: func(l *location) { l.stop(); l.dropPipeline(); l.start() }, // more than one commit holds
 	} {
 		atLocation(t, func(l *location) {
 			l.emitProvisional("everywhere", rows)
 			discard(l)
-			l.pass(time.Second)
-			if l.wantRetracted(rows); l.documents(reserved.PipelineStates) > 0 {
+			l.advance(time.Second)
+			if l.wantRetracted(rows); l.countDocuments(reserved.PipelineStates) > 0 {
 				l.t.Error("the state is left")
 			}
 		})

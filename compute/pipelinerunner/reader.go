@@ -14,13 +14,14 @@ import (
 // messageOverheadBytes is the approximate memory of a decoded message, excluding its contents.
 const messageOverheadBytes = 128
 
-// batchReader decodes the batches of a pipeline's inputs for all its partitions at this location, and routes their messages to the key groups.
-// The partitions run round-robin and read the same batches, so a batch stays cached until a whole round has not read it.
+// batchReader decodes the batches of a pipeline's inputs once for all its partitions at this location, and routes their
+// messages to key groups (hash partitions). The partitions run round-robin and read the same batches, so a batch stays cached
+// until a whole round passes without a read of it.
 type batchReader struct {
 	round, lastRound map[batchID]*routedBatch
 }
 
-// batchID identifies the contents of a batch. Compaction changes the size, and a snapshot changes the number.
+// batchID is the cache key of a batch. It includes the size, which compaction changes, and the number, which installing a snapshot changes.
 type batchID struct {
 	streamID string
 	stamp    clock.Stamp

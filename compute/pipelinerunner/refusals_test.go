@@ -10,14 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// withInvariants describes the collection t.
+// withInvariants returns a request that creates the collection t with the given constraints.
 func withInvariants(invariants string) api.CollectionRequest {
 	return api.CollectionRequest{Name: "t", Promises: api.PromisesRequest{Invariants: new(parse(invariants))}}
 }
 
 var boundedCounter = api.CollectionRequest{Name: "t", CRDT: parse(`{"v":{"type":"counter","min":0}}`)}
 
-// TestRefusedRowsAreFaults writes rows of which a collection refuses some. Each of those is one fault, and the others arrive once and in order.
+// TestRefusedRowsAreFaults writes rows, some of which violate a constraint of the collection. Each of those becomes one fault
+// (dead letter), and the others arrive once and in order.
 func TestRefusedRowsAreFaults(t *testing.T) {
 	t.Parallel()
 	const (
@@ -64,7 +65,7 @@ func TestRefusedRowsAreFaults(t *testing.T) {
 					rows = append(rows, fmt.Sprintf(`{"k":%q,"v":%s}`, key, v))
 				}
 				l.publish("s", rows...)
-				l.pass(10 * time.Second)
+				l.advance(10 * time.Second)
 				if seen := l.messages("seen"); len(seen) != len(rows) {
 					l.t.Errorf("the other output has %v", seen)
 				}
@@ -101,7 +102,7 @@ func TestOversizedRowsAreFaults(t *testing.T) {
 		l.deploy(`CREATE STREAM s (n LONG); CREATE TABLE t (text STRING);
 			INSERT INTO t SELECT str:repeat('x', n) AS text FROM s; INSERT INTO out SELECT str:repeat('x', n) AS text FROM s;`)
 		l.publish("s", `{"n":4200000}`, `{"n":1}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.wantMessages("out", `{"text":"x"}`)
 		l.wantFaults(2, "at most 4194304")
 	})
@@ -116,7 +117,7 @@ func TestRefusedQuerySinksAreFaults(t *testing.T) {
 		l.saveQuery("add", `INSERT {v: @v} INTO t INSERT {v: @v} INTO done`)
 		l.deploy(querySink)
 		l.publish("s", `{"v":"a"}`, `{"v":"a"}`, `{"v":"b"}`)
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
 		l.wantFaults(1, "unique")
 	})
@@ -132,11 +133,11 @@ func TestNoCounterChangeIsLost(t *testing.T) {
 		l.deploy(`@App:placement('one') CREATE STREAM s (k STRING); CREATE TABLE t (_key STRING, v LONG);
 			UPDATE t SET v = t.v - 1 ON t._key == k SELECT k FROM s; INSERT INTO seen SELECT k FROM s;`)
 		for range sales {
-			l.pass(time.Millisecond) // the pipeline is ready for its next step, which then races with the query
+			l.advance(time.Millisecond) // the pipeline is ready for its next step, which then races with the query
 			l.publish("s", slices.Repeat([]string{`{"k":"a"}`}, 20)...)
 			l.query(`FOR d IN t UPDATE d WITH {v: d.v - 1} IN t`)
 		}
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		if got, seen := l.query(`FOR d IN t RETURN d.v`), l.messages("seen"); got != "7900" || len(seen) != 20*sales {
 			l.t.Errorf("the counter is %s after %d rows", got, len(seen))
 		}

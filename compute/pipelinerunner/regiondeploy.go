@@ -15,8 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Scope says where a pipeline runs. One whose input is placed is regional: it runs once in each region of that input, and not in the
-// parent. Others have the zero value.
+// Scope says whether a pipeline runs in a fabric or in its regions. A region is a child fabric for data that only some
+// locations may store. A stream or collection is "placed" if it is stored in regions, and "global" if it is stored in the
+// parent. A pipeline with a placed input is regional: it runs once in each region of that input, and not in the parent. Other
+// pipelines have the zero Scope.
 type Scope struct {
 	input string // the placed stream
 	since string // the first deployment, in Unix milliseconds
@@ -55,9 +57,9 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	}
 	switch {
 	case sc.input != input:
-		return sc, errcode.Fail(errcode.BadParameter, "a pipeline cannot gain, lose or change a placed input: drop it first; its backlog and what its windows hold is lost then")
+		return sc, errcode.Fail(errcode.BadParameter, "a pipeline cannot gain, lose or change a placed input: drop it first; this discards its backlog and window state")
 	case sc.Regional() && len(d.Name) > maxRegionalName:
-		return sc, sc.refuse("has a name of at most %d bytes", maxRegionalName)
+		return sc, sc.refuse("needs a name of at most %d bytes", maxRegionalName)
 	}
 	global, err := sc.globalTargets(f, d.Name, plan)
 	if err != nil {
@@ -83,7 +85,7 @@ func placedInput(f *fabric.Fabric, plan *flow.Plan) (string, *region.Placement) 
 	return "", nil
 }
 
-// IsOwnStream reports whether a target is a pipeline's stream of faults, log lines or requests.
+// IsOwnStream reports whether a target is one of a pipeline's implicit streams: faults (dead letters), log or outbox.
 func IsOwnStream(pipelineName, target string) bool {
 	return target == pipelineName+FaultsSuffix || target == pipelineName+LogSuffix || target == pipelineName+OutboxSuffix
 }
@@ -92,7 +94,7 @@ func IsOwnStream(pipelineName, target string) bool {
 // outputs that live in the parent, each with a description of its rows for the regions' export policies.
 func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
 	if !sc.Regional() {
-		return nil, checkUnplaced(parent, pipelineName, plan)
+		return nil, checkNoPlacedTargets(parent, pipelineName, plan)
 	}
 	_, input := placedInput(parent, plan)
 	if input == nil {
@@ -118,11 +120,11 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 			return nil, sc.refuse("cannot use the local %s: give that a placement instead", quoted)
 		case name == plan.Program.Late:
 			return nil, sc.refuse("keeps its late events there: create %s with the placement `here`", quoted)
-		case s.Output && readsOrChanges(plan.Program, name):
+		case s.Output && joinsOrUpdates(plan.Program, name):
 			return nil, sc.refuse("can either join the global %s or insert into it, and cannot update it: insert into a global stream, and read that with another pipeline", quoted)
 		default:
 			groups, totals := plan.Program.OnlyAggregates(s)
-			global[s] = export.Content{Totals: totals, Groups: groups}
+			global[s] = export.Content{AggregatesOnly: totals, GroupBy: groups}
 		}
 	}
 	return global, nil
@@ -132,8 +134,8 @@ func (sc Scope) refuse(format string, args ...any) error {
 	return errcode.Fail(errcode.PipelineInvalid, "the pipeline runs in the regions of %s, so it %s", errcode.Quote(sc.input), fmt.Sprintf(format, args...))
 }
 
-// checkUnplaced refuses a non-regional pipeline that uses a stream or collection stored in regions.
-func checkUnplaced(f *fabric.Fabric, pipelineName string, plan *flow.Plan) error {
+// checkNoPlacedTargets refuses a non-regional pipeline that uses a stream or collection stored in regions.
+func checkNoPlacedTargets(f *fabric.Fabric, pipelineName string, plan *flow.Plan) error {
 	for _, s := range Targets(pipelineName, plan.Program) {
 		if name := cmp.Or(s.ChangesOf, s.Target); scope.Placement(f, name) != nil {
 			return errcode.Fail(errcode.PipelineInvalid, "%s is stored in regions, and only a pipeline that is deployed with a placed input runs there", errcode.Quote(name))
@@ -142,7 +144,7 @@ func checkUnplaced(f *fabric.Fabric, pipelineName string, plan *flow.Plan) error
 	return nil
 }
 
-func readsOrChanges(p *pipeline.Program, table string) bool {
+func joinsOrUpdates(p *pipeline.Program, table string) bool {
 	return slices.ContainsFunc(p.Streams, func(s *pipeline.Stream) bool { return s.Target == table && len(s.LookupFields()) > 0 }) ||
 		slices.ContainsFunc(p.Queries, func(q *pipeline.Query) bool { return q.Into.Target == table && q.Change != pipeline.Put })
 }

@@ -24,7 +24,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionTasks is Runner.tasks for a region.
+// regionTasks implements Runner.tasks for a region: a child fabric for data that only some locations may store. The definitions
+// come from the parent fabric.
 func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 	all, err := ListInherited(r.cfg.Fabric)
 	r.prunePlans(all)
@@ -34,14 +35,14 @@ func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 			continue
 		}
 		version.WriteString(d.Scope.Subscription(d.Name) + " ")
-		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, healthy func()) error {
+		tasks = append(tasks, r.sourcesTask(d), compute.Task{Name: d.Name, Version: d, Run: func(ctx context.Context, clearFailure func()) error {
 			if err := r.provision(ctx, &d); err != nil || d.Stopped {
 				return err
 			}
-			return runPipeline(ctx, &r.cfg, &d, healthy)
+			return runPipeline(ctx, &r.cfg, &d, clearFailure)
 		}})
 	}
-	return append(tasks, compute.Task{Name: "obsolete subscriptions", Version: version.String(), Run: r.sweepRegion}), err
+	return append(tasks, compute.Task{Name: "obsolete subscriptions", Version: version.String(), Run: r.removeObsoleteInRegion}), err
 }
 
 // provision creates the streams and the subscription of a pipeline in a region, unless they exist.
@@ -73,8 +74,8 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 	return nil
 }
 
-// sweepRegion removes the region's pipeline subscriptions that no definition needs any more.
-func (r *Runner) sweepRegion(ctx context.Context, _ func()) error {
+// removeObsoleteInRegion removes the region's pipeline subscriptions that no definition needs any more.
+func (r *Runner) removeObsoleteInRegion(ctx context.Context, _ func()) error {
 	obsolete := func() ([]compute.SubscriptionID, error) {
 		stored, storedErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 		all, err := ListInherited(r.cfg.Fabric)
@@ -93,13 +94,15 @@ func (r *Runner) isPipelineSubscription(id compute.SubscriptionID) bool {
 	return err == nil && s != nil && (s.Spec.Pipeline != "" || strings.HasSuffix(id.Stream, OutboxSuffix))
 }
 
-// regionStep is what a step in a region knows about the parent. It is nil in other fabrics.
+// regionStep gives one step (transaction) of a pipeline in a region access to the parent fabric. The step reads the parent's
+// "global" tables from a snapshot, and writes to the parent through an export queue. A nil *regionStep, used outside regions,
+// does nothing.
 type regionStep struct {
-	scope  fabric.Scope
-	parent *fabric.View
-	global map[*pipeline.Stream]export.Content
-	queue  *export.Queue
-	failed error // set if the step must not commit; end returns it
+	scope         fabric.Scope
+	parent        *fabric.View
+	globalTargets map[*pipeline.Stream]export.Content
+	queue         *export.Queue
+	failed        error // set if the step must not commit; end returns it
 }
 
 // beginRegionStep returns the regionStep for the next step, or nil outside regions. It checks the program again after each change of the schema,
@@ -114,7 +117,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		return nil, err
 	}
 	if current := parent.Schema(); current != r.checkedSchema {
-		if r.global, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
+		if r.globalTargets, err = d.Scope.globalTargets(parent, d.Name, r.program.plan); err != nil {
 			return nil, err
 		}
 		r.checkedSchema = current
@@ -124,7 +127,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 	}
 	for _, s := range r.program.plan.Program.Streams {
 		in := r.Fabric
-		if _, global := r.global[s]; global {
+		if _, global := r.globalTargets[s]; global {
 			in = parent
 		}
 		if _, exists := in.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
@@ -132,7 +135,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		}
 	}
 	queue := export.NewQueue(r.Fabric, export.Owner{Kind: export.Pipeline, Name: d.Name}, r.Rand.Uint64())
-	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), global: r.global, queue: queue}, nil
+	return &regionStep{scope: r.Fabric.Scope, parent: parent.View(), globalTargets: r.globalTargets, queue: queue}, nil
 }
 
 // attach makes a step read global tables in the parent, and keeps it from writing them.
@@ -163,8 +166,8 @@ func (s *regionStep) attach(v *fabric.View, step *flow.Step) {
 	}
 }
 
-// checkKey refuses to look up a key that is not of this region. A miss would be wrong: the row may exist in another region, or under
-// the prefix that an insert adds.
+// checkKey refuses to look up a key without this region's prefix. Reporting a miss would be wrong: the row may exist in another
+// region, or under the prefix that an insert adds.
 func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
 	if of, _ := region.OfKey(key); key != "" && of != s.scope.Region {
 		return fmt.Errorf("a key for %s does not begin with %s:, and the pipeline reads only that region", errcode.Quote(table), s.scope.Region)
@@ -172,7 +175,8 @@ func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
 	return s.checkSubject(v, key)
 }
 
-// checkSubject is fabric.Scope.CheckSubject. A data subject that was erased or has moved away fails only the row; other errors fail the step.
+// checkSubject wraps fabric.Scope.CheckSubject. If the key's data subject (the person whom the data is about) was erased or has
+// moved to another region, only the row fails. Other errors fail the step.
 func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	err := s.scope.CheckSubject(v, key)
 	if err != nil && !consumer.SubjectClosed(s.scope, v, key) {
@@ -181,7 +185,7 @@ func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	return err
 }
 
-// end closes the view of the parent. It returns the error, if any, because of which the step must not commit.
+// end closes the snapshot of the parent. If it returns an error, the step must not commit.
 func (s *regionStep) end() error {
 	if s == nil {
 		return nil
@@ -195,11 +199,11 @@ func (s *regionStep) isExported(row *flow.Row) bool {
 	if s == nil {
 		return false
 	}
-	_, global := s.global[row.Into]
+	_, global := s.globalTargets[row.Into]
 	return global
 }
 
-// setSubject sets the data subject (the person whom the data is about) of the following faults and messages, from a key or else from a row.
+// setSubject sets the data subject of the following faults (dead letters) and messages, from a key or else from a row.
 func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	if o.region == nil {
 		return
@@ -209,19 +213,19 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 		content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
 		o.subject = scope.SubjectIn(name, content)
 	}
-	o.subjectClosed = consumer.SubjectClosed(o.region.scope, v, o.subject)
+	o.subjectErasedOrMoved = consumer.SubjectClosed(o.region.scope, v, o.subject)
 }
 
 // export adds a row for a global stream or table to the region's export queue, which carries it to the parent fabric.
 func (o *Output) export(row *flow.Row) error {
-	if o.subjectClosed {
+	if o.subjectErasedOrMoved {
 		return errors.New(consumer.ErasedOrMovedReason)
 	}
 	doc := value.Lazy(row.Text)
 	if _, selected := doc.Get("region"); !selected {
 		doc = doc.With("region", value.String(o.region.scope.Region))
 	}
-	w, err := o.region.queue.Add(export.Row{Content: o.region.global[row.Into], Target: row.Into.Target, Table: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
+	w, err := o.region.queue.Add(export.Row{Content: o.region.globalTargets[row.Into], Target: row.Into.Target, ToCollection: row.Into.Table, Value: string(value.AppendJSON(nil, doc)),
 		Depth: int(row.Depth) + 1, Subject: o.subject, Key: string(rowMessage(row, nil).Key), EventTime: row.Time})
 	if err == nil {
 		o.exports = append(o.exports, w)
@@ -234,7 +238,7 @@ func (o *Output) setRegionKey(v *fabric.View, row *flow.Row, m *codec.Message) e
 	if o.region == nil {
 		return nil
 	}
-	if o.subjectClosed {
+	if o.subjectErasedOrMoved {
 		return errors.New(consumer.ErasedOrMovedReason)
 	}
 	regionName := o.region.scope.Region

@@ -20,10 +20,10 @@ func TestRepliesOfSavedQueries(t *testing.T) {
 @source(type = 'restql-call-response', sink.id = 'c', @map(type = 'json')) define stream got (i long);
 INSERT INTO ask SELECT n FROM s; INSERT INTO out SELECT i FROM got[i < 3 OR i == 1200];`)
 		l.publish("s", `{"n":2}`, `{"n":3}`, `{"n":10001}`, `{"n":1200}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.stop()
 		l.start()
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		l.wantMessages("out", `{"i":1} {"i":2} {"i":1} {"i":2} {"i":1200}`)
 		l.awaitMessages("p-faults", "want an object", "too large for a reply")
 	})
@@ -57,7 +57,7 @@ func TestRepliesOfRequests(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	l := onNetwork(t, loopback)
+	l := newNetworkedLocation(t, loopback)
 	l.deploy(`@App:name('p') CREATE STREAM s (userName STRING);
 CREATE SINK ask WITH (type = 'http-call', method = 'GET', publisher.url = '` + server.URL + `/{{userName}}', sink.id = 'c') (userName STRING);
 CREATE SOURCE found WITH (type = 'http-call-response', sink.id = 'c', map.attributes = "userName = 'trp:userName', town = '$.address.town'") (userName STRING, town STRING);
@@ -70,7 +70,7 @@ INSERT INTO ask SELECT * FROM s; INSERT INTO out SELECT * FROM found; INSERT INT
 	l.awaitMessages("errors", `{"errorText":"later","status":503}`)
 }
 
-// TestLateOutboxSubscriptionSkipsNoRow deploys again while the outbox has a row and no subscription, as at a location that was cut off.
+// TestLateOutboxSubscriptionSkipsNoRow deploys again while the outbox has a row and no subscription, as can happen after a network partition.
 func TestLateOutboxSubscriptionSkipsNoRow(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -84,15 +84,15 @@ func TestLateOutboxSubscriptionSkipsNoRow(t *testing.T) {
 		l.check(env.DB.Unsubscribe(l.t.Context(), "p-http", stored[0].Name))
 		l.start()
 		l.publish("s", `{"v":"a"}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.wantMessages("done", "")
 		l.deploy(querySink)
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.wantMessages("done", `{"v":"a"}`)
 	})
 }
 
-// TestRetiredOutboxRepeatsNoRow gives a program its sink back while another location retires the outbox, and removes its subscription.
+// A deployment restores a sink while another location removes the subscription of its outbox as unused. No row may be sent twice.
 func TestRetiredOutboxRepeatsNoRow(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -100,7 +100,7 @@ func TestRetiredOutboxRepeatsNoRow(t *testing.T) {
 		l.saveQuery("add", `INSERT {v: @v} INTO done`)
 		l.deploy(querySink)
 		l.publish("s", `{"v":"a"}`)
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.stop()
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
 		l.deploy(querySink)
@@ -110,7 +110,7 @@ func TestRetiredOutboxRepeatsNoRow(t *testing.T) {
 		l.check(env.DB.Unsubscribe(l.t.Context(), "p-http", stored[0].Name))
 		l.start()
 		l.publish("s", `{"v":"b"}`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
 	})
 }

@@ -16,30 +16,31 @@ func TestSecondDeploymentKeepsTheOutbox(t *testing.T) {
 		l.saveQuery("add", `INSERT {v: @v} INTO done`)
 		l.deploy(querySink)
 		l.publish("s", `{"v":"a"}`)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		l.deploy(querySink)
 		l.publish("s", `{"v":"b"}`)
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
 	})
 }
 
-// TestSnapshotRenumbersTheInput installs a copy in which a new message has the batch number of one that the pipeline has read.
+// TestSnapshotRenumbersTheInput installs a snapshot in which a new message has the batch number of one that the pipeline has
+// already read. The new message must not be skipped.
 func TestSnapshotRenumbersTheInput(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:placement('everywhere') CREATE STREAM s (x LONG); CREATE STREAM LOCAL out (x LONG); INSERT INTO out SELECT x FROM s;`)
-		l.pass(time.Second)
-		other := l.call()
+		l.advance(time.Second)
+		other := l.rootCall()
 		other.Fabric = openFabric(l.t)
 		l.check(other.Fabric.Reset())
 		l.copyFabric(l.fabric, other.Fabric)
 		l.publish("s", `{"x":1}`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		_, err := api.StreamsOf(l.service).Publish(l.t.Context(), other, "s", []api.StreamMessage{{Payload: []byte(`{"x":2}`), JSON: true}})
 		l.check(err)
 		l.copyFabric(other.Fabric, l.fabric)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		l.wantMessages("out", `{"x":1} {"x":2}`)
 	})
 }

@@ -15,17 +15,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// rowWriter writes the table rows of one step in an interactive transaction that checks promises (declared constraints,
-// such as unique keys) at each write.
+// rowWriter writes the table rows of one step (a batch of events) in an interactive transaction, which checks constraints such
+// as unique keys at each write.
 type rowWriter struct {
 	tx *fabric.Tx
-	// constrained are the tables that the step reads through the transaction, so that a row computed from a stale counter or strong document is
-	// not committed. Joins with other tables cause no conflicts.
+	// constrained lists the tables that the step reads through the transaction, so that it cannot commit a row computed from a
+	// stale counter or strong (single-writer) document. Joins with other tables cause no conflicts.
 	constrained []string
 	failed      error // the first failure that is not the refusal of a row
 }
 
-// constrainedTables lists the tables that a program writes and that have promises or merge rules.
+// constrainedTables lists the tables that a program writes and that have constraints or merge rules.
 func constrainedTables(f *fabric.Fabric, plan *flow.Plan) (names []string) {
 	for _, q := range plan.Program.Queries {
 		if !q.Into.Table {
@@ -56,7 +56,7 @@ func (w *rowWriter) attach(step *flow.Step) {
 			return findOutsideTx(table, field, want, visit)
 		}
 		if field == "_key" && want.Kind() == value.KindString && want.Str() != "" {
-			w.tx.Target(table, want.Str()) // only a strong document's home (its writing location) knows whether it exists
+			w.tx.Target(table, want.Str()) // only the location that owns a strong document knows whether it exists
 		}
 		return txTables.Find(table, field, want, visit)
 	}
@@ -64,7 +64,7 @@ func (w *rowWriter) attach(step *flow.Step) {
 
 func (w *rowWriter) write(row *flow.Row) (refused error) {
 	if row.Depth >= consumer.MaxDepth || w.failed != nil {
-		return nil // the output reports the loop, and commit reports the failure
+		return nil // buildOutput reports the exceeded hop limit, and commit reports the failure
 	}
 	_, err := w.tx.Write(documentWrite(row))
 	if err != nil && (!causedByRow(err) || fabric.CodeOf(err) == fabric.Conflict) {
@@ -92,8 +92,8 @@ func (w *rowWriter) commit(ctx context.Context, tables *fabric.Tables, rest *fab
 		w.tx.Position(p)
 	}
 	tables.Write(w.tx, rest.Cells...)
-	rest.Turn.Pause()
-	err := w.tx.ConfirmRefusals(ctx)
+	rest.Turn.Pause()                // give up the CPU slot while waiting
+	err := w.tx.ConfirmRefusals(ctx) // if a bounded counter refused a write, recheck it against the other locations
 	if rest.Turn.Resume(ctx); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// idleInterval is the longest time between two steps when no messages arrive.
+// idleInterval is the longest time between two steps when no messages arrive. A step processes one batch of input in one transaction.
 const idleInterval = 10 * time.Second
 
 // pipelineRun is one running pipeline at this location. It ends at its first error, and the supervisor starts a new one.
@@ -26,12 +26,12 @@ type pipelineRun struct {
 	core    *fabric.Core  // the fabric's core at the start; installing a snapshot replaces it and renumbers the batches
 	wake    chan struct{} // holds one element when the next step should not wait
 
-	checkedSchema *schema.Schema                      // the parent's schema when global was computed
-	global        map[*pipeline.Stream]export.Content // Scope.globalTargets
+	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
+	globalTargets map[*pipeline.Stream]export.Content // in a region (child fabric): the tables and outputs that live in the parent
 }
 
 // runPipeline implements compute.Task.Run for a definition.
-func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()) error {
+func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure func()) error {
 	program, err := NewProgram(d, cfg.Fabric.Limits().DocumentBytes, cfg.Log)
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()
 		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
-	switch err = r.run(ctx, healthy); {
+	switch err = r.run(ctx, clearFailure); {
 	case errors.Is(err, delivery.ErrClosed):
 		return nil
 	case errors.Is(err, delivery.ErrStalePosition), errors.Is(err, delivery.ErrRepositioned):
@@ -50,7 +50,7 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, healthy func()
 }
 
 // run processes messages until the context ends or a step fails.
-func (r *pipelineRun) run(ctx context.Context, healthy func()) error {
+func (r *pipelineRun) run(ctx context.Context, clearFailure func()) error {
 	for _, target := range Targets(r.program.def.Name, r.program.plan.Program) {
 		if !target.Local {
 			continue // the deployment has created it for all locations
@@ -64,18 +64,18 @@ func (r *pipelineRun) run(ctx context.Context, healthy func()) error {
 		if err != nil {
 			return err
 		}
-		return r.loop(ctx, part.step, healthy)
+		return r.loop(ctx, part.step, clearFailure)
 	}
 	parts, err := r.openSubscription(ctx)
 	if err != nil {
 		return err
 	}
 	defer parts.close()
-	return r.loop(ctx, parts.step, healthy)
+	return r.loop(ctx, parts.step, clearFailure)
 }
 
-// loop repeats a step, which returns how long the next one may wait, and runs the outbox sender beside it.
-func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time.Duration, error), healthy func()) error {
+// loop calls step repeatedly, waiting up to the delay that it returns. It also runs the sender of the outbox, the stream of pending sink calls.
+func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time.Duration, error), clearFailure func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -99,15 +99,15 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 			return err
 		}
 		r.program.NextRound()
-		if healthy(); delay > 0 {
+		if clearFailure(); delay > 0 {
 			r.sleep(ctx, timer, delay)
 		}
 	}
 	return ctx.Err()
 }
 
-// inputView opens a view in which the positions of the processors are valid. It fails after a snapshot has renumbered the batches, and the
-// next run starts from the stored checkpoints.
+// inputView opens a read snapshot in which the processors' positions are valid. It fails once installing a snapshot from
+// another location has renumbered the batches. The next run then starts from the stored checkpoints.
 func (r *pipelineRun) inputView() (*fabric.View, error) {
 	v := r.Fabric.View()
 	if r.Fabric.Core() != r.core {

@@ -24,7 +24,7 @@ type Config struct {
 	compute.Env
 	// EnsureTarget creates a stream or collection of a program unless it exists, within the limits of the tenant.
 	EnsureTarget func(ctx context.Context, target *pipeline.Stream) error
-	// Subscribe declares the subscription of a pipeline's input in a region.
+	// Subscribe creates the subscription of a pipeline's input in a region (a child fabric held by some of the locations).
 	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
 	// RoundTrip estimates the delay between two members. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
@@ -53,7 +53,7 @@ func New(cfg Config) *Runner {
 // Run starts and stops pipelines as their definitions change. It returns when the context has ended and all pipelines have stopped.
 func (r *Runner) Run(ctx context.Context) { r.supervisor.Run(ctx) }
 
-// Status returns the error that holds a pipeline up at this location, or nil.
+// Status returns the error that blocks a pipeline, or one of its Kafka connectors, at this location, or nil.
 func (r *Runner) Status(name string) error {
 	return cmp.Or(r.supervisor.Status(name), r.supervisor.FirstStatus(name+linkInfix))
 }
@@ -83,24 +83,25 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, r.linkTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
-		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsolete}) // the name of a pipeline has no space
+		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsolete}) // cannot collide: pipeline names contain no spaces
 	}
 	return tasks, err
 }
 
 // pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
 func (r *Runner) pipelineTask(d Definition) compute.Task {
-	run := func(ctx context.Context, healthy func()) error {
+	run := func(ctx context.Context, clearFailure func()) error {
 		if d.Stopped || d.Scope.Regional() || !d.RunsAt(r.cfg.Location) {
 			return nil
 		}
-		return runPipeline(ctx, &r.cfg, &d, healthy)
+		return runPipeline(ctx, &r.cfg, &d, clearFailure)
 	}
 	return compute.Task{Name: d.Name, Version: d, Run: run, Cleanup: func(ctx context.Context) error { return r.cleanUp(ctx, &d) }}
 }
 
-// sourcesTask calls AddSources after each change of the schema, even for a stopped pipeline. A stream lacks its sources (the data
-// that it copies, which decides who may read it) when an earlier version created it, or when a user dropped it and created it again.
+// sourcesTask calls AddSources after each schema change, even for a stopped pipeline. The sources of a stream are its lineage,
+// which decides who may read it. They are missing if an older release created the stream, or if a user dropped and recreated
+// it.
 func (r *Runner) sourcesTask(d Definition) compute.Task {
 	type version struct {
 		text   string
@@ -110,7 +111,7 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 	return compute.Task{Name: d.Name + "/sources", Version: version{d.Text, f.Schema()}, Run: func(ctx context.Context, _ func()) error {
 		program, err := pipeline.Read(d.Text)
 		if err != nil {
-			return nil // a later version wrote the program, and records its sources
+			return nil // a newer release wrote the program, and records its sources
 		}
 		if f.WritesRefused() != nil {
 			return compute.ErrRestart
@@ -124,7 +125,7 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error) {
 	core := f.Core()
 	all, err = List(f)
-	return all, err == nil && f.Here() && f.Core() == core, err
+	return all, err == nil && f.Here() && f.Core() == core, err // the data is present, and was not replaced during the read
 }
 
 // cleanUp removes the local state and the outbox subscription of a definition that was replaced or dropped, unless its successor needs them.
@@ -146,10 +147,11 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	return err
 }
 
-// removeObsolete removes the local states and subscriptions that became obsolete while no runner was active, because they would keep
-// their cells and messages forever. While the runner is active, cleanUp removes them.
+// removeObsolete removes the local states and subscriptions that became obsolete while no runner was active, because they would
+// retain their state and messages forever. While the runner is active, cleanUp removes them.
 func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
-	// A definition is stored before the subscription of its outbox. Reading in the opposite order never takes a new subscription for an obsolete one.
+	// A definition is stored before its outbox subscription. Read them in the opposite order, so that a new subscription is never
+	// mistaken for an obsolete one.
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 	if err != nil {
 		return err

@@ -19,14 +19,14 @@ func TestWindowsCloseWithoutMessages(t *testing.T) {
 	atLocation(t, func(l *location) {
 		l.deploy(`CREATE STREAM s (x LONG); INSERT INTO out SELECT sum(x) AS sum FROM s WINDOW TUMBLING_TIME(1 min);`)
 		l.publish("s", `{"x":1}`, `{"x":2}`)
-		l.pass(59 * time.Second) // virtual time starts at a full minute
+		l.advance(59 * time.Second) // virtual time starts at a full minute
 		l.wantMessages("out", "")
-		l.pass(5 * time.Second)
+		l.advance(5 * time.Second)
 		l.wantMessages("out", `{"sum":3}`)
 	})
 }
 
-// TestRestartsKeepTotals stops the runner while it has messages of two streams, again and again. Each message counts once.
+// TestRestartsKeepTotals repeatedly restarts the runner while it processes messages of two streams. Each message is counted once.
 func TestRestartsKeepTotals(t *testing.T) {
 	t.Parallel()
 	const restarts = 20
@@ -41,12 +41,12 @@ func TestRestartsKeepTotals(t *testing.T) {
 				for i := range restarts {
 					l.publish("a", `{"x":1}`)
 					l.publish("b", `{"x":1}`)
-					l.pass(time.Duration(i) * time.Microsecond)
+					l.advance(time.Duration(i) * time.Microsecond)
 					l.stop()
 					l.start()
 					want = append(want, fmt.Sprintf(`{"n":%d} {"n":%d}`, 2*i+1, 2*i+2))
 				}
-				l.pass(5 * time.Second)
+				l.advance(5 * time.Second)
 				l.wantMessages("out", strings.Join(want, " "))
 				if info := l.info(); info.Counts.Events != 2*restarts || info.Backlog != 0 || info.BlockedReason != "" {
 					l.t.Errorf("counts %+v, backlog %d, waits %q", info.Counts, info.Backlog, info.BlockedReason)
@@ -61,34 +61,34 @@ func TestPipelinesWaitForTheirOutput(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;`)
-		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.call(), "out"))
+		l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "out"))
 		l.publish("s", `{"x":1}`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		if info := l.info(); !strings.Contains(info.BlockedReason, "out") || info.Backlog != 1 {
 			l.t.Errorf("backlog %d, waits %q", info.Backlog, info.BlockedReason)
 		}
 		l.createStream("out")
-		l.pass(3 * time.Second)
+		l.advance(3 * time.Second)
 		l.wantMessages("out", `{"x":1}`)
-		if waits := l.info().BlockedReason; waits != "" {
-			l.t.Errorf("it still waits: %s", waits)
+		if blockedReason := l.info().BlockedReason; blockedReason != "" {
+			l.t.Errorf("it still waits: %s", blockedReason)
 		}
 	})
 }
 
-// TestDroppedPipelinesLeaveNothing drops a pipeline that has a local state and an outbox subscription.
+// Dropping a pipeline removes its local state.
 func TestDroppedPipelinesLeaveNothing(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:placement('everywhere') CREATE STREAM s (x LONG); CREATE STREAM LOCAL out (x LONG); INSERT INTO out SELECT x FROM s;`)
 		l.publish("s", `{"x":1}`)
-		l.pass(time.Second)
-		if l.documents(reserved.PipelineStates) != 1 {
+		l.advance(time.Second)
+		if l.countDocuments(reserved.PipelineStates) != 1 {
 			l.t.Fatal("the pipeline has stored no state")
 		}
-		l.drop()
-		l.pass(time.Second)
-		if n := l.documents(reserved.PipelineStates); n != 0 {
+		l.dropPipeline()
+		l.advance(time.Second)
+		if n := l.countDocuments(reserved.PipelineStates); n != 0 {
 			l.t.Errorf("%d states are left", n)
 		}
 	})
@@ -99,7 +99,7 @@ const querySink = `CREATE STREAM s (v STRING); CREATE SINK q WITH (type = 'query
 // outboxSubscriptions counts the subscriptions of the outbox of the pipeline p.
 func (l *location) outboxSubscriptions() int {
 	l.t.Helper()
-	list, err := api.StreamsOf(l.service).Subscriptions(l.t.Context(), l.call(), "p"+pipelinerunner.OutboxSuffix)
+	list, err := api.StreamsOf(l.service).Subscriptions(l.t.Context(), l.rootCall(), "p"+pipelinerunner.OutboxSuffix)
 	l.check(err)
 	return len(list)
 }
@@ -109,22 +109,22 @@ func TestStoppedPipelinesLeaveNoOutboxSubscription(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(querySink)
-		l.pass(10 * time.Second)
-		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: querySink})
+		l.advance(10 * time.Second)
+		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: querySink})
 		l.check(err)
-		l.pass(time.Second)
+		l.advance(time.Second)
 		if l.outboxSubscriptions() != 1 {
 			l.t.Fatal("the stopped pipeline has no outbox subscription")
 		}
-		l.drop()
-		l.pass(10 * time.Second)
+		l.dropPipeline()
+		l.advance(10 * time.Second)
 		if n := l.outboxSubscriptions(); n != 0 {
 			l.t.Errorf("%d subscriptions are left", n)
 		}
 	})
 }
 
-// TestCleanupEndsWithoutAnOutbox has a user's collection where the outbox would be. The supervisor would repeat a failed removal forever.
+// Unsubscribe succeeds even if a user's collection has the outbox's name. Otherwise the supervisor would retry the cleanup forever.
 func TestCleanupEndsWithoutAnOutbox(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -134,7 +134,8 @@ func TestCleanupEndsWithoutAnOutbox(t *testing.T) {
 	})
 }
 
-// TestFormerSinksAreRetired takes a sink from a program while the outbox has a row for it. The sink gets the row, and then the outbox ends.
+// TestFormerSinksAreRetired removes a sink from a program while the outbox has a row for it. The sink gets the row, and then
+// the outbox subscription is removed.
 func TestFormerSinksAreRetired(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -142,17 +143,17 @@ func TestFormerSinksAreRetired(t *testing.T) {
 		l.saveQuery("add", `INSERT {v: @v} INTO done`)
 		l.deploy(querySink)
 		l.publish("s", `{"v":"a"}`)
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.stop()
 		l.publish("p"+pipelinerunner.OutboxSuffix, `{"worker":"add","parameters":{"v":"b"}}`)
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
 		l.start()
-		l.pass(10 * time.Second)
+		l.advance(10 * time.Second)
 		l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
 		if l.outboxSubscriptions() != 1 {
 			l.t.Fatal("the outbox has no subscription")
 		}
-		l.pass(3 * time.Minute)
+		l.advance(3 * time.Minute)
 		if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() || l.outboxSubscriptions() != 0 {
 			l.t.Errorf("the pipeline still has an outbox: %+v, %v", d, err)
 		}
@@ -168,7 +169,7 @@ func TestLoopsThroughQuerySinksEnd(t *testing.T) {
 		l.deploy(`CREATE SOURCE counts WITH (type = 'database') (n LONG);
 			CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM counts;`)
 		l.query(`INSERT {_key: "a", n: 0} INTO counts`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		if faults := l.messages("p-faults"); len(faults) != 1 || !strings.Contains(faults[0], "circles") || !strings.Contains(faults[0], `"n":16`) {
 			l.t.Errorf("faults: %v", faults)
 		}
@@ -180,7 +181,7 @@ func TestTriggersFireEverywhere(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:placement('everywhere') CREATE TRIGGER tick EVERY 1 min; CREATE STREAM LOCAL out (n LONG); INSERT INTO out SELECT count() AS n FROM tick;`)
-		l.pass(90 * time.Second)
+		l.advance(90 * time.Second)
 		l.wantMessages("out", `{"n":1}`)
 	})
 }

@@ -13,7 +13,7 @@ func hasExtendedTrigger(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Trigger != nil && s.Trigger.At.Extended() })
 }
 
-// RequireSchedules fails if a member of the fabric cannot read the schedule of one of the program's triggers.
+// RequireSchedules fails if a trigger uses the extended schedule syntax (feature.TimeZones), and a location of the fabric runs a release without it.
 func RequireSchedules(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
 	if !hasExtendedTrigger(program) {
 		return nil

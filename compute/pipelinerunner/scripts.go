@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limits of the JavaScript of a program, besides those of the sandbox for each call.
+// Limits of a program's JavaScript, in addition to the sandbox's limits for each call. A step is one transaction of the pipeline.
 const (
 	maxScriptStepTime  = 100 * time.Millisecond // after this much time in scripts, a step takes no further event and yields the CPU
 	maxScriptEventTime = 10 * time.Second       // limits the total CPU time of the calls that one event causes
@@ -114,7 +114,7 @@ func CheckScripts(ctx context.Context, env compute.Env, program *pipeline.Progra
 // scriptHost is the host of the functions of a program, which have no database.
 type scriptHost struct{}
 
-// Ask implements quickjs.Host.
+// Ask implements quickjs.Host, and rejects every database call.
 func (scriptHost) Ask(string, []byte) []byte {
 	return (&quickjs.Failure{Message: "a function of a pipeline has no database: join a table, and pass its fields"}).Answer()
 }

@@ -32,12 +32,13 @@ func (s *slowSandbox) Run(ctx context.Context, _ *sandbox.Function, event []byte
 	return quickjs.Result{Value: []byte(value.Lazy(event).Items()[0].String())}, env.Sleep(ctx, env.RealClock(), time.Second)
 }
 
+// If the sandbox process dies during a JavaScript call, the call is retried and its event does not become a fault (dead letter).
 func TestLostSandboxIsNoFault(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.stop()
 		// An active deployment would compile the real engine to check the function, which takes seconds.
-		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p",
+		_, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p",
 			Text: `define function same[javascript] return string { return data[0] }; CREATE STREAM s (v STRING); INSERT INTO out SELECT same(v) AS v FROM s;`})
 		l.check(err)
 		_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, pipelinerunner.Collection, "p", parse(`{"stopped":false}`))}})
@@ -49,7 +50,7 @@ func TestLostSandboxIsNoFault(t *testing.T) {
 		runner.Go(func() { pipelines.Of(l.service).Run(ctx, environment) })
 		l.stop = func() { cancel(); runner.Wait() }
 		l.publish("s", `{"v":"a"}`, `{"v":"b"}`, `{"v":"c"}`)
-		l.pass(time.Minute)
+		l.advance(time.Minute)
 		l.wantMessages("out", `{"v":"a"} {"v":"b"} {"v":"c"}`)
 		if l.wantMessages("p-faults", ""); slow.calls.Load() != 4 {
 			l.t.Errorf("%d calls: a slow call should end its step, so that only the lost one is repeated", slow.calls.Load())

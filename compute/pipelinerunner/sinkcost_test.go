@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestSinkCostIsLinear compares the objects and the bytes that a row allocates in a backlog and in a tenth of it.
+// TestSinkCostIsLinear checks that the allocations per row are about the same for backlogs of 40 and 400 rows.
 func TestSinkCostIsLinear(t *testing.T) {
 	perRow := func(rows int) (objects, bytes float64) {
 		atLocation(t, func(l *location) {
@@ -18,7 +18,7 @@ func TestSinkCostIsLinear(t *testing.T) {
 			objects = testing.AllocsPerRun(1, func() {
 				runtime.ReadMemStats(&before)
 				l.publish("s", slices.Repeat([]string{`{"v":"a"}`}, rows)...)
-				l.pass(time.Second)
+				l.advance(time.Second)
 				runtime.ReadMemStats(&after)
 			})
 			if bytes = float64(after.TotalAlloc - before.TotalAlloc); len(l.messages("done")) != 2*rows { // the first run is a warm-up

@@ -21,7 +21,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// publishRow publishes a row to its stream, or to the stream behind its sink. m is the row as a message.
+// publishRow publishes a row to its output stream, or to the stream that feeds its sink. m is the row as a message. In a region
+// (a child fabric), a row for the parent fabric is queued for export instead.
 func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) error {
 	if o.region.isExported(row) {
 		return o.export(row)
@@ -67,10 +68,10 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 	return o.publish(row.Into.Target, m)
 }
 
-// publishCall publishes the request or the query of a row to the outbox.
+// publishCall queues the HTTP request or saved-query call of a row in the pipeline's outbox stream, from which it is sent after the commit.
 func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Value) error {
 	if k := row.Into.Connector; k != nil && k.SinkID != "" {
-		content = content.With(outbox.CallMember, outbox.Call(k.SinkID, value.Lazy(row.Text)))
+		content = content.With(outbox.CallField, outbox.Call(k.SinkID, value.Lazy(row.Text)))
 	}
 	m.Payload = value.AppendJSON(nil, content)
 	return o.publish(o.pipeline+OutboxSuffix, m)

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A partition stores a record beside its position. Until all members support feature.Cells, the record holds all windows (version 1).
-// Afterwards it names a state table (version 2):
+// Each partition stores a record, its checkpoint, beside its position. Until all locations support feature.Cells, the record
+// holds all window state inline (version 1). Afterwards it names a state table, a key-value store whose entries are called
+// cells (version 2):
 //
 //	version 1: input positions | flow.Run.State
 //	version 2: input positions | tableTag | name | local at | bytes | steps | 1 if state was lost | flow.Run.Header
@@ -28,11 +29,11 @@ type record struct {
 
 // tableInfo describes the state table of a partition.
 type tableInfo struct {
-	name    string       // the name of the partition that created the table; later incarnations of its location keep using it
+	name    string       // the partition that created the table; a successor that inherits the table keeps this name
 	localAt clock.Origin // the only location that has the cells, with @App:state('local'); 0 otherwise
 	bytes   int64
-	steps   uint64 // makes each record differ from the one before, so that a writer notices the steps of others
-	lost    bool   // the partition has started again without its local cells
+	steps   uint64 // counts commits, so that each record differs from the last and a writer notices commits by others
+	lost    bool   // the partition lost its local cells and restarted empty
 }
 
 func (r *record) hasTable() bool { return r.table.name != "" }

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// recordSample pins the stored format of a partition's state record.
 const recordSample = "\xf1\x0215\x03\xac\x02\x09\x01header"
 
 func TestRecordSample(t *testing.T) {

@@ -19,21 +19,22 @@ const (
 	maxStepAttempts = 10 // after this many attempts the pipeline restarts
 )
 
-// partitionRun commits the steps of one partition.
+// partitionRun drives one partition of a pipeline. Each step reads a batch of messages, runs the program, and commits the
+// output with a checkpoint in one transaction.
 type partitionRun struct {
 	*pipelineRun
 	processor    *Processor
 	owned        *partition.Owned        // nil with the placement "everywhere"
 	subscription *partition.Subscription // nil with the placement "everywhere"
-	record       []byte                  // what the partition has stored, as far as the processor knows
+	record       []byte                  // the stored checkpoint, as far as the processor knows
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 
-	// The fields below apply when the partition's location has a later incarnation.
+	// The fields below apply once the partition's location has rejoined or been restored as a new incarnation; see handover.go.
 	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
 	handedOver bool  // the partition is final, and the next one has an owner
 }
 
-// step processes the messages that the partition has, and returns how long the next step may wait.
+// step processes the partition's next messages, and returns how long to wait before the next step.
 func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error) {
 	if early := r.processor.notBefore - r.Clock.Monotonic(); early > 0 {
 		return early, nil
@@ -41,10 +42,10 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
 	}
-	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()  // the watermark of such a fabric stands still until its next commit
-	r.processor.unstored = r.processor.unstored || forceCommit // forces that commit
-	turn, end := r.DB.Turn(ctx)
-	defer end(0)
+	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()                // the watermark of an idle single-location fabric advances only with a commit
+	r.processor.needsCheckpoint = r.processor.needsCheckpoint || forceCommit // forces that commit
+	turn, releaseCPU := r.DB.AcquireCPU(ctx)                                 // wait for the tenant's CPU slot
+	defer releaseCPU(0)
 	more, err := r.process(ctx, turn)
 	if err != nil || more {
 		return 0, err
@@ -55,7 +56,7 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	return r.processor.nextStepDelay(), nil
 }
 
-// needsWatermark reports whether, by the wall clock, a window is due before the step after the next.
+// needsWatermark reports whether, by the wall clock, a window is due within two idle intervals.
 func (r *partitionRun) needsWatermark() bool {
 	wait := r.processor.run.MillisUntilDue()
 	return wait > 0 && r.processor.horizon.upto+wait <= r.Clock.WallMs()+2*idleInterval.Milliseconds()
@@ -100,9 +101,9 @@ func (r *partitionRun) publishedUpto() int64 {
 
 // process runs the pending events through the program and commits the output. It reports whether the next step should follow at once.
 //
-// Rows for collections without promises (declared constraints) are committed as one batch. If that batch is refused, or if
-// promises apply, each row is written in an interactive transaction as soon as it is produced, so that exactly the refused
-// rows become faults. A failed attempt is rolled back and repeated.
+// Rows for collections without constraints are committed as one batch. If that batch is refused, or if constraints apply, each
+// row is written in an interactive transaction as soon as it is produced, so that only the refused rows become faults (dead
+// letters). A failed attempt is rolled back and repeated.
 func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, err error) {
 	var writer *rowWriter
 	defer func() { writer.close() }()
@@ -161,15 +162,15 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 		return more, err
 	}
 	if r.CheckGrowth != nil && (r.processor.cells.size() > size || out.storesDocuments()) {
-		if err := r.CheckGrowth(); err != nil { // the events wait, because faults would take storage too
+		if err := r.CheckGrowth(); err != nil { // out of storage: leave the events unprocessed, because faults would need storage too
 			return false, err
 		}
 	}
 	return more, r.commit(ctx, turn, out, writer)
 }
 
-// stateView is inputView for a step. It fails if the record has changed since the last step, because the cached cells are then out of date.
-// That happens when the partition moves to another location and back, or when the pipeline is dropped.
+// stateView is like inputView, but also fails if the stored checkpoint has changed since the last step, because the cached
+// state is then stale. That happens when the partition moves to another location and back, or when the pipeline is dropped.
 func (r *partitionRun) stateView() (*fabric.View, error) {
 	v, err := r.inputView()
 	if err != nil {

@@ -13,15 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// subscriptionRun runs the partitions of a pipeline's subscription that this location owns, and requests those that it should own.
+// subscriptionRun runs the partitions of a pipeline's subscription (a consumer group across locations) that this location owns,
+// and requests ownership of those that it should own. A pipeline subscribes to only one input; the partitions' checkpoints hold
+// its positions in the others.
 type subscriptionRun struct {
 	*pipelineRun
-	subscription *partition.Subscription
-	declaration  string // the key of the subscription
-	set          *partition.Set
-	owned        map[string]*partitionRun    // by the name of the partition
-	watches      map[string]*partition.Watch // by the name of an input without a subscription
-	closed       atomic.Bool                 // until it is set, this location keeps its partitions
+	subscription    *partition.Subscription
+	subscriptionKey string // see fabric.SubscriptionKey
+	set             *partition.Set
+	owned           map[string]*partitionRun    // by the name of the partition
+	watches         map[string]*partition.Watch // by the name of an input without a subscription
+	closed          atomic.Bool                 // until it is set, this location keeps its partitions
 
 	nextAssign  time.Duration // the earliest time of the next updateAssignment
 	nextPoll    time.Duration // the earliest time of the next pollInputs
@@ -52,7 +54,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 		return nil, err
 	}
 	closeView(v)
-	s.declaration = fabric.SubscriptionKey(coll, name)
+	s.subscriptionKey = fabric.SubscriptionKey(coll, name)
 	return s, s.dropEarlierTables(ctx)
 }
 
@@ -64,7 +66,7 @@ func (s *subscriptionRun) close() {
 
 func (s *subscriptionRun) busy() bool { return !s.closed.Load() }
 
-// step does one step of each partition that this location owns, and returns how long the next may wait.
+// step processes one batch in each partition that this location owns, and returns how long to wait before the next call.
 func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err error) {
 	if err := s.subscription.Verify(); err != nil {
 		return 0, err
@@ -93,8 +95,8 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	return delay, nil
 }
 
-// nextPartitions lists the partitions to step next. While some key groups have pending events, it lists only those and sets partial.
-// That keeps the key groups at the same position, so they share decoded batches.
+// nextPartitions lists the partitions to step next. While some key groups (hash partitions) have pending events, it lists only
+// those and sets partial. That keeps the key groups at the same position, so they share decoded batches.
 func (s *subscriptionRun) nextPartitions() (parts []partition.Partition, partial bool) {
 	all := s.subscription.Partitions()
 	for _, part := range all {
@@ -135,7 +137,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if owns {
 		delay, err = s.stepOwned(ctx, part)
 	}
-	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location has it
+	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location owns the partition
 		delete(s.owned, part.Name)
 		return idleInterval, nil
 	}
@@ -159,8 +161,8 @@ func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partitio
 	return delay, err
 }
 
-// pollInputs requests a partition in the two cases that Set.Poll cannot see: the partition has never had an owner, which
-// triggers need even without messages, or it has a backlog in an input without a subscription.
+// pollInputs requests ownership of a partition in the two cases that Set.Poll cannot see. Either the partition has never had an
+// owner (its Term is empty), which triggers need even without messages, or it has a backlog in an input without a subscription.
 func (s *subscriptionRun) pollInputs() error {
 	now := s.Clock.Monotonic()
 	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 {

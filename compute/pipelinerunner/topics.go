@@ -15,7 +15,7 @@ func readsTopics(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Topic != nil })
 }
 
-// RequireTopics fails if the program reads topics and a member of the fabric cannot.
+// RequireTopics fails if the program reads MQTT topics, and a location of the fabric runs a release without feature.Topics.
 func RequireTopics(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
 	if !readsTopics(program) {
 		return nil

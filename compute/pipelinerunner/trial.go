@@ -29,7 +29,7 @@ type Trial struct {
 
 // TrialRow is a row that the program would have written.
 type TrialRow struct {
-	Into  string // a stream, or with Table a collection
+	Into  string // the name of a stream, or of a collection if Table is set
 	Table bool
 	Time  int64 // its event time, in Unix milliseconds
 	Text  []byte
@@ -42,7 +42,7 @@ type TrialFault struct {
 }
 
 // TrialInput is what a trial runs a program with.
-type TrialInput struct {
+type TrialInput struct { // for a trial in a region (child fabric): the parent's snapshot, with its tables; may be nil
 	Parent    *fabric.View // has the global tables of a region; may be nil
 	Messages  []TrialMessage
 	Documents value.Value // arrays by table; joins find them in place of the stored documents with the same key
@@ -105,7 +105,7 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 	return nil
 }
 
-// absentFields names, for each stream that gets objects, the declared fields that none of them has.
+// absentFields returns a warning for each input with declared fields that appear in none of its JSON object messages.
 func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
 	for i, in := range plan.Inputs {
 		if in.ChangesOf != "" {
@@ -160,7 +160,7 @@ func inputOf(plan *flow.Plan, m *TrialMessage) (int, error) {
 	}
 	i := slices.IndexFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == m.Stream })
 	if i < 0 {
-		return 0, errcode.Fail(errcode.BadParameter, "the program reads %q: say which stream a message is of, as in \"properties\": {\"stream\": \"readings\"}", InputNames(plan))
+		return 0, errcode.Fail(errcode.BadParameter, "the program reads %q: name the stream of each message, as in \"properties\": {\"stream\": \"readings\"}", InputNames(plan))
 	}
 	return i, nil
 }
@@ -201,7 +201,7 @@ func (t trialTables) find(table, field string, want value.Value, visit func(doc 
 			return true, nil
 		}
 	}
-	if _, here := t.stored.View.Collection(table); !here && t.parent != nil {
+	if _, exists := t.stored.View.Collection(table); !exists && t.parent != nil {
 		t.stored.View = t.parent
 	}
 	keyOf := func(doc value.Value) string { key, _ := doc.Get("_key"); return key.Str() }

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Warnings says which parts of a program cannot work with the contents of a fabric, and what to create.
+// Warnings reports the parts of a program that cannot work with the current contents of a fabric, and suggests what to create.
 func Warnings(v *fabric.View, program *pipeline.Program) []string {
 	return append(joinWarnings(v, program), sinkWarnings(v, program)...)
 }
@@ -42,7 +42,7 @@ func joinWarnings(v *fabric.View, program *pipeline.Program) (warnings []string)
 	return warnings
 }
 
-// indexAdvice says how a join by a field gets an index. It is empty if the join has one.
+// indexAdvice explains how to make a join on field use an index. It returns "" if the join already uses one.
 func indexAdvice(coll *fabric.Collection, field string) string {
 	switch field {
 	case "_key":
@@ -62,7 +62,7 @@ func indexAdvice(coll *fabric.Collection, field string) string {
 	return advice
 }
 
-// scanShare measures a table as a join does, and stops at the limit.
+// scanShare returns the size of a table as a fraction of the limit for a join without an index. It stops reading at the limit.
 func scanShare(v *fabric.View, table string) (share float64) {
 	documents, bytes := 0, 0
 	_, _ = Tables{View: v}.Find(table, "", value.Null(), func(doc value.Value) bool { // a read that only serves a warning must not fail a deployment

@@ -16,12 +16,12 @@ import (
 // wantWarning deploys a program, and checks that its warnings contain a text. An empty text stands for no warning.
 func (l *location) wantWarning(program, want string) {
 	l.t.Helper()
-	info, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.call(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
+	info, err := pipelines.Of(l.service).Deploy(l.t.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: program, Active: true})
 	l.check(err)
 	if got := strings.Join(info.Warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 		l.t.Errorf("the warnings are %q, want %q", got, want)
 	}
-	l.pass(time.Second)
+	l.advance(time.Second)
 }
 
 func TestIgnoredJoinIsRefused(t *testing.T) {
@@ -30,11 +30,11 @@ func TestIgnoredJoinIsRefused(t *testing.T) {
 		const plain = "CREATE STREAM a (s STRING); CREATE TABLE t (_key STRING); INSERT INTO out SELECT token FROM a#str:tokenize(s, ',')"
 		const joined = plain + " JOIN t ON t._key == token"
 		verbs, ctx := pipelines.Of(l.service), l.t.Context()
-		_, tried := verbs.Try(ctx, l.call(), joined, nil, value.Object())
-		_, created := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: joined})
-		_, err := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: plain})
+		_, tried := verbs.Try(ctx, l.rootCall(), joined, nil, value.Object())
+		_, created := verbs.Deploy(ctx, l.rootCall(), pipelines.DeployRequest{Name: "p", Text: joined})
+		_, err := verbs.Deploy(ctx, l.rootCall(), pipelines.DeployRequest{Name: "p", Text: plain})
 		l.check(err)
-		_, replaced := verbs.Deploy(ctx, l.call(), pipelines.DeployRequest{Name: "p", Text: joined})
+		_, replaced := verbs.Deploy(ctx, l.rootCall(), pipelines.DeployRequest{Name: "p", Text: joined})
 		for i, err := range []error{tried, created, replaced} {
 			if err == nil || !strings.Contains(err.Error(), "write two queries") {
 				l.t.Errorf("call %d gives %v, want a refusal", i, err)
@@ -50,7 +50,7 @@ func (l *location) storeText(text string) {
 	stored.Text = text
 	_, err = l.fabric.Commit(l.t.Context(), fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, "p", stored.Document())}})
 	l.check(err)
-	l.pass(time.Second)
+	l.advance(time.Second)
 }
 
 func TestStoredIgnoredJoinStallsUntilReplaced(t *testing.T) {
@@ -71,13 +71,13 @@ func TestStoredIgnoredJoinStallsUntilReplaced(t *testing.T) {
 			l.wantMessages("out", "")
 
 			l.deploy(head + "CREATE STREAM " + local + " words (token STRING); INSERT INTO words" + tokens + "; INSERT INTO out SELECT token FROM words" + join)
-			l.pass(5 * time.Second)
+			l.advance(5 * time.Second)
 			l.wantMessages("out", `{"token":"x"}`)
-			if waits := l.info().BlockedReason; waits != "" {
-				l.t.Errorf("%s: the replacement waits: %s", placement, waits)
+			if blockedReason := l.info().BlockedReason; blockedReason != "" {
+				l.t.Errorf("%s: the replacement waits: %s", placement, blockedReason)
 			}
 			l.storeText(plain + join)
-			l.drop()
+			l.dropPipeline()
 		})
 	}
 }
@@ -89,7 +89,7 @@ func TestJoinWarningsAgreeWithFaults(t *testing.T) {
 			l.t.Helper()
 			l.wantWarning(`CREATE STREAM a (n LONG, id STRING); CREATE TABLE parts (serial LONG); INSERT INTO out SELECT a.n FROM a JOIN parts ON `+condition+`;`, warning)
 			l.publish("a", `{"n":1,"id":"x"}`)
-			l.pass(time.Second)
+			l.advance(time.Second)
 			if got := l.messages("p-faults"); len(got) != faults {
 				l.t.Errorf("after ON %s the faults are %v, want %d", condition, got, faults)
 			}
@@ -104,7 +104,7 @@ func TestJoinWarningsAgreeWithFaults(t *testing.T) {
 		l.query("INSERT {serial: 0} INTO parts")
 		join("parts.serial == a.n", "become faults: create one with `selvedge index create parts serial`", 1)
 		join("parts._key == a.id", "", 1)
-		_, err := l.service.CreateIndex(l.t.Context(), l.call(), "parts", api.IndexRequest{Type: "persistent", Fields: []string{"serial"}})
+		_, err := l.service.CreateIndex(l.t.Context(), l.rootCall(), "parts", api.IndexRequest{Type: "persistent", Fields: []string{"serial"}})
 		l.check(err)
 		join("parts.serial == a.n", "", 1)
 		join("parts.serial < a.n", "become faults: write after ON", 2)

@@ -6,9 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/room"
 )
 
-// Mirror keeps a copy of the guests (clients in rooms) of other locations while the streams to those locations are open. A
-// location of an earlier version sends its guest list only once per stream, so when a fabric moves to another machine, its new
-// Rooms gets the list from here. The zero value is ready to use, and it is safe for concurrent use.
+// Mirror keeps a copy of the guests (clients in presence rooms) of other locations while the streams to those locations are
+// open. Older releases send their guest list only once per stream, so when a fabric moves to another machine, its new Rooms
+// gets the list from the Mirror. The zero value is ready to use, and it is safe for concurrent use.
 type Mirror struct {
 	mu    sync.Mutex
 	peers map[string]*room.Machine

@@ -8,13 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// pair is two locations with a stream that outlives their rooms.
+// pair is two locations that exchange the guest lists of their rooms (presence channels). Their connection stays up when one of
+// them replaces its Rooms.
 type pair struct {
 	t       *testing.T
 	rooms   map[string]*Rooms
 	pending []func()
 	mirror  Mirror // at fra
-	older   bool   // syd ignores requests for its list
+	older   bool   // syd acts as an older version, which ignores requests for its guest list
 }
 
 func (p *pair) open(name, peer string) *Rooms {
@@ -44,7 +45,7 @@ func (p *pair) must(err error) {
 	}
 }
 
-func (p *pair) expect(want ...string) {
+func (p *pair) expectGuests(want ...string) {
 	p.t.Helper()
 	for ; len(p.pending) > 0; p.pending = p.pending[1:] {
 		p.pending[0]()
@@ -60,6 +61,8 @@ func (p *pair) expect(want ...string) {
 	}
 }
 
+// A location that replaces its Rooms while the connection stays up learns the other's guests again: by request or, with an
+// older peer, from its Mirror.
 func TestNewRoomsOnALivingStream(t *testing.T) {
 	t.Parallel()
 	for _, older := range []bool{false, true} {
@@ -68,19 +71,19 @@ func TestNewRoomsOnALivingStream(t *testing.T) {
 		enter(t, before, "a", "1")
 		enter(t, syd, "a", "2")
 		enter(t, syd, "a", "3").Leave()
-		p.expect("1", "2")
+		p.expectGuests("1", "2")
 
 		after := p.open("fra", "syd")
 		if older {
 			p.mirror.Replay(func(from string, frame []byte) { p.must(after.Receive(from, frame)) })
 		}
 		enter(t, after, "a", "4")
-		p.expect("2", "4")
+		p.expectGuests("2", "4")
 
 		before.Close()
 		before.SetPeers(nil)
 		before.SetPeers(map[string]bool{"syd": true})
-		p.expect("2", "4")
+		p.expectGuests("2", "4")
 
 		p.mirror.Down("syd")
 		p.mirror.Replay(func(from string, _ []byte) { t.Errorf("the list of %s outlasts its stream", from) })

@@ -1,5 +1,5 @@
-// Package presence runs the rooms of a fabric (package room). It assigns ids to guests (the clients in a room), keeps a
-// bounded mailbox for each guest, and sends frames to the other locations.
+// Package presence runs the rooms (presence channels) of a fabric, using the state machine of package room. It assigns ids to
+// guests (the clients in a room), keeps a bounded mailbox for each guest, and sends frames to the other locations.
 package presence
 
 import (
@@ -56,7 +56,8 @@ func New(location string, e env.Env, send func(to string, frame []byte) error) *
 	return &Rooms{location: location, env: e, send: send, machine: room.New(), guests: map[string]map[string]*Guest{}, closed: make(chan struct{})}
 }
 
-// Close ends the mailboxes of all guests. Closed rooms send nothing, because their list would replace that of the fabric's next Rooms.
+// Close closes the mailboxes of all guests. A closed Rooms sends no further frames, because its guest list would overwrite the
+// list of the Rooms that replaces it.
 func (r *Rooms) Close() {
 	r.mu.Lock()
 	if !r.isClosed() {
@@ -279,7 +280,7 @@ func encodeEvent(e *room.Event) []byte {
 
 func encode(body any) []byte {
 	text, err := json.Marshal(body)
-	invariant.Check(err == nil, "an event of what was parsed: %v", err)
+	invariant.Check(err == nil, "cannot encode an event built from valid JSON: %v", err)
 	return text
 }
 

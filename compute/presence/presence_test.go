@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-func local(t *testing.T) *Rooms {
+func newRooms(t *testing.T) *Rooms {
 	t.Helper()
 	r := New("fra", env.Real(), func(string, []byte) error { return nil })
 	t.Cleanup(r.Close)
@@ -26,7 +26,7 @@ func enter(t *testing.T, r *Rooms, room, data string) *Guest {
 	return g
 }
 
-func next(t *testing.T, g *Guest) string {
+func nextEvent(t *testing.T, g *Guest) string {
 	t.Helper()
 	text, err := g.Next(t.Context())
 	if err != nil {
@@ -35,28 +35,28 @@ func next(t *testing.T, g *Guest) string {
 	return string(text)
 }
 
-// A guest that does not read learns how many messages it has lost, and who is there then.
+// A guest (a client in a presence room) that falls behind gets the number of missed messages and the current guest list.
 func TestSlowGuest(t *testing.T) {
 	t.Parallel()
-	r := local(t)
+	r := newRooms(t)
 	slow := enter(t, r, "a", `"slow"`)
-	next(t, slow)
+	nextEvent(t, slow)
 	for i := range 2500 {
 		r.Broadcast("a", "", json.RawMessage(strconv.Itoa(i)), false)
 	}
 	other := enter(t, r, "a", `"other"`)
-	if got := next(t, slow); !strings.HasSuffix(got, `"missed":2500}`) || !strings.Contains(got, `"other"`) {
-		t.Errorf("told %.300s", got)
+	if got := nextEvent(t, slow); !strings.HasSuffix(got, `"missed":2500}`) || !strings.Contains(got, `"other"`) {
+		t.Errorf("received %.300s", got)
 	}
 	other.Leave()
-	if got := next(t, slow); !strings.HasPrefix(got, `{"left":`) {
-		t.Errorf("then told %s", got)
+	if got := nextEvent(t, slow); !strings.HasPrefix(got, `{"left":`) {
+		t.Errorf("then received %s", got)
 	}
 }
 
 func TestRoomsAreBounded(t *testing.T) {
 	t.Parallel()
-	r := local(t)
+	r := newRooms(t)
 	for range maxGuests {
 		enter(t, r, "a", "")
 	}
@@ -72,11 +72,11 @@ func TestRoomsAreBounded(t *testing.T) {
 	enter(t, r, "c", string(large))
 	r.Close()
 	if _, err := r.Enter("d", nil, false); !errors.Is(err, ErrClosed) {
-		t.Errorf("after the end: %v", err)
+		t.Errorf("after Close: %v", err)
 	}
 }
 
-// A frame that was lost is made good without another event.
+// After a frame is lost, the full guest list is sent again without waiting for another event.
 func TestLostFrameIsRepaired(t *testing.T) {
 	t.Parallel()
 	frames, lost := make(chan string, 10), true
@@ -92,6 +92,6 @@ func TestLostFrameIsRepaired(t *testing.T) {
 	enter(t, r, "a", `"kim"`)
 	r.SetPeers(map[string]bool{"syd": true})
 	if got := <-frames; !strings.Contains(got, `"all":true`) || !strings.Contains(got, `"kim"`) {
-		t.Errorf("told %s", got)
+		t.Errorf("sent %s", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-// Runner runs functions: in this process (sandbox.Pool), or in one of its own (sandbox.Process).
+// Runner runs functions, either in this process (sandbox.Pool) or in a child process (sandbox.Process).
 type Runner interface {
 	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
 	// Compile translates a TypeScript module to JavaScript.
@@ -47,7 +47,7 @@ func (p *Program) Run(ctx context.Context, runner Runner, event []byte, host qui
 	f := p.Function
 	f.Module = p.language == function.WebAssembly
 	if f.Module && f.Export != "" {
-		return quickjs.Result{}, errcode.Fail(errcode.FunctionFailed, "%s is in WebAssembly: queries call functions in JavaScript and TypeScript", p.Name)
+		return quickjs.Result{}, errcode.Fail(errcode.FunctionFailed, "%s is in WebAssembly: queries can only call functions in JavaScript and TypeScript", p.Name)
 	}
 	f.Source = func() (string, error) {
 		code, err := p.code(ctx)
@@ -83,7 +83,7 @@ func (p *Program) Run(ctx context.Context, runner Runner, event []byte, host qui
 	return r, err
 }
 
-// Compile returns the code of a function in the form in which it is stored. The source of a module is its binary.
+// Compile returns the code of a function in its stored form. For WebAssembly, source is the binary module.
 func Compile(ctx context.Context, runner Runner, tenant string, fn *function.Function, source string) (function.Code, error) {
 	switch fn.Language {
 	case "":
@@ -97,11 +97,11 @@ func Compile(ctx context.Context, runner Runner, tenant string, fn *function.Fun
 	case errors.As(err, &syntax):
 		return function.Code{}, errcode.Fail(errcode.FunctionInvalid, "%s", syntax.Error())
 	case errors.Is(err, sandbox.ErrLost), errors.As(err, &stopped) && stopped.Reason == quickjs.Time:
-		return function.Code{}, errcode.Fail(errcode.FunctionInvalid, "the compiler of TypeScript needs too much time or memory, perhaps because the code is nested too deeply: divide long expressions, or try again")
+		return function.Code{}, errcode.Fail(errcode.FunctionInvalid, "the TypeScript compiler needs too much time or memory, perhaps because the code is nested too deeply: divide long expressions, or try again")
 	case err != nil:
 		return function.Code{}, err
 	}
-	return function.Code{Source: compiled.Code, Written: source, Map: string(compiled.Map)}, nil
+	return function.Code{Source: compiled.Code, Original: source, Map: string(compiled.Map)}, nil
 }
 
 // MaxEventBytes limits the event of a call.

@@ -61,7 +61,7 @@ func (i *Instance) runEventLoop() error {
 	}
 }
 
-// endAction discards an instance whose call has left requests or timers, because the module may have kept their promises.
+// endAction marks the instance as broken if the call has left pending requests or timers, because the module may have kept their promises.
 func (i *Instance) endAction() {
 	if left, err := i.runCommandWithoutValue("end"); err != nil || len(left) > 0 {
 		i.broken = true

@@ -72,7 +72,7 @@ func compile(ctx context.Context, clock env.Clock, config wazero.RuntimeConfig) 
 // Close frees the engine and ends its instances. None may be running.
 func (e *Engine) Close() error { return e.runtime.Close(context.Background()) }
 
-// provideImports supplies the module's imports: host calls, a clock, and nothing else of the machine.
+// provideImports supplies the module's imports: host calls and a clock. The module gets no other access to the machine.
 func (e *Engine) provideImports(ctx context.Context) error {
 	known := map[string]func(ctx context.Context, m api.Module, s []uint64){
 		"call_function":    callFunction,

@@ -61,8 +61,8 @@ func (e *Error) Error() string {
 // errorFromThrown converts a thrown value to an Error.
 func (i *Instance) errorFromThrown(thrown uint32) error {
 	t := &i.current
-	stopped, canceled := t.stopped, t.caller.Err() != nil
-	t.caller, t.stopped, t.limit = context.Background(), false, t.limit+describeExtraTime
+	stopped, canceled := t.stopped, t.callerCtx.Err() != nil
+	t.callerCtx, t.stopped, t.limit = context.Background(), false, t.limit+describeExtraTime
 	var found struct {
 		Name, Message, Stack, Code, MovedTo string
 		Reply                               *Reply

@@ -22,8 +22,8 @@ func fileText(t *testing.T, name string) string {
 	return string(data)
 }
 
-// loadUnhurried loads a function with a time limit that a slow machine does not reach.
-func loadUnhurried(t testing.TB, code string, strict bool) *quickjs.Instance {
+// loadWithLongTimeout loads a function with a time limit that a slow machine does not reach.
+func loadWithLongTimeout(t testing.TB, code string, strict bool) *quickjs.Instance {
 	t.Helper()
 	e, err := engine()
 	if err != nil {
@@ -45,7 +45,7 @@ func TestGlobalsAgreeWithNode(t *testing.T) {
 	if err := json.Unmarshal([]byte(fileText(t, "testdata/globals.json")), &recorded); err != nil {
 		t.Fatal(err)
 	}
-	i := loadUnhurried(t, fileText(t, "testdata/globals.mjs"), true)
+	i := loadWithLongTimeout(t, fileText(t, "testdata/globals.mjs"), true)
 	for group, want := range recorded {
 		var got []string
 		r, err := i.Call(t.Context(), []byte(strconv.Quote(group)), &host{})
@@ -65,7 +65,7 @@ func TestGlobalsOfTheManual(t *testing.T) {
 	page := strings.ReplaceAll(fileText(t, "../../docs/reference/function-globals.md"), "100_000", "100")
 	for _, block := range strings.Split(page, "```js\n")[1:] {
 		code, _, _ := strings.Cut(block, "```")
-		if r, err := loadUnhurried(t, code, true).Call(t.Context(), []byte(`{"password":"a","attempt":"a"}`), &host{}); string(r.Value) != "true" {
+		if r, err := loadWithLongTimeout(t, code, true).Call(t.Context(), []byte(`{"password":"a","attempt":"a"}`), &host{}); string(r.Value) != "true" {
 			t.Errorf("%s: %s, %v", code, r.Value, err)
 		}
 	}
@@ -86,7 +86,7 @@ func TestGlobalsInTheEngine(t *testing.T) {
 		`Array.from({length: 2000}, () => crypto.getRandomValues(new Uint8Array(65536)))`: "64 MiB of memory",
 		`AbortSignal.timeout(1)`: "with action",
 	} {
-		r, err := loadUnhurried(t, "export default event => "+expression, true).Call(t.Context(), []byte(event), &host{})
+		r, err := loadWithLongTimeout(t, "export default event => "+expression, true).Call(t.Context(), []byte(event), &host{})
 		if got := fmt.Sprint(string(r.Value), err); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", expression, got, want)
 		}
@@ -105,15 +105,15 @@ func TestStrictFailsWhatIsOtherwiseLogged(t *testing.T) {
 		{`void Promise.reject(new Error('lost'))`, `null`, "lost (line 1"},
 	} {
 		code := "export default () => " + c.expression
-		r, err := loadUnhurried(t, code, false).Call(t.Context(), []byte(`{}`), &host{})
+		r, err := loadWithLongTimeout(t, code, false).Call(t.Context(), []byte(`{}`), &host{})
 		if string(r.Value) != c.lenient || len(r.Logs) != 1 || !strings.Contains(r.Logs[0].Text, c.message) {
 			t.Errorf("%s: %s, %v, logged %v", code, r.Value, err, r.Logs)
 		}
-		if _, err := loadUnhurried(t, code, true).Call(t.Context(), []byte(`{}`), &host{}); err == nil || !strings.Contains(err.Error(), c.message) {
+		if _, err := loadWithLongTimeout(t, code, true).Call(t.Context(), []byte(`{}`), &host{}); err == nil || !strings.Contains(err.Error(), c.message) {
 			t.Errorf("%s under strict: %v", code, err)
 		}
 	}
-	i := loadUnhurried(t, `const upper = 'i'.toLocaleUpperCase('tr'); export default () => upper`, false)
+	i := loadWithLongTimeout(t, `const upper = 'i'.toLocaleUpperCase('tr'); export default () => upper`, false)
 	if r, err := i.Call(t.Context(), []byte(`{}`), &host{}); len(r.Logs) != 1 {
 		t.Errorf("a warning of the top level: %v, %v", r.Logs, err)
 	}
@@ -138,7 +138,7 @@ func TestGlobalsCountAgainstTheTimeLimit(t *testing.T) {
 }
 
 func BenchmarkPasswordHash(b *testing.B) {
-	i := loadUnhurried(b, passwordHash, true)
+	i := loadWithLongTimeout(b, passwordHash, true)
 	for b.Loop() {
 		if _, err := i.Call(b.Context(), []byte(`100000`), &host{}); err != nil {
 			b.Fatal(err)
@@ -151,7 +151,7 @@ func BenchmarkFirstUse(b *testing.B) {
 	for _, name := range []string{"URL", "crypto", "Response"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				loadUnhurried(b, name+"; export default () => 1", true).Close()
+				loadWithLongTimeout(b, name+"; export default () => 1", true).Close()
 			}
 		})
 	}
@@ -164,7 +164,7 @@ func BenchmarkLocaleMethods(b *testing.B) {
 		`date.toLocaleString()`, `date.toLocaleString('de')`, `date.toLocaleString('en')`,
 	} {
 		b.Run(expression, func(b *testing.B) {
-			i := loadUnhurried(b, "const date = new Date(); export default () => { for (let n = 0; n < 1000; n++) "+expression+" }", false)
+			i := loadWithLongTimeout(b, "const date = new Date(); export default () => { for (let n = 0; n < 1000; n++) "+expression+" }", false)
 			var used time.Duration
 			for b.Loop() {
 				r, err := i.Call(b.Context(), []byte(`{}`), &host{})

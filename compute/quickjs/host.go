@@ -72,14 +72,14 @@ func instanceOf(ctx context.Context) *Instance {
 }
 
 // timeReading is a reading of wall time and processor time.
-type timeReading struct{ wall, processor time.Duration }
+type timeReading struct{ wall, cpu time.Duration }
 
 func (i *Instance) now() timeReading {
 	return timeReading{i.engine.clock.Monotonic(), env.ThreadTime()}
 }
 
 func (i *Instance) beginCall(ctx context.Context, host Host) {
-	i.current = callState{caller: ctx, host: host, limit: i.limits.Time, hostCallsLeft: i.limits.HostCalls}
+	i.current = callState{callerCtx: ctx, host: host, limit: i.limits.Time, hostCallsLeft: i.limits.HostCalls}
 	i.current.logs, i.globals.loadWarnings = i.globals.loadWarnings, Log{}
 	i.resume()
 	i.current.aliveAt = i.current.since.wall
@@ -101,8 +101,8 @@ func (i *Instance) pause() {
 // thread clock.
 func (i *Instance) chargeTime() {
 	now, t := i.now(), &i.current
-	if now.processor > 0 {
-		t.used += now.processor - t.since.processor
+	if now.cpu > 0 {
+		t.used += now.cpu - t.since.cpu
 	} else {
 		t.used += now.wall - t.since.wall
 	}
@@ -121,7 +121,7 @@ func shouldInterrupt(ctx context.Context, _ api.Module, s []uint64) {
 func (i *Instance) mustStop() bool {
 	i.chargeTime()
 	t := &i.current
-	if t.stopped = t.stopped || t.used > t.limit || t.caller.Err() != nil; t.stopped {
+	if t.stopped = t.stopped || t.used > t.limit || t.callerCtx.Err() != nil; t.stopped {
 		return true
 	}
 	if t.since.wall-t.aliveAt > keepaliveInterval {
@@ -190,7 +190,7 @@ func (i *Instance) hostCall(method string, arguments []byte, readErr error) []by
 	case t.loading:
 		return (&Failure{Message: "the database can be used in a call only, not while the module is loaded"}).Answer()
 	case t.hostCallsLeft < 0:
-		return (&Failure{Message: "a call uses the database at most " + strconv.Itoa(i.limits.HostCalls) + " times: a query reads or writes many documents at once"}).Answer()
+		return (&Failure{Message: "a call may use the database at most " + strconv.Itoa(i.limits.HostCalls) + " times: use a query to read or write many documents at once"}).Answer()
 	}
 	i.pause()
 	defer i.resume()

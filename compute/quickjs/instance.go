@@ -26,7 +26,7 @@ func DefaultLimits() Limits {
 
 // Options are the settings of a deployment that change how its code runs.
 type Options struct {
-	Strict bool // what the engine cannot honour fails the call, instead of being logged
+	Strict bool // unsupported locale options and unhandled promise rejections fail the call, instead of being logged
 	Action bool // the function has fetch, setTimeout and db.transaction; see package action
 }
 
@@ -56,14 +56,14 @@ type Instance struct {
 	ctx    context.Context // carries the instance to host functions
 
 	// These are exports of the module. Reentrant calls need their own handles, whose names end in Nested.
-	call, exception, release, jobPending               api.Function
+	call, resolveException, freeValue, jobPending      api.Function
 	newString, getString, freeString                   api.Function
 	newStringNested, getStringNested, freeStringNested api.Function
-	runtime, context, undefined, run, buffer           uint32 // addresses
+	runtime, context, undefined, preludeRun, buffer    uint32 // addresses in the WebAssembly memory
 	jobContext                                         uint32 // the engine writes here after each job; a job can reallocate buffer
-	capacity                                           uint32 // capacity of buffer
+	bufferCapacity                                     uint32 // in bytes
 	stack                                              [6]uint64
-	memory                                             int // the current memory limit, in bytes
+	memory                                             int // in bytes
 	current                                            callState
 	rejections                                         rejections
 	globals                                            globalsBridge
@@ -73,7 +73,7 @@ type Instance struct {
 
 // callState is the state of one call.
 type callState struct {
-	caller        context.Context
+	callerCtx     context.Context
 	host          Host
 	loading       bool          // the module's top level is running
 	limit         time.Duration // allowed compute time
@@ -132,7 +132,7 @@ func (e *Engine) newInstance(limits Limits, options Options) (*Instance, error) 
 	i := &Instance{engine: e, limits: limits, strict: options.Strict, action: options.Action, module: m, memory: limits.Memory}
 	i.ctx = context.WithValue(context.Background(), instanceKey{}, i)
 	f := i.module.ExportedFunction
-	i.call, i.exception, i.release = f("QTS_Call"), f("QTS_ResolveException"), f("QTS_FreeValuePointer")
+	i.call, i.resolveException, i.freeValue = f("QTS_Call"), f("QTS_ResolveException"), f("QTS_FreeValuePointer")
 	i.jobPending = f("QTS_IsJobPending")
 	i.newString, i.getString, i.freeString = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
 	i.newStringNested, i.getStringNested, i.freeStringNested = f("QTS_NewString"), f("QTS_GetString"), f("QTS_FreeCString")
@@ -160,7 +160,7 @@ func (i *Instance) callExport(name string, arguments ...uint64) (uint32, error) 
 	return uint32(out[0]), nil
 }
 
-// prepare restores the snapshot and runs the prelude.
+// prepare restores the engine's initial memory snapshot and runs prelude.js, the runtime support that precedes the function's code.
 func (i *Instance) prepare(source string) (err error) {
 	if err := i.engine.snapshot.restore(i); err != nil {
 		return err
@@ -190,7 +190,7 @@ func (i *Instance) prepare(source string) (err error) {
 			return err
 		}
 	}
-	i.run, _, err = i.callJS(i.engine.snapshot.prelude, ask, makeAction)
+	i.preludeRun, _, err = i.callJS(i.engine.snapshot.prelude, ask, makeAction)
 	return err
 }
 
@@ -200,13 +200,13 @@ func (i *Instance) writeBuffer(parts ...[]byte) error {
 	for _, p := range parts {
 		size += uint32(len(p)) + 1
 	}
-	if size > i.capacity {
+	if size > i.bufferCapacity {
 		if i.buffer != 0 {
 			if _, err := i.callExport("free", uint64(i.buffer)); err != nil {
 				return err
 			}
 		}
-		i.buffer, i.capacity = 0, 0
+		i.buffer, i.bufferCapacity = 0, 0
 		capacity := max(size, 4<<10)
 		address, err := i.callExport("malloc", uint64(capacity))
 		if err != nil {
@@ -215,7 +215,7 @@ func (i *Instance) writeBuffer(parts ...[]byte) error {
 		if address == 0 {
 			return &Error{Reason: Memory, Message: "out of memory while passing data to the function"}
 		}
-		i.buffer, i.capacity = address, capacity
+		i.buffer, i.bufferCapacity = address, capacity
 	}
 	address := i.buffer
 	for _, p := range parts {
@@ -236,7 +236,7 @@ func (i *Instance) eval(name, code string, kind uint64) (uint32, error) {
 	if err != nil {
 		return 0, i.markBroken(err)
 	}
-	thrown, err := i.callFast(i.exception, uint64(i.context), uint64(address))
+	thrown, err := i.callFast(i.resolveException, uint64(i.context), uint64(address))
 	if err != nil || thrown == 0 {
 		return address, err
 	}
@@ -263,7 +263,7 @@ func (i *Instance) callJS(function uint32, values ...uint32) (result, thrown uin
 	if result, err = i.callFast(i.call, uint64(i.context), uint64(function), uint64(i.undefined), uint64(len(values)), uint64(i.buffer)); err != nil {
 		return 0, 0, err
 	}
-	if thrown, err = i.callFast(i.exception, uint64(i.context), uint64(result)); err == nil && thrown != 0 {
+	if thrown, err = i.callFast(i.resolveException, uint64(i.context), uint64(result)); err == nil && thrown != 0 {
 		err = i.free(result)
 	}
 	return result, thrown, err
@@ -280,7 +280,7 @@ func (i *Instance) makeString(text []byte) (uint32, error) {
 // free releases JavaScript values.
 func (i *Instance) free(values ...uint32) error {
 	for _, v := range values {
-		if _, err := i.callFast(i.release, uint64(i.context), uint64(v)); err != nil {
+		if _, err := i.callFast(i.freeValue, uint64(i.context), uint64(v)); err != nil {
 			return err
 		}
 	}
@@ -294,7 +294,7 @@ func (i *Instance) callPrelude(method string, value uint32) (text []byte, thrown
 	if err != nil {
 		return nil, 0, err
 	}
-	result, thrown, err := i.callJS(i.run, name, value)
+	result, thrown, err := i.callJS(i.preludeRun, name, value)
 	if err == nil {
 		err = i.free(name, value)
 	}
@@ -318,8 +318,8 @@ func (i *Instance) runCommand(method string, value uint32) ([]byte, error) {
 }
 
 // readString copies a string out of the module.
-func (i *Instance) readString(text, free api.Function, value uint32) ([]byte, error) {
-	address, err := i.callFast(text, uint64(i.context), uint64(value))
+func (i *Instance) readString(getString, free api.Function, value uint32) ([]byte, error) {
+	address, err := i.callFast(getString, uint64(i.context), uint64(value))
 	if err != nil {
 		return nil, err
 	}
@@ -333,7 +333,7 @@ func (i *Instance) readString(text, free api.Function, value uint32) ([]byte, er
 		if end < 0 {
 			end = len(all)
 		}
-		err = &Error{Reason: TooLarge, Message: fmt.Sprintf("the function gives %d bytes at once: at most %d are possible", end, i.limits.Result)}
+		err = &Error{Reason: TooLarge, Message: fmt.Sprintf("the function returns or passes %d bytes at once: the limit is %d", end, i.limits.Result)}
 		end = 0
 	}
 	out := bytes.Clone(all[:end])
@@ -376,7 +376,7 @@ func (i *Instance) invoke(ctx context.Context, method string, input []byte, host
 	}
 	i.pause()
 	r := Result{Value: out, Logs: i.current.logs.lines, Time: i.current.used}
-	i.current.caller, i.current.host = nil, nil
+	i.current.callerCtx, i.current.host = nil, nil
 	return r, err
 }
 

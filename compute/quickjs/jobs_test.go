@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// A large answer to a promise job frees the buffer that has passed the event. The job fills that memory, and nothing may write there afterwards.
+// A large host reply during a promise job frees the buffer that held the event. The job reuses that memory, so the host must
+// not write to the old buffer afterwards.
 func TestLargeAnswerInJobDamagesNoMemory(t *testing.T) {
 	t.Parallel()
 	text := func(bytes int) string { return `"` + strings.Repeat("a", bytes) + `"` }

@@ -21,13 +21,13 @@ func TestRejectionsInForEachFailTheCall(t *testing.T) {
 	}
 }
 
-// TestJobsBelongToTheirCall leaves promise jobs behind: they run in their own transaction, or never.
+// Promise jobs that are pending when a function returns run as part of that call, or never.
 func TestJobsBelongToTheirCall(t *testing.T) {
 	t.Parallel()
 	const code = `export default (fails, db) => { [1].forEach(async () => { await null; db.get('a', 'b') }); if (fails) throw new Error('no'); return 'ok' }`
 	h := &host{}
-	if r, i, err := call(t, code, `false`, quickjs.DefaultLimits(), h); err != nil || string(r.Value) != `"ok"` || len(h.asked) != 1 || i.Broken() {
-		t.Errorf("%s, %v, asked %q", r.Value, err, h.asked)
+	if r, i, err := call(t, code, `false`, quickjs.DefaultLimits(), h); err != nil || string(r.Value) != `"ok"` || len(h.calls) != 1 || i.Broken() {
+		t.Errorf("%s, %v, asked %q", r.Value, err, h.calls)
 	}
 	if _, i, err := call(t, code, `true`, quickjs.DefaultLimits(), &host{}); err == nil || !i.Broken() {
 		t.Errorf("%v: the instance keeps the jobs of a failed call", err)
@@ -46,7 +46,7 @@ func TestOversizedResultNamesItsSize(t *testing.T) {
 	}
 }
 
-// TestGlobals holds the engine to the list in docs/reference/function-globals.md.
+// TestGlobals checks the engine against the list in docs/reference/function-globals.md.
 func TestGlobals(t *testing.T) {
 	t.Parallel()
 	const code = `export default ({has, lacks}) => [...has.split(' ').filter(name => !(name in globalThis)), ...lacks.split(' ').filter(name => name in globalThis)]`

@@ -16,21 +16,21 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// engine is made once, as that takes long.
+// engine is shared by the tests, because compiling it is slow.
 var engine = sync.OnceValues(func() (*quickjs.Engine, error) { return quickjs.New(context.Background(), env.RealClock(), "") })
 
-// host answers what functions ask for, and notes it.
+// host is a fake that records a function's host calls, such as db.get, and answers them.
 type host struct {
-	asked  []string
-	answer func(what string, arguments []byte) []byte
+	calls  []string
+	answer func(method string, arguments []byte) []byte
 }
 
-func (h *host) Ask(what string, arguments []byte) []byte {
-	h.asked = append(h.asked, what+" "+string(arguments))
+func (h *host) Ask(method string, arguments []byte) []byte {
+	h.calls = append(h.calls, method+" "+string(arguments))
 	if h.answer == nil {
 		return nil
 	}
-	return h.answer(what, arguments)
+	return h.answer(method, arguments)
 }
 
 func (h *host) Alive() {}
@@ -80,7 +80,7 @@ func TestResults(t *testing.T) {
 	}
 }
 
-// TestFolder makes an engine from what an earlier one left in a folder, also when that is damaged.
+// TestFolder checks that an engine caches its compiled code in a folder, and still starts if that cache is damaged.
 func TestFolder(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
@@ -142,7 +142,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestLimits runs functions that take too much. Each must end with a clear error, and without its instance being used again.
+// TestLimits runs functions that exceed a limit. Each must fail with a clear error, and an instance that ran out of time or
+// memory must not be reused.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 1 << 20, HostCalls: 10}
@@ -174,6 +175,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// A call stops when its context is canceled.
 func TestGoneCaller(t *testing.T) {
 	t.Parallel()
 	i, err := load(t, `export default () => { while (true) {} }`, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})
@@ -187,11 +189,11 @@ func TestGoneCaller(t *testing.T) {
 	}
 }
 
-// TestHost checks what functions ask for, and what they get.
+// TestHost checks the host calls that a function makes, and the results and errors that it receives.
 func TestHost(t *testing.T) {
 	t.Parallel()
-	h := &host{answer: func(what string, _ []byte) []byte {
-		switch what {
+	h := &host{answer: func(method string, _ []byte) []byte {
+		switch method {
 		case "get":
 			return []byte(`{"_key":"a","n":7}`)
 		case "insert":
@@ -211,8 +213,8 @@ func TestHost(t *testing.T) {
 		t.Errorf("%s, %v, want %s", r.Value, err, want)
 	}
 	want := `[get ["places","a"] update ["places","a",{"n":8}] publish ["news",{"_key":"a","n":7},{}] insert ["places",{"_key":"a"}] query ["RETURN 1",{}]]`
-	if got := fmt.Sprint(h.asked); got != want {
-		t.Errorf("asked %s, want %s", got, want)
+	if got := fmt.Sprint(h.calls); got != want {
+		t.Errorf("the host calls are %s, want %s", got, want)
 	}
 	_, _, err = call(t, "export default (event, db) => {\n  db.insert('places', {})\n}", `{}`, quickjs.DefaultLimits(), h)
 	var e *quickjs.Error
@@ -221,7 +223,7 @@ func TestHost(t *testing.T) {
 	}
 	_, _, err = call(t, `export default (event, db) => { while (true) db.get('a', 'b') }`, `{}`, quickjs.Limits{Memory: 16 << 20, Time: time.Minute, Result: 1 << 20, HostCalls: 10}, h)
 	if err == nil || !strings.Contains(err.Error(), "at most 10 times") {
-		t.Errorf("too many questions: %v", err)
+		t.Errorf("too many host calls: %v", err)
 	}
 }
 
@@ -248,7 +250,7 @@ func TestLogs(t *testing.T) {
 	}
 }
 
-// TestManyCalls calls one instance often: it must not grow.
+// TestManyCalls checks that the memory of an instance does not grow over many calls.
 func TestManyCalls(t *testing.T) {
 	t.Parallel()
 	i, err := load(t, `let n = 0; export default event => { n++; return {n, sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0)} }`, quickjs.DefaultLimits())

@@ -45,7 +45,7 @@ func (i *Instance) trackRejections() error {
 	return err
 }
 
-// noteRejection records that the promise at an address was rejected without a handler, or has got one since.
+// noteRejection records that the promise at an address was rejected without a handler or, if handled is set, that a handler has since been attached.
 func (i *Instance) noteRejection(promise uint32, handled bool) {
 	r := &i.rejections
 	if r.retain == nil {

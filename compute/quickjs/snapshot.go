@@ -115,7 +115,7 @@ func (s *snapshot) restore(i *Instance) error {
 	for address, block := range s.blocks {
 		memory.Write(address, block)
 	}
-	memory.WriteUint64Le(s.randomState, env.Real().Rand.Uint64()|1) // xorshift stays at 0 for ever
+	memory.WriteUint64Le(s.randomState, env.Real().Rand.Uint64()|1) // an xorshift state must not be 0
 	i.runtime, i.context, i.undefined = s.runtime, s.context, s.undefined
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package reply turns what a function returns or throws into an HTTP reply or an error of package errcode.
-// It lets no header through that affects other pages of the server.
+// Package reply turns what a function returns or throws into an HTTP reply or an error of package errcode. It blocks headers
+// that would affect other pages of the server.
 package reply
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// responseHeaders are those that a JavaScript Response object may have besides publicHeaders. Each concerns only its own reply.
+// responseHeaders are the headers that a JavaScript Response may set in addition to publicHeaders. Each affects only its own response.
 var responseHeaders = []string{"accept-ranges", "access-control-allow-credentials", "access-control-allow-headers", "access-control-allow-methods",
 	"access-control-max-age", "age", "allow", "content-location", "content-range", "content-security-policy", "content-security-policy-report-only",
 	"cross-origin-embedder-policy", "cross-origin-resource-policy", "permissions-policy", "pragma", "ratelimit", "ratelimit-limit", "ratelimit-policy",

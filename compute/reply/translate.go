@@ -43,7 +43,7 @@ func Translate(err error, name string) error {
 	return e.WithCause(err)
 }
 
-// VersionNotFound is the error of a missing version of a function that exists. Its code is that of a missing function, which clients rely on.
+// VersionNotFound returns the error for a missing version of an existing function. It uses the code FunctionNotFound, which clients rely on.
 func VersionNotFound(format string, args ...any) error {
 	e := errcode.Fail(errcode.FunctionNotFound, "")
 	e.Message = fmt.Sprintf(format, args...)
@@ -62,7 +62,7 @@ func Redact(err error, name string, mayRead bool) error {
 		return e
 	case isThrown && errcode.Code(thrown.Code) == errcode.WrongScope:
 		return errcode.Fail(errcode.WrongScope, "%s: the function uses data outside the scope of the call: check the header %s", name, region.Header)
-	case !e.Undecided():
+	case !e.Undecided(): // a definite failure
 		return errcode.Fail(errcode.FunctionFailed, "%s: an operation on the database failed; the log of the function has the cause", name).
 			WithHelp("Nothing was written. Only callers who may read the function get the cause: ask its author, who can catch the error and return a result for it.")
 	case !isThrown && e.Code != errcode.WriteConflict && fabric.CodeOf(e) == "":

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Answer is the response to a Request.
+// Answer is the HTTP response to a Request.
 type Answer struct {
 	Status     int
 	Body       []byte        // only its beginning, unless Request.Reply is set
@@ -19,8 +19,8 @@ type Answer struct {
 
 // Errors of Send can wrap one of these.
 var (
-	ErrRetryable = errors.New("the request is to be sent again") // the same request may succeed later
-	ErrPermanent = errors.New("the request is not sent again")   // the receiver has answered, and a repeat would not help
+	ErrRetryable = errors.New("the request will be retried")     // the same request may succeed later
+	ErrPermanent = errors.New("the request will not be retried") // the receiver has answered, and a repeat would not help
 )
 
 // maxRetryAfter is the longest Retry-After that is honoured. A longer one sends the request to the dead-letter stream, so that a person notices.

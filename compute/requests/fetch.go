@@ -38,13 +38,13 @@ func (f *Fetch) Check(hosts []string) error {
 	case err != nil:
 		return err
 	case !HostGranted(host, hosts):
-		return fmt.Errorf("the function may send no requests to %q: deploy it with that in `hosts` (--host on the command line)", host)
+		return fmt.Errorf("the function may not send requests to %q: deploy it with that in `hosts` (--host on the command line)", host)
 	case !slices.Contains(methods, f.Method) && f.Method != http.MethodOptions:
 		return errors.New("the method must be GET, POST, PUT, PATCH, DELETE, HEAD or OPTIONS")
 	case len(f.Body) > MaxBodyBytes:
-		return fmt.Errorf("the body has %d bytes: at most %d are possible", len(f.Body), MaxBodyBytes)
+		return fmt.Errorf("the body has %d bytes: at most %d are allowed", len(f.Body), MaxBodyBytes)
 	case len(f.Headers) > maxHeaders:
-		return fmt.Errorf("the request has %d headers: at most %d are possible", len(f.Headers), maxHeaders)
+		return fmt.Errorf("the request has %d headers: at most %d are allowed", len(f.Headers), maxHeaders)
 	}
 	for _, h := range f.Headers {
 		if !slices.Contains(transportHeaders, h[0]) && isBadHeader(value.Member{Name: h[0], Value: value.String(h[1])}) {
@@ -66,7 +66,7 @@ func (s *Sender) Fetch(ctx context.Context, f *Fetch, hosts []string) (response 
 			return response, redirects > 0, nil
 		}
 		_ = response.Body.Close() // the body of a redirect is not used
-		if err := f.follow(response.StatusCode, location); err != nil {
+		if err := f.followRedirect(response.StatusCode, location); err != nil {
 			return nil, redirects > 0, err
 		}
 	}
@@ -97,8 +97,8 @@ func (s *Sender) fetchOnce(ctx context.Context, f *Fetch, hosts []string) (*http
 	return response, nil
 }
 
-// follow changes the request for a redirect, as the Fetch Standard does.
-func (f *Fetch) follow(status int, location string) error {
+// followRedirect changes the request for a redirect, as the Fetch Standard does.
+func (f *Fetch) followRedirect(status int, location string) error {
 	if f.Redirect == "error" {
 		return errors.New("the answer is a redirect, and the request has redirect: 'error'")
 	}

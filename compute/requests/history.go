@@ -16,8 +16,8 @@ type Delivery struct {
 	Attempt int
 	Method  string
 	Server  string // the scheme and the host
-	Status  int    // 0 without an answer
-	Error   string // why the attempt failed; empty if the status says it all
+	Status  int    // 0 if there was no response
+	Error   string // why the attempt failed; empty if Status explains it
 }
 
 // Limits of a History.

@@ -16,8 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Proxy is an HTTP proxy for all requests. By default it gets the address that the location has checked and not the name, because the owner of
-// a DNS name could make it resolve to another address for the proxy (DNS rebinding).
+// Proxy is an HTTP proxy for all outgoing requests. By default it is given the IP address that the location has checked, not
+// the host name, because the owner of a name could make it resolve differently for the proxy (DNS rebinding).
 type Proxy struct {
 	url    *url.URL
 	byName bool // the proxy gets host names, and must itself block requests to private addresses

@@ -41,8 +41,9 @@ func indexOf(networks []netip.Prefix, to netip.Addr) int {
 	return slices.IndexFunc(networks, func(p netip.Prefix) bool { return p.Contains(to) })
 }
 
-// Allowed reports whether a request may go to an address: a public one, or one in the networks that the operator has opened. An address in
-// platformNetworks needs an opened network that lies wholly within its range, so that a wide private range does not expose the machine's credentials.
+// Allowed reports whether a request may go to an address: a public one, or one in networks, the operator's allowlist. An
+// address in platformNetworks needs an allowlist entry that lies wholly within its range, so that allowing a wide private range
+// does not expose the machine's credentials.
 func Allowed(to netip.Addr, networks []netip.Prefix) bool {
 	to = to.Unmap().WithZone("")
 	target := to

@@ -20,6 +20,7 @@ func networks(texts string) (out []netip.Prefix) {
 	return out
 }
 
+// The metadata and internal service addresses of cloud platforms are refused even inside a broad allowed network. They must be listed specifically.
 func TestPlatformAddressesNeedTheirOwnNetwork(t *testing.T) {
 	t.Parallel()
 	wide := networks("0.0.0.0/0 ::/0 100.64.0.0/10 fd00::/8 64:ff9b::/96")

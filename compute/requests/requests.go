@@ -1,4 +1,4 @@
-// Package requests has the HTTP requests that functions and pipelines send.
+// Package requests validates and sends the outgoing HTTP requests of functions and pipelines.
 //
 // # Guarantees
 //
@@ -30,7 +30,7 @@ const (
 // KeyHeader names the header by which a receiver detects a repeated request.
 const KeyHeader = "Idempotency-Key"
 
-// Request is what a function sends.
+// Request is an outgoing HTTP request that a function or pipeline has queued.
 type Request struct {
 	URL     string
 	Method  string
@@ -155,8 +155,8 @@ func (r *Request) Host() string {
 	return host
 }
 
-// CheckHost validates a host for a grant: a name or an address, with a port unless it is the scheme's default. *.example.org matches all names
-// below example.org.
+// CheckHost validates an entry of a host allowlist (grant): a name or an address, with a port unless it is the scheme's
+// default. *.example.org matches all names below example.org.
 func CheckHost(host string) error {
 	name := strings.TrimPrefix(host, "*.")
 	if u, err := url.Parse("https://" + name + "/"); err != nil || u.Host != name || u.Hostname() == "" || name != strings.ToLower(name) || strings.Contains(name, "*") {

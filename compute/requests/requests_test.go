@@ -24,7 +24,7 @@ func options(t *testing.T, text string) value.Value {
 	return v
 }
 
-// TestPublic looks at addresses. It connects to none.
+// TestPublic checks which addresses count as public. It opens no connection.
 func TestPublic(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
@@ -78,8 +78,8 @@ func TestGranted(t *testing.T) {
 			t.Errorf("%s: %v, want %v", address, got, want)
 		}
 	}
-	for host, good := range map[string]bool{"api.example.org": true, "*.example.org": true, "localhost:1": true, "[::1]:80": true, "": false, "*": false, "*.": false, "https://a": false, "a/b": false, "A.example": false, "a.*.example": false, "a@b": false} {
-		if err := requests.CheckHost(host); (err == nil) != good {
+	for host, valid := range map[string]bool{"api.example.org": true, "*.example.org": true, "localhost:1": true, "[::1]:80": true, "": false, "*": false, "*.": false, "https://a": false, "a/b": false, "A.example": false, "a.*.example": false, "a@b": false} {
+		if err := requests.CheckHost(host); (err == nil) != valid {
 			t.Errorf("%q: %v", host, err)
 		}
 	}
@@ -123,7 +123,7 @@ func TestSend(t *testing.T) {
 	guarded := requests.NewSender(nil, nil, env.RealClock())
 	defer guarded.Close()
 	if _, err := guarded.Send(t.Context(), &requests.Request{URL: server.URL, Method: "GET"}, "k"); err == nil || calls.Load() != before {
-		t.Errorf("a server of this machine was asked: %v", err)
+		t.Errorf("a request to loopback was not blocked: %v", err)
 	}
 }
 

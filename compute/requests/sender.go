@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	timeout        = 30 * time.Second
+	requestTimeout = 30 * time.Second
 	maxHeaderBytes = 64 << 10
 
 	// If a request has no Reply, or failed temporarily, the response body is drained within these limits: for error messages, and
@@ -50,7 +50,7 @@ func NewSender(networks []netip.Prefix, proxy *Proxy, clock env.Clock) *Sender {
 }
 
 func newTransport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{DialContext: dial, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 4, IdleConnTimeout: timeout, TLSHandshakeTimeout: timeout,
+	return &http.Transport{DialContext: dial, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 4, IdleConnTimeout: requestTimeout, TLSHandshakeTimeout: requestTimeout,
 		MaxResponseHeaderBytes: maxHeaderBytes}
 }
 
@@ -66,7 +66,7 @@ func (s *Sender) Close() {
 
 // Send sends a request with key as its Idempotency-Key, and returns the response. Its errors quote no path and no query.
 func (s *Sender) Send(ctx context.Context, r *Request, key string) (Answer, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, fmt.Errorf("no answer within %s", requestTimeout))
 	defer cancel()
 	q, err := http.NewRequestWithContext(ctx, r.Method, escapeURL(r.URL), bytes.NewReader(r.Body))
 	if err != nil {
@@ -154,7 +154,7 @@ func explainRefusal(err error) error {
 	return err
 }
 
-// Dial opens a TCP connection under the rules of requests, for another protocol in which the client speaks first.
+// Dial opens a TCP connection with the same address checks and proxy as Send. It is for other protocols in which the client speaks first.
 func (s *Sender) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if s.proxy == nil || !s.proxy.byName {
 		conn, err := s.guarded.DialContext(ctx, "tcp", address)
@@ -172,7 +172,7 @@ func (s *Sender) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // dialTunnel resolves a destination, and opens a tunnel to the first of its allowed addresses that the proxy reaches.
 func (s *Sender) dialTunnel(ctx context.Context, _, destination string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout) // a transport lets a dial outlive its request
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout) // a transport lets a dial outlive its request
 	defer cancel()
 	host, port, err := net.SplitHostPort(destination)
 	if err != nil {

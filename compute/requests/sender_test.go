@@ -27,8 +27,8 @@ func serve(t *testing.T, handle http.HandlerFunc) *httptest.Server {
 	return server
 }
 
-func newSender(t *testing.T, opened []netip.Prefix, proxy *requests.Proxy) *requests.Sender {
-	s := requests.NewSender(opened, proxy, env.RealClock())
+func newSender(t *testing.T, allowed []netip.Prefix, proxy *requests.Proxy) *requests.Sender {
+	s := requests.NewSender(allowed, proxy, env.RealClock())
 	t.Cleanup(s.Close)
 	return s
 }
@@ -60,8 +60,8 @@ func TestAddressesAreEscaped(t *testing.T) {
 	}
 }
 
-// answerAsTold answers with the status in the query, in the way that the path names.
-func answerAsTold(w http.ResponseWriter, r *http.Request) {
+// scriptedHandler responds with the status in the query string. The path selects the kind of response, or else is the Retry-After value.
+func scriptedHandler(w http.ResponseWriter, r *http.Request) {
 	status, _ := strconv.Atoi(r.URL.RawQuery)
 	switch r.URL.Path {
 	case "/large":
@@ -98,7 +98,7 @@ func answerAsTold(w http.ResponseWriter, r *http.Request) {
 
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
-	server, s := serve(t, answerAsTold), newSender(t, networks(loopback), nil)
+	server, s := serve(t, scriptedHandler), newSender(t, networks(loopback), nil)
 	for _, c := range []struct {
 		path   string
 		status int
@@ -129,14 +129,14 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// proxyTo starts a proxy that reports each request, and connects only to one server whatever it is asked for.
-func proxyTo(t *testing.T, server *httptest.Server, asked chan<- string) *httptest.Server {
+// proxyTo starts a proxy that reports each authorized request on received, and forwards it to server regardless of its target.
+func proxyTo(t *testing.T, server *httptest.Server, received chan<- string) *httptest.Server {
 	return serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Proxy-Authorization") != "Basic dXNlcjpodW50ZXIy" {
 			w.WriteHeader(http.StatusProxyAuthRequired)
 			return
 		}
-		if asked <- r.Method + " " + r.RequestURI; r.Method != http.MethodConnect {
+		if received <- r.Method + " " + r.RequestURI; r.Method != http.MethodConnect {
 			server.Config.Handler.ServeHTTP(w, r)
 			return
 		}
@@ -162,13 +162,13 @@ func TestProxy(t *testing.T) {
 	t.Parallel()
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host) })
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	asked := make(chan string, 10)
-	proxy := proxyTo(t, server, asked).Listener.Addr().String()
+	received := make(chan string, 10)
+	proxy := proxyTo(t, server, received).Listener.Addr().String()
 	for _, c := range []struct {
-		host, password, opened string
-		byName                 bool
-		asks                   string // what the proxy gets
-		want                   error
+		host, password, allowed string
+		byName                  bool
+		proxyRequest            string // what the proxy gets
+		want                    error
 	}{
 		{"localhost", "hunter2", "127.0.0.0/8", false, "CONNECT 127.0.0.1:PORT", nil},
 		{"localhost", "hunter2", loopback, true, "GET http://localhost:PORT/", nil},
@@ -183,13 +183,13 @@ func TestProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		host, asks := c.host+":"+port, ""
-		a, err := newSender(t, networks(c.opened), p).Send(t.Context(), &requests.Request{URL: "http://" + host + "/", Method: "GET", Reply: "answers"}, "k")
-		if len(asked) > 0 {
-			asks = strings.Replace(<-asked, ":"+port, ":PORT", 1)
+		host, proxyRequest := c.host+":"+port, ""
+		a, err := newSender(t, networks(c.allowed), p).Send(t.Context(), &requests.Request{URL: "http://" + host + "/", Method: "GET", Reply: "answers"}, "k")
+		if len(received) > 0 {
+			proxyRequest = strings.Replace(<-received, ":"+port, ":PORT", 1)
 		}
-		if !errors.Is(err, c.want) || asks != c.asks || err == nil && string(a.Body) != host {
-			t.Errorf("%v: the proxy got %q, and the answer is %q, %v", c, asks, a.Body, err)
+		if !errors.Is(err, c.want) || proxyRequest != c.proxyRequest || err == nil && string(a.Body) != host {
+			t.Errorf("%v: the proxy got %q, and the answer is %q, %v", c, proxyRequest, a.Body, err)
 		}
 	}
 }

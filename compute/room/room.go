@@ -1,11 +1,12 @@
-// Package room is a state machine that tracks the guests (connected clients) in the rooms of a fabric and relays their messages. Nothing
-// is stored: a message reaches the guests that are connected when it arrives, at every reachable location.
+// Package room is a state machine that tracks the guests (connected clients) in the rooms (presence channels) of a fabric and
+// relays their messages. Nothing is stored: a message reaches the guests that are connected when it arrives, at every reachable
+// location.
 //
 // Each location owns its guests. It sends the full list to a peer once, and after that only changes, since the stream to a peer
 // keeps frames in order. When the stream ends, the guests of that peer have left. After a lost frame, the full list is sent
 // again.
 //
-// The package is pure.
+// The package is pure: it uses no goroutines, clock or I/O.
 package room
 
 import (
@@ -172,7 +173,7 @@ func (m *Machine) Receive(location string, text []byte) (r Result, err error) {
 	}
 	var f frame
 	if err := json.Unmarshal(text, &f); err != nil {
-		return r, fmt.Errorf("frame of %s about rooms: %w", location, err)
+		return r, fmt.Errorf("decoding a room frame from %s: %w", location, err)
 	}
 	if f.IsFullList {
 		r.Events = m.replace(location, f.Entered)
@@ -314,6 +315,6 @@ func (m *Machine) sendFullList(r *Result, location string) {
 
 func encode(f *frame) []byte {
 	text, err := json.Marshal(f)
-	invariant.Check(err == nil, "a frame of what was parsed: %v", err)
+	invariant.Check(err == nil, "cannot encode a frame built from valid JSON: %v", err)
 	return text
 }

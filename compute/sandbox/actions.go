@@ -10,11 +10,12 @@ import (
 // maxActionProcesses bounds the processes for actions. If more owners (tenants) run actions at once, they share processes.
 const maxActionProcesses = 4
 
-// actionProcess runs only actions. They wait for long and cannot simply be run again, so they must not be killed with another owner's function.
+// actionProcess is a child process that runs only actions: functions that span several transactions and may wait for other
+// services. Actions run long and cannot safely be repeated, so they must not be killed because of another tenant's function.
 type actionProcess struct {
 	*Process
 	calls     map[string]int // running actions by owner
-	lastOwner string         // its instances are probably still warm
+	lastOwner string         // the last tenant to use it, whose instances are probably still warm
 }
 
 // rank orders the processes for an action of an owner; the lowest is best.
@@ -28,8 +29,8 @@ func (a *actionProcess) rank(owner string) int {
 	return len(a.calls)
 }
 
-// placeAction chooses the process for an action. The caller calls leave when the action has ended.
-func (p *Process) placeAction(owner string) (process *Process, leave func()) {
+// acquireActionProcess chooses the process for an action. The caller calls release when the action has ended.
+func (p *Process) acquireActionProcess(owner string) (process *Process, release func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a := slices.MinFunc(p.actions, func(a, b *actionProcess) int { return a.rank(owner) - b.rank(owner) })
@@ -51,8 +52,8 @@ func (p *Process) invokeAction(ctx context.Context, f *Function, event []byte, h
 	}
 	yielding := &yieldingHost{Host: host, ctx: ctx, slots: &p.slots, owner: f.Owner, holdsSlot: true}
 	defer yielding.release()
-	process, leave := p.placeAction(f.Owner)
-	defer leave()
+	process, release := p.acquireActionProcess(f.Owner)
+	defer release()
 	r, pending, err := process.begin()
 	if err != nil {
 		return quickjs.Result{}, err

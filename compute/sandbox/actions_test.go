@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/sandbox"
 )
 
-// waitingHost calls itself whenever an action waits.
+// waitingHost is a callback that runs whenever an action (a non-transactional function) waits, for example for a timer.
 type waitingHost func()
 
 func (waitingHost) Alive() {}
@@ -24,7 +24,7 @@ func (wait waitingHost) Ask(method string, _ []byte) []byte {
 func TestWaitingActionsHoldNoSlot(t *testing.T) {
 	t.Parallel()
 	const count = sandbox.MaxCallsPerOwner + 2
-	p, action := process(t), code("action", `export default () => new Promise(resolve => setTimeout(resolve, 1, 'woken'))`)
+	p, action := newProcess(t), jsFunction("action", `export default () => new Promise(resolve => setTimeout(resolve, 1, 'woken'))`)
 	action.Action = true
 	var waiting, calls sync.WaitGroup
 	waiting.Add(count)
@@ -43,7 +43,7 @@ func TestWaitingActionsHoldNoSlot(t *testing.T) {
 
 func TestActionSurvivesStuckCodeOfOthers(t *testing.T) {
 	t.Parallel()
-	p, action := process(t), code("action", `export default () => new Promise(resolve => setTimeout(resolve, 1))`)
+	p, action := newProcess(t), jsFunction("action", `export default () => new Promise(resolve => setTimeout(resolve, 1))`)
 	action.Action, action.Owner = true, "ada"
 	for _, c := range []struct {
 		stuck string

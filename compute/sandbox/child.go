@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Serve runs the functions that a Process sends, until the input ends. folder caches the
-// compiled engine; see quickjs.New.
+// Serve is the main loop of the sandbox child process. It runs the functions that the parent's Process sends, until the input
+// ends. folder caches the compiled engine; see quickjs.New.
 func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, folder string) error {
 	debug.SetMaxStack(maxStackBytes)
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), maxCalls)) // a function in a long operation occupies a processor
@@ -24,11 +24,11 @@ func Serve(in io.Reader, out io.Writer, clock env.Clock, limits quickjs.Limits, 
 		return err
 	}
 	debug.FreeOSMemory() // compiling the engine leaves much garbage, and a function could delay a later garbage collection
-	if err := c.wire.send(noCall, kindAlive, nil); err != nil {
+	if err := c.wire.send(noCall, kindKeepalive, nil); err != nil {
 		return err
 	}
 	for _, l := range inheritedLanes() {
-		go c.serve(l)
+		go c.serveLane(l)
 	}
 	buffered := bufio.NewReader(in)
 	for {
@@ -110,7 +110,7 @@ func (c *child) dispatch(f frame) error {
 	c.mu.Unlock()
 	switch {
 	case k == nil: // the call has already ended
-	case f.kind == kindAnswer:
+	case f.kind == kindHostReply:
 		k.answers <- f.content
 	case f.kind == kindCancel:
 		k.cancel()
@@ -119,7 +119,7 @@ func (c *child) dispatch(f frame) error {
 }
 
 func (k *call) run(f *Function, event []byte) {
-	f.Source = func() (string, error) { return string(k.Ask(askSource, nil)), k.ctx.Err() }
+	f.Source = func() (string, error) { return string(k.Ask(sourceMethod, nil)), k.ctx.Err() }
 	r, err := k.child.pool.Run(k.ctx, f, event, k)
 	if errors.Is(err, context.Canceled) {
 		// Other errors reach the parent as plain text, and it would report them as internal errors.
@@ -142,13 +142,13 @@ func (k *call) end(r quickjs.Result, err error) {
 	_ = k.wire.send(k.number, kindDone, rest, texts...) // the process exits if its parent is gone
 }
 
-// askSource is the host call that fetches the function's code from the parent.
-const askSource = "source"
+// sourceMethod is the host call that fetches the function's code from the parent.
+const sourceMethod = "source"
 
 // Ask sends a host call to the parent and waits for the reply. It sends nothing once the call
 // is cancelled, so at most one reply is outstanding.
 func (k *call) Ask(method string, arguments []byte) []byte {
-	if k.ctx.Err() == nil && k.wire.send(k.number, kindAsk, arguments, method) == nil {
+	if k.ctx.Err() == nil && k.wire.send(k.number, kindHostCall, arguments, method) == nil {
 		if k.lane != nil {
 			return k.awaitAnswer()
 		}
@@ -166,4 +166,4 @@ func cancelledAnswer() []byte {
 }
 
 // Alive tells the parent that the function is still interruptible.
-func (k *call) Alive() { _ = k.wire.send(k.number, kindAlive, nil) }
+func (k *call) Alive() { _ = k.wire.send(k.number, kindKeepalive, nil) }

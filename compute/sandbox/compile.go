@@ -33,7 +33,7 @@ func decodeCompilation(text []byte) (typescript.Compiled, error) {
 	err := json.Unmarshal(text, &c)
 	switch {
 	case err != nil:
-		return c.Compiled, fmt.Errorf("process of the functions: %w", err)
+		return c.Compiled, fmt.Errorf("sandbox process: %w", err)
 	case c.Error != nil:
 		return c.Compiled, c.Error
 	case c.Failed != "":

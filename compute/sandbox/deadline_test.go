@@ -9,14 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// TestCallerGoesWhileCodeLoads ends calls before the process has their code. Such a call was stopped; it did not fail.
+// TestCallerGoesWhileCodeLoads cancels calls before the process has their code. They must be reported as canceled, not as failed.
 func TestCallerGoesWhileCodeLoads(t *testing.T) {
 	t.Parallel()
-	p := process(t)
+	p := newProcess(t)
 	const source = "export default () => { for (;;); }"
 	for i := range 20 {
 		ctx, cancel := context.WithCancel(t.Context())
-		f := code(fmt.Sprint("f", i), source)
+		f := jsFunction(fmt.Sprint("f", i), source)
 		f.Source = func() (string, error) {
 			cancel()
 			return source, nil

@@ -10,7 +10,7 @@ var EngineFolder string
 
 // KillProcessesOf kills the processes in which a function and an action of the owner would run, as the watchdog does for stuck ones.
 func (p *Process) KillProcessesOf(owner string) {
-	forActions, leave := p.placeAction(owner)
+	forActions, leave := p.acquireActionProcess(owner)
 	defer leave()
 	for _, process := range []*Process{p, forActions} {
 		process.mu.Lock()

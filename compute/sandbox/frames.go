@@ -16,14 +16,14 @@ type kind byte
 
 // The kinds of frames.
 const (
-	kindCall    kind = iota + 1 // to the child: key, name, export, event
-	kindAnswer                  // to the child: the reply to kindAsk
-	kindCancel                  // to the child: the caller is gone
-	kindAsk                     // from the child: a host call with its method and arguments
-	kindAlive                   // from the child: a keepalive; the function is running and can be interrupted
-	kindDone                    // from the child: see encodeDone
-	kindCompile                 // to the child: an empty key, name, an empty export, TypeScript; the value of kindDone is a compilation
-	kindModule                  // like kindCall, for a WebAssembly module
+	kindCall      kind = iota + 1 // to the child: key, name, export, event
+	kindHostReply                 // to the child: the reply to kindHostCall
+	kindCancel                    // to the child: the caller is gone
+	kindHostCall                  // from the child: a host call with its method and arguments
+	kindKeepalive                 // from the child: a keepalive; the function is running and can be interrupted
+	kindDone                      // from the child: see encodeDone
+	kindCompile                   // to the child: an empty key, name, an empty export, TypeScript; the value of kindDone is a compilation
+	kindModule                    // like kindCall, for a WebAssembly module
 )
 
 // The first frame of a call has the options of its function in the high bits of its kind.
@@ -79,7 +79,7 @@ func (w *frameWriter) send(call uint32, k kind, rest []byte, texts ...string) er
 		w.buffer = nil
 	}
 	if _, err := w.to.Write(b); err != nil {
-		return fmt.Errorf("process of the functions: %w", err)
+		return fmt.Errorf("sandbox process: %w", err)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func readFrame(from io.Reader) (frame, error) {
 	}
 	size := binary.LittleEndian.Uint32(head[:])
 	if size < frameHeaderBytes-4 || size > maxFrameBytes {
-		return frame{}, fmt.Errorf("a frame has %d bytes", size)
+		return frame{}, fmt.Errorf("invalid frame size: %d bytes", size)
 	}
 	f := frame{call: binary.LittleEndian.Uint32(head[4:]), kind: kind(head[8]), content: make([]byte, size-(frameHeaderBytes-4))}
 	f.options = quickjs.Options{Strict: f.kind&flagStrict != 0, Action: f.kind&flagAction != 0}
@@ -153,7 +153,7 @@ func decodeDone(content []byte) (r quickjs.Result, err error) {
 	}
 	var diag diagnostics
 	if err := json.Unmarshal([]byte(diagJSON), &diag); err != nil {
-		return r, fmt.Errorf("process of the functions: %w", err)
+		return r, fmt.Errorf("sandbox process: %w", err)
 	}
 	r.Logs = diag.Logs
 	switch {

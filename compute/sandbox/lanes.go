@@ -25,8 +25,8 @@ const laneCount = 8
 
 type lane struct {
 	wire    frameWriter
-	from    *bufio.Reader
-	replies *env.Replies // the source of from in the parent; nil in the child
+	reader  *bufio.Reader
+	replies *env.Replies // the pipe behind reader, which supports timeouts; nil in the child
 	frames  uint         // frames received
 }
 
@@ -40,7 +40,7 @@ func (l *lane) receive() (frame, error) {
 	if l.frames++; l.frames%framesPerYield == 0 {
 		runtime.Gosched()
 	}
-	return readFrame(l.from)
+	return readFrame(l.reader)
 }
 
 func closeAll[T io.Closer](all []T) {
@@ -69,7 +69,7 @@ func openLanes(c *exec.Cmd) (lanes chan *lane, parentEnds []io.Closer, err error
 			return nil, parentEnds, err
 		}
 		parentEnds = append(parentEnds, replies)
-		lanes <- &lane{wire: frameWriter{to: to}, from: bufio.NewReader(replies), replies: replies}
+		lanes <- &lane{wire: frameWriter{to: to}, reader: bufio.NewReader(replies), replies: replies}
 	}
 	return lanes, parentEnds, nil
 }
@@ -80,9 +80,9 @@ func inheritedLanes() (out []*lane) {
 	for i := first; i < first+2*laneCount; i += 2 {
 		from, to := env.InheritedPipe(i), env.InheritedPipe(i+1)
 		if from == nil || to == nil {
-			break // the parent is an earlier version without lanes
+			break // the parent runs an older release without lanes
 		}
-		out = append(out, &lane{wire: frameWriter{to: to}, from: bufio.NewReader(from)})
+		out = append(out, &lane{wire: frameWriter{to: to}, reader: bufio.NewReader(from)})
 	}
 	return out
 }
@@ -90,7 +90,7 @@ func inheritedLanes() (out []*lane) {
 // runOnLane drives a call on a lane after its first frame was sent.
 func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number uint32, f *Function, host quickjs.Host) (quickjs.Result, error) {
 	defer context.AfterFunc(ctx, func() { _ = r.wire.send(number, kindCancel, nil) })() // a dead process is noticed by the reader
-	watch := watchdog{clock: p.clock, process: r.pid}
+	watch := watchdog{clock: p.clock, pid: r.pid}
 	var answerErr error
 	for {
 		reply, err := l.awaitFrame()
@@ -109,7 +109,7 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 				return quickjs.Result{}, answerErr
 			}
 			return decodeDone(reply.content)
-		case reply.kind == kindAsk:
+		case reply.kind == kindHostCall:
 			if err := r.serveHostCall(&l.wire, number, reply.content, f, host); err != nil {
 				answerErr = err
 			}
@@ -120,18 +120,18 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 	}
 }
 
-// awaitFrame waits up to probeAfter for the next frame.
+// awaitFrame waits up to probeDelay for the next frame.
 func (l *lane) awaitFrame() (frame, error) {
-	l.replies.Timeout = probeAfter
-	if _, err := l.from.Peek(frameHeaderBytes); err != nil {
+	l.replies.Timeout = probeDelay
+	if _, err := l.reader.Peek(frameHeaderBytes); err != nil {
 		return frame{}, err
 	}
 	l.replies.Timeout = 0
 	return l.receive()
 }
 
-// serve runs the calls of one lane in sequence.
-func (c *child) serve(l *lane) {
+// serveLane runs the calls of one lane in sequence.
+func (c *child) serveLane(l *lane) {
 	for {
 		f, err := l.receive()
 		if err != nil {
@@ -148,7 +148,7 @@ func (c *child) serve(l *lane) {
 // awaitAnswer waits for the answer to the function's host call. The parent always sends one.
 func (k *call) awaitAnswer() []byte {
 	f, err := k.lane.receive()
-	if err == nil && f.kind == kindAnswer {
+	if err == nil && f.kind == kindHostReply {
 		return f.content
 	}
 	k.cancel()

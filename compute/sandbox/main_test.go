@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// runner is the argument with which a test starts this program as the process of the functions.
-const runner = "run-functions"
+// childProcessArg makes the test binary act as the child process that runs functions.
+const childProcessArg = "run-functions"
 
 func TestMain(m *testing.M) {
 	var err error
-	if len(os.Args) == 3 && os.Args[1] == runner {
+	if len(os.Args) == 3 && os.Args[1] == childProcessArg {
 		err = sandbox.Serve(env.Polled(os.Stdin), os.Stdout, env.RealClock(), quickjs.DefaultLimits(), os.Args[2])
 	} else {
 		err = runWithEngine(m)

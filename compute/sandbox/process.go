@@ -19,22 +19,23 @@ const (
 	// stuckTimeout is how long a function may be silent. A running function sends regular
 	// keepalives, except during a long operation of the engine.
 	stuckTimeout = 2 * time.Second
-	// probeAfter is the silence after which the watchdog counts the process's CPU time
+	// probeDelay is the silence after which the watchdog counts the process's CPU time
 	// instead of wall time, because a busy machine may give it little.
-	probeAfter = stuckTimeout / 4
+	probeDelay = stuckTimeout / 4
 	// starvationTimeout is the silence after which a process that gets no CPU time is killed.
 	starvationTimeout = 2 * time.Minute
 	// processIdleTimeout is how long a process waits for the next call.
 	processIdleTimeout = time.Minute
 )
 
-// Process runs functions in a child process, and actions in others. Each starts with its first call.
+// Process runs functions in a child process. Actions (functions that span several transactions and may wait) run in separate
+// child processes. Each child starts with its first call.
 type Process struct {
 	command []string // a command that calls Serve
 	clock   env.Clock
 	log     *slog.Logger
 	slots   callSlots
-	actions []*actionProcess // they use these slots; mu guards their calls and lastOwner
+	actions []*actionProcess // they share slots; mu guards their calls and lastOwner
 
 	mu         sync.Mutex
 	active     *subprocess // nil if no process runs
@@ -166,10 +167,10 @@ func (p *Process) start() (*subprocess, error) {
 		_ = c.Process.Kill() // it may still run after a malformed frame
 		_ = c.Wait()         // the error only says that it was killed
 		if len(output.text) > 0 {
-			p.log.Warn("the process of the functions has failed", "output", string(output.text))
+			p.log.Warn("the sandbox process failed", "output", string(output.text))
 		}
 		p.mu.Lock()
-		p.forget(r)
+		p.deactivate(r)
 		delete(p.all, r)
 		p.mu.Unlock()
 		close(r.exited)
@@ -234,7 +235,7 @@ func (p *Process) stopWhenIdle(r *subprocess) {
 		remaining := r.lastUsed + processIdleTimeout - p.clock.Monotonic()
 		idle := len(r.calls) == 0 && remaining <= 0
 		if idle {
-			p.forget(r)
+			p.deactivate(r)
 		}
 		r.mu.Unlock()
 		p.mu.Unlock()
@@ -305,8 +306,8 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 	if err := r.wire.send(pending.number, frameKind.with(f.Options), content, f.Key, f.Name, f.Export); err != nil {
 		return quickjs.Result{}, r.awaitExit()
 	}
-	watch := watchdog{clock: p.clock, process: r.pid}
-	silent := p.clock.Timer(probeAfter)
+	watch := watchdog{clock: p.clock, pid: r.pid}
+	silent := p.clock.Timer(probeDelay)
 	defer silent.Stop()
 	for canceled := ctx.Done(); ; {
 		select {
@@ -314,13 +315,13 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 			if output.kind == kindDone {
 				return decodeDone(output.content)
 			}
-			if output.kind == kindAsk {
+			if output.kind == kindHostCall {
 				if err := r.serveHostCall(&r.wire, pending.number, output.content, f, host); err != nil {
 					return quickjs.Result{}, err
 				}
 			}
 			watch.measuring = false
-			silent.Reset(probeAfter)
+			silent.Reset(probeDelay)
 		case <-canceled:
 			canceled = nil
 			_ = r.wire.send(pending.number, kindCancel, nil) // a dead process is noticed through r.exited
@@ -328,7 +329,7 @@ func (p *Process) invokeIn(ctx context.Context, r *subprocess, pending pendingCa
 			if err := p.checkSilence(r, f, &watch); err != nil {
 				return quickjs.Result{}, err
 			}
-			silent.Reset(probeAfter)
+			silent.Reset(probeDelay)
 		case <-r.exited:
 			return quickjs.Result{}, r.awaitExit()
 		}
@@ -341,18 +342,18 @@ func (p *Process) checkSilence(r *subprocess, f *Function, watch *watchdog) erro
 	stuck, starved := watch.check()
 	switch {
 	case !stuck:
-		if watch.cpuElapsed >= probeAfter {
+		if watch.cpuElapsed >= probeDelay {
 			p.startSuccessor(r)
 		}
 		return nil
 	case starved:
-		p.log.Warn("the process of the functions is killed: it gets no time from the processors", "silent", starvationTimeout)
+		p.log.Warn("killing the sandbox process: it gets no CPU time", "silent", starvationTimeout)
 		p.kill(r)
 		return r.awaitExit()
 	}
-	p.log.Warn("the process of the functions is killed: a function does not stop", "function", f.Name)
+	p.log.Warn("killing the sandbox process: a function does not stop", "function", f.Name)
 	p.kill(r)
-	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: an operation of it took longer than " + stuckTimeout.String()}
+	return &quickjs.Error{Reason: quickjs.Time, Message: "the function was killed: a single operation took longer than " + stuckTimeout.String()}
 }
 
 // serveHostCall serves one host call of a function.
@@ -361,7 +362,7 @@ func (r *subprocess) serveHostCall(to *frameWriter, number uint32, request []byt
 	var out []byte
 	switch {
 	case err != nil:
-	case method == askSource:
+	case method == sourceMethod:
 		var source string
 		if source, err = f.Source(); err == nil {
 			r.keepForWarmup(f, source)
@@ -374,7 +375,7 @@ func (r *subprocess) serveHostCall(to *frameWriter, number uint32, request []byt
 		_ = to.send(number, kindCancel, nil)
 		return err
 	}
-	if to.send(number, kindAnswer, out) != nil {
+	if to.send(number, kindHostReply, out) != nil {
 		return r.awaitExit()
 	}
 	return nil
@@ -386,10 +387,10 @@ func (r *subprocess) awaitExit() error {
 	return ErrLost
 }
 
-// watchdog measures the silence of a function, starting at probeAfter.
+// watchdog measures the silence of a function, starting at probeDelay.
 type watchdog struct {
 	clock      env.Clock
-	process    int           // its pid
+	pid        int
 	measuring  bool          // a silence is being measured; each frame resets it
 	startedAt  time.Duration // monotonic time at the start
 	cpuAtStart time.Duration // CPU time of the process at the start
@@ -399,7 +400,7 @@ type watchdog struct {
 // check reports whether the silence is too long, and whether the cause is a starved process.
 func (s *watchdog) check() (stuck, starved bool) {
 	now := s.clock.Monotonic()
-	used, known := env.ProcessorTimeOf(s.process)
+	used, known := env.ProcessorTimeOf(s.pid)
 	if !s.measuring {
 		s.measuring, s.startedAt, s.cpuAtStart, s.cpuElapsed = true, now, used, 0
 		return false, false
@@ -408,6 +409,6 @@ func (s *watchdog) check() (stuck, starved bool) {
 	if starved = s.cpuElapsed >= starvationTimeout; known {
 		s.cpuElapsed = min(s.cpuElapsed, used-s.cpuAtStart)
 	}
-	stuck = s.cpuElapsed >= stuckTimeout-probeAfter
+	stuck = s.cpuElapsed >= stuckTimeout-probeDelay
 	return stuck || starved, starved && !stuck
 }

@@ -21,8 +21,8 @@
 //	| 4 bytes            | 4 bytes | 1 byte |         |
 //
 // The child begins with a frame of noCall, when it is ready. A call begins with kindCall (key, name, export and event), and
-// ends with kindDone. Between them the child may make host calls (kindAsk: method, arguments), one at a time, and gets
-// kindAnswer for each. Numbers are little-endian; a string is preceded by its length in 4 bytes.
+// ends with kindDone. Between them the child may make host calls (kindHostCall: method, arguments), one at a time, and gets
+// kindHostReply for each. Numbers are little-endian; a string is preceded by its length in 4 bytes.
 package sandbox
 
 import (
@@ -46,7 +46,7 @@ type Function struct {
 
 // Errors besides those of package quickjs.
 var (
-	ErrStart  = errors.New("the process of the functions does not start: the log of the location has the cause")
-	ErrLost   = errors.New("the process of the functions was ended because of another function: call again")
+	ErrStart  = errors.New("the sandbox process failed to start: the log of the location has the cause")
+	ErrLost   = errors.New("the sandbox process was killed because of another function: call again")
 	ErrClosed = errors.New("the location is shutting down")
 )

@@ -20,26 +20,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// runs is what runs functions.
-type runs interface {
+// functionRunner is the common interface of sandbox.Pool and sandbox.Process.
+type functionRunner interface {
 	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
 	Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error)
 	Close()
 }
 
-func process(t *testing.T) *sandbox.Process {
+func newProcess(t *testing.T) *sandbox.Process {
 	t.Helper()
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := sandbox.NewProcess([]string{program, runner, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := sandbox.NewProcess([]string{program, childProcessArg, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	t.Cleanup(p.Close)
 	return p
 }
 
-// both runs a test in this process and in a child.
-func both(t *testing.T, test func(t *testing.T, r runs)) {
+// forEachRunner runs a test in this process and in a child.
+func forEachRunner(t *testing.T, test func(t *testing.T, r functionRunner)) {
 	t.Run("pool", func(t *testing.T) {
 		t.Parallel()
 		p := sandbox.NewCachedPool(quickjs.DefaultLimits())
@@ -48,27 +48,27 @@ func both(t *testing.T, test func(t *testing.T, r runs)) {
 	})
 	t.Run("process", func(t *testing.T) {
 		t.Parallel()
-		test(t, process(t))
+		test(t, newProcess(t))
 	})
 }
 
-func code(key, source string) *sandbox.Function {
+func jsFunction(key, source string) *sandbox.Function {
 	return &sandbox.Function{Key: key, Name: key + ".js", Source: func() (string, error) { return source, nil }}
 }
 
-// host answers every question with its arguments.
+// host answers every host call with its arguments.
 type host struct{}
 
 func (host) Ask(_ string, arguments []byte) []byte { return arguments }
 func (host) Alive()                                {}
 
-// TestModules runs modules in WebAssembly, one of which does not end.
+// TestModules runs WebAssembly modules, including an endless and an invalid one.
 func TestModules(t *testing.T) {
 	t.Parallel()
 	module := func(key string, code []byte) *sandbox.Function {
 		return &sandbox.Function{Key: key, Name: key, Module: true, Source: func() (string, error) { return string(code), nil }}
 	}
-	both(t, func(t *testing.T, r runs) {
+	forEachRunner(t, func(t *testing.T, r functionRunner) {
 		for range 2 {
 			if got, err := r.Run(t.Context(), module("ask", wasitest.HostCallProgram("get", `["a","b"]`)), []byte(`{}`), host{}); err != nil || string(got.Value) != `["a","b"]` {
 				t.Errorf("%s, %v", got.Value, err)
@@ -78,7 +78,7 @@ func TestModules(t *testing.T) {
 		if thrown := (*quickjs.Error)(nil); !errors.As(err, &thrown) || thrown.Reason != quickjs.Time {
 			t.Errorf("an endless module: %v", err)
 		}
-		for i := range 20 { // more than are kept
+		for i := range 20 { // more modules than the cache holds
 			if _, err := r.Run(t.Context(), module(strconv.Itoa(i), wasitest.Echo()), []byte(`{}`), host{}); err != nil {
 				t.Error(err)
 			}
@@ -89,15 +89,15 @@ func TestModules(t *testing.T) {
 	})
 }
 
-// TestModuleForTwoCalls has a call that waits for the compiler beside the one that has begun it: it reports that it waits, so the pool does not kill it.
+// A call that waits while another call compiles its module keeps sending heartbeats (Alive), so that it is not killed as stuck.
 func TestModuleForTwoCalls(t *testing.T) {
 	t.Parallel()
 	p := sandbox.NewCachedPool(quickjs.DefaultLimits())
 	t.Cleanup(p.Close)
-	begun, heard := make(chan struct{}), make(chan struct{})
+	begun, gotHeartbeat := make(chan struct{}), make(chan struct{})
 	echo := &sandbox.Function{Key: "echo", Name: "echo", Module: true, Source: func() (string, error) {
 		close(begun)
-		<-heard
+		<-gotHeartbeat
 		return string(wasitest.Echo()), nil
 	}}
 	run := func(h quickjs.Host) {
@@ -108,7 +108,7 @@ func TestModuleForTwoCalls(t *testing.T) {
 	var all sync.WaitGroup
 	all.Go(func() { run(host{}) })
 	<-begun
-	run(hearing{alive: sync.OnceFunc(func() { close(heard) })})
+	run(heartbeatHost{alive: sync.OnceFunc(func() { close(gotHeartbeat) })})
 	all.Wait()
 }
 
@@ -134,34 +134,34 @@ func TestModuleAfterCanceledFirstCall(t *testing.T) {
 		}
 	})
 	<-begun
-	if got, err := p.Run(t.Context(), &second, []byte(`{}`), hearing{alive: cancel}); err != nil || string(got.Value) != `{}` {
+	if got, err := p.Run(t.Context(), &second, []byte(`{}`), heartbeatHost{alive: cancel}); err != nil || string(got.Value) != `{}` {
 		t.Errorf("the waiting call: %s, %v", got.Value, err)
 	}
 	all.Wait()
 }
 
-// hearing is told that a function is alive.
-type hearing struct {
+// heartbeatHost calls alive for each heartbeat of a function.
+type heartbeatHost struct {
 	host
 	alive func()
 }
 
-func (h hearing) Alive() { h.alive() }
+func (h heartbeatHost) Alive() { h.alive() }
 
 func TestCalls(t *testing.T) {
 	t.Parallel()
-	both(t, func(t *testing.T, r runs) {
-		count := code("count", `let n = 0; export default (event, db) => { console.log('n', ++n); return [n, event, db.get('a', 'b')] }`)
-		for _, want := range []string{`[1,{"x":"é"},["a","b"]]`, `[2,{"x":"é"},["a","b"]]`} { // the second call finds the instance
+	forEachRunner(t, func(t *testing.T, r functionRunner) {
+		count := jsFunction("count", `let n = 0; export default (event, db) => { console.log('n', ++n); return [n, event, db.get('a', 'b')] }`)
+		for _, want := range []string{`[1,{"x":"é"},["a","b"]]`, `[2,{"x":"é"},["a","b"]]`} { // the second call reuses the instance
 			got, err := r.Run(t.Context(), count, []byte(`{"x":"é"}`), host{})
 			if err != nil || string(got.Value) != want || len(got.Logs) != 1 {
 				t.Errorf("%s %v, %v, want %s", got.Value, got.Logs, err, want)
 			}
 		}
-		if got, err := r.Run(t.Context(), code("other", `let n = 0; export default () => ++n`), []byte(`{}`), host{}); err != nil || string(got.Value) != "1" {
+		if got, err := r.Run(t.Context(), jsFunction("other", `let n = 0; export default () => ++n`), []byte(`{}`), host{}); err != nil || string(got.Value) != "1" {
 			t.Errorf("%s, %v: functions share variables", got.Value, err)
 		}
-		_, err := r.Run(t.Context(), code("wrong", "export default () => {\n  throw new RangeError('far')\n}"), []byte(`{}`), host{})
+		_, err := r.Run(t.Context(), jsFunction("wrong", "export default () => {\n  throw new RangeError('far')\n}"), []byte(`{}`), host{})
 		var thrown *quickjs.Error
 		if !errors.As(err, &thrown) || thrown.Name != "RangeError" || thrown.Line != 2 || thrown.Stack == "" {
 			t.Errorf("%+v, %v", thrown, err)
@@ -170,7 +170,7 @@ func TestCalls(t *testing.T) {
 		if _, err := r.Run(t.Context(), &sandbox.Function{Key: "gone", Source: func() (string, error) { return "", gone }}, []byte(`{}`), host{}); !errors.Is(err, gone) {
 			t.Errorf("%v", err)
 		}
-		if _, err := r.Run(t.Context(), code("load", "retrun"), nil, host{}); err == nil {
+		if _, err := r.Run(t.Context(), jsFunction("load", "retrun"), nil, host{}); err == nil {
 			t.Error("code that cannot be loaded is accepted")
 		}
 		r.Close()
@@ -180,26 +180,26 @@ func TestCalls(t *testing.T) {
 	})
 }
 
-// TestCompile compiles TypeScript where functions run.
+// TestCompile compiles TypeScript inside the sandbox.
 func TestCompile(t *testing.T) {
 	t.Parallel()
-	both(t, func(t *testing.T, r runs) {
-		made, err := r.Compile(t.Context(), "kim", "f.ts", "export default (a: number): number => a + 1")
-		if err != nil || strings.Contains(made.Code, "number") || made.Map == "" {
-			t.Errorf("%+v, %v", made, err)
+	forEachRunner(t, func(t *testing.T, r functionRunner) {
+		compiled, err := r.Compile(t.Context(), "kim", "f.ts", "export default (a: number): number => a + 1")
+		if err != nil || strings.Contains(compiled.Code, "number") || compiled.Map == "" {
+			t.Errorf("%+v, %v", compiled, err)
 		}
 		_, err = r.Compile(t.Context(), "kim", "f.ts", "export default (a: number => 1")
-		var wrong *typescript.Error
-		if !errors.As(err, &wrong) || wrong.Line != 1 {
+		var syntaxErr *typescript.Error
+		if !errors.As(err, &syntaxErr) || syntaxErr.Line != 1 {
 			t.Errorf("%v", err)
 		}
 	})
 }
 
-// TestCompileNested has TypeScript that is nested so deeply that its compiler ends: only its process does.
+// Deeply nested TypeScript crashes the compiler. Only the child process dies, and the next one works.
 func TestCompileNested(t *testing.T) {
 	t.Parallel()
-	p := process(t)
+	p := newProcess(t)
 	if _, err := p.Compile(t.Context(), "kim", "f.ts", "export default () => "+strings.Repeat("!", 900_000)+"1"); !errors.Is(err, sandbox.ErrLost) {
 		t.Errorf("%v", err)
 	}
@@ -210,10 +210,10 @@ func TestCompileNested(t *testing.T) {
 
 func TestManyAtOnce(t *testing.T) {
 	t.Parallel()
-	both(t, func(t *testing.T, r runs) {
+	forEachRunner(t, func(t *testing.T, r functionRunner) {
 		var all sync.WaitGroup
 		for n := range 12 { // more than there are lanes
-			f := code(strings.Repeat("f", n%3+1), `export default (event, db) => { let s = 0; for (const x of event) s += x; return [s, db.query('q', {s})[1].s] }`)
+			f := jsFunction(strings.Repeat("f", n%3+1), `export default (event, db) => { let s = 0; for (const x of event) s += x; return [s, db.query('q', {s})[1].s] }`)
 			all.Go(func() {
 				for range 50 {
 					if got, err := r.Run(t.Context(), f, []byte(`[1,2,3]`), host{}); err != nil || string(got.Value) != `[6,6]` {
@@ -227,71 +227,73 @@ func TestManyAtOnce(t *testing.T) {
 	})
 }
 
+// A running call fails when its context is canceled.
 func TestCallerGoes(t *testing.T) {
 	t.Parallel()
-	both(t, func(t *testing.T, r runs) {
+	forEachRunner(t, func(t *testing.T, r functionRunner) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		_, err := r.Run(ctx, code("waits", `export default (event, db) => { db.get('a', 'b'); while (true) {} }`), []byte(`{}`), leaving{cancel})
+		_, err := r.Run(ctx, jsFunction("waits", `export default (event, db) => { db.get('a', 'b'); while (true) {} }`), []byte(`{}`), cancelingHost{cancel})
 		if err == nil {
 			t.Error("a call whose caller is gone has a result")
 		}
 	})
 }
 
-// leaving ends the call when its function asks for something.
-type leaving struct{ leave func() }
+// cancelingHost cancels the call when its function makes a host call.
+type cancelingHost struct{ cancel func() }
 
-func (l leaving) Ask(string, []byte) []byte {
-	l.leave()
+func (l cancelingHost) Ask(string, []byte) []byte {
+	l.cancel()
 	return nil
 }
-func (leaving) Alive() {}
+func (cancelingHost) Alive() {}
 
-// TestLongOperation has a function that the engine cannot stop: the process is killed, and others are run again in the next one.
+// TestLongOperation runs a function that the engine cannot interrupt. Its process is killed, a concurrent call fails with
+// ErrLost, and the next call gets a new process.
 func TestLongOperation(t *testing.T) {
 	t.Parallel()
-	p := process(t)
-	waits, go_ := make(chan struct{}), make(chan struct{})
-	beside := make(chan error, 1)
+	p := newProcess(t)
+	blocked, release := make(chan struct{}), make(chan struct{})
+	concurrentErr := make(chan error, 1)
 	go func() {
-		_, err := p.Run(t.Context(), code("beside", `export default (event, db) => db.get('a', 'b')`), []byte(`{}`), holding{waits, go_})
-		beside <- err
+		_, err := p.Run(t.Context(), jsFunction("beside", `export default (event, db) => db.get('a', 'b')`), []byte(`{}`), blockingHost{blocked, release})
+		concurrentErr <- err
 	}()
-	<-waits
-	_, err := p.Run(t.Context(), code("long", `export default () => { const text = 'ab'.repeat(1 << 20); let n = 0; for (let i = 0; i < 1e6; i++) n += text.lastIndexOf('b' + 'b'); return n }`),
+	<-blocked
+	_, err := p.Run(t.Context(), jsFunction("long", `export default () => { const text = 'ab'.repeat(1 << 20); let n = 0; for (let i = 0; i < 1e6; i++) n += text.lastIndexOf('b' + 'b'); return n }`),
 		[]byte(`{}`), host{})
 	var stopped *quickjs.Error
 	if !errors.As(err, &stopped) || stopped.Reason != quickjs.Time {
 		t.Errorf("%v", err)
 	}
-	close(go_)
-	if err := <-beside; !errors.Is(err, sandbox.ErrLost) {
+	close(release)
+	if err := <-concurrentErr; !errors.Is(err, sandbox.ErrLost) {
 		t.Errorf("the function beside it: %v", err)
 	}
-	if got, err := p.Run(t.Context(), code("next", `export default () => 7`), []byte(`{}`), host{}); err != nil || string(got.Value) != "7" {
+	if got, err := p.Run(t.Context(), jsFunction("next", `export default () => 7`), []byte(`{}`), host{}); err != nil || string(got.Value) != "7" {
 		t.Errorf("the next process: %s, %v", got.Value, err)
 	}
 }
 
-// holding holds up a function that asks for something.
-type holding struct{ asked, answer chan struct{} }
+// blockingHost closes called at a host call, and blocks that call until release is closed.
+type blockingHost struct{ called, release chan struct{} }
 
-func (h holding) Ask(string, []byte) []byte {
-	close(h.asked)
-	<-h.answer
+func (h blockingHost) Ask(string, []byte) []byte {
+	close(h.called)
+	<-h.release
 	return nil
 }
-func (holding) Alive() {}
+func (blockingHost) Alive() {}
 
-// TestIdle checks that a function that nobody calls has no instance after a while.
+// TestIdle checks that the instances of unused functions are freed after a while.
 func TestIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := sandbox.NewCachedPool(quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})
 		defer p.Close()
 		for _, key := range []string{"a", "b"} {
-			if _, err := p.Run(t.Context(), code(key, `export default () => 1`), []byte(`{}`), host{}); err != nil {
+			if _, err := p.Run(t.Context(), jsFunction(key, `export default () => 1`), []byte(`{}`), host{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -311,9 +313,9 @@ func BenchmarkProcess(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	p := sandbox.NewProcess([]string{program, runner, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
+	p := sandbox.NewProcess([]string{program, childProcessArg, sandbox.EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	defer p.Close()
-	f := code("f", `export default event => ({sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0), id: event.id})`)
+	f := jsFunction("f", `export default event => ({sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0), id: event.id})`)
 	event := []byte(`{"id":"o-1872","items":[{"sku":"a-1","count":2,"price":10},{"sku":"b-2","count":1,"price":3},{"sku":"c-3","count":3,"price":10}],"paid":true,"created":"2026-01-31T12:00:00Z"}`)
 	var took []time.Duration
 	call := func() {

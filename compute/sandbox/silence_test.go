@@ -9,15 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// jumping is a clock that a test moves.
-type jumping struct {
+// manualClock is a clock whose monotonic time the test sets.
+type manualClock struct {
 	env.Clock
 	now time.Duration
 }
 
-func (j *jumping) Monotonic() time.Duration { return j.now }
+func (j *manualClock) Monotonic() time.Duration { return j.now }
 
-// TestSilence checks that a function is not blamed for the time in which its process got nothing from the processors.
+// TestSilence checks that the watchdog distinguishes a stuck function from a process that gets no CPU time.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
@@ -31,20 +31,20 @@ func TestSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, known := env.ProcessorTimeOf(os.Getpid()); !known {
-		return // then the clock counts
+		return // without CPU times, the watchdog uses elapsed time
 	}
-	clock := &jumping{}
-	s := watchdog{clock: clock, process: p.active.pid}
+	clock := &manualClock{}
+	s := watchdog{clock: clock, pid: p.active.pid}
 	for _, step := range []struct {
 		now            time.Duration
 		stuck, starved bool
-	}{{probeAfter, false, false}, {probeAfter + 10*time.Second, false, false}, {probeAfter + starvationTimeout, true, true}} {
+	}{{probeDelay, false, false}, {probeDelay + 10*time.Second, false, false}, {probeDelay + starvationTimeout, true, true}} {
 		clock.now = step.now
 		if stuck, starved := s.check(); stuck != step.stuck || starved != step.starved {
 			t.Errorf("after %s: stuck %v, starved %v", step.now, stuck, starved)
 		}
 	}
-	s = watchdog{clock: clock, process: os.Getpid()}
+	s = watchdog{clock: clock, pid: os.Getpid()}
 	s.check()
 	s.cpuAtStart = -time.Hour // as if this process had worked since
 	clock.now += stuckTimeout

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 )
 
-// TestPlaces has an owner that wants all places: another one gets the next, and then they take turns.
+// Call slots are shared fairly: one owner of functions cannot take all, and a freed slot goes to the waiting owner that holds fewer.
 func TestPlaces(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -27,7 +27,7 @@ func TestPlaces(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		in := func() (out []string) {
+		admitted := func() (out []string) {
 			synctest.Wait()
 			for len(got) > 0 {
 				out = append(out, <-got)
@@ -35,22 +35,22 @@ func TestPlaces(t *testing.T) {
 			return out
 		}
 		wait("greedy", maxCalls)
-		if n := len(in()); n != MaxCallsPerOwner {
-			t.Errorf("one owner has %d places, want %d", n, MaxCallsPerOwner)
+		if n := len(admitted()); n != MaxCallsPerOwner {
+			t.Errorf("one owner has %d slots, want %d", n, MaxCallsPerOwner)
 		}
 		wait("modest", maxCalls-MaxCallsPerOwner+2)
-		if all := in(); len(all) != maxCalls-MaxCallsPerOwner || slices.Contains(all, "greedy") {
-			t.Errorf("the places that are left go to %v", all)
+		if all := admitted(); len(all) != maxCalls-MaxCallsPerOwner || slices.Contains(all, "greedy") {
+			t.Errorf("the remaining slots go to %v", all)
 		}
 		p.release("greedy")
 		p.release("modest")
-		if next := in(); !slices.Equal(next, []string{"modest", "modest"}) {
-			t.Errorf("the next places go to %v, want the owner that has fewer", next)
+		if next := admitted(); !slices.Equal(next, []string{"modest", "modest"}) {
+			t.Errorf("the next slots go to %v, want the owner that has fewer", next)
 		}
 		cancel()
 		synctest.Wait()
 		if len(p.waiting) != 0 || p.total != maxCalls || p.taken["greedy"]+p.taken["modest"] != maxCalls {
-			t.Errorf("%d wait and %d places are taken, %v", len(p.waiting), p.total, p.taken)
+			t.Errorf("%d wait and %d slots are taken, %v", len(p.waiting), p.total, p.taken)
 		}
 	})
 }

@@ -49,7 +49,7 @@ func (p *Process) startSuccessor(r *subprocess) {
 	}
 	next, err := p.start()
 	if err != nil {
-		p.log.Warn("a second process of the functions does not start", "error", err)
+		p.log.Warn("the replacement sandbox process failed to start", "error", err)
 		return
 	}
 	p.next = next
@@ -86,8 +86,8 @@ func (r *subprocess) stopIfDrained() {
 	}
 }
 
-// forget keeps new calls away from a process. The caller holds p.mu.
-func (p *Process) forget(r *subprocess) {
+// deactivate stops routing new calls to a process. The caller holds p.mu.
+func (p *Process) deactivate(r *subprocess) {
 	if p.active == r {
 		p.active = nil
 	}
@@ -99,7 +99,7 @@ func (p *Process) forget(r *subprocess) {
 // kill kills a process.
 func (p *Process) kill(r *subprocess) {
 	p.mu.Lock()
-	p.forget(r)
+	p.deactivate(r)
 	p.mu.Unlock()
 	_ = r.kill() // it may have ended
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// answering answers what a function asks for when the test says so.
-type answering struct{ asked, answer chan struct{} }
+// answering closes called at a host call, and answers it once release is closed.
+type answering struct{ called, release chan struct{} }
 
 func (a answering) Ask(string, []byte) []byte {
-	close(a.asked)
-	<-a.answer
+	close(a.called)
+	<-a.release
 	return []byte("7")
 }
 func (answering) Alive() {}
 
-// TestSuccession prepares another process while a function runs: calls go on there, and the old one ends with the function.
+// TestSuccession starts a replacement process while a function runs. New calls go to the replacement, and the old process exits
+// when the function returns.
 func TestSuccession(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
@@ -37,10 +38,10 @@ func TestSuccession(t *testing.T) {
 		}
 		result <- string(r.Value)
 	}()
-	<-held.asked
+	<-held.called
 	old := p.active
 	p.startSuccessor(old)
-	p.startSuccessor(old) // which does nothing
+	p.startSuccessor(old) // a second call has no effect
 	next := p.next
 	<-next.warm
 	done := make(chan struct{})
@@ -52,7 +53,7 @@ func TestSuccession(t *testing.T) {
 	if r, err := p.Run(t.Context(), &f, []byte("{}"), answering{make(chan struct{}), done}); err != nil || string(r.Value) != "7" || p.active != next || next == old {
 		t.Errorf("in the next process: %s, %v", r.Value, err)
 	}
-	close(held.answer)
+	close(held.release)
 	if got := <-result; got != "7" {
 		t.Errorf("in the old process: %s", got)
 	}

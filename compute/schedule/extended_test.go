@@ -39,7 +39,7 @@ func TestExtendedSyntaxHasPlainEquivalents(t *testing.T) {
 		"@yearly": "0 0 1 jan *", "@annually": "0 0 1 1 *", "@every 90m": "every 90m",
 		"CRON_TZ=UTC 0 0 1 may *": "0 0 1 may *", "TZ=Asia/Kolkata @daily": "30 18 * * *",
 	} {
-		from := moment(t, "2026-03-01 10:00:00")
+		from := unixMillis(t, "2026-03-01 10:00:00")
 		got := timesAfter(parse(t, extended), from, 24)
 		if !schedule.IsExtended(extended) || schedule.IsExtended(plain) {
 			t.Errorf("want %q to be extended, and %q not", extended, plain)
@@ -63,7 +63,7 @@ func TestDaylightSavingTime(t *testing.T) {
 		{"the end of a leap year", "CRON_TZ=Europe/Berlin @daily", "2040-12-30 00:00:00", "30 23:00, 31 23:00, 01 23:00"},
 	} {
 		var got []string
-		for _, at := range timesAfter(parse(t, c.schedule), moment(t, c.after), 3) {
+		for _, at := range timesAfter(parse(t, c.schedule), unixMillis(t, c.after), 3) {
 			got = append(got, time.UnixMilli(at).UTC().Format("02 15:04"))
 		}
 		if strings.Join(got, ", ") != c.want {
@@ -72,7 +72,7 @@ func TestDaylightSavingTime(t *testing.T) {
 	}
 }
 
-// simulate returns the times of cron fields in a zone by watching its clocks minute by minute.
+// simulate computes the times at which cron fields fire in a time zone, by stepping its wall clock minute by minute.
 func simulate(t *testing.T, fields string, zone *calendar.Zone, from, to int64) (times []int64) {
 	t.Helper()
 	wall, hourly := parse(t, fields), strings.Fields(fields)[1] == "*"
@@ -101,7 +101,7 @@ func TestZonesAgreeWithASimulatedClock(t *testing.T) {
 	} {
 		zone, _ := calendar.ZoneNamed(name)
 		for _, day := range days {
-			from := moment(t, day+" 00:00:00") - calendar.DayMs
+			from := unixMillis(t, day+" 00:00:00") - calendar.DayMs
 			for _, fields := range []string{"30 2 * * *", "0 0 * * *", "*/20 0-3 * * *", "15 * * * *", "45 * * * sat,sun"} {
 				s, want := parse(t, "CRON_TZ="+name+" "+fields), simulate(t, fields, zone, from, from+3*calendar.DayMs)
 				if len(want) == 0 {

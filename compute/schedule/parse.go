@@ -43,7 +43,7 @@ func Parse(text string) (Schedule, error) {
 	return s, nil
 }
 
-// IsExtended reports whether text is a valid schedule that is Extended.
+// IsExtended reports whether text is a valid schedule with syntax that older releases cannot read; see Schedule.Extended.
 func IsExtended(text string) bool {
 	s, err := Parse(text)
 	return err == nil && s.extended
@@ -81,7 +81,7 @@ func (s *Schedule) parseZone(text string) error {
 	key, name, _ := strings.Cut(text, "=")
 	zone, known := calendar.ZoneNamed(name)
 	if !known || !strings.EqualFold(key, "CRON_TZ") && !strings.EqualFold(key, "TZ") {
-		return errors.New("unknown time zone: want CRON_TZ= and a name of the IANA database in its own spelling, as in CRON_TZ=Europe/Berlin")
+		return errors.New("unknown time zone: want CRON_TZ= and an IANA time zone name with its exact spelling, as in CRON_TZ=Europe/Berlin")
 	}
 	s.zone, s.extended = zone, true
 	return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-func moment(t *testing.T, text string) int64 {
+func unixMillis(t *testing.T, text string) int64 {
 	t.Helper()
 	at, err := time.Parse("2006-01-02 15:04:05", text)
 	if err != nil {
@@ -28,7 +28,7 @@ func TestNext(t *testing.T) {
 		{"30 3 * * mon", "2026-03-01 10:00:00", "2026-03-02 03:30:00"},
 		{"0 0 29 2 *", "2026-03-01 10:00:00", "2028-02-29 00:00:00"},
 		{"5,10 8-9 * jan,mar *", "2026-03-01 09:10:00", "2026-03-02 08:05:00"},
-		{"0 12 13 * fri", "2026-03-01 00:00:00", "2026-03-06 12:00:00"}, // one of both, as in cron
+		{"0 12 13 * fri", "2026-03-01 00:00:00", "2026-03-06 12:00:00"}, // either day field may match, as in cron
 		{"0 0 * * 7", "2026-03-02 00:00:00", "2026-03-08 00:00:00"},
 		{"59 23 31 12 *", "2026-12-31 23:59:00", "2027-12-31 23:59:00"},
 		{"7/20 * * * *", "2026-03-01 10:08:00", "2026-03-01 10:27:00"},
@@ -39,7 +39,7 @@ func TestNext(t *testing.T) {
 			t.Error(err)
 			continue
 		}
-		if got := s.Next(moment(t, c.after)); got != moment(t, c.want) {
+		if got := s.Next(unixMillis(t, c.after)); got != unixMillis(t, c.want) {
 			t.Errorf("%s after %s: %s, want %s", c.schedule, c.after, time.UnixMilli(got).UTC(), c.want)
 		}
 	}
@@ -60,7 +60,7 @@ func TestBadSchedules(t *testing.T) {
 	}
 }
 
-// TestLatest compares the last time that has passed with all of them, one after another.
+// TestLatest compares Latest with the last time found by calling Next repeatedly.
 func TestLatest(t *testing.T) {
 	t.Parallel()
 	texts := []string{"every 7m", "*/13 * * * *", "0 */5 * * *", "15 10 * * mon,thu", "0 0 1 * *", "CRON_TZ=Europe/Berlin 30 2 * * *"}
@@ -70,7 +70,7 @@ func TestLatest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		after := moment(t, "2026-01-31 00:00:00") + int64(env.Below(r, uint64(100*24*time.Hour/time.Millisecond)))
+		after := unixMillis(t, "2026-01-31 00:00:00") + int64(env.Below(r, uint64(100*24*time.Hour/time.Millisecond)))
 		now := after + int64(env.Below(r, uint64(40*24*time.Hour/time.Millisecond)))
 		want := int64(0)
 		for at := s.Next(after); at <= now; at = s.Next(at) {

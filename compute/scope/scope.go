@@ -25,7 +25,7 @@ func DefiningFabric(f *fabric.Fabric) (*fabric.Fabric, error) {
 	if f.Scope.Region == "" {
 		return f, nil
 	}
-	if parent := f.Scope.Parent(); parent != nil && parent.Here() {
+	if parent := f.Scope.Parent(); parent != nil && parent.Here() { // Here is false until the parent's data has been copied to this location
 		return parent, nil
 	}
 	return nil, errcode.Fail(errcode.RegionUnreachable, "this member of region %s does not have the global collections yet", f.Scope.Region)
@@ -49,7 +49,7 @@ func RunsConsumers(f *fabric.Fabric, stream string) bool {
 	return f.Scope.Region == ""
 }
 
-// Regions lists the regions of a placement, or returns nil if it includes every region.
+// Regions lists the regions of a placement: those named in Here, and its hash shards. It returns nil if the placement includes every region.
 func Regions(p *region.Placement) []string {
 	names := slices.Clone(p.Here)
 	for i := range p.Shards {
@@ -58,12 +58,13 @@ func Regions(p *region.Placement) []string {
 	return names
 }
 
-// Covers reports whether outer includes each region that inner can ever have.
+// Covers reports whether outer includes every region that inner can ever have. A placement with By includes all regions.
 func Covers(outer, inner *region.Placement) bool {
 	return outer.By != "" || inner.By == "" && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
 }
 
-// IsInParent reports whether f is a region that must look for a collection in its parent. It refuses a placed collection of which f holds no rows.
+// IsInParent reports whether f is a region that must look up a collection in its parent. It fails for a placed collection whose
+// rows f does not store.
 func IsInParent(f *fabric.Fabric, name string) (inParent bool, err error) {
 	regionName := f.Scope.Region
 	parent, err := DefiningFabric(f)

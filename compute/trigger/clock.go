@@ -12,13 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The schedule and the timers of a function each have a strong document, which only one location, its home, may write. The transaction that publishes a
-// due time also writes that document, so only the home can publish, and each time is published once across all locations.
+// A function's schedule and its timers each have a strong document: one that only its owning location (its home) may write. The
+// transaction that publishes a due time also writes that document, so only the owner can publish, and each time is published
+// once across all locations.
 
 const (
 	schedulePollInterval = 5 * time.Second  // a schedule may change, and the wall clock may jump
 	timerPollInterval    = time.Second      // an earlier timer may be set
-	takeoverDelay        = 10 * time.Second // how late the home may be before another location fires
+	takeoverDelay        = 10 * time.Second // how late the owner may be before another location fires
 	maxTimersPerCommit   = 100
 )
 
@@ -37,14 +38,14 @@ func (t *trigger) pollingTask(interval time.Duration, fire func(context.Context)
 	}
 }
 
-// fireWhenDue runs fire in a transaction if the due time has passed, and otherwise returns the time remaining. A location
-// that is not the home of the strong document with this key waits takeoverDelay longer.
+// fireWhenDue runs fire in a transaction if the due time has passed, and otherwise returns the time remaining. A location that
+// does not own the strong document with this key waits takeoverDelay longer.
 func (t *trigger) fireWhenDue(ctx context.Context, key string, due int64, fire func(context.Context, compute.Tx) error) (time.Duration, error) {
-	home, err := t.env.Fabric.Promises().Home(function.Schedules, key)
+	owner, err := t.env.Fabric.Promises().Home(function.Schedules, key)
 	if err != nil {
 		return 0, err
 	}
-	if self, _ := t.env.Fabric.Membership(); home != self {
+	if self, _ := t.env.Fabric.Membership(); owner != self {
 		due += takeoverDelay.Milliseconds()
 	}
 	if now := t.env.Clock.WallMs(); now < due {
@@ -60,7 +61,7 @@ func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 		return schedulePollInterval, err
 	}
 	times, err := schedule.Parse(fn.Schedule)
-	if err != nil { // a later release has written it
+	if err != nil { // a newer release wrote the schedule
 		return 0, err
 	}
 	last, err := function.LastFired(ctx, t.env.Fabric, t.function)

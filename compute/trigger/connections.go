@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CountHostCall counts a successful host call if it names a stream or collection. Functions declare neither, so only their calls show what they use.
+// CountHostCall counts a function's successful database call, if it names a stream or collection. Functions do not declare what
+// they use, so only their calls show it.
 func (l *Log) CountHostCall(fn *function.Function, method string, args []value.Value) {
 	e := compute.Endpoint{Use: compute.Output, Kind: compute.KindCollection}
 	switch method {

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Each location deletes a function's expired HTTP requests itself, and may be the only one that had them, so each reports its own count in a fault
-// (a dead letter). The same transaction stores that count in a local record, under expiredPrefix and the function's name:
+// Retention can delete a function's queued HTTP requests before they are sent. Each location deletes expired requests itself,
+// and may be the only one that had them, so each reports its own count in a fault (a dead letter). The same transaction stores
+// that count in a local record, under expiredPrefix and the function's name:
 //
 //	expiredVersion SUBSCRIPTION-NAME SUBSCRIPTION-ID COUNT
 const (
@@ -37,7 +38,7 @@ func (t *trigger) reportExpired(ctx context.Context) (time.Duration, error) {
 	if err := stream.EnsureDerived(ctx, f, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
 		return 0, err
 	}
-	fault := value.Object(fn.FaultOrigin()...).With("expired", value.Int(count)).With("location", value.String(t.env.Location)).
+	fault := value.Object(fn.FaultFields()...).With("expired", value.Int(count)).With("location", value.String(t.env.Location)).
 		With("error", value.String("requests have expired before they were sent: to outlast longer outages, raise the retention of the stream "+c.Stream))
 	batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Payload: value.AppendJSON(nil, fault), JSON: true})
 	_, err = f.Commit(ctx, fabric.Transaction{Records: []fabric.RecordWrite{record}, Messages: []fabric.MessagesWrite{{Stream: c.DeadLetters, Batch: batch}}})

@@ -13,6 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
+// HTTP requests that expire in a function's outbox stream before they are sent are reported in its fault (dead-letter) stream.
 func TestExpiredRequestsAreAFault(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
@@ -44,7 +45,7 @@ func TestExpiredRequestsAreAFault(t *testing.T) {
 		if !regexp.MustCompile(`^1 function:f:\w+ \S+ 3$`).Match(record()) {
 			l.Errorf("the record is %q", record())
 		}
-		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "f"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.rootCall(), "f"))
 		if time.Sleep(time.Second); record() != nil {
 			l.Error("the record is left")
 		}

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// FaultOwner describes a function to package faults. A retried event has the trigger that it had at first.
+// FaultOwner describes a function to package faults, which lists and retries its dead letters. A retried event goes through the
+// trigger that first delivered it.
 func FaultOwner(env compute.Env, fn *function.Function) faults.Owner {
 	triggers := slices.DeleteFunc(triggersOf(env, fn), func(t *trigger) bool { return t.kind == kindRequests })
 	find := func(name string) int {

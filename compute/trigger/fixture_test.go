@@ -26,22 +26,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// location is a fabric in memory with the real Database, in virtual time. Its functions are written in Go, because the JavaScript engine
-// cannot run there.
+// location is a fabric in memory with the real compute.Database, in virtual time. Its functions are written in Go, because the
+// JavaScript engine cannot run in virtual time.
 type location struct {
 	*testing.T
 	fabric  *fabric.Fabric
 	service *api.Service
 	streams *partition.Coordinator
-	stop    func() // stops the triggers
-	code    sync.Map
+	stop    func()        // stops the triggers
+	code    sync.Map      // the goFunction for each source text
 	level   atomic.Uint32 // the lowest feature level of the fabric's members
 }
 
-// code is a function. ask calls a method of the database with its arguments in JSON.
-type code func(event value.Value, ask func(method string, arguments ...string)) error
+// goFunction stands in for the code of a deployed function. ask makes a host call: it calls a database method with JSON arguments.
+type goFunction func(event value.Value, ask func(method string, arguments ...string)) error
 
-// inLocation runs a test at a location that has the streams in and out, and runs triggers.
+// inLocation runs a test at a location that runs triggers and has the streams "in" and "out".
 func inLocation(t *testing.T, test func(l *location)) {
 	synctest.Test(t, func(t *testing.T) {
 		machine, l := env.Real(), &location{T: t}
@@ -56,7 +56,7 @@ func inLocation(t *testing.T, test func(l *location)) {
 		defer rights.Close()
 		l.streams = partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
 		defer l.streams.Stop()
-		l.service = api.New(api.Config{Planet: planet{}, Access: rights, Env: machine, Functions: engine{code: &l.code}, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		l.service = api.New(api.Config{Planet: stubPlanet{}, Access: rights, Env: machine, Functions: engine{code: &l.code}, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 			Delivery: func(string, string) (*partition.Coordinator, error) { return l.streams, nil }, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
 		defer l.service.Close()
 		l.createStream(api.StreamInfo{Name: "in"})
@@ -67,11 +67,11 @@ func inLocation(t *testing.T, test func(l *location)) {
 	})
 }
 
-type planet struct{ api.Planet }
+type stubPlanet struct{ api.Planet }
 
-func (planet) Local() api.Location { return api.Location{Name: "fra"} }
+func (stubPlanet) Local() api.Location { return api.Location{Name: "fra"} }
 
-func (planet) MeshState(string, string) (api.MeshState, error) { return api.MeshState{}, nil }
+func (stubPlanet) MeshState(string, string) (api.MeshState, error) { return api.MeshState{}, nil }
 
 // engine runs the Go function that the source of a deployment names.
 type engine struct {
@@ -86,7 +86,7 @@ func (e engine) Run(_ context.Context, f *sandbox.Function, event []byte, host q
 	}
 	result := quickjs.Result{Value: []byte("null")}
 	run, _ := e.code.Load(source)
-	err = run.(code)(value.Lazy(event), func(method string, arguments ...string) {
+	err = run.(goFunction)(value.Lazy(event), func(method string, arguments ...string) {
 		if method == "log" {
 			result.Logs = append(result.Logs, quickjs.Line{Level: "info", Text: arguments[0]})
 			return
@@ -115,29 +115,29 @@ func (l *location) start() {
 	l.stop = func() { cancel(); running.Wait() }
 }
 
-func (l *location) root() *api.Call {
+func (l *location) rootCall() *api.Call {
 	return &api.Call{Identity: access.Identity{Tenant: "demo", User: access.RootUser}, Tenant: "demo", FabricName: api.SystemFabric, Fabric: l.fabric}
 }
 
 func (l *location) createStream(info api.StreamInfo) {
 	l.Helper()
-	_, err := api.StreamsOf(l.service).Create(l.Context(), l.root(), info)
+	_, err := api.StreamsOf(l.service).Create(l.Context(), l.rootCall(), info)
 	l.check(err)
 }
 
 // deploy deploys a function. The source only identifies it, and is the name by default.
-func (l *location) deploy(d functions.DeployRequest, run code) {
+func (l *location) deploy(d functions.DeployRequest, run goFunction) {
 	l.Helper()
 	if d.Source == "" {
 		d.Source = d.Name
 	}
 	l.code.Store(d.Source, run)
-	_, err := functions.Of(l.service).Deploy(l.Context(), l.root(), d)
+	_, err := functions.Of(l.service).Deploy(l.Context(), l.rootCall(), d)
 	l.check(err)
 }
 
 func (l *location) call(name, event string) error {
-	_, err := functions.Of(l.service).Call(l.Context(), l.root(), name, []byte(event))
+	_, err := functions.Of(l.service).Call(l.Context(), l.rootCall(), name, []byte(event))
 	return err
 }
 
@@ -147,11 +147,11 @@ func (l *location) publish(name string, values ...string) {
 	for i, v := range values {
 		messages[i] = api.StreamMessage{Payload: []byte(v), JSON: true}
 	}
-	_, err := api.StreamsOf(l.service).Publish(l.Context(), l.root(), name, messages)
+	_, err := api.StreamsOf(l.service).Publish(l.Context(), l.rootCall(), name, messages)
 	l.check(err)
 }
 
-// messages returns the payloads in a stream, once nothing more happens without time passing.
+// messages waits until all goroutines are blocked, and returns the payloads in a stream.
 func (l *location) messages(name string) (payloads []string) {
 	l.Helper()
 	synctest.Wait()

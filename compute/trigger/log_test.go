@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 )
 
-// TestGrowthAfterCountsAreReset calls so many functions that the log forgets its counts, while a report is being published.
+// TestGrowthAfterCountsAreReset calls so many functions that the log resets its counts while a report is being published. The
+// next report must still have the right deltas.
 func TestGrowthAfterCountsAreReset(t *testing.T) {
 	t.Parallel()
 	var l Log

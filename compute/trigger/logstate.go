@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// LogState is the lines and counts of a Log in a form for JSON. It lets another machine continue the log with the same numbers.
+// LogState is a JSON-encodable copy of a Log's lines and counts. It lets another machine continue the log with the same line numbers.
 type LogState struct {
 	Lines                   []LogLine
-	Unpublished             map[uint64]bool // by the number of the line
+	Unpublished             map[uint64]bool // the numbers of the lines that must never be published (LogLine.skipPublish)
 	Last, PublishedLine     uint64
 	Counts, PublishedCounts map[string]Counts
 }

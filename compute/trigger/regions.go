@@ -16,10 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
+// inRegion reports whether the runner serves a region: a child fabric for data that only some locations may store.
 func (r *runner) inRegion() bool { return r.env.Fabric.Scope.Region != "" }
 
-// sweepRegion removes the region's subscriptions that no function needs.
-func (r *runner) sweepRegion(ctx context.Context, _ func()) error {
+// removeObsoleteInRegion removes the region's subscriptions that no function needs.
+func (r *runner) removeObsoleteInRegion(ctx context.Context, _ func()) error {
 	obsolete := func() ([]compute.SubscriptionID, error) {
 		stored, storedErr := r.env.StoredSubscriptions(SubscriptionPrefix)
 		_, needed, err := storedTriggers(r.env)
@@ -28,7 +29,7 @@ func (r *runner) sweepRegion(ctx context.Context, _ func()) error {
 	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnlessNeeded(ctx, nil, id) })
 }
 
-// Provision creates in a region (a child fabric) the collections and streams that the deployment of a function has created in the parent.
+// Provision creates a region's own versions of the collections and streams that deploying a function has created in the parent fabric.
 func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *function.Function) error {
 	if f.Scope.Region == "" {
 		return nil

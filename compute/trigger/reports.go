@@ -17,10 +17,10 @@ const (
 	maxLinesPerReport = 1000
 )
 
-// reportTasks returns the tasks that publish the log and the counts, each if a user has created its stream.
+// reportTasks returns the tasks that publish the functions' logs and metrics. Each runs only if a user has created its stream.
 func (r *runner) reportTasks() (tasks []compute.Task) {
 	add := func(name string, interval time.Duration, pending func() ([]consumer.Message, func())) {
-		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // erasing a person's data in a region would miss these lines
+		if _, exists := r.env.Fabric.Collection(name); !exists || r.inRegion() { // not in regions (child fabrics), where erasing a person's data would miss these lines
 			return
 		}
 		tasks = append(tasks, compute.Task{Name: "reports to " + name, Run: func(ctx context.Context, clearFailure func()) error {

@@ -25,7 +25,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// receiver records the headers of requests. It asks the first request of some paths to wait.
+// receiver is an HTTP server that records request headers. It answers the first request to /seconds and to /date with 429 and Retry-After.
 type receiver struct {
 	*httptest.Server
 	mu      sync.Mutex
@@ -49,8 +49,8 @@ func newReceiver(t *testing.T) *receiver {
 	return r
 }
 
-// got returns one header of each request for a path.
-func (r *receiver) got(path, header string) (out []string) {
+// headerValues returns one header of each request for a path.
+func (r *receiver) headerValues(path, header string) (out []string) {
 	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -62,7 +62,7 @@ func (r *receiver) got(path, header string) (out []string) {
 
 // deploy deploys the function notify, whose event has a path and the options of a request.
 func (r *receiver) deploy(l *location) {
-	l.check(functions.Of(l.service).SetSecret(l.Context(), l.root(), "key", "hunter2"))
+	l.check(functions.Of(l.service).SetSecret(l.Context(), l.rootCall(), "key", "hunter2"))
 	d := functions.DeployRequest{Name: "notify", Hosts: []string{strings.TrimPrefix(r.URL, "http://")}, Secrets: []string{"key"}}
 	l.deploy(d, func(event value.Value, ask func(string, ...string)) error {
 		ask("request", strconv.Quote(r.URL+field(event, "path").Str()), event.Without("path").String())
@@ -77,7 +77,7 @@ func TestRetryAfterSurvivesARestart(t *testing.T) {
 		expect := func(after time.Duration, want string) {
 			l.Helper()
 			time.Sleep(after)
-			if got := fmt.Sprint(len(r.got("/seconds", "")), len(r.got("/date", "")), len(r.got("/free", ""))); got != want {
+			if got := fmt.Sprint(len(r.headerValues("/seconds", "")), len(r.headerValues("/date", "")), len(r.headerValues("/free", ""))); got != want {
 				l.Fatalf("the paths have got %s requests, want %s", got, want)
 			}
 		}
@@ -97,11 +97,11 @@ func TestRetryAfterSurvivesARestart(t *testing.T) {
 		expect(10*time.Second, "2 1 1")
 		expect(time.Minute, "2 2 1")
 
-		keys, ids, times := r.got("/seconds", "Idempotency-Key"), r.got("/seconds", "webhook-id"), r.got("/seconds", "webhook-timestamp")
-		if own := r.got("/date", "Idempotency-Key"); keys[0] != keys[1] || !slices.Equal(own, []string{"order 17", "order 17"}) {
+		keys, ids, times := r.headerValues("/seconds", "Idempotency-Key"), r.headerValues("/seconds", "webhook-id"), r.headerValues("/seconds", "webhook-timestamp")
+		if own := r.headerValues("/date", "Idempotency-Key"); keys[0] != keys[1] || !slices.Equal(own, []string{"order 17", "order 17"}) {
 			l.Errorf("the generated keys are %q, and the function's are %q", keys, own)
 		}
-		if ids[0] != ids[1] || times[0] >= times[1] || r.got("/seconds", "webhook-signature")[1] != requests.Signature("hunter2", ids[1], times[1], nil) {
+		if ids[0] != ids[1] || times[0] >= times[1] || r.headerValues("/seconds", "webhook-signature")[1] != requests.Signature("hunter2", ids[1], times[1], nil) {
 			l.Errorf("the attempts have the ids %q and the timestamps %q, or the second has a wrong signature", ids, times)
 		}
 		if list, err := l.worker("notify").Deliveries(l.Context()); err != nil || len(list) != 5 || list[0].Attempt != 2 || list[0].Status != 200 || list[4].Status != 429 {
@@ -110,7 +110,7 @@ func TestRetryAfterSurvivesARestart(t *testing.T) {
 	})
 }
 
-// TestRequestsBesideAnOlderLocation checks that nothing is stored that such a location would send wrongly.
+// While the fabric has a location of an older version, no request is stored that this version would send incorrectly.
 func TestRequestsBesideAnOlderLocation(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t)
@@ -120,24 +120,25 @@ func TestRequestsBesideAnOlderLocation(t *testing.T) {
 		l.check(errors.Join(l.call("notify", `{"path":"/seconds"}`), l.call("notify", `{"path":"/free","sign":"key"}`),
 			l.call("notify", `{"path":"/free","headers":{"idempotency-key":"order 17"}}`)))
 		for _, option := range []string{"idempotency.key = 'k'", "sign.secret = 'key'"} {
-			_, err := pipelines.Of(l.service).Deploy(l.Context(), l.root(), pipelines.DeployRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
+			_, err := pipelines.Of(l.service).Deploy(l.Context(), l.rootCall(), pipelines.DeployRequest{Name: "p", Text: "CREATE STREAM s (k STRING); " +
 				"CREATE SINK web WITH (type = 'http', publisher.url = '" + r.URL + "', " + option + ") (k STRING); INSERT INTO web SELECT k FROM s;"})
 			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.Webhooks)) {
 				l.Errorf("%s: got %v, want a refusal that names the feature", option, err)
 			}
 		}
 		time.Sleep(119 * time.Second)
-		early := len(r.got("/seconds", ""))
+		early := len(r.headerValues("/seconds", ""))
 		time.Sleep(10 * time.Second)
-		if late := len(r.got("/seconds", "")); early != 1 || late != 2 {
+		if late := len(r.headerValues("/seconds", "")); early != 1 || late != 2 {
 			l.Errorf("%d requests came before the time, and %d in all", early, late)
 		}
 		l.expectOne("notify-requests", "/seconds")
 	})
 }
 
+// worker returns the API for a function's deliveries and faults (dead letters).
 func (l *location) worker(name string) api.Worker {
-	return functions.Worker(l.service, l.root(), name)
+	return functions.Worker(l.service, l.rootCall(), name)
 }
 
 func (l *location) expectRetry(name, until string, want faults.Result) {
@@ -160,7 +161,7 @@ func TestFaultsAreRetriedOnce(t *testing.T) {
 			return nil
 		})
 		l.expectRetry("copy", "", faults.Result{})
-		large := l.service.Limits().Streams.MessageBytes - 2 // its fault has no room for it
+		large := l.service.Limits().Streams.MessageBytes - 2 // too large to be copied into its fault
 		l.publish("in", `"a"`, `"bb"`, `"`+strings.Repeat("x", large)+`"`)
 		time.Sleep(2 * time.Second)
 		l.publish("copy-faults", `{"function":"copy","event":{"stream":"other"}}`, `{"pipeline":"copy"}`)
@@ -194,7 +195,7 @@ func TestRetryOfManyFaultsEnds(t *testing.T) {
 	})
 }
 
-// TestRetrySkipsCopiedAndEarlyFaults has a fault before since, one after it, and an exact copy of that one from a client.
+// A retry skips a fault from before Range.Since, and an exact copy of a fault that a client has published. It retries only the original.
 func TestRetrySkipsCopiedAndEarlyFaults(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {

@@ -74,7 +74,7 @@ func (r *runner) tasks(context.Context) ([]compute.Task, error) {
 	sources := func(ctx context.Context, _ func()) error { return recordSources(ctx, r.env.Fabric, triggers) }
 	sweep := compute.Task{Name: "obsolete subscriptions", Run: r.removeObsolete}
 	if r.inRegion() {
-		sweep.Version, sweep.Run = r.revision, r.sweepRegion
+		sweep.Version, sweep.Run = r.revision, r.removeObsoleteInRegion
 	}
 	return append(tasks, sweep, compute.Task{Name: "sources of streams", Version: r.revision, Run: sources}), nil
 }
@@ -101,7 +101,7 @@ func (r *runner) tasksOf(t *trigger) (tasks []compute.Task) {
 		tasks[len(tasks)-1].Cleanup = t.forgetExpired
 	}
 	if r.inRegion() {
-		return tasks // sweepRegion removes the subscription
+		return tasks // removeObsoleteInRegion removes the subscription
 	}
 	tasks[0].Cleanup = func(ctx context.Context) error { return r.removeUnlessNeeded(ctx, r.needed, t.subscription()) }
 	return tasks
@@ -115,8 +115,8 @@ func (r *runner) newSender(t *trigger) *outbox.Sender {
 		}
 		return outbox.Grant{Hosts: fn.Hosts, Secrets: fn.Secrets, Function: fn}, nil
 	}
-	unsent := func(fn *function.Function, err error) { r.log.Record(fn, r.env.Clock.WallMs(), &quickjs.Result{}, err) }
-	return &outbox.Sender{Env: r.env, Name: t.function, Consumer: t.consumer, Grant: grant, OnFailure: unsent}
+	logFailure := func(fn *function.Function, err error) { r.log.Record(fn, r.env.Clock.WallMs(), &quickjs.Result{}, err) }
+	return &outbox.Sender{Env: r.env, Name: t.function, Consumer: t.consumer, Grant: grant, OnFailure: logFailure}
 }
 
 // removeUnlessNeeded removes a subscription unless it is needed.
@@ -132,7 +132,8 @@ func (r *runner) removeUnlessNeeded(ctx context.Context, needed map[compute.Subs
 
 // removeObsolete removes the subscriptions that became obsolete while no runner was active. After that, Task.Cleanup removes them.
 func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
-	// A deployment stores the function before its subscriptions. Reading in the opposite order never takes a new subscription for an obsolete one.
+	// A deployment stores the function before its subscriptions. Read them in the opposite order, so that a new subscription is
+	// never mistaken for an obsolete one.
 	stored, err := r.env.StoredSubscriptions(SubscriptionPrefix)
 	if err != nil {
 		return err
@@ -147,11 +148,12 @@ func (r *runner) removeObsolete(ctx context.Context, _ func()) error {
 	return err
 }
 
-// Sources returns what a function's request and timer streams derive from: its code, and any data. Their readers need permission to read both.
+// Sources returns the lineage of a function's request and timer streams: the function's code, and any data of the fabric.
+// Readers of those streams need permission to read both.
 func Sources(name string) []string { return []string{stream.AllData, stream.WorkerSource + name} }
 
-// recordSources records the sources of the streams that belong to triggers. They are missing if an earlier version created
-// the stream, or if a user dropped it and created it again.
+// recordSources records the lineage (see Sources) of the streams that belong to triggers. It is missing if an older release
+// created the stream, or if a user dropped and recreated it.
 func recordSources(ctx context.Context, f *fabric.Fabric, triggers []*trigger) (err error) {
 	if f.WritesRefused() != nil {
 		return compute.ErrRestart

@@ -43,7 +43,7 @@ func (l *tracedLocation) request(name string) context.Context {
 	return tracing.NewContext(l.Context(), l.service.Tracer.Request(l.Context(), "", name))
 }
 
-// expectTraces compares the paths of the spans that the messages of a stream name, and returns the number of batches.
+// expectTraces compares the span path of each message in a stream with want, and returns the number of batches.
 func (l *tracedLocation) expectTraces(name string, want ...string) (batches int) {
 	l.Helper()
 	v := l.fabric.View()
@@ -77,7 +77,7 @@ func TestMessagesOfOneTransactionKeepTheirOwnTraces(t *testing.T) {
 		})
 		var want []string
 		for _, name := range []string{"a", "", "b", "c", "", "d", "e"} {
-			_, err := api.StreamsOf(l.service).Publish(l.request(name), l.root(), "in", []api.StreamMessage{{Key: "k", Payload: []byte("1"), JSON: true}})
+			_, err := api.StreamsOf(l.service).Publish(l.request(name), l.rootCall(), "in", []api.StreamMessage{{Key: "k", Payload: []byte("1"), JSON: true}})
 			if l.check(err); name != "" {
 				name = "/" + name + "/commit/process in/commit"
 			}
@@ -92,11 +92,12 @@ func TestMessagesOfOneTransactionKeepTheirOwnTraces(t *testing.T) {
 	})
 }
 
+// An idempotent retry with a different trace is still recognized as a duplicate. The message keeps the first trace.
 func TestARepeatMayHaveAnotherTrace(t *testing.T) {
 	t.Parallel()
 	inTracedLocation(t, func(l *tracedLocation) {
 		for _, name := range []string{"first", "second", ""} {
-			c := l.root()
+			c := l.rootCall()
 			c.Idempotency = "once"
 			_, err := api.StreamsOf(l.service).Publish(l.request(name), c, "in", []api.StreamMessage{{Payload: []byte("1")}})
 			l.check(err)
@@ -121,7 +122,7 @@ func TestATraceOutlastsRetryAfterAndARestart(t *testing.T) {
 	inTracedLocation(t, func(l *tracedLocation) {
 		r.deploy(l.location)
 		for _, event := range []string{`{"path":"/seconds","reply":"out"}`, `{"path":"/own","headers":{"traceparent":"mine"}}`} {
-			_, err := functions.Of(l.service).Call(l.request("call"), l.root(), "notify", []byte(event))
+			_, err := functions.Of(l.service).Call(l.request("call"), l.rootCall(), "notify", []byte(event))
 			l.check(err)
 		}
 		l.check(l.call("notify", `{"path":"/untraced"}`))
@@ -131,7 +132,7 @@ func TestATraceOutlastsRetryAfterAndARestart(t *testing.T) {
 			l.stop()
 		}
 		l.expectTraces("out", "/call/commit/postpone notify-requests/commit/process notify-requests/commit")
-		if got := append(r.got("/own", tracing.Header), r.got("/untraced", tracing.Header)...); !slices.Equal(got, []string{"mine", ""}) {
+		if got := append(r.headerValues("/own", tracing.Header), r.headerValues("/untraced", tracing.Header)...); !slices.Equal(got, []string{"mine", ""}) {
 			l.Errorf("the receiver got the headers %q", got)
 		}
 	})

@@ -42,7 +42,7 @@ const SubscriptionPrefix = "function:"
 // maxBatchSize is the number of messages that may share a transaction.
 const maxBatchSize = 100
 
-// Subscription returns the name of a function's subscription. The name changes each time that the function gets a stream,
+// Subscription returns the name of a function's subscription. The name changes each time the function is attached to a stream,
 // so that a location that learns of a change late removes only the obsolete subscription.
 func Subscription(name string, since int64) string {
 	return SubscriptionPrefix + name + ":" + strconv.FormatInt(since, 36)
@@ -96,7 +96,7 @@ func Declare(ctx context.Context, env compute.Env, fn *function.Function) error 
 	return nil
 }
 
-// errObsolete interrupts a trigger whose function was dropped or has another stream. The supervisor is about to stop it.
+// errObsolete interrupts a trigger whose function was dropped or now consumes a different stream. The supervisor is about to stop the trigger.
 var errObsolete = fmt.Errorf("the function does not handle the stream any more: %w", compute.ErrRestart)
 
 // currentFunction returns the version of the function that is in use.
@@ -119,7 +119,7 @@ func (t *trigger) isNeededBy(fn *function.Function) bool {
 	return t.consumer.Since == fn.Created
 }
 
-// consume runs the function for messages until the context ends or an error occurs that no message has caused.
+// consume runs the function for each message, until the context ends or an error occurs that is not caused by a message.
 func (t *trigger) consume(ctx context.Context, clearFailure func()) error {
 	return t.consumer.ConsumeDeferring(ctx, handler{t, clearFailure}, maxBatchSize, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
 }
@@ -216,7 +216,7 @@ func (h handler) Failed(ctx context.Context, m stream.LeasedMessage, cause error
 		return consumer.Retry(&m, 0)
 	}
 	h.env.Log.Warn("a function cannot handle a message", "function", fn.Name, "stream", h.consumer.Stream, "message", stream.MessageID(&m.Message), "error", h.env.Loggable(cause))
-	return h.consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultOrigin()...)
+	return h.consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultFields()...)
 }
 
 // Description builds the value that a function sees as its trigger property.

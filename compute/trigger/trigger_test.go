@@ -19,6 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A message that fails all its attempts goes to the function's fault (dead-letter) stream, and the others are handled once.
 func TestFailingMessageBecomesFault(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
@@ -47,7 +48,7 @@ func TestLocalStream(t *testing.T) {
 	})
 }
 
-// TestVersionsShareTheirStream checks that only the messages are skipped that arrive while the version in use has no stream.
+// The versions of a function share one position in their stream. Messages are skipped only while the active version has no stream.
 func TestVersionsShareTheirStream(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
@@ -56,7 +57,7 @@ func TestVersionsShareTheirStream(t *testing.T) {
 			l.publish("in", strconv.Itoa(i+1))
 			time.Sleep(time.Second)
 		}
-		_, err := functions.Of(l.service).RollBack(l.Context(), l.root(), "copy", "")
+		_, err := functions.Of(l.service).RollBack(l.Context(), l.rootCall(), "copy", "")
 		l.check(err)
 		l.publish("in", "4")
 		time.Sleep(time.Second)
@@ -70,7 +71,7 @@ func TestDropRemovesTheSubscription(t *testing.T) {
 		expect := func(want int) {
 			l.Helper()
 			time.Sleep(time.Minute)
-			got, err := api.StreamsOf(l.service).Subscriptions(l.Context(), l.root(), "in")
+			got, err := api.StreamsOf(l.service).Subscriptions(l.Context(), l.rootCall(), "in")
 			if l.check(err); len(got) != want {
 				l.Fatalf("the stream has %d subscriptions, want %d", len(got), want)
 			}
@@ -79,10 +80,10 @@ func TestDropRemovesTheSubscription(t *testing.T) {
 			l.deploy(functions.DeployRequest{Name: name, Stream: "in"}, copyToOut)
 		}
 		expect(3)
-		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "a"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.rootCall(), "a"))
 		expect(2)
 		l.stop()
-		l.check(functions.Of(l.service).Drop(l.Context(), l.root(), "b"))
+		l.check(functions.Of(l.service).Drop(l.Context(), l.rootCall(), "b"))
 		expect(2)
 		l.start()
 		expect(1)
@@ -114,7 +115,7 @@ func TestNoCallWhileWritesAreRefused(t *testing.T) {
 			if !pulling {
 				l.stop()
 			}
-			_, err := api.StreamsOf(l.service).Publish(l.Context(), l.root(), "in", []api.StreamMessage{{Payload: []byte("1"), Due: l.service.Now() + 1000}})
+			_, err := api.StreamsOf(l.service).Publish(l.Context(), l.rootCall(), "in", []api.StreamMessage{{Payload: []byte("1"), Due: l.service.Now() + 1000}})
 			l.check(err)
 			synctest.Wait()
 			if l.fabric.RefuseWrites("test", "not now"); !pulling {
@@ -131,7 +132,7 @@ func TestNoCallWhileWritesAreRefused(t *testing.T) {
 	})
 }
 
-// TestSchedule checks that each time fires once, and that only the latest of the missed times does.
+// TestSchedule checks that each scheduled time fires once. Of the times missed during a stop, only the latest fires.
 func TestSchedule(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
@@ -196,7 +197,7 @@ func TestReports(t *testing.T) {
 	})
 }
 
-// TestRequestsAreRepeated has a receiver that is unavailable for more attempts than the function has, and one that refuses its request.
+// An HTTP request is retried after 503 even beyond the function's limit of attempts. After 404 it becomes a fault at once.
 func TestRequestsAreRepeated(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -232,7 +233,7 @@ func TestRequestsAreRepeated(t *testing.T) {
 	}
 }
 
-// TestFaultOfLargeMessage fails for a message whose fault would exceed the limit of a message.
+// A failed message that is too large to be copied into its fault still gets one, with its id.
 func TestFaultOfLargeMessage(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {

@@ -33,8 +33,8 @@ func TestExtendedSchedulesAreRefusedBesideAnOlderLocation(t *testing.T) {
 		l.level.Store(feature.TimeZones - 1)
 		idle := func(value.Value, func(string, ...string)) error { return nil }
 		l.deploy(functions.DeployRequest{Name: "clock", Schedule: "0 3 * * mon-fri"}, idle)
-		_, ofFunction := functions.Of(l.service).Deploy(l.Context(), l.root(), functions.DeployRequest{Name: "clock", Source: "clock", Schedule: "@daily"})
-		_, ofPipeline := pipelines.Of(l.service).Deploy(l.Context(), l.root(), pipelines.DeployRequest{Name: "ticks",
+		_, ofFunction := functions.Of(l.service).Deploy(l.Context(), l.rootCall(), functions.DeployRequest{Name: "clock", Source: "clock", Schedule: "@daily"})
+		_, ofPipeline := pipelines.Of(l.service).Deploy(l.Context(), l.rootCall(), pipelines.DeployRequest{Name: "ticks",
 			Text: "CREATE TRIGGER t WITH (expression = 'CRON_TZ=Asia/Tokyo 0 0 7 ? * *'); INSERT INTO days SELECT triggered_time AS at FROM t;"})
 		for _, err := range []error{ofFunction, ofPipeline} {
 			if err == nil || !strings.Contains(err.Error(), feature.Name(feature.TimeZones)) {
@@ -44,4 +44,4 @@ func TestExtendedSchedulesAreRefusedBesideAnOlderLocation(t *testing.T) {
 	})
 }
 
-func (p planet) AllLocations() []api.Location { return []api.Location{p.Local()} }
+func (p stubPlanet) AllLocations() []api.Location { return []api.Location{p.Local()} }

@@ -21,30 +21,30 @@ export default function (event: Event, db: Database): string {
 }
 `
 
-// TestPlaces finds the lines of the TypeScript again.
+// TestPlaces checks that the source map translates positions in the compiled code back to the TypeScript.
 func TestPlaces(t *testing.T) {
 	t.Parallel()
-	made, err := typescript.Compile("greet.ts", greet)
+	compiled, err := typescript.Compile("greet.ts", greet)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(made.Code, "interface") || strings.Contains(made.Code, "import") {
-		t.Errorf("types are left in %s", made.Code)
+	if strings.Contains(compiled.Code, "interface") || strings.Contains(compiled.Code, "import") {
+		t.Errorf("types are left in %s", compiled.Code)
 	}
-	for n, line := range strings.Split(made.Code, "\n") {
+	for n, line := range strings.Split(compiled.Code, "\n") {
 		at := strings.Index(line, "name.toUpperCase")
 		if at < 0 {
 			continue
 		}
-		if l, c := made.Map.Position(n+1, at+6); l != 11 || c != 10 && c != 15 {
-			t.Errorf("line %d, column %d, want line 11 with what is called", l, c)
+		if l, c := compiled.Map.Position(n+1, at+6); l != 11 || c != 10 && c != 15 {
+			t.Errorf("line %d, column %d, want the call in line 11", l, c)
 		}
-		if got := made.Map.RewritePositions("greet.ts", "at f (greet.ts:"+itoa(n+1)+":"+itoa(at+1)+")\nat g (other.ts:1:1)"); got != "at f (greet.ts:11:10)\nat g (other.ts:1:1)" {
+		if got := compiled.Map.RewritePositions("greet.ts", "at f (greet.ts:"+itoa(n+1)+":"+itoa(at+1)+")\nat g (other.ts:1:1)"); got != "at f (greet.ts:11:10)\nat g (other.ts:1:1)" {
 			t.Errorf("the stack is %s", got)
 		}
 		return
 	}
-	t.Errorf("nothing is called in %s", made.Code)
+	t.Errorf("the call of toUpperCase is missing in %s", compiled.Code)
 }
 
 func itoa(n int) string { return string(rune('0'+n/10)) + string(rune('0'+n%10)) }
@@ -65,13 +65,13 @@ func TestErrors(t *testing.T) {
 }
 
 func FuzzPlace(f *testing.F) {
-	made, err := typescript.Compile("greet.ts", greet)
+	compiled, err := typescript.Compile("greet.ts", greet)
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(string(made.Map), 3, 5)
+	f.Add(string(compiled.Map), 3, 5)
 	f.Add("AAAA;;gggggggggggggggggB,DDDD", 9, 0)
 	f.Fuzz(func(_ *testing.T, mappings string, line, column int) {
-		typescript.Map(mappings).Position(line, column) // it must end
+		typescript.Map(mappings).Position(line, column) // must terminate without a panic
 	})
 }

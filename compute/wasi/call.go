@@ -25,8 +25,8 @@ const (
 
 // The causes for stopping a program.
 var (
-	errTimeLimit  = errors.New("it has computed for too long")
-	errCallerGone = errors.New("its caller waits no longer")
+	errTimeLimit  = errors.New("compute time limit exceeded")
+	errCallerGone = errors.New("the caller stopped waiting")
 )
 
 // Call runs the program with an event, which is JSON.
@@ -46,7 +46,7 @@ func (m *Module) Call(ctx context.Context, event []byte, host quickjs.Host) (qui
 	}()
 	out, logs := &output{limit: e.limits.Result}, &quickjs.Log{}
 	lines := &logWriter{to: logs}
-	config := wazero.NewModuleConfig().WithName("").WithStdin(bytes.NewReader(event)).WithStdout(out).WithStderr(lines).WithRandSource(random{e.machine.Rand}).
+	config := wazero.NewModuleConfig().WithName("").WithStdin(bytes.NewReader(event)).WithStdout(out).WithStderr(lines).WithRandSource(randReader{e.machine.Rand}).
 		WithWalltime(func() (int64, int32) { ms := e.machine.Clock.WallMs(); return ms / 1000, int32(ms%1000) * 1e6 }, sys.ClockResolution(time.Millisecond)).
 		WithNanotime(func() int64 { return int64(e.machine.Clock.Monotonic()) }, 1)
 	instance, err := e.runtime.InstantiateModule(runCtx, m.compiled, config) // this runs _start
@@ -89,11 +89,11 @@ func (e *Engine) outcome(r *quickjs.Result, out *output, lines *logWriter, err, 
 	case errors.Is(stopCause, errTimeLimit):
 		return &quickjs.Error{Reason: quickjs.Time, Message: fmt.Sprintf("the function was stopped: it computed for more than %s", e.limits.Time)}
 	case out.exceeded:
-		return &quickjs.Error{Reason: quickjs.TooLarge, Message: fmt.Sprintf("the function gives more than %d bytes", out.limit)}
+		return &quickjs.Error{Reason: quickjs.TooLarge, Message: fmt.Sprintf("the function returned more than %d bytes", out.limit)}
 	case errors.As(err, &exit):
 		message := lines.last
 		if message == "" {
-			message = "it says nothing on its standard error"
+			message = "the program wrote nothing to its standard error"
 		}
 		return &quickjs.Error{Message: fmt.Sprintf("%s (exit code %d)", message, exit.ExitCode())}
 	case err != nil:
@@ -163,8 +163,8 @@ func (l *logWriter) flush() {
 	l.partial = l.partial[:0]
 }
 
-// random adapts env.Rand to an io.Reader.
-type random struct{ from env.Rand }
+// randReader adapts env.Rand to an io.Reader.
+type randReader struct{ from env.Rand }
 
 // Read implements io.Reader.
-func (r random) Read(b []byte) (int, error) { return copy(b, env.Bytes(r.from, len(b))), nil }
+func (r randReader) Read(b []byte) (int, error) { return copy(b, env.Bytes(r.from, len(b))), nil }

@@ -155,11 +155,11 @@ func ask(ctx context.Context, m api.Module, s []uint64) {
 	case !found || !argumentsFound:
 		fail("the arguments of selvedge.ask are not in the memory of the module")
 	case binding.Find(string(method)) == nil && !binding.IsProperty(string(method)):
-		fail("functions have no %.60q", method)
+		fail("unknown host method or property %.60q", method)
 	case r.hostCallsLeft < 0:
 		fail("a call uses the database at most %d times: a query reads or writes many documents at once", r.limits.HostCalls)
 	case len(arguments) > r.limits.Result:
-		fail("the function gives %d bytes at once: at most %d are possible", len(arguments), r.limits.Result)
+		fail("the function passed %d bytes in one host call: the limit is %d", len(arguments), r.limits.Result)
 	default:
 		r.inHostCall.Store(true)
 		began := r.clock()

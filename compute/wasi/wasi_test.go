@@ -16,11 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// host answers with what it was asked for.
+// host answers each host call with its method name and arguments.
 type host struct{}
 
-func (host) Ask(what string, arguments []byte) []byte {
-	return []byte(`{"asked":"` + what + `","with":` + string(arguments) + `}`)
+func (host) Ask(method string, arguments []byte) []byte {
+	return []byte(`{"asked":"` + method + `","with":` + string(arguments) + `}`)
 }
 func (host) Alive() {}
 
@@ -38,7 +38,7 @@ func TestPrograms(t *testing.T) {
 	t.Parallel()
 	limits := quickjs.Limits{Memory: 16 << 20, Time: 200 * time.Millisecond, Result: 100, HostCalls: 3}
 	e := engine(t, limits)
-	again := wasitest.Program(wasitest.Code([]byte{0x03, 0x40}, wasitest.Call(wasitest.Ask, 0, 0, 0, 0), wasitest.Drop, []byte{0x0c, 0, 0x0b}), 0, "")
+	endlessHostCalls := wasitest.Program(wasitest.Code([]byte{0x03, 0x40}, wasitest.Call(wasitest.Ask, 0, 0, 0, 0), wasitest.Drop, []byte{0x0c, 0, 0x0b}), 0, "")
 	for name, c := range map[string]struct {
 		code             []byte
 		event, want, err string
@@ -51,7 +51,7 @@ func TestPrograms(t *testing.T) {
 		"too long":      {wasitest.Echo(), `"` + strings.Repeat("x", 200) + `"`, "", "more than 100 bytes"},
 		"failing":       {wasitest.Failing("seat 12a\nis taken\n"), `{}`, "", "is taken (exit code 3)"},
 		"endless":       {wasitest.Program(wasitest.Forever, 0, ""), `{}`, "", "computed for more than 200ms"},
-		"endless asks":  {again, `{}`, "", "computed for more than 200ms"},
+		"endless asks":  {endlessHostCalls, `{}`, "", "computed for more than 200ms"},
 		"trap":          {wasitest.Program([]byte{0x00}, 0, ""), `{}`, "", "unreachable"},
 		"wrong address": {wasitest.Program(wasitest.Code(wasitest.Call(wasitest.Ask, -1, 5, 0, 0), wasitest.Drop), 0, ""), `{}`, "null", ""},
 	} {
@@ -76,7 +76,7 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// TestSlowHost has a host that takes longer than a program may compute: that does not count, and the program sends the busy host no reports.
+// Time spent in a host call does not count towards a program's time limit, and heartbeats (Alive) pause during the call.
 func TestSlowHost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,26 +90,26 @@ func TestSlowHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := &slowHost{}
-		if r, err := m.Call(t.Context(), []byte(`{}`), h); err != nil || string(r.Value) != "7" || h.told > 1 {
-			t.Errorf("%s, %v, and the host was told %d times that the program is alive", r.Value, err, h.told)
+		if r, err := m.Call(t.Context(), []byte(`{}`), h); err != nil || string(r.Value) != "7" || h.heartbeatsDuringCall > 1 {
+			t.Errorf("%s, %v, and the host was told %d times that the program is alive", r.Value, err, h.heartbeatsDuringCall)
 		}
 	})
 }
 
-// slowHost takes 10 seconds for an answer, and counts the reports that arrive until then.
+// slowHost takes 10 seconds to answer, and counts the heartbeats that arrive meanwhile.
 type slowHost struct {
-	alive atomic.Int64
-	told  int64
+	heartbeats           atomic.Int64
+	heartbeatsDuringCall int64
 }
 
 func (h *slowHost) Ask(string, []byte) []byte {
-	before := h.alive.Load()
-	time.Sleep(10 * time.Second) // of the test's clock
-	h.told = h.alive.Load() - before
+	before := h.heartbeats.Load()
+	time.Sleep(10 * time.Second) // virtual time
+	h.heartbeatsDuringCall = h.heartbeats.Load() - before
 	return []byte("7")
 }
 
-func (h *slowHost) Alive() { h.alive.Add(1) }
+func (h *slowHost) Alive() { h.heartbeats.Add(1) }
 
 func TestBadModules(t *testing.T) {
 	t.Parallel()
@@ -126,6 +126,7 @@ func TestBadModules(t *testing.T) {
 	}
 }
 
+// A call stops when its context is canceled.
 func TestGoneCaller(t *testing.T) {
 	t.Parallel()
 	m, err := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 100, HostCalls: 3}).Compile(t.Context(), wasitest.Program(wasitest.Forever, 0, ""), host{})

@@ -5,9 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// A stored record with inserts ends with a trailer that has one bit for each change, up to the last insert. The trailer has the form
-// of a transaction without a stamp that drops collection 0, with the bits as its name. Readers that do not know it skip it like
-// any change of a collection that is not a user's, so the record needs no new version.
+// A stored changelog record with inserts ends with a trailer that marks them: it has one bit for each change, up to the last
+// insert. The trailer is encoded as a transaction without a stamp that drops collection 0, with the bits as its name. Older
+// readers skip it, like any change of a collection that is not a user's, so the record needs no new version.
 
 // trailerKey is the key of the trailer's only change.
 const trailerKey = "+"

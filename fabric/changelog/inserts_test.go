@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/changelog"
 )
 
+// A record marks its inserts (an empty Before) with a bitmap in an extra pseudo-transaction.
 func TestInsertsAreStoredInAFormThatOlderReadersSkip(t *testing.T) {
 	t.Parallel()
 	marked, plain := changelog.Record{Order: 3}, changelog.Record{Order: 3}

@@ -5,7 +5,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Filling is the version of an index that does not have all of its entries yet.
+// Filling is the version of an index that is still being built. Any other version identifies the format of the index's entries.
 const Filling = 0
 
 // lastSharedVersion is the last version that all types of index shared. Stores hold it for every index that was filled at

@@ -140,7 +140,7 @@ func (q *Queue) Blocking(p *sequencer.Prepared, age uint64) *Lock {
 	q.mu.Unlock()
 	for _, l := range granted {
 		for _, read := range *l.reads.Load() {
-			if read.Concerns(p) {
+			if read.Concerns(p) { // the commit writes a key in these ranges
 				return l
 			}
 		}

@@ -16,7 +16,7 @@ var keys = layout.NewKeys(1)
 
 func document(key string) []byte { return keys.Document(nil, 16, key) }
 
-func reading(list ...string) []sequencer.Scanned {
+func readSet(list ...string) []sequencer.Scanned {
 	var out sequencer.Scanned
 	for _, key := range list {
 		out.Ranges = append(out.Ranges, sequencer.Point(document(key)))
@@ -24,7 +24,7 @@ func reading(list ...string) []sequencer.Scanned {
 	return []sequencer.Scanned{out}
 }
 
-func writing(key string) *sequencer.Prepared {
+func preparedWrite(key string) *sequencer.Prepared {
 	return &sequencer.Prepared{Puts: []sequencer.Put{{Key: document(key)}}}
 }
 
@@ -34,7 +34,7 @@ func TestLocksRunInOrderOfAge(t *testing.T) {
 		var q lockqueue.Queue
 		var order []int
 		list := []*lockqueue.Lock{q.Enter(), q.Enter(), q.Enter(), q.Enter()}
-		reads := [][]sequencer.Scanned{reading("a", "b"), reading("b", "c"), reading("c"), reading("d")}
+		reads := [][]sequencer.Scanned{readSet("a", "b"), readSet("b", "c"), readSet("c"), readSet("d")}
 		for i := range list {
 			go func() {
 				if err := q.Await(t.Context(), list[i], reads[i]); err != nil {
@@ -63,31 +63,31 @@ func TestCommitsWaitForOlderLocks(t *testing.T) {
 	var q lockqueue.Queue
 	age := q.NextAge()
 	c := q.Enter()
-	if q.Blocking(writing("a"), 0) != nil {
+	if q.Blocking(preparedWrite("a"), 0) != nil {
 		t.Error("a lock blocks before it runs")
 	}
-	if err := q.Await(t.Context(), c, reading("a")); err != nil {
+	if err := q.Await(t.Context(), c, readSet("a")); err != nil {
 		t.Fatal(err)
 	}
-	if q.Blocking(writing("a"), 0) != c || q.Blocking(writing("a"), q.NextAge()) != c {
+	if q.Blocking(preparedWrite("a"), 0) != c || q.Blocking(preparedWrite("a"), q.NextAge()) != c {
 		t.Error("a younger commit does not wait")
 	}
-	if q.Blocking(writing("a"), age) != nil || q.Blocking(writing("a"), c.Age()) != nil {
+	if q.Blocking(preparedWrite("a"), age) != nil || q.Blocking(preparedWrite("a"), c.Age()) != nil {
 		t.Error("an older commit waits")
 	}
-	if q.Blocking(writing("b"), 0) != nil {
+	if q.Blocking(preparedWrite("b"), 0) != nil {
 		t.Error("a commit waits for a lock on something else")
 	}
 	for range 3 { // reads something else each time
-		if err := q.Await(t.Context(), c, reading("c")); err != nil {
+		if err := q.Await(t.Context(), c, readSet("c")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if q.Blocking(writing("b"), 0) != c {
+	if q.Blocking(preparedWrite("b"), 0) != c {
 		t.Error("after four attempts not everything is locked")
 	}
 	q.End(c)
-	if q.Blocking(writing("a"), 0) != nil {
+	if q.Blocking(preparedWrite("a"), 0) != nil {
 		t.Error("a lock blocks after its end")
 	}
 }
@@ -95,12 +95,12 @@ func TestCommitsWaitForOlderLocks(t *testing.T) {
 func TestWaitingEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	var q lockqueue.Queue
-	if err := q.Await(t.Context(), q.Enter(), reading("a")); err != nil {
+	if err := q.Await(t.Context(), q.Enter(), readSet("a")); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := q.Await(ctx, q.Enter(), reading("a")); !errors.Is(err, context.Canceled) {
+	if err := q.Await(ctx, q.Enter(), readSet("a")); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
 }

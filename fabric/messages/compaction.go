@@ -268,7 +268,7 @@ func (c *Compaction) get(key []byte) ([]byte, bool, error) {
 	return c.Reader.Get(key)
 }
 
-// put writes some messages of a batch as a record of their own, from an index on.
+// put writes list, the messages of b that begin at index, as a record of their own.
 func (c *Compaction) put(b *Batch, producer string, index uint32, list []codec.Message) {
 	record := codec.AppendStamp(layout.Long(nil, uint64(b.At)), b.Stamp)
 	record = codec.AppendMessagesHead(record, codec.Producer{Name: SliceTags(producer, int(index), len(list))}, len(list))

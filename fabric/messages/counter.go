@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// KeyGroups is the number of groups into which keys are divided.
+// KeyGroups is the number of hash buckets into which message keys are divided.
 const KeyGroups = 16
 
 // KeyGroup returns the group of a key. It is the same at every location.
@@ -22,10 +22,10 @@ func KeyGroup(key []byte) int {
 
 // Selection is a subset of the messages of a stream. The zero value has all.
 type Selection struct {
-	Origin clock.Origin // 0 for any
+	Origin clock.Origin // the publishing location; 0 for any
 	Keyed  bool         // only the keys of Group
 	Group  int
-	After  clock.Vector // only the batches that it does not cover
+	After  clock.Vector // only the batches that this version vector does not cover
 }
 
 const (
@@ -91,7 +91,7 @@ func (h *Head) isIntact(s span) bool {
 	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number)
 }
 
-// Count returns the number of messages of each selection in the batches from a number on.
+// Count returns how many messages match each selection, in the batches numbered from and higher.
 func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int64, error) {
 	head, err := c.Log.Head(r)
 	if err != nil {

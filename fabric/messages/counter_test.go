@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// testLog is a stream of three origins that counts its scans.
+// testLog stores a stream with batches from three locations (origins), and counts its scans.
 type testLog struct {
 	kv.DB
 	t      *testing.T
@@ -69,7 +69,7 @@ func (l *testLog) publish(batches int) {
 	l.write(puts)
 }
 
-// expire stores a head, and deletes what upkeep might have deleted on the way there.
+// expire stores the stream's head record, and deletes batches as retention and compaction might have done to reach it.
 func (l *testLog) expire(h Head) {
 	puts := []sequencer.Put{l.log.SetHead(h)}
 	l.check(l.log.Each(l, 0, func(b *Batch) bool {
@@ -81,7 +81,7 @@ func (l *testLog) expire(h Head) {
 	l.write(puts)
 }
 
-func (l *testLog) selection() Selection {
+func (l *testLog) randomSelection() Selection {
 	s := Selection{Origin: clock.Origin(l.rng.IntN(3)), Keyed: l.rng.IntN(2) == 0, Group: l.rng.IntN(KeyGroups)}
 	for o := range clock.Origin(l.rng.IntN(4)) {
 		s.After.Raise(o+1, 1+clock.Time(l.rng.Int64N(int64(l.newest.At(o+1)))))
@@ -104,7 +104,7 @@ func TestCounterAgreesWithAScan(t *testing.T) {
 			head.Since, head.Compacted.Number = 1, max(head.First, head.Compacted.Number)+1+l.rng.Uint64N(300)
 			l.expire(head)
 		}
-		from, selections, want := l.rng.Uint64N(l.last)*l.rng.Uint64N(2), []Selection{l.selection(), l.selection()}, make([]int64, 2)
+		from, selections, want := l.rng.Uint64N(l.last)*l.rng.Uint64N(2), []Selection{l.randomSelection(), l.randomSelection()}, make([]int64, 2)
 		l.check(l.log.Each(l, from, func(b *Batch) bool {
 			for r, m := codec.ReadMessages(b.Data), (codec.Message{}); r.Next(&m) && !b.Stamp.Less(c.Truncated); {
 				for i, s := range selections {

@@ -10,8 +10,9 @@ import (
 // BatchSpace returns the key prefix of the records that ReadBatch decodes.
 func (l Log) BatchSpace() []byte { return l.key(byNumber) }
 
-// Erase deletes the messages of a record that a function selects, and returns how many. The others keep their indexes. A tombstone
-// stands for the original batch in digests, so digests agree while some locations have erased and others have not.
+// Erase deletes the messages of a record for which selects returns true, and returns their number. The others keep their
+// indexes. A tombstone stands for the original batch in digests (the checksums that locations compare), so they agree even
+// while only some locations have erased the messages.
 func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, error) {
 	var list []codec.Message
 	var erased []int
@@ -45,8 +46,8 @@ func (c *Compaction) Erase(b *Batch, selects func(*codec.Message) bool) (int, er
 	return len(erased), nil
 }
 
-// leaveEmpty replaces a record by one without messages, so that a reader can still resume after the id of an erased message.
-// It leaves none where compaction has passed, because nothing would delete it.
+// leaveEmpty replaces a record by one without messages, so that a reader can still resume after the id of an erased message. It
+// leaves no record in the part of the stream that is already compacted, because nothing would delete it.
 func (c *Compaction) leaveEmpty(b *Batch) error {
 	head, err := c.Log.Head(c.Reader)
 	if at := head.Compacted; b.Number < at.Number || b.Number == at.Number && b.First < at.Index {

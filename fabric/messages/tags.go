@@ -2,14 +2,14 @@ package messages
 
 import "strings"
 
-// A batch stores the tags of its messages as the name of its producer: TagFormat, then TagBytes for each message. Messages beyond the last
-// tag have a tag of zeros. Package stream gives the bytes their meaning.
+// A tag is fixed-size metadata of one message, to which package stream gives a meaning. A batch stores its tags in the field
+// for its producer's name: TagFormat, then TagBytes bytes for each message. Messages beyond the last tag have a tag of zeros.
 const (
 	TagFormat = "\x01"
 	TagBytes  = 9
 )
 
-// SliceTags returns the producer's name for a part of a batch: count messages from an index on.
+// SliceTags returns the producer name that holds the tags of a part of a batch: the count messages that begin at index.
 func SliceTags(producer string, index, count int) string {
 	tags, ok := strings.CutPrefix(producer, TagFormat)
 	if !ok || len(tags) <= index*TagBytes {

@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Tombstone represents a batch that this location has deleted while others may still have it. Digests count it in place of the
-// batch.
+// Tombstone represents a batch that this location has deleted while others may still have it. Digests, the checksums by which
+// locations compare their data, count it in place of the batch.
 type Tombstone struct {
 	Stamp clock.Stamp
 	Hash  uint64 // the result of HashOf for the batch's data
@@ -39,7 +39,7 @@ func (l Log) EachTombstone(r kv.Reader, visit func(Tombstone) bool) error {
 	for it.Next() {
 		stamp, err := codec.DecodeStamp(it.Key()[len(space):])
 		if err != nil || len(it.Value()) != 8 {
-			return fmt.Errorf("record of a batch that is gone %x: %w", it.Key(), kv.ErrCorrupt)
+			return fmt.Errorf("tombstone of a batch %x: %w", it.Key(), kv.ErrCorrupt)
 		}
 		if !visit(Tombstone{stamp, binary.BigEndian.Uint64(it.Value())}) {
 			break

@@ -14,7 +14,7 @@ import (
 //	name = [TagFormat | a tag for every message] | traceFormat | runs
 //	run  = u32 index of its first message | trace id | span id      the ids are zeros for messages without a trace
 //
-// A property would show to readers and count against the size of a message.
+// A message property would be visible to readers, and would count against the size of the message.
 const (
 	traceFormat = "\x02"
 	indexBytes  = 4
@@ -27,7 +27,7 @@ type TraceRun struct {
 	Trace tracing.Context
 }
 
-// WithTraces returns a copy of a valid batch with these runs, which ascend. Without runs it returns the batch itself.
+// WithTraces returns a copy of a valid batch with the given runs, which must be sorted by From. Without runs it returns the batch itself.
 func WithTraces(batch []byte, runs []TraceRun) []byte {
 	if len(runs) == 0 {
 		return batch
@@ -47,7 +47,7 @@ func WithTraces(batch []byte, runs []TraceRun) []byte {
 	return append(codec.AppendMessagesHead(nil, codec.Producer{Name: string(name)}, r.Messages), batch[len(head):]...)
 }
 
-// TraceAt returns the trace context of the message with an index in a producer's batch of count messages.
+// TraceAt returns the trace context of the message at index, given the producer name of a batch of count messages.
 func TraceAt(producer string, count, index int) tracing.Context {
 	if tags, ok := strings.CutPrefix(producer, TagFormat); ok {
 		producer = tags[min(len(tags), count*TagBytes):]

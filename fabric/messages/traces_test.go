@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
+// TestStoredTraces pins the stored format of trace contexts: run-length encoded in a batch's producer name, after the per-message metadata (tags).
 func TestStoredTraces(t *testing.T) {
 	t.Parallel()
 	const trace, tag = "0123456789abcdefSPAN0123", "\x01\x04client01"

@@ -25,8 +25,8 @@ func (s Selector) has(name []byte) bool {
 	return false
 }
 
-// Eraser builds a Round that deletes whole series with their roll-ups. It does not need the collection's declaration, so it works on
-// points in any layout.
+// Eraser builds a Round, a set of changes to the store, that deletes whole time series with their roll-ups. It does not need
+// the collection's declaration, so it works on points in any layout.
 type Eraser struct {
 	round   *Round
 	selects Selector
@@ -41,14 +41,14 @@ func NewEraser(r kv.Reader, space []byte, selects Selector) Eraser {
 func (e Eraser) Visit(key, data []byte) error {
 	rest := key[len(e.round.table.space):]
 	before, after := 1, timeBytes // the bytes around the name of the series
-	switch rest[0] {
-	case counted:
+	switch rest[0] {              // the kind of record; the package comment lists their keys
+	case counted: // the number of points
 		return nil
-	case arrivals:
+	case arrivals: // a batch that is not compacted yet
 		return e.eraseFromArrival(key, data)
-	case settling, rollups:
+	case settling, rollups: // these keys have a time or a span before the name
 		before += 8
-	case reached:
+	case reached: // the progress of a series' roll-ups
 		after = 0
 	}
 	if len(rest) < before+after {
@@ -62,7 +62,7 @@ func (e Eraser) Visit(key, data []byte) error {
 		if err != nil {
 			return corrupt(key, err)
 		}
-		e.round.Shown -= int64(chunk.Shown)
+		e.round.Shown -= int64(chunk.Shown) // the count of visible points
 	}
 	e.round.delete(bytes.Clone(key))
 	return nil
@@ -94,5 +94,5 @@ func (e Eraser) eraseFromArrival(key, data []byte) error {
 	return nil
 }
 
-// Finish returns the changes.
+// Finish returns the changes, with the stored number of points updated.
 func (e Eraser) Finish() (*Round, error) { return e.round.counting() }

@@ -32,7 +32,7 @@ func NewArbiter() *Arbiter { return &Arbiter{progress: sync.Cond{L: new(sync.Mut
 // Queued counts a local commit as pending. The caller must later pass it to Answered.
 func (a *Arbiter) Queued() { a.queued.Add(1) }
 
-// Sequenced records the size of a group of local commits. The group is interactive unless all of them are bulk work.
+// Sequenced records the size of a group of local commits. interactive is false if all of them are bulk work.
 func (a *Arbiter) Sequenced(now time.Duration, bytes int, interactive bool) {
 	a.localBytes.Add(int64(bytes))
 	if interactive {

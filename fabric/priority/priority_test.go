@@ -26,6 +26,7 @@ func TestYieldWaitsOnlyForEarlierCommits(t *testing.T) {
 	})
 }
 
+// A quantum is the budget of time and bytes for one batch of background work. When it expires, the work yields to local commits.
 func TestQuantum(t *testing.T) {
 	t.Parallel()
 	const ms, peers = time.Millisecond, 2

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// burstRounds is how many rounds of compaction in a row may leave points behind before writers are throttled.
+// burstRounds is how many consecutive rounds of compaction may leave a backlog before writers are throttled.
 const burstRounds = 16
 
 // Throttle is the back-pressure of time series: a token bucket for each collection whose compaction is behind. Each round of
@@ -18,7 +18,7 @@ type Throttle struct {
 }
 
 type bucket struct {
-	rounds int // in a row that have left points behind
+	rounds int // consecutive rounds of compaction that left a backlog
 	tokens int // points; negative after a large batch
 }
 

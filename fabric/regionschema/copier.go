@@ -54,7 +54,7 @@ const (
 	followerSyncTimeout = 2 * time.Second
 )
 
-// schemas is a state of both scopes.
+// schemas holds the schemas of the parent and the region at one moment.
 type schemas struct{ parent, region *schema.Schema }
 
 // Copier keeps the definitions of one region and its parent equal at this location. It is safe for concurrent use.

@@ -29,7 +29,7 @@ func parse(t *testing.T, text string) value.Value {
 	return v
 }
 
-// open returns a fabric with one member: a region of parent, or a parent if that is nil.
+// open returns a single-member fabric: a region (geo-partition) of parent, or a top-level fabric if parent is nil.
 func open(t *testing.T, origin clock.Origin, region string, parent *fabric.Fabric) *fabric.Fabric {
 	t.Helper()
 	cfg := fabric.Config{Name: "shop", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}}
@@ -62,25 +62,27 @@ func insert(t *testing.T, f *fabric.Fabric, collection, key, doc string) error {
 	return err
 }
 
-func copyDown(t *testing.T, region *fabric.Fabric) {
+// syncDefinitions synchronizes the definitions of geo-partitioned collections between a region and its parent.
+func syncDefinitions(t *testing.T, region *fabric.Fabric) {
 	t.Helper()
 	must(t, New(region, env.Real().Clock).Sync(t.Context()))
 }
 
 const byKey = `{"by":"_key"}`
 
+// A constraint (promise) declared in the parent becomes active separately in each region, depending on that region's rows.
 func TestPromisesAreActivatedPerRegion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		parent := open(t, 1, "", nil)
 		eu, us := open(t, 7, "eu", parent), open(t, 8, "us", parent)
 		create(t, parent, "people", byKey)
-		copyDown(t, eu)
+		syncDefinitions(t, eu)
 		must(t, insert(t, eu, "people", "eu:ana", `{"email":"a"}`))
 		must(t, insert(t, eu, "people", "eu:bea", `{"email":"a"}`))
 		must(t, declare(t, parent, "people", `{"unique":[["email"]]}`))
-		copyDown(t, eu)
-		copyDown(t, us)
+		syncDefinitions(t, eu)
+		syncDefinitions(t, us)
 		for _, f := range []*fabric.Fabric{parent, eu, us} {
 			f.SetStable(f.Seen())
 			f.Promises().AwaitActive(t.Context(), "people")
@@ -147,7 +149,7 @@ func TestReferencesStayInOneScope(t *testing.T) {
 	must(t, declare(t, parent, "orders", `{"reference":{"to":"people"}}`))
 	must(t, declare(t, parent, "european", `{"reference":{"to":"people"}}`))
 	eu := open(t, 7, "eu", parent)
-	copyDown(t, eu)
+	syncDefinitions(t, eu)
 	if err := insert(t, eu, "orders", "eu:ana:1", `{"to":"eu:ana"}`); fabric.CodeOf(err) != fabric.ReferenceMissing {
 		t.Error(err)
 	}

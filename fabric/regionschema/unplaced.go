@@ -5,8 +5,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// HasUnplaced reports whether a parent has rows of a placed collection. A location writes such rows if it creates the collection
-// without placement, concurrently with another location.
+// HasUnplaced reports whether a parent fabric holds rows of a placed collection, which belong in its regions (child fabrics). A
+// location writes such rows if it creates the collection without placement while another location creates it with one.
 func HasUnplaced(parent *fabric.Fabric) bool {
 	s := parent.Schema()
 	if parent.Scope.Region != "" || !s.HasPlaced() {

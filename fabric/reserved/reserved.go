@@ -154,7 +154,7 @@ func (c collection) spec(f *fabric.Fabric) fabric.CollectionSpec {
 	}
 	if c.strong {
 		_, members := f.Membership()
-		spec.Extra = fabric.PartitionsSpec(members.Anchor()).Extra
+		spec.Extra = fabric.PartitionsSpec(members.Anchor()).Extra // declares strong documents, with the membership coordinator as their default owner
 	}
 	return spec
 }

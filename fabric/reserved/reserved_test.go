@@ -12,14 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// released is closed: users of a released version may have a collection with any other name without a dot.
-const released = `_apikeys _audit _config _fabrics _functioncode _functionreplies _functions _graphs _locations _materialized _owners
+// releasedNames must not grow: users of a released version may have a collection with any other name without a dot.
+const releasedNames = `_apikeys _audit _config _fabrics _functioncode _functionreplies _functions _graphs _locations _materialized _owners
 	_pipelines _pipelinestates _queryfunctions _restql _roles _schedules _schema _schema_local _slices _tenants _timers _users`
 
 func TestNewNamesHaveADot(t *testing.T) {
 	t.Parallel()
 	for _, c := range table {
-		if !slices.Contains(strings.Fields(released), c.name) && !strings.HasPrefix(c.name, "_system.") {
+		if !slices.Contains(strings.Fields(releasedNames), c.name) && !strings.HasPrefix(c.name, "_system.") {
 			t.Errorf("users can create a collection %s; name it _system.%s", c.name, c.name[1:])
 		}
 	}
@@ -27,7 +27,7 @@ func TestNewNamesHaveADot(t *testing.T) {
 
 func TestHidden(t *testing.T) {
 	t.Parallel()
-	for _, name := range append(strings.Fields(released), Materialized+"_orders", schema.Replicated, schema.Private) {
+	for _, name := range append(strings.Fields(releasedNames), Materialized+"_orders", schema.Replicated, schema.Private) {
 		if want := name != Graphs && name != QueryWorkers; Hidden(name) != want {
 			t.Errorf("%s is hidden: %v, want %v", name, !want, want)
 		}

@@ -18,15 +18,15 @@ import (
 
 const clients = 16
 
-// each is how many queries a client runs.
-func each() int { return testsize.Of(50, 250) }
+// queriesPerClient depends on the test size.
+func queriesPerClient() int { return testsize.Of(50, 250) }
 
-// hot has clients ask queries side by side until each of them has asked all of its own. None may fail.
-func hot(w *world, text func(client, n int) string) {
+// runContendedQueries runs the queries of all clients concurrently. None may fail.
+func runContendedQueries(w *world, text func(client, n int) string) {
 	w.Helper()
 	e := query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)})
-	together(func(client int) {
-		for n := range each() {
+	runClients(func(client int) {
+		for n := range queriesPerClient() {
 			x, err := e.Start(w.ctx, query.Request{Text: text(client, n), Fabric: "f", Store: w.store})
 			if err != nil {
 				w.Errorf("client %d, query %d: %v", client, n, err)
@@ -37,7 +37,7 @@ func hot(w *world, text func(client, n int) string) {
 	})
 }
 
-func together(do func(client int)) {
+func runClients(do func(client int)) {
 	var all sync.WaitGroup
 	for client := range clients {
 		all.Go(func() { do(client) })
@@ -48,12 +48,12 @@ func together(do func(client int)) {
 func TestHotDocument(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.places()
+	w.places() // creates the collection places
 	w.put("places", "a", `{"n":0}`)
-	hot(w, func(int, int) string {
+	runContendedQueries(w, func(int, int) string {
 		return `FOR d IN places FILTER d._key == "a" UPDATE d WITH {n: d.n + 1} IN places`
 	})
-	if got, want := w.now("places", "a"), fmt.Sprintf(`{"n":%d}`, clients*each()); got != want {
+	if got, want := w.now("places", "a"), fmt.Sprintf(`{"n":%d}`, clients*queriesPerClient()); got != want {
 		t.Fatalf("%s instead of %s", got, want)
 	}
 }
@@ -66,7 +66,7 @@ func TestHotDocuments(t *testing.T) {
 	for i := range 5 {
 		w.put("places", fmt.Sprint(i), `{"n":100}`)
 	}
-	hot(w, func(client, n int) string {
+	runContendedQueries(w, func(client, n int) string {
 		if n%50 == 0 {
 			return `FOR d IN places UPDATE d WITH {n: d.n + 1} IN places`
 		}
@@ -80,12 +80,12 @@ func TestHotDocuments(t *testing.T) {
 		n, _ := v.Int64()
 		sum += n
 	}
-	if want := int64(500 + clients*each()/50*5); sum != want {
+	if want := int64(500 + clients*queriesPerClient()/50*5); sum != want {
 		t.Fatalf("the sum is %d instead of %d", sum, want)
 	}
 }
 
-// TestHotQueue has clients take jobs off a queue and count them by every way of writing. Each job is taken once.
+// TestHotQueue has clients take jobs off a queue and count them with UPSERT and REPLACE. Each job must be taken once.
 func TestHotQueue(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -97,7 +97,7 @@ func TestHotQueue(t *testing.T) {
 	w.put("places", "replaced", `{"n":0}`)
 	e := query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)})
 	taken := make([][]string, clients)
-	together(func(client int) {
+	runClients(func(client int) {
 		for range jobs {
 			for _, text := range []string{
 				`FOR d IN places FILTER d.job LIMIT 1 REMOVE d IN places RETURN OLD._key`,
@@ -132,8 +132,7 @@ func TestHotQueue(t *testing.T) {
 	}
 }
 
-// TestHotDocumentOfAll has queries, calls for one document, atomic batches and interactive transactions meet at one
-// document. Only the interactive ones may fail, and then begin again.
+// Queries, single writes, atomic batches and interactive transactions contend for one document. Only the interactive ones may fail with a conflict.
 func TestHotDocumentOfAll(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -141,9 +140,9 @@ func TestHotDocumentOfAll(t *testing.T) {
 	w.put("places", "a", `{"n":0}`)
 	e := query.New(query.Config{Clock: env.RealClock(), Random: env.Seeded(1)})
 	counted := make([]int, clients)
-	together(func(client int) {
+	runClients(func(client int) {
 		own := fmt.Sprintf(`{"of%d":%%d}`, client)
-		for n := range each() / 5 {
+		for n := range queriesPerClient() / 5 {
 			update := fabric.NewWrite(fabric.Update, "places", "a", parse(t, fmt.Sprintf(own, n)))
 			var err error
 			switch client % 4 {
@@ -163,7 +162,7 @@ func TestHotDocumentOfAll(t *testing.T) {
 				return
 			}
 			if client == 4 {
-				counted[client] += incremented(w)
+				counted[client] += tryIncrement(w)
 			}
 		}
 	})
@@ -176,14 +175,14 @@ func TestHotDocumentOfAll(t *testing.T) {
 		t.Errorf("n is %s after %d increments", n, sum)
 	}
 	for client := range clients {
-		if n, _ := got.Get(fmt.Sprintf("of%d", client)); client%4 > 1 && n.String() != fmt.Sprint(each()/5-1) {
+		if n, _ := got.Get(fmt.Sprintf("of%d", client)); client%4 > 1 && n.String() != fmt.Sprint(queriesPerClient()/5-1) {
 			t.Errorf("the last write of client %d is %s", client, n)
 		}
 	}
 }
 
-// incremented adds one in an interactive transaction; 0 when it lost.
-func incremented(w *world) int {
+// tryIncrement increments n in an interactive transaction. It returns 1 if that commits, and 0 otherwise.
+func tryIncrement(w *world) int {
 	x, err := w.store.Begin(w.ctx)
 	if err != nil {
 		w.Error(err)
@@ -211,8 +210,8 @@ func incremented(w *world) int {
 	return 1
 }
 
-// lost gives a transaction that read and wrote places/a and lost to a write of n.
-func lost(w *world, n int) *tx {
+// conflictedTx returns a transaction on places/a whose commit has failed because of a concurrent write of n.
+func conflictedTx(w *world, n int) *tx {
 	w.Helper()
 	x := w.begin()
 	x.read("places", "a")
@@ -222,7 +221,7 @@ func lost(w *world, n int) *tx {
 	return x
 }
 
-func (t *tx) again() *tx {
+func (t *tx) retry() *tx {
 	t.Helper()
 	next, err := t.Again(t.ctx)
 	t.check(err)
@@ -230,19 +229,19 @@ func (t *tx) again() *tx {
 	return &tx{t.world, next}
 }
 
-// TestOthersWaitForAClaim has a write meet a transaction that runs again: it comes after it.
+// A retried transaction holds a claim (lock) on the data that it read, so a concurrent write must wait for it.
 func TestOthersWaitForAClaim(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.places()
 	w.put("places", "a", `{"n":0}`)
-	x := lost(w, 2).again()
+	x := conflictedTx(w, 2).retry()
 	written := make(chan error, 1)
 	go func() {
 		_, err := w.f.Commit(w.ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, "places", "a", parse(t, `{"other":true}`))}})
 		written <- err
 	}()
-	w.put("places", "b", `{}`) // is in nobody's way
+	w.put("places", "b", `{}`) // not blocked by the claim
 	x.read("places", "a")
 	x.do(rows.Update, "places", "a", `{"n":3}`)
 	x.commits()
@@ -252,14 +251,14 @@ func TestOthersWaitForAClaim(t *testing.T) {
 	}
 }
 
-// TestClaimsEnd has transactions give up before their turn, and in it.
+// A claim is released whether its transaction gives up while waiting for it or while holding it.
 func TestClaimsEnd(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.places()
 	w.put("places", "a", `{"n":0}`)
-	one, two, three := lost(w, 2), lost(w, 3), lost(w, 4)
-	first := one.again()
+	one, two, three := conflictedTx(w, 2), conflictedTx(w, 3), conflictedTx(w, 4)
+	first := one.retry()
 	ctx, cancel := context.WithTimeout(w.ctx, time.Millisecond)
 	defer cancel()
 	if _, err := two.Again(ctx); fabric.CodeOf(err) != fabric.Timeout {
@@ -267,5 +266,5 @@ func TestClaimsEnd(t *testing.T) {
 	}
 	w.check(two.Close())
 	w.check(first.Close())
-	three.again().do(rows.Update, "places", "a", `{"n":3}`)
+	three.retry().do(rows.Update, "places", "a", `{"n":3}`)
 }

@@ -19,7 +19,7 @@ func (s *Store) openParent() (*Snapshot, error) {
 		return nil, nil
 	}
 	f := s.fabric.Scope.Parent()
-	if f == nil || !f.Here() {
+	if f == nil || !f.Here() { // Here: the fabric's data has been copied to this location
 		return nil, &fabric.Error{Code: fabric.ReadOnly, Index: -1, Message: "the global collections are not at this location yet; repeat the request"}
 	}
 	parent := s.parent.Load()
@@ -48,7 +48,7 @@ func (s *Snapshot) holder(name string) *Snapshot {
 	return s.parent
 }
 
-// rowsOf is holder for a read of rows. It refuses a placed collection outside its regions, where it would look empty.
+// rowsOf is like holder, for a read of rows. It refuses a placed collection outside its regions, where it would look empty.
 func (s *Snapshot) rowsOf(c *rows.Collection) (*Snapshot, error) {
 	s = s.holder(c.Name)
 	if c.Placement != nil && s.store.fabric.Scope.Region == "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TestStreamsAreNoCollectionsOfDocuments has a stream beside a collection: queries find it by name, to publish, and lists leave it out.
+// Queries can look a stream up by name, to publish to it, but lists of collections omit it.
 func TestStreamsAreNoCollectionsOfDocuments(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ExtraActive is the name of Activation in CollectionSpec.Extra, as JSON. The location Promises.Owner writes it.
+// ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON. The location Promises.Owner writes it.
 const ExtraActive = "active"
 
 // Activation lists the promises (declared constraints) that hold at every location that has applied it. It identifies each by the

@@ -181,7 +181,7 @@ func (s *Schema) Edit() *Builder {
 		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone(), placed: s.placed}}
 }
 
-// Reserved finds a reserved collection.
+// Reserved finds one of the two collections that hold schema documents: Replicated or Private.
 func (b *Builder) Reserved(name string) (*Collection, bool) { return b.schema.Collection(name) }
 
 // Add adds a live collection, replacing the one with the same identity. If several share a name, it resolves to the local one,
@@ -284,8 +284,8 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 
 func byNumber(a, b *Collection) int { return cmp.Compare(a.Number, b.Number) }
 
-// collectForRelink lists, in order of number, the collections that references connect with the added or removed ones. It replaces them
-// with copies without foreign keys, because a foreign key points to both of its ends.
+// collectForRelink lists, in order of number, the collections that are connected by references to the added or removed ones. It
+// replaces them with copies without foreign keys, because a foreign key holds pointers to both of its collections.
 func (b *Builder) collectForRelink() (out []*Collection) {
 	seen := map[string]bool{}
 	for len(b.relink) > 0 {

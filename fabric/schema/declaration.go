@@ -15,7 +15,7 @@ type Declaration struct {
 	By     clock.Origin // the location that declares
 	Number uint64       // identifies this declaration uniquely
 	Home   *string      // as in Promises.Home; "" withdraws the strong declaration
-	// Invariants replaces the kinds that Kinds names. An empty kind is withdrawn.
+	// Invariants holds the new invariants of the kinds that Kinds lists. A listed kind without invariants is withdrawn.
 	Invariants *Promises
 	Kinds      []string
 }
@@ -68,8 +68,8 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	return d, err
 }
 
-// checkConflictRules refuses a reference that asks for a conflict rule in a form that ParseInvariants reads as the default, parent.
-// It applies to new declarations only, because all versions must read a stored one alike.
+// checkConflictRules refuses a reference with a misspelled or mistyped onConflict, which ParseInvariants would silently read as
+// the default, "parent". It applies to new declarations only, because all versions must read a stored one alike.
 func checkConflictRules(invariants value.Value) error {
 	references, _ := invariants.Get(Referring)
 	for _, r := range references.Members() {

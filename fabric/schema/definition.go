@@ -146,7 +146,7 @@ func withNested(doc value.Value, group, name string, v value.Value) value.Value 
 	return doc.With(group, inner.With(name, v))
 }
 
-// Patch returns the merge patch that adds the newer settings of d to another scope's definition, to, which is nil if there is none.
+// Patch returns the merge patch that copies the newer settings of d into to, the definition in another scope. to is nil if that scope has none.
 func (d *Definition) Patch(to *Definition) (patch value.Value, needed bool) {
 	if to == nil {
 		to = &Definition{}
@@ -233,8 +233,8 @@ func (d *Definition) SameIndex(other *Definition, name string) bool {
 	return d.settings[indexPrefix+name].text == other.settings[indexPrefix+name].text
 }
 
-// Missing examines a member of SettingsMember. It reports whether d has only older versions of that setting, and names the index
-// if the setting is one.
+// Missing takes the stored name of a setting ("VERSION NAME"), and reports whether d has only older versions of it. If the
+// setting declares an index, it also returns the index's name.
 func (d *Definition) Missing(member string) (index string, missing bool) {
 	version, name, _ := strings.Cut(member, " ")
 	if rest, isIndex := strings.CutPrefix(name, indexPrefix); isIndex {
@@ -254,7 +254,8 @@ func (s *Schema) Definitions() iter.Seq2[string, *Definition] {
 	return s.definitions.Ascend(btreemap.Min[string](), btreemap.Max[string]())
 }
 
-// Record notes that a generation exists or existed. For a dropped collection it takes the place of Add.
+// Record notes that a generation of a collection's name exists or existed, and keeps its Definition. For a dropped collection
+// it takes the place of Add.
 func (b *Builder) Record(c *Collection) {
 	b.Seen(c.StoredName(), c.Generation)
 	if c.Definition != nil {

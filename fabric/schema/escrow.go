@@ -16,7 +16,7 @@ import (
 // knows the winner, the register says "pending" and no location holds the escrow.
 
 const (
-	// ExtraEscrowHolder is the name of Collection.EscrowHolder in CollectionSpec.Extra, a number in decimal digits.
+	// ExtraEscrowHolder is the key in CollectionSpec.Extra under which Collection.EscrowHolder is stored, in decimal digits.
 	ExtraEscrowHolder = "rightsFrom"
 	// extraEscrow is the prefix of a register's name. The path of the field follows it.
 	extraEscrow   = "rights:"

@@ -49,7 +49,7 @@ func (c *Collection) readEvents(numbers Numbers) {
 		return
 	}
 	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventsKept]); settings != nil && settingsEpoch == epoch {
-		settings.Whole = max(settings.Whole, stream.Whole)
+		settings.Whole = max(settings.Whole, stream.Whole) // Whole is the time from which the stream is complete
 		stream = settings
 	}
 	c.Events = true

@@ -26,7 +26,7 @@ type ForeignKey struct {
 	path      value.Path
 }
 
-// Between makes the foreign key of a declaration, without an index.
+// Between returns the foreign key that r declares between two collections, without its index.
 func (r Reference) Between(from, to *Collection) (*ForeignKey, error) {
 	path, err := parseFieldPath(r.Field)
 	return &ForeignKey{Field: r.Field, From: from, To: to, HideChild: r.HideChild, Since: r.Since, path: path}, err

@@ -31,7 +31,7 @@ func WithIncreasing(declared crdt.Declarations, field string) (crdt.Declarations
 	}
 	switch old := declared.At(path); {
 	case old.Type == crdt.Register:
-	case old.Disputed || old.By != orderBy || old.Type != crdt.Max && old.Type != crdt.Increasing:
+	case old.Disputed || old.By != orderBy || old.Type != crdt.Max && old.Type != crdt.Increasing: // Disputed: concurrent declarations disagree
 		return declared, fmt.Errorf("%s can only increase if %s merges as a maximum%s, and it is declared otherwise: %s", field, path,
 			map[bool]string{true: " by " + orderBy}[orderBy != ""], old.Value())
 	}

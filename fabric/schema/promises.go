@@ -99,7 +99,7 @@ func ParseInvariants(v value.Value) (Promises, error) {
 		case "reference":
 			p.Reference, err = parseReferences(m.Value)
 		default:
-			err = errors.New("this is not known: want unique, check, reference or increasing")
+			err = errors.New("unknown kind of invariant: want unique, check, reference or increasing")
 		}
 		if err != nil {
 			return p, fmt.Errorf("invariants.%s: %w", m.Name, err)
@@ -126,7 +126,7 @@ func parseUnique(v value.Value) ([][]string, error) {
 			return nil, err
 		}
 		if len(fields) == 0 || slices.ContainsFunc(out, func(other []string) bool { return slices.Equal(other, fields) }) {
-			return nil, fmt.Errorf("%s is empty or there twice", item)
+			return nil, fmt.Errorf("%s is empty or listed twice", item)
 		}
 		out = append(out, fields)
 	}
@@ -194,7 +194,7 @@ func parseFieldPath(name string) (value.Path, error) {
 	case len(path) == 0 || Expands(name):
 		return nil, fmt.Errorf("%q is not a field: a promise is about a field or one below an object, not about elements of arrays", name)
 	case path[0] == "_key" || path[0] == "_id" || path[0] == "_rev":
-		return nil, fmt.Errorf("%s is given by the database and needs no promise", path[0])
+		return nil, fmt.Errorf("%s is set by the database and needs no promise", path[0])
 	}
 	return path, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func parsed(t *testing.T, text string) value.Value {
+func mustParse(t *testing.T, text string) value.Value {
 	t.Helper()
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
@@ -17,9 +17,10 @@ func parsed(t *testing.T, text string) value.Value {
 	return v
 }
 
+// Promises, the constraints of a collection, round-trip through their stored text.
 func TestPromisesSurviveTheirText(t *testing.T) {
 	t.Parallel()
-	p, err := ParseInvariants(parsed(t, `{"unique":[["email"],["country","passport.number"]],"check":["end > start"],
+	p, err := ParseInvariants(mustParse(t, `{"unique":[["email"],["country","passport.number"]],"check":["end > start"],
 		"reference":{"customer":"customers","shop":{"collection":"shops","onConflict":"child"}},"increasing":["highest.amount"]}`))
 	if err != nil {
 		t.Fatal(err)
@@ -37,27 +38,27 @@ func TestContradictoryPromisesAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`{"uniqe":[["a"]]}`, `{"unique":["email"]}`, `{"unique":[[]]}`, `{"unique":[["a"],["a"]]}`, `{"unique":[["a[*].b"]]}`, `{"unique":[["_key"]]}`,
 		`{"check":"a > b"}`, `{"check":[" "]}`, `{"reference":["a"]}`, `{"reference":{"a":1}}`, `{"reference":{"a":{"collection":"b","onConflict":"both"}}}`, `[1]`} {
-		if p, err := ParseInvariants(parsed(t, text)); err == nil {
+		if p, err := ParseInvariants(mustParse(t, text)); err == nil {
 			t.Errorf("%s gives %+v", text, p)
 		}
 	}
 	for text, want := range map[string]string{`true`: HomeDocument, `false`: "", `null`: "", `{"home":"collection"}`: HomeCollection, `{"home":"region"}`: "region"} {
-		if home, err := ParseStrong(parsed(t, text)); home != want || err != nil {
+		if home, err := ParseStrong(mustParse(t, text)); home != want || err != nil {
 			t.Errorf("strong %s is %q, %v", text, home, err)
 		}
 	}
 	for _, text := range []string{`{"home":1}`, `"yes"`, `{"home":"_key"}`, `{"home":"region","x":1}`} {
-		if home, err := ParseStrong(parsed(t, text)); err == nil {
+		if home, err := ParseStrong(mustParse(t, text)); err == nil {
 			t.Errorf("strong %s is %q", text, home)
 		}
 	}
 }
 
-// TestActivationIsOfOneDeclaration takes a promise back and declares it again: the old activation does not count for it.
+// A constraint that is withdrawn and declared again must be activated again: the earlier activation does not apply.
 func TestActivationIsOfOneDeclaration(t *testing.T) {
 	t.Parallel()
 	declare := func(p Promises, number uint64, invariants string) Promises {
-		v := parsed(t, invariants)
+		v := mustParse(t, invariants)
 		d, err := Declare(nil, &v)
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +95,7 @@ func TestIgnoredConflictRuleIsRefusedOnlyWhenDeclared(t *testing.T) {
 		`"onconflict":"parent"`: false, `"onConflict":null`: false, `"onConflict":""`: false, `"note":"x"`: false,
 	} {
 		text := `{"reference":{"a":{"collection":"child",` + member + `}}}`
-		invariants := parsed(t, text)
+		invariants := mustParse(t, text)
 		if _, err := Declare(nil, &invariants); (err != nil) != refused {
 			t.Errorf("declaring %s: %v", member, err)
 		}

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Some options of a placed collection are valid in only one scope (the parent fabric or one region), and are never copied: the activation,
-// the escrow holders, and the following, which override parts of the declared constraints (Promises) in a region.
+// A placed collection is defined in several scopes: a parent fabric, and the regions (child fabrics) that store its rows. Some
+// of its options are valid in only one scope, and are never copied: the activation of constraints, the escrow holders of
+// bounded counters, and the following, which override parts of the declared constraints (Promises) in a region.
 const (
 	scopedPrefix = "region:"
 	// scopedOwner stores Promises.Owner. It is the region's anchor (the member that decides on membership), so that locations that

@@ -14,7 +14,7 @@ type Unit struct {
 	Paths []value.Path // the fields
 }
 
-// units puts the fields of each check and of each unique key together. Units that share a top-level member are joined.
+// units groups the fields of each check and of each unique key. Units that share a top-level member are merged.
 func (p *Promises) units() []Unit {
 	groups := slices.Clone(p.Unique)
 	for _, text := range p.Check {

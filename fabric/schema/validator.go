@@ -23,6 +23,7 @@ type Validator struct {
 	ignoredMember string                                 // a system member that the check ignores
 }
 
+// readExtra parses the options in CollectionSpec.Extra into the fields of the collection.
 func (c *Collection) readExtra() {
 	if text := c.Extra[ExtraSchema]; text != "" {
 		c.Validator = &Validator{definition: sync.OnceValues(func() (*validation.Definition, error) {

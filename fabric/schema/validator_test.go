@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// At the level moderate, updates of invalid documents are not validated. An old document that is too costly to check must not count as invalid.
 func TestModerateExcusesOnlyKnownViolations(t *testing.T) {
 	t.Parallel()
 	var c Collection

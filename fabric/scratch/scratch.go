@@ -18,7 +18,7 @@ func Open(ctx context.Context, name, location string, machine env.Env, compile f
 	f, err := fabric.Open(fabric.Config{Name: name, DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1, Compile: compile},
 		OnDurable: func() {
 			if f := opened.Load(); f != nil {
-				f.SetStable(f.Seen()) // replication normally marks the writes that all locations have, and none runs here
+				f.SetStable(f.Seen()) // marks all applied writes as held by every location; replication normally does that, and none runs here
 			}
 		}})
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// StoredHead is the state record that every group commit writes.
+// StoredHead is the sequencer's position in one fabric: its counters, its clock and the version vector of the log entries that
+// it has applied. Every group commit writes it, and a restart resumes from it.
 type StoredHead struct {
 	Order    uint64 // the number of the last changelog record
 	LogBytes uint64
-	Mark     clock.Time // the clock's high-water mark; unlike Vector, it covers origins that have left the fabric or were evicted
-	Ceiling  clock.Time // upper bound of all stamps and of the times up to which this location has told others that its log is complete
-	Vector   clock.Vector
+	Mark     clock.Time   // the clock's high-water mark; unlike Vector, it covers origins that have left the fabric or were evicted
+	Ceiling  clock.Time   // upper bound of all stamps and of the times up to which this location has told others that its log is complete
+	Vector   clock.Vector // one row per origin (replica id): the time up to which its log is applied
 	// Partial means that Vector has only the rows that are later than in the base vector, a separate record. With hundreds of locations the
 	// whole vector would be most of a group's writes.
 	Partial bool
@@ -31,7 +32,7 @@ const (
 	rebaseDivisor     = 8  // the base is rewritten when more than 1/rebaseDivisor of the rows are above it
 )
 
-// storeHead adds the head to the open group, and a new base vector when that is due.
+// storeHead adds the head to the batch of the open group commit. It also writes a new base vector if the old one is too far behind.
 func (m *Machine) storeHead(ceiling clock.Time) {
 	head := StoredHead{Order: m.order, LogBytes: m.logBytes, Mark: m.clock.Now(), Ceiling: ceiling, Vector: m.vector}
 	if len(m.vector) > maxFullVectorRows {
@@ -46,8 +47,8 @@ func (m *Machine) storeHead(ceiling clock.Time) {
 	m.batch.Set(m.keys.State(layout.StateHead), m.buf)
 }
 
-// findRowsAboveBase lists the rows of the vector that are above the base. It returns false if there are many, or if rows were added
-// or removed.
+// findRowsAboveBase collects in m.risen the rows of the vector that are later than in the base. It returns false if there are
+// too many, or if rows were added or removed.
 func (m *Machine) findRowsAboveBase() bool {
 	if len(m.base) != len(m.vector) {
 		return false

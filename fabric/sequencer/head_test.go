@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// TestHeadsOfLongVectors lets a vector grow to 200 rows and shrink again, and reads it back after each group.
+// The head record stores the version vector. The test grows the vector to 200 rows, shrinks it, and reads it back after each group commit.
 func TestHeadsOfLongVectors(t *testing.T) {
 	t.Parallel()
 	r, rng := newRig(t, clock.MaxTime), rand.New(rand.NewPCG(1, 2))
@@ -38,7 +38,7 @@ func TestHeadsOfLongVectors(t *testing.T) {
 	}
 }
 
-// TestSampleHeads reads a head of each version as it was first written.
+// TestSampleHeads decodes a fixed sample of each format version of the head record.
 func TestSampleHeads(t *testing.T) {
 	t.Parallel()
 	const (

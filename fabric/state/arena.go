@@ -2,13 +2,13 @@ package state
 
 import "strings"
 
-// Blocks begin small, because most steps touch few cells, and double up to these sizes.
+// Blocks begin small, because most transactions touch few keys, and double up to these sizes.
 const (
 	maxBlockBytes   = 32 << 10
 	maxBlockEntries = 256
 )
 
-// arena allocates the values and entries of a step in blocks. It never reuses a block, so what it has handed out stays valid.
+// arena allocates, in blocks, the values and entries of one step (one transaction on a Table). It never reuses a block, so its results stay valid.
 type arena struct {
 	block   []byte
 	texts   *strings.Builder

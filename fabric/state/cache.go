@@ -22,16 +22,17 @@ const (
 	minSegments  = 16       // a small cache has smaller segments, so that an eviction does not empty it
 )
 
-// Cache keeps clean cells of many tables, and is safe for concurrent use. Records are appended to segments, and the oldest segment is evicted
-// whole. Neither segments nor index hold pointers, so the garbage collector does not look at the cells.
+// Cache keeps the committed cells (key-value pairs) of many tables, and is safe for concurrent use. Records are appended to
+// segments, and the oldest segment is evicted whole. Neither the segments nor the index hold pointers, so the garbage collector
+// does not scan them.
 type Cache struct {
-	mu       sync.Mutex
-	limit    int64
-	used     int64
-	index    map[uint64]uint64 // from the hash of owner and key to segment number * segmentBytes + offset
-	segments [][]byte          // oldest first
-	first    uint64            // the number of segments[0]
-	owners   uint64            // the last number given to a table
+	mu           sync.Mutex
+	limit        int64
+	used         int64
+	index        map[uint64]uint64 // from the hash of owner and key to segment number * segmentBytes + offset
+	segments     [][]byte          // oldest first
+	firstSegment uint64            // the number of segments[0]
+	lastOwner    uint64            // the last number given to a table
 }
 
 // NewCache returns a cache of about this many bytes. The smallest cache holds one cell.
@@ -41,8 +42,8 @@ func NewCache(bytes int64) *Cache { return &Cache{limit: bytes, index: map[uint6
 func (c *Cache) newOwner() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.owners++
-	return c.owners
+	c.lastOwner++
+	return c.lastOwner
 }
 
 // record is the rest of a segment from the beginning of a record.
@@ -74,7 +75,7 @@ func hashOf(owner uint64, key []byte) uint64 { return xxhash.Sum64(key) + owner*
 // find returns the record of a cell, or nil. After a hash collision, the index has only the newer cell.
 func (c *Cache) find(hash, owner uint64, key []byte) record {
 	if at, ok := c.index[hash]; ok {
-		if r := record(c.segments[at/segmentBytes-c.first][at%segmentBytes:]); r.owner() == owner && bytes.Equal(r.key(), key) {
+		if r := record(c.segments[at/segmentBytes-c.firstSegment][at%segmentBytes:]); r.owner() == owner && bytes.Equal(r.key(), key) {
 			return r
 		}
 	}
@@ -141,19 +142,19 @@ func (c *Cache) allocate(size int) (r record, at uint64) {
 	offset := len(c.segments[last])
 	c.segments[last] = c.segments[last][:offset+size]
 	c.used += indexBytes
-	return c.segments[last][offset:], (c.first+uint64(last))*segmentBytes + uint64(offset)
+	return c.segments[last][offset:], (c.firstSegment+uint64(last))*segmentBytes + uint64(offset)
 }
 
 // evictOldest removes the oldest segment and returns it for reuse.
 func (c *Cache) evictOldest() []byte {
 	segment := c.segments[0]
 	for r := record(segment); len(r) > 0; r = r[r.valueStart()+r.valueCapacity():] {
-		if hash := hashOf(r.owner(), r.key()); c.index[hash]/segmentBytes == c.first {
+		if hash := hashOf(r.owner(), r.key()); c.index[hash]/segmentBytes == c.firstSegment {
 			delete(c.index, hash)
 		}
 		c.used -= indexBytes
 	}
 	c.segments[0] = nil
-	c.segments, c.first, c.used = c.segments[1:], c.first+1, c.used-int64(cap(segment))
+	c.segments, c.firstSegment, c.used = c.segments[1:], c.firstSegment+1, c.used-int64(cap(segment))
 	return segment
 }

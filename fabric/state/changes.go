@@ -1,6 +1,6 @@
 package state
 
-// Reader reads the committed cells of one table. A visit function may call the Reader again.
+// Reader reads the committed cells (key-value pairs) of one table. A visit function may call the Reader again.
 type Reader interface {
 	// Get returns a value that is valid until the next call.
 	Get(key []byte) (value []byte, found bool, err error)

@@ -7,7 +7,7 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
-// Memory holds the committed cells of a table that is not stored. The zero value is empty.
+// Memory holds the committed cells (key-value pairs) of a table that lives only in memory. The zero value is empty.
 type Memory struct {
 	cells *btreemap.BTreeMap[string, []byte]
 	bytes int64

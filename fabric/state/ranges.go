@@ -6,11 +6,11 @@ import (
 	"sort"
 )
 
-// minRangeCells is the minimum number of cells for a range tombstone. Many small range tombstones slow down all reads of the store.
+// minRangeCells is the minimum number of cells (key-value pairs) for a range tombstone. Many small range tombstones slow down all reads of the store.
 const minRangeCells = 128
 
-// DeleteRange removes the cells in [from, to). A nil to is no bound. It reads them to keep the size of the table exact,
-// but however many they are, they take little room in Changes.
+// DeleteRange removes the cells in [from, to). A nil to is no bound. It reads the cells to keep the size of the table exact. A
+// large range takes only one entry in Changes.
 func (t *Table) DeleteRange(from, to []byte) {
 	var firstKeys [][]byte
 	t.Scan(from, to, func(key, _ []byte) bool {
@@ -24,7 +24,7 @@ func (t *Table) DeleteRange(from, to []byte) {
 		return
 	}
 	scanned := t.scannedBytes
-	t.scannedBytes = maxScannedBytes // these cells are not worth remembering
+	t.scannedBytes = maxScannedBytes // keeps the scan from retaining the cells that it visits
 	t.Scan(from, to, func(key, value []byte) bool {
 		t.cache.remove(t.owner, key)
 		if e := t.entries[string(key)]; e != nil {
@@ -39,7 +39,7 @@ func (t *Table) DeleteRange(from, to []byte) {
 	t.addRange(Range{t.arena.copy(from), bytes.Clone(to)})
 }
 
-// addRange adds a deleted range, merged with those that it overlaps.
+// addRange records a range that the current step (transaction) has deleted, and merges it with the ranges that it overlaps.
 func (s *step) addRange(r Range) {
 	s.dirtyBytes += len(r.From) + len(r.To) + 1
 	first := s.firstRangeEndingAfter(r.From)

@@ -7,7 +7,8 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
-// maxScannedBytes limits the scanned cells that a step remembers, which saves a read when it changes or deletes them.
+// maxScannedBytes limits the scanned cells (key-value pairs) that a step (transaction) retains. A retained cell can be changed
+// or deleted without another read.
 const maxScannedBytes = StepBytes
 
 // Scan visits the cells in [from, to) in key order until visit returns false. A nil to is no bound. The slices are valid during the visit.
@@ -107,7 +108,7 @@ func (s *scan) visitNext() {
 	}
 }
 
-// visitStored visits the dirty cells up to a stored cell, and then that cell as the step has left it.
+// visitStored visits the dirty cells that precede a stored cell, and then the stored cell with the step's changes applied.
 func (s *scan) visitStored(key, value []byte) bool {
 	for s.next != nil {
 		same := s.next.key == string(key)

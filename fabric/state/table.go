@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// StepBytes is the size of dirty cells at which a step should end.
+	// StepBytes is the size of the uncommitted (dirty) cells at which a step should end. A cell is a key-value pair, and a step is
+	// one transaction of a table's writer.
 	StepBytes = 4 << 20
 	// maxWrittenBytes ends a step that keeps overwriting its cells, since the arena may hold on to their old values.
 	maxWrittenBytes = 8 * StepBytes
@@ -34,12 +35,12 @@ type Table struct {
 type step struct {
 	arena   arena
 	entries map[string]*entry
-	last    *entry   // the one that was used last, since a write usually follows a read of its cell
-	recent  []*entry // those that were added since Begin
+	last    *entry   // the most recently used entry; a write usually follows a read of the same cell
+	recent  []*entry // the entries added since Begin
 	// A dirty entry is in sorted or in unsorted. Only a scan moves it into the tree, so a step without scans sorts once.
 	sorted   *btreemap.BTreeMap[string, *entry]
 	unsorted []*entry
-	ranges   []Range // the deleted ones, sorted and disjoint
+	ranges   []Range // the deleted ranges, sorted and disjoint
 
 	growth                                 int64 // the change of the table's size, in bytes
 	dirtyBytes, writtenBytes, scannedBytes int
@@ -48,12 +49,12 @@ type step struct {
 
 // entry is a cell that the step has read or written.
 type entry struct {
-	key    string
-	value  []byte // nil if the cell does not exist
-	stored bool   // the store has the cell, outside the deleted ranges
-	missed bool   // it was looked up in the store, so the cache should get it
-	dirty  bool
-	queued bool // it is in step.unsorted
+	key       string
+	value     []byte // nil if the cell does not exist
+	stored    bool   // the store has the cell, outside the deleted ranges
+	cacheMiss bool   // it was looked up in the store, so the cache should get it
+	dirty     bool
+	queued    bool // it is in step.unsorted
 }
 
 func (e *entry) size() int {
@@ -108,7 +109,7 @@ func (t *Table) Delete(key []byte) { t.set(t.load(key), nil) }
 func (t *Table) Prefetch(keys [][]byte) {
 	var misses [][]byte
 	for _, key := range keys {
-		if t.inMemory(key) == nil {
+		if t.findInMemory(key) == nil {
 			misses = append(misses, key)
 		}
 	}
@@ -119,7 +120,7 @@ func (t *Table) Prefetch(keys [][]byte) {
 }
 
 func (t *Table) load(key []byte) *entry {
-	if e := t.inMemory(key); e != nil {
+	if e := t.findInMemory(key); e != nil {
 		return e
 	}
 	return t.read(key)
@@ -133,8 +134,8 @@ func (s *step) entry(key []byte) *entry {
 	return s.last
 }
 
-// inMemory returns the entry of a key, or nil if that takes a read of the store.
-func (t *Table) inMemory(key []byte) *entry {
+// findInMemory returns the entry of a key from the step or the cache, or nil if the store must be read.
+func (t *Table) findInMemory(key []byte) *entry {
 	if e := t.entry(key); e != nil {
 		return e
 	}
@@ -154,7 +155,7 @@ func (t *Table) read(key []byte) *entry {
 	if t.fail(err); found && err == nil {
 		e.value, e.stored = t.arena.copy(value), true
 	}
-	e.missed = err == nil
+	e.cacheMiss = err == nil
 	return e
 }
 
@@ -177,7 +178,7 @@ func (s *step) set(e *entry, value []byte) {
 	}
 	s.growth -= int64(e.size())
 	wasDirty := e.dirty
-	e.value, e.dirty, e.missed = value, value != nil || e.stored, false
+	e.value, e.dirty, e.cacheMiss = value, value != nil || e.stored, false
 	s.growth += int64(e.size())
 	s.writtenBytes += e.size()
 	switch {
@@ -250,7 +251,7 @@ func (t *Table) Committed() {
 // fillCache caches the unchanged cells that were looked up in the store since Begin.
 func (t *Table) fillCache() {
 	for _, e := range t.recent {
-		if e.missed {
+		if e.cacheMiss {
 			t.cache.put(t.owner, []byte(e.key), e.value)
 		}
 	}

@@ -10,36 +10,36 @@ import (
 	"testing"
 )
 
-// trial runs random operations on a table and on a map.
-type trial struct {
+// modelTest applies random operations to a table and to a map, its model. A cell is one key-value entry, and a step is the work between two commits.
+type modelTest struct {
 	*rand.Rand
 	table            *Table
 	store            Memory
 	model, committed map[string]string
-	ranges           int
-	mutant           string
+	ranges           int    // the number of committed range deletions
+	mutant           string // a deliberately injected bug, or empty
 }
 
-func (r *trial) key() []byte { return fmt.Appendf(nil, "%03d", r.IntN(500)) }
+func (r *modelTest) randomKey() []byte { return fmt.Appendf(nil, "%03d", r.IntN(500)) }
 
-func (r *trial) bounds() (from, to []byte) {
+func (r *modelTest) randomBounds() (from, to []byte) {
 	if r.IntN(5) > 0 {
-		from = r.key()
+		from = r.randomKey()
 	}
 	if r.IntN(5) > 0 {
-		to = r.key()
+		to = r.randomKey()
 	}
 	return from, to
 }
 
-func (r *trial) keysIn(from, to []byte) []string {
+func (r *modelTest) keysIn(from, to []byte) []string {
 	keys := slices.DeleteFunc(slices.Collect(maps.Keys(r.model)), func(k string) bool { return k < string(from) || !below([]byte(k), to) })
 	slices.Sort(keys)
 	return keys
 }
 
-func (r *trial) write() {
-	key, value := r.key(), strings.Repeat(string(r.key()), r.IntN(4))
+func (r *modelTest) write() {
+	key, value := r.randomKey(), strings.Repeat(string(r.randomKey()), r.IntN(4))
 	_, stored := r.committed[string(key)]
 	r.model[string(key)] = value
 	switch n := r.IntN(5); {
@@ -54,8 +54,8 @@ func (r *trial) write() {
 }
 
 // scan deletes random cells while it scans.
-func (r *trial) scan() (err error) {
-	from, to := r.bounds()
+func (r *modelTest) scan() (err error) {
+	from, to := r.randomBounds()
 	want, scan := r.keysIn(from, to), r.table.Scan
 	if r.IntN(2) == 0 {
 		slices.Reverse(want)
@@ -67,10 +67,10 @@ func (r *trial) scan() (err error) {
 			return false
 		}
 		if want = want[1:]; r.IntN(20) == 0 {
-			gone := r.key()
-			r.table.DeleteRange(gone, PrefixEnd(gone))
-			delete(r.model, string(gone))
-			want = slices.DeleteFunc(want, func(k string) bool { return k == string(gone) })
+			deleted := r.randomKey()
+			r.table.DeleteRange(deleted, PrefixEnd(deleted))
+			delete(r.model, string(deleted))
+			want = slices.DeleteFunc(want, func(k string) bool { return k == string(deleted) })
 		}
 		return true
 	})
@@ -80,7 +80,7 @@ func (r *trial) scan() (err error) {
 	return err
 }
 
-func (r *trial) endStep() {
+func (r *modelTest) endStep() {
 	switch r.IntN(6) {
 	case 0:
 		if r.mutant == "cache kept after a failed commit" {
@@ -105,10 +105,10 @@ func (r *trial) endStep() {
 	r.table.Begin(&r.store)
 }
 
-func (r *trial) operate() error {
+func (r *modelTest) operate() error {
 	switch r.IntN(10) {
 	case 0:
-		from, to := r.bounds()
+		from, to := r.randomBounds()
 		r.table.DeleteRange(from, to)
 		for _, key := range r.keysIn(from, to) {
 			delete(r.model, key)
@@ -118,9 +118,9 @@ func (r *trial) operate() error {
 	case 3, 4:
 		return r.scan()
 	case 5, 6:
-		r.table.Prefetch([][]byte{r.key(), r.key(), []byte("000"), []byte("000")})
+		r.table.Prefetch([][]byte{r.randomKey(), r.randomKey(), []byte("000"), []byte("000")})
 		for range 100 {
-			key := r.key()
+			key := r.randomKey()
 			want, exists := r.model[string(key)]
 			if got, found := r.table.Get(key); found != exists || string(got) != want {
 				return fmt.Errorf("%s is %q, want %q", key, got, want)
@@ -135,7 +135,7 @@ func (r *trial) operate() error {
 }
 
 func compareWithMap(cache *Cache, mutant string) error {
-	r := &trial{Rand: rand.New(rand.NewPCG(1, uint64(cache.limit))), table: NewTable(cache, 0), model: map[string]string{}, committed: map[string]string{}, mutant: mutant}
+	r := &modelTest{Rand: rand.New(rand.NewPCG(1, uint64(cache.limit))), table: NewTable(cache, 0), model: map[string]string{}, committed: map[string]string{}, mutant: mutant}
 	r.table.Begin(&r.store)
 	for range 1500 {
 		if err := r.operate(); err != nil {
@@ -175,19 +175,19 @@ func TestMutantsOfTheTableFail(t *testing.T) {
 	t.Parallel()
 	for _, mutant := range []string{"a dirty cell evicted", "cache kept after a failed commit"} {
 		if compareWithMap(NewCache(DefaultCacheBytes), mutant) == nil {
-			t.Errorf("not found: %s", mutant)
+			t.Errorf("undetected bug: %s", mutant)
 		}
 	}
 }
 
-// spy records the point reads of a store, and can make them fail.
-type spy struct {
+// spyStore records the point reads of a store, and can make them fail.
+type spyStore struct {
 	Memory
 	reads []string
 	err   error
 }
 
-func (s *spy) Get(key []byte) ([]byte, bool, error) {
+func (s *spyStore) Get(key []byte) ([]byte, bool, error) {
 	s.reads = append(s.reads, string(key))
 	value, found, _ := s.Memory.Get(key)
 	return value, found, s.err
@@ -195,7 +195,7 @@ func (s *spy) Get(key []byte) ([]byte, bool, error) {
 
 func TestMissesAreReadOnceAndInOrder(t *testing.T) {
 	t.Parallel()
-	store, table := &spy{}, NewTable(NewCache(DefaultCacheBytes), 0)
+	store, table := &spyStore{}, NewTable(NewCache(DefaultCacheBytes), 0)
 	for range 2 {
 		table.Begin(store)
 		table.Prefetch([][]byte{[]byte("c"), []byte("a"), []byte("b"), []byte("a")})
@@ -210,7 +210,7 @@ func TestMissesAreReadOnceAndInOrder(t *testing.T) {
 
 func TestFailedReadIsReportedUntilDiscard(t *testing.T) {
 	t.Parallel()
-	store, table := &spy{err: errors.New("disk")}, NewTable(NewCache(DefaultCacheBytes), 2)
+	store, table := &spyStore{err: errors.New("disk")}, NewTable(NewCache(DefaultCacheBytes), 2)
 	store.Apply(Changes{Cells: []Cell{{[]byte("a"), []byte("1")}}})
 	table.Begin(store)
 	table.Get([]byte("a"))

@@ -59,6 +59,7 @@ func TestTimersFireInOrder(t *testing.T) {
 	if err := fireRandomTimers(Timers.Set); err != nil {
 		t.Error(err)
 	}
+	// An injected bug, which the model must detect: Set does not lower the stored bound on the earliest timer.
 	keepsBound := func(t Timers, at int64, key, value []byte) {
 		bound := t.bound()
 		if t.Set(at, key, value); bound != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// A proxy that speaks HTTP/1.0 takes an orderly close for the end of the reply.
+// An HTTP/1.0 proxy treats an orderly close as the end of the reply, so an aborted reply must reset the connection.
 func TestOnlyAnAbortedExportResetsAnHTTP10Connection(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -35,7 +35,7 @@ func TestOnlyAnAbortedExportResetsAnHTTP10Connection(t *testing.T) {
 		t.Errorf("a complete reply of %d bytes: %v", len(whole), err)
 	}
 	part := export(1_000_000) // larger than all socket buffers, so it cannot end before the test reads it
-	w.server.cut()
+	w.server.cut()            // aborts the running requests
 	if n, err := io.Copy(io.Discard, part); err == nil {
 		t.Errorf("the aborted reply ended without an error after %d bytes", n)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// accessTokenMembers describes an access token as the drivers of other databases with the query language AQL expect it.
+// accessTokenMembers returns the JSON fields of an access token, in the form that the drivers of other AQL databases expect.
 // The fingerprint helps people tell tokens apart.
 func accessTokenMembers(t *api.AccessToken) []value.Member {
 	return []value.Member{member("id", value.Int(t.Number)), str("name", t.Label), member("valid_until", value.Int(t.Until)),

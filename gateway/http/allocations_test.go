@@ -14,10 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 )
 
-// hotRoute is a request with the most allocations that it may take, from Server.ServeHTTP down to the store in memory.
+// hotRoute is a request with its allocation limit, which covers everything from Server.ServeHTTP to the in-memory store.
 type hotRoute struct {
 	name               string
-	limit              float64
+	maxAllocations     float64
 	method, path, body string // a # in the body stands for a number that changes
 }
 
@@ -87,17 +87,17 @@ func (r hotRoute) sender(t testing.TB, w *world) func() {
 	}
 }
 
-// Other goroutines, emptied pools and growing trees can only add to a count, so the lowest of many counts is that of the route.
+// Other goroutines, emptied pools and growing trees can only add allocations, so the minimum of many samples is the route's own count.
 func TestHotRouteAllocations(t *testing.T) {
 	const minSamples, maxSamples = 20, 300
 	w := hotWorld(t)
 	for _, r := range hotRoutes {
 		send, lowest := r.sender(t, w), math.Inf(1)
-		for i := 0; i < minSamples || lowest > r.limit && i < maxSamples; i++ {
+		for i := 0; i < minSamples || lowest > r.maxAllocations && i < maxSamples; i++ {
 			lowest = min(lowest, testing.AllocsPerRun(1, send))
 		}
-		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.limit {
-			t.Errorf("%s exceeds its limit of %v allocations: find the new ones with -bench HotRoutes -memprofile, or raise the limit in hotRoutes", r.name, r.limit)
+		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.maxAllocations {
+			t.Errorf("%s exceeds its limit of %v allocations: find the new ones with -bench HotRoutes -memprofile, or raise the limit in hotRoutes", r.name, r.maxAllocations)
 		}
 	}
 }

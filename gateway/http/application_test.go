@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// TestApplication diffs, applies and reads back an application: a declarative definition of a fabric's collections, roles and functions.
 func TestApplication(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -24,7 +25,7 @@ func TestApplication(t *testing.T) {
 	want(w.good(400, "POST", "/_api/application/apply", `{}`), "definition is missing")
 	want(w.good(400, "POST", "/_api/application/apply", `{"definition":{},"dryRun":true}`), "unknown member")
 
-	ada := w.user("ada")
+	ada := w.createUser("ada")
 	w.good(200, "PUT", "/_api/role/deployer", `{"fabric":["admin"],"operations":{"deny":["deployFunction"]}}`)
 	w.good(200, "PUT", "/_api/user/ada/roles", `["deployer"]`)
 	want(w.good(403, "POST", "/_api/application/apply", body, ada...), "deployFunction")
@@ -50,7 +51,7 @@ func TestApplication(t *testing.T) {
 func TestApplicationWithinTenantLimits(t *testing.T) {
 	t.Parallel()
 	w, other := newWorld(t), []string{"Authorization", "apikey other.root.secret"}
-	w.most.Store(&api.TenantLimits{Collections: 1})
+	w.most.Store(&api.TenantLimits{Collections: 1}) // sets the limits of every tenant
 	reply := w.call("POST", "/_api/application/apply", `{"definition":{"collections":{"a":{},"b":{}}}}`, other...)
 	if !strings.Contains(reply.body, "collections.b") {
 		t.Errorf("%d: %s", reply.status, reply.body)

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// assignment reads the roles and attributes of a new user or API key. An array of roles is for the fabric of the path; an
-// object has an array for each fabric.
+// assignment reads the roles and attributes of a new user or API key. "roles" is either an array, which applies to the fabric
+// in the request's path, or an object with an array for each fabric.
 func (q *request) assignment(body value.Value) (api.Assignment, error) {
 	f := object(body)
 	f.refuse("role", `write "roles": ["NAME"]`)
@@ -30,8 +30,8 @@ func (q *request) assignment(body value.Value) (api.Assignment, error) {
 	return as, f.err
 }
 
-// assigned returns the members of a reply that confirm an assignment. Clients
-// check them, because earlier servers ignore roles. "unlimited" means that the request named no roles.
+// assigned returns the JSON fields of a reply that confirm the assigned roles. Clients check them, because earlier servers
+// ignore roles. "unlimited" means that the request named no roles.
 func assigned(body value.Value) []value.Member {
 	roles, _ := body.Get("roles")
 	out := []value.Member{member("unlimited", value.Bool(roles.IsNull()))}
@@ -41,7 +41,8 @@ func assigned(body value.Value) []value.Member {
 	return out
 }
 
-// refuse fails if the body has the named member. It is for members that the sender expects to limit rights, but that the operation would ignore.
+// refuse fails if the body has the named field. Use it for a field that the client expects to restrict permissions, but that
+// the operation would ignore.
 func (f *fields) refuse(name, advice string) {
 	if v, _ := f.of.Get(name); !v.IsNull() {
 		f.fail("this operation does not take %s: %s", quote(name), advice)

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Describe implements api.Codec.
+// Describe implements api.Codec. It fills in the audit entry of the request. Without an authenticated user, it records the
+// account that tried to sign in.
 func (q *request) Describe(e *api.AuditEntry) {
 	e.Address, e.Fabric = q.address(), cmp.Or(q.path.fabric, e.Fabric) // e.Fabric is empty if ReadHeader failed or did not run
 	if e.User == "" {
@@ -32,7 +33,8 @@ func isAuditableParameter(parameter string) bool {
 	return false
 }
 
-// auditTarget names what a request acted on. It uses the path, and the body for what the request creates.
+// auditTarget returns the collection and the name of the object that a request acted on. It takes them from the path. The name
+// of a newly created object comes from the body fields listed in operation.Names, if the whole body has been read.
 func (q *request) auditTarget() (collection, name string) {
 	var names []string
 	for i, part := range strings.Split(q.operation.Path, "/")[1:] {

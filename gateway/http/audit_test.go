@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// entries reads the audit log, each entry as "USER OPERATION OUTCOME COLLECTION NAME".
-func (w *world) entries(query string, header ...string) []string {
+// auditEntries reads the audit log. It formats each entry as "TENANT USER KEY OPERATION OUTCOME COLLECTION NAME xCOUNT", without the empty parts.
+func (w *world) auditEntries(query string, header ...string) []string {
 	w.t.Helper()
 	var out []string
 	for _, e := range field(w.t, w.good(200, "GET", base+"/audit?"+query, "", header...), "result").Items() {
@@ -35,7 +35,7 @@ func (w *world) entries(query string, header ...string) []string {
 
 func TestAuditLog(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // repeats are counted per minute, so no minute may end here
+	synctest.Test(t, func(t *testing.T) { // repeats are counted per minute, so the test must not cross a minute boundary
 		w := newWorld(t)
 		w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
@@ -50,7 +50,7 @@ func TestAuditLog(t *testing.T) {
 		}
 		w.bad(401, 11, "POST", "/_open/auth", `{"username":"a password in the wrong field","password":""}`, "Authorization", "")
 		w.good(200, "DELETE", base+"/collection/orders", "")
-		got := strings.Join(w.entries(""), "\n")
+		got := strings.Join(w.auditEntries(""), "\n")
 		want := strings.Join([]string{"demo root root createUser done ann", "demo root root createCollection done orders", "demo root root createIndex done orders",
 			"demo root root createUser failed ann", "demo ann signIn done x3", "demo ann signIn refused x3", "listCollections refused x3", "signIn refused",
 			"demo root root dropCollection done orders"}, "\n")
@@ -63,22 +63,22 @@ func TestAuditLog(t *testing.T) {
 				t.Errorf("the log has %q", secret)
 			}
 		}
-		if got := w.entries("user=ann&operation=signIn&limit=1"); len(got) != 1 || got[0] != "demo ann signIn refused x3" {
-			t.Errorf("chosen: %q", got)
+		if got := w.auditEntries("user=ann&operation=signIn&limit=1"); len(got) != 1 || got[0] != "demo ann signIn refused x3" {
+			t.Errorf("filtered: %q", got)
 		}
 		all := field(t, whole, "result").Items()
 		key, _ := all[2].Get("_key")
-		if got := w.entries("since=1h&until=" + url.QueryEscape(key.Str())); len(got) != 2 {
+		if got := w.auditEntries("since=1h&until=" + url.QueryEscape(key.Str())); len(got) != 2 {
 			t.Errorf("before the third: %q", got)
 		}
-		if got := w.entries("until=1999-01-01T00:00:00Z"); len(got) != 0 {
+		if got := w.auditEntries("until=1999-01-01T00:00:00Z"); len(got) != 0 {
 			t.Errorf("long ago: %q", got)
 		}
 		w.bad(400, 10, "GET", base+"/audit?since=whenever", "")
 	})
 }
 
-// Nobody changes the log, and only who administers _system reads it.
+// The audit log cannot be modified, and only administrators of _system can read it.
 func TestAuditLogIsKept(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -92,7 +92,7 @@ func TestAuditLogIsKept(t *testing.T) {
 	}
 	w.bad(404, 1203, "POST", base+"/cursor", `{"query":"FOR e IN _audit REMOVE e IN _audit"}`)
 	w.bad(409, 1207, "POST", base+"/collection", `{"name":"_audit","isSystem":true}`)
-	if got := w.entries("operation=createUser"); len(got) != 1 {
+	if got := w.auditEntries("operation=createUser"); len(got) != 1 {
 		t.Errorf("afterwards: %q", got)
 	}
 	ctx := context.Background()
@@ -112,41 +112,41 @@ func TestAuditLogIsKept(t *testing.T) {
 	}
 }
 
-// What takes the right to administer, or more, is noted, and reading is not.
+// Operations that need administrator rights or more are always audited; reads are not.
 func TestWhatIsNoted(t *testing.T) {
 	t.Parallel()
-	noted := map[string]bool{}
+	audited := map[string]bool{}
 	for _, o := range openapi.All() {
-		noted[o.ID] = o.Audit == operation.AuditAlways
+		audited[o.ID] = o.Audit == operation.AuditAlways
 	}
 	for id, want := range map[string]bool{"signIn": true, "createUser": true, "updateUser": true, "removeKey": true, "createKey": true, "dropFabric": true, "setCollectionProperties": true,
 		"truncateCollection": true, "setLink": true, "evictLocation": true, "backUp": true, "createIndex": true, "insertDocument": false, "listUsers": false, "runQuery": false, "getMetrics": false} {
-		if noted[id] != want {
-			t.Errorf("%s: %v", id, noted[id])
+		if audited[id] != want {
+			t.Errorf("%s: %v", id, audited[id])
 		}
 	}
 }
 
-// Following the log tells entries as they come.
+// A change feed on the audit log delivers new entries.
 func TestAuditLogIsFollowed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	feed := bare(t, "http://"+w.listen()+base+"/changes?since=now&collection=_audit&"+"ticket="+field(t, w.good(201, "POST", base+"/changes/ticket?collection=_audit", ""), "ticket").Str())
+	feed := getWithoutHeaders(t, "http://"+w.listen()+base+"/changes?since=now&collection=_audit&"+"ticket="+field(t, w.good(201, "POST", base+"/changes/ticket?collection=_audit", ""), "ticket").Str())
 	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"secret of ann"}`)
 	lines := bufio.NewScanner(feed.Body)
 	for lines.Scan() {
 		if text, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-			told, err := value.Parse([]byte(text), value.DefaultLimits)
+			message, err := value.Parse([]byte(text), value.DefaultLimits)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if name := field(t, field(t, told, "changes").Items()[0], "document.name"); name.Str() != "ann" {
-				t.Errorf("told: %s", text)
+			if name := field(t, field(t, message, "changes").Items()[0], "document.name"); name.Str() != "ann" {
+				t.Errorf("the feed sent %s", text)
 			}
 			return
 		}
 	}
-	t.Errorf("nothing was told: %v", lines.Err())
+	t.Errorf("the feed sent nothing: %v", lines.Err())
 }
 
 func TestPanicIsAuditedAsFailed(t *testing.T) {
@@ -154,9 +154,9 @@ func TestPanicIsAuditedAsFailed(t *testing.T) {
 	w := newWorld(t)
 	w.server.routes.byID["createCollection"].handle = func(*request) error { panic("boom") }
 	defer func() {
-		if p, got := recover(), w.entries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
+		if p, got := recover(), w.auditEntries("operation=createCollection"); p != "boom" || len(got) != 1 || !strings.Contains(got[0], "failed") {
 			t.Errorf("after the panic %v: %q", p, got)
 		}
 	}()
-	w.quiet("POST", base+"/collection", `{"name":"c"}`)
+	w.sendUnchecked("POST", base+"/collection", `{"name":"c"}`)
 }

@@ -6,21 +6,22 @@ import (
 	"testing"
 )
 
-// callsBelow is a connection that keeps each call of Write.
-type callsBelow struct {
+// recordingConn records each call of Write.
+type recordingConn struct {
 	net.Conn
 	calls [][]byte
 }
 
-func (s *callsBelow) Write(b []byte) (int, error) {
+func (s *recordingConn) Write(b []byte) (int, error) {
 	s.calls = append(s.calls, bytes.Clone(b))
 	return len(b), nil
 }
 
+// Writes between hold and release are coalesced into one write to the connection.
 func TestHeldMessagesLeaveTogether(t *testing.T) {
 	t.Parallel()
-	below := &callsBelow{}
-	conn := &batchConn{Conn: below}
+	underlying := &recordingConn{}
+	conn := &batchConn{Conn: underlying}
 	want := ""
 	write := func(text string, calls int) {
 		t.Helper()
@@ -28,8 +29,8 @@ func TestHeldMessagesLeaveTogether(t *testing.T) {
 		if n, err := conn.Write([]byte(text)); n != len(text) || err != nil {
 			t.Fatal(n, err)
 		}
-		if len(below.calls) != calls {
-			t.Fatalf("after %.9q: %d calls, want %d", text, len(below.calls), calls)
+		if len(underlying.calls) != calls {
+			t.Fatalf("after %.9q: %d calls, want %d", text, len(underlying.calls), calls)
 		}
 	}
 	write("a", 1)
@@ -39,10 +40,10 @@ func TestHeldMessagesLeaveTogether(t *testing.T) {
 	conn.release()
 	write("d", 3)
 	conn.hold()
-	write(string(bytes.Repeat([]byte("e"), maxBatchedBytes)), 4) // too much to wait
+	write(string(bytes.Repeat([]byte("e"), maxBatchedBytes)), 4) // a full buffer is flushed at once
 	conn.release()
 	conn.release()
-	if got := string(bytes.Join(below.calls, nil)); got != want || len(below.calls) != 4 {
-		t.Errorf("%d calls with %d bytes, want %d", len(below.calls), len(got), len(want))
+	if got := string(bytes.Join(underlying.calls, nil)); got != want || len(underlying.calls) != 4 {
+		t.Errorf("%d calls with %d bytes, want %d", len(underlying.calls), len(got), len(want))
 	}
 }

@@ -13,34 +13,34 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// stopped is a clock whose timers never fire, so that no upkeep runs by itself. A timer without a duration is made between
-// two rounds of building an index: it ends the patience of who waits for the index.
-type stopped struct {
+// frozenClock is a clock whose timers never fire, so no background maintenance runs. An index build creates a zero-duration
+// timer between rounds; that calls onYield, which lets the test cancel the build after one round.
+type frozenClock struct {
 	env.Clock
-	pause func()
+	onYield func()
 }
 
-func (c *stopped) Timer(d time.Duration) env.Timer {
+func (c *frozenClock) Timer(d time.Duration) env.Timer {
 	if d == 0 {
-		c.pause()
+		c.onYield()
 	}
-	return never{}
+	return frozenTimer{}
 }
 
-type never struct{}
+type frozenTimer struct{}
 
-func (never) C() <-chan time.Time { return nil }
-func (never) Stop() bool          { return true }
-func (never) Reset(time.Duration) {}
+func (frozenTimer) C() <-chan time.Time { return nil }
+func (frozenTimer) Stop() bool          { return true }
+func (frozenTimer) Reset(time.Duration) {}
 
-// TestIndexesBeingBuilt has an index stand half-built: functions read the documents instead, and
-// what needs the index says that it is being built, not that it is missing.
+// While an index is partly built, query functions scan the documents instead. A query that requires the index reports that it
+// is being built, not that it is missing.
 func TestIndexesBeingBuilt(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ctx, giveUp := context.WithCancel(t.Context())
 	machine := env.Real()
-	machine.Clock = &stopped{machine.Clock, giveUp}
+	machine.Clock = &frozenClock{machine.Clock, giveUp}
 	f, err := fabric.Open(fabric.Config{Name: "slow", DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 77}})
 	if err == nil {
 		err = f.Create(t.Context(), members.Change{Kind: members.Create, Origin: 1, Fabric: "demo/slow", Name: "fra"})

@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// stalled makes a call while the disk keeps no promise, so that its deadline passes with its writes under way.
-func (w *world) stalled(method, path, body, key string) answer {
+// callWithStalledDisk sends a request while syncs hang, so that its deadline passes with its writes in flight.
+func (w *world) callWithStalledDisk(method, path, body, idempotencyKey string) answer {
 	w.t.Helper()
 	resume := sync.OnceFunc(w.disks["demo/_system"].stall())
 	defer resume()
-	return w.call(method, path, body, "Idempotency-Key", key, "Selvedge-Deadline", "100ms")
+	return w.call(method, path, body, "Idempotency-Key", idempotencyKey, "Selvedge-Deadline", "100ms")
 }
 
 // stalledInsert starts an insert, and returns when it is applied. It is not durable until resume is called.
@@ -38,15 +38,15 @@ func (w *world) stalledInsert(write *sync.WaitGroup, collection, key string) (re
 	}
 }
 
-func (w *world) count(collection, want string) {
+func (w *world) expectCount(collection, want string) {
 	w.t.Helper()
 	if n := field(w.t, w.good(200, "GET", base+"/collection/"+collection+"/count", ""), "count").Digits(); n != want {
 		w.t.Errorf("%s has %s documents, want %s", collection, n, want)
 	}
 }
 
-// What ran into its deadline may be in. The same call under the same key tells, and writes nothing twice, on every road
-// that many documents take.
+// A request that timed out may have been committed. On every bulk route, a retry with the same idempotency key reports the
+// outcome and writes nothing twice.
 func TestBulkCallsThatRanIntoTheirDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // a deadline passes only when the call waits for the disk
@@ -57,10 +57,10 @@ func TestBulkCallsThatRanIntoTheirDeadline(t *testing.T) {
 		w.good(200, "POST", base+"/kv/pairs", "")
 		w.good(200, "POST", base+"/collection", `{"name":"one"}`)
 		for _, test := range []struct {
-			method, path, body string
-			status             int    // at the deadline
-			says, then         string // parts of the answers
-			collection, count  string
+			method, path, body   string
+			status               int    // at the deadline
+			wantFirst, wantRetry string // parts of the answers
+			collection, count    string
 		}{
 			{"POST", "/document/many", `[{"n":1},{"n":2},{"n":3}]`, 202, `"errorNum":30004`, `"_key"`, "many", "3"},
 			{"POST", "/document/all?transaction=all", `[{"n":1},{"n":2}]`, 504, `"errorNum":30004`, `"_key"`, "all", "2"},
@@ -69,22 +69,22 @@ func TestBulkCallsThatRanIntoTheirDeadline(t *testing.T) {
 			{"POST", "/import?collection=lines", "{\"n\":1}\nno\n{\"n\":2}", 201, `"undecided":2`, `"created":2,"empty":0,"error":false,"errors":1,`, "lines", "2"},
 			{"POST", "/import/data", `{"data":[{"n":1},7,{"n":2}]}`, 200, `"undecided":2`, `"created":2,"errors":1,`, "data", "2"},
 		} {
-			late := w.stalled(test.method, base+test.path, test.body, test.path)
-			if late.status != test.status || !strings.Contains(late.body, test.says) {
+			late := w.callWithStalledDisk(test.method, base+test.path, test.body, test.path)
+			if late.status != test.status || !strings.Contains(late.body, test.wantFirst) {
 				t.Errorf("%s at the deadline: %d %s", test.path, late.status, late.body)
 			}
 			for range 2 {
 				again := w.call(test.method, base+test.path, test.body, "Idempotency-Key", test.path)
-				if again.status >= 300 || !strings.Contains(again.body, test.then) || strings.Contains(again.body, "undecided") || strings.Contains(again.body, "30004") {
+				if again.status >= 300 || !strings.Contains(again.body, test.wantRetry) || strings.Contains(again.body, "undecided") || strings.Contains(again.body, "30004") {
 					t.Errorf("%s again: %d %s", test.path, again.status, again.body)
 				}
 			}
-			w.count(test.collection, test.count)
+			w.expectCount(test.collection, test.count)
 		}
 	})
 }
 
-// A call of which nothing was written does not look like one that wrote. The items stand beside the error.
+// A request whose items all fail gets an error status, and the reply also lists the error of each item.
 func TestKeyValuesThatAllFailed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -109,7 +109,7 @@ func TestKeyValuesThatAllFailed(t *testing.T) {
 	}
 }
 
-// Each bulk route tells in a header what failed, under the names that clients of both families read.
+// Each bulk route counts its failed items by error code in the header X-C8-Error-Codes.
 func TestErrorCodesOfBulkCalls(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -150,7 +150,7 @@ func TestByteOrderMark(t *testing.T) {
 	}
 	w.good(200, "POST", base+"/import/c", "\xff\xfe"+strings.ReplaceAll(`{"data":[{"_key":"g"}]}`, "", "\x00")[1:]) // UTF-16
 	w.good(202, "POST", base+"/document/c", mark+`{"_key":"h"}`)
-	w.count("c", "8")
+	w.expectCount("c", "8")
 	got := w.good(201, "POST", base+"/cursor", mark+`{"query":"`+mark+`FOR d IN c FILTER d.n RETURN d._key"}`)
 	if rows := field(t, got, "result"); !value.Equal(rows, value.Array(value.String("a"), value.String("b"))) {
 		t.Errorf("rows: %s", rows)

@@ -39,8 +39,8 @@ func TestAtomicInsertsIgnoreExistingKeys(t *testing.T) {
 		}
 	}
 	w.good(200, "POST", base+"/collection", `{"name":"people","placement":{"by":"region"}}`)
-	w.server = w.outsider
-	w.shows(`"ignored":1`, `POST /import?complete=true&onDuplicate=ignore&collection=people [{"_key":"a","region":"eu"},{"_key":"a","region":"eu"}]`)
+	w.server = w.outsider // a location that does not store the region eu
+	w.expectReply(`"ignored":1`, `POST /import?complete=true&onDuplicate=ignore&collection=people [{"_key":"a","region":"eu"},{"_key":"a","region":"eu"}]`)
 }
 
 func TestRestrictedInsertsIgnoreARepeatedKey(t *testing.T) {
@@ -65,5 +65,5 @@ func TestAtomicInsertsDoNotShowHiddenDocuments(t *testing.T) {
 	for name, role := range map[string]string{"rows": `{"fabric":["read","write"],"rows":{"c":"d.n > 0"}}`, "writer": `{"collections":{"c":["write"]}}`} {
 		w.bad(409, 1210, "POST", base+"/document/c?transaction=all&overwriteMode=ignore&returnOld=true", `[{"n":1},{"_key":"a","n":1}]`, w.caller(name, role)...)
 	}
-	w.count("c", "1")
+	w.expectCount("c", "1")
 }

@@ -27,7 +27,8 @@ func TestRepeatBehindItsSharedCommitIsAnsweredFromIt(t *testing.T) {
 	})
 }
 
-// The writes of a caller with a row filter run as an interactive transaction, which a repeat begins before it can see the first commit.
+// The writes of a caller with a row filter run in an interactive transaction. Here the retry begins its transaction before the
+// first commit is visible.
 func TestRestrictedRepeatBehindItsCommitIsAnsweredFromIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -56,6 +57,6 @@ func TestRestrictedRepeatBehindItsCommitIsAnsweredFromIt(t *testing.T) {
 				t.Errorf("%s: the first answer is %s, and the repeat's %s", c.name, answers[0].body, answers[1].body)
 			}
 		}
-		w.count("c", "1")
+		w.expectCount("c", "1")
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// revisions are what may differ between two histories with the same writes.
+// revisions matches the revision fields, which may differ between two runs of the same writes.
 var revisions = regexp.MustCompile(`("_(old)?[rR]ev":)"[^"]*"`)
 
 func itemTexts(t *testing.T, a answer) (texts []string) {
@@ -28,7 +28,7 @@ func itemTexts(t *testing.T, a answer) (texts []string) {
 	return texts
 }
 
-// randomItems makes the items of a bulk call over few keys and values, so that they meet.
+// randomItems returns the items of a bulk request. They use few keys and values, so that they collide.
 func randomItems(random *rand.Rand, repeatKeys bool) (items []string) {
 	for _, key := range random.Perm(16)[:2+random.IntN(12)] {
 		if repeatKeys {
@@ -47,8 +47,8 @@ func randomItems(random *rand.Rand, repeatKeys bool) (items []string) {
 	return items
 }
 
-// A bulk call has the results, documents and events of its items sent one after another. Items with different keys have no promised
-// order, so keys repeat in a call only where documents do not depend on each other.
+// A bulk request must yield the same results, documents and events as its items sent one by one. Items with different keys have
+// no guaranteed order, so keys repeat in a request only where documents are independent.
 func TestBulkCallsAgreeWithSingleWrites(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -93,7 +93,7 @@ func TestBulkCallsAgreeWithSingleWrites(t *testing.T) {
 	}
 }
 
-// contents is the documents of c, their number, and the events of each key in their order.
+// contents returns the count and documents of c, and the events of each key in order.
 func (w *world) contents(spec string) string {
 	text := field(w.t, w.good(201, "POST", base+"/cursor", `{"query":"RETURN [LENGTH(c), (FOR d IN c SORT d._key RETURN UNSET(d, '_rev'))]"}`), "result").String()
 	if !strings.Contains(spec, "events") {
@@ -130,7 +130,7 @@ func TestBulkItemsShareCommits(t *testing.T) {
 		if again := w.call(call[0], base+call[1], body, "Idempotency-Key", call[1]); again.body != first.body {
 			t.Errorf("%s: the repeat has another answer", call[1])
 		}
-		w.count(call[2], fmt.Sprint(n-1))
+		w.expectCount(call[2], fmt.Sprint(n-1))
 		commits := map[string]bool{}
 		for _, rev := range regexp.MustCompile(`"_rev":"([^"]*)"`).FindAllStringSubmatch(first.body, -1) {
 			stamp, _, _ := fabric.ParseRev(rev[1])
@@ -151,7 +151,7 @@ func TestBulkItemsReferToEarlierOnes(t *testing.T) {
 		items = append(items, fmt.Sprintf(`{"_key":"k%d","parent":"k%d"}`, i, i-1))
 	}
 	w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]")
-	w.count("c", "40")
+	w.expectCount("c", "40")
 }
 
 // The lookup of an earlier attempt must not make a write wait for the commits of others.
@@ -167,6 +167,7 @@ func TestLoneBulkItemDoesNotWaitForOtherCommits(t *testing.T) {
 	}
 }
 
+// A retry with a single item replays its result from the commit that the items of the first attempt shared (a chunk).
 func TestLoneBulkItemIsAnsweredFromItsChunk(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -176,5 +177,5 @@ func TestLoneBulkItemIsAnsweredFromItsChunk(t *testing.T) {
 	if !strings.HasPrefix(first.body, strings.TrimSuffix(again.body, "]")) {
 		t.Errorf("%s, then %s", first.body, again.body)
 	}
-	w.count("c", "2")
+	w.expectCount("c", "2")
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// followIncrementally opens a live query with over 1 MB of state, and writes until it has a circuit. The returned function writes
-// once more, and reports whether that caused a run.
+// followIncrementally opens a live query with over 1 MB of state, and writes until the query is maintained incrementally, by a
+// circuit. The returned function writes once more, and reports whether the query was re-executed in full.
 func followIncrementally(w *world, t *testing.T) (write func() (ran bool)) {
 	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
 	w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..1001 INSERT {} INTO orders"}`)
 	query := fmt.Sprintf("FOR o IN orders COLLECT AGGREGATE n = COUNT_DISTINCT(CONCAT(o._key, '%01000d')) RETURN n", 0)
-	feed, _ := live(t, w.listen(), rootKey, "query="+url.QueryEscape(query))
+	feed, _ := openLiveQuery(t, w.listen(), rootKey, "query="+url.QueryEscape(query))
 	event(t, feed)
 	write = func() bool {
 		runs := w.server.service.Figures().Started
@@ -36,12 +36,12 @@ func TestLiveQueriesTakeNoStorageOfTheTenant(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	followIncrementally(w, t)
-	w.most.Store(&api.TenantLimits{StoredBytes: 500_000})
+	w.most.Store(&api.TenantLimits{StoredBytes: 500_000}) // sets the limits of every tenant
 	w.server.service.MeasureTenants()
 	w.good(202, "POST", base+"/document/orders", `{}`)
 }
 
-// Only a run waits until the location is fresh enough.
+// Under bounded staleness a live query must be re-executed, because incremental updates do not wait for the location to catch up.
 func TestLiveQueriesOverBoundedCollectionsRunAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -49,10 +49,11 @@ func TestLiveQueriesOverBoundedCollectionsRunAgain(t *testing.T) {
 	w.good(200, "PUT", base+"/collection/orders/properties", `{"consistency":"bounded=1h"}`)
 	write() // a result that was begun before the change may include this write
 	if !write() {
-		t.Error("the circuit answered")
+		t.Error("the result was updated incrementally, want a full execution")
 	}
 }
 
+// The metrics for the inputs and outputs (connections) of functions and pipelines do not count data that the caller cannot read.
 func TestConnectionsCountNothingHidden(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

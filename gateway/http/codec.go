@@ -16,7 +16,7 @@ import (
 // noRoute is the operation of a request that matches no route. It requires authentication, so that anonymous callers cannot probe for routes.
 var noRoute = operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true}
 
-// run answers a request with the handler of its route.
+// run answers a request with the handler of its route, or with the scatter-gather handler r.spread if the rows are stored in several regions.
 func (q *request) run(r *route) {
 	q.operation = r
 	q.do(&r.Spec, func() error {
@@ -33,12 +33,13 @@ func (q *request) run(r *route) {
 	})
 }
 
+// do runs handle inside Service.Do, which authenticates and authorizes the request, and records a trace span.
 func (q *request) do(op *operation.Spec, handle func() error) {
 	q.api.Operation = op
 	span, hr := startSpan(q.server.service.Tracer, op, q.hr)
 	q.hr = hr
-	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // WriteError has answered
-	// A request with a Detour is routed again, and the attempt that answers it exports the span.
+	err := q.server.service.Do(q.hr.Context(), &q.api, func(context.Context, *api.Request) error { return handle() }) // on failure, Do has already replied through WriteError
+	// Detour is set if the request must be routed again. The attempt that answers it exports the span.
 	if q.api.Detour == nil {
 		endSpan(span, &q.call, q.status, err)
 	}
@@ -67,7 +68,7 @@ func (q *request) ReadHeader() error {
 	if err := q.restartDeadline(); err != nil {
 		return err
 	}
-	q.fill()
+	q.fill() // copies the credentials and options of the request into q.envelope
 	return nil
 }
 
@@ -154,5 +155,6 @@ func (q *request) Context() context.Context { return q.ctx }
 // Status implements api.Codec.
 func (q *request) Status() int { return q.status }
 
-// confirm waits for other locations if the caller asked for that. It must be called before the status of a successful reply is written.
+// confirm waits for other locations to acknowledge the request, if the caller asked for that. It must be called before the
+// status of a successful reply is written.
 func (q *request) confirm() error { return q.api.Confirm(q.ctx, !q.isReadMethod()) }

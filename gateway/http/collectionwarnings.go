@@ -29,9 +29,9 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
-// ignoredViewProperties returns a warning for each property that a request tried to change along with the query of a materialized query.
+// ignoredViewProperties returns a warning for each property of a materialized view, other than its query, that a request tried to change.
 func ignoredViewProperties(body value.Value, c *api.CollectionInfo) (warnings []string) {
-	if c.Upkeep == nil {
+	if c.Upkeep == nil { // not a materialized view
 		return nil
 	}
 	properties := value.Object(collectionMembers(c)...)

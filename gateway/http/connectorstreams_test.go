@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestRightsToStreamsOfConnectors deploys programs without running them, so nothing is dialled.
+// TestRightsToStreamsOfConnectors checks access to the internal streams of pipeline sources and sinks. The pipelines do not
+// run, so nothing is dialled.
 func TestRightsToStreamsOfConnectors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -15,14 +16,14 @@ func TestRightsToStreamsOfConnectors(t *testing.T) {
 	w.deployPipeline("asks", `@App:name('asks') CREATE STREAM open (v LONG); CREATE SINK q WITH (type = 'restql-call', restql.name = 'q', sink.id = 'q') (v LONG);
 		CREATE SOURCE r WITH (type = 'restql-call-response', sink.id = 'q') (v LONG); INSERT INTO q SELECT v FROM open; INSERT INTO out SELECT v FROM r;`)
 	w.good(202, "POST", base+"/streams/to-my-outbox", "")
-	for name, c := range map[string]struct{ role, closed string }{
+	for name, c := range map[string]struct{ role, denied string }{
 		"reader": {`{"fabric":["read"]}`, ""},
 		"except": {`{"fabric":["read"],"collections":{"private":[]}}`, "to-k-outbox asks-r-inbox asks-http"},
 		"data":   {`{"collections":{"*":["read"]}}`, "from-k-inbox from-faults"},
 	} {
 		caller := w.caller(name, c.role)
 		for _, stream := range []string{"from-k-inbox", "from-faults", "to-k-outbox", "asks-r-inbox", "asks-http", "to-my-outbox"} {
-			if got, want := w.readsStream(stream, caller), !strings.Contains(c.closed, stream); got != want {
+			if got, want := w.canReadStream(stream, caller), !strings.Contains(c.denied, stream); got != want {
 				t.Errorf("the role %s reads %s: %v, want %v", name, stream, got, want)
 			}
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getCosts answers GET /cost/COLLECTION/KEY: the coordination that each constraint (promise) adds to a write of the document here.
+// getCosts answers GET /cost/COLLECTION/KEY. For each constraint ("promise" in the API), it reports the coordination with other
+// locations that a write of the document needs at this location.
 func (q *request) getCosts() error {
 	costs, err := q.server.service.Costs(q.ctx, &q.call, q.path.at(1), q.path.at(2))
 	if err != nil {
@@ -16,6 +17,7 @@ func (q *request) getCosts() error {
 	return q.result(http.StatusOK, costsValue(costs))
 }
 
+// costsValue encodes costs. For a bounded counter, "down" and "up" are the amounts that this location may subtract and add without coordination.
 func costsValue(costs []api.Cost) value.Value {
 	return each(costs, func(c *api.Cost) value.Value {
 		out := []value.Member{str("promise", c.Promise), str("cost", c.Text)}

@@ -7,11 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// TestCosts asks what writes cost: of one document, and of a query.
+// TestCosts checks the reported coordination cost of a document write and of a query: whether each constraint (promise) can be
+// enforced locally or needs another location.
 func TestCosts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.declare("each", schema.HomeDocument)
+	w.createRemoteStrongCollection("each", schema.HomeDocument) // a collection whose documents another location owns
 	w.good(200, "POST", base+"/collection", `{"name":"stock","strong":{"home":"collection"},"crdt":{"n":{"type":"counter","min":0,"max":10}},"invariants":{"unique":[["code"]]}}`)
 	w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
 	w.good(202, "POST", base+"/document/stock", `{"_key":"k","n":4}`)

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
-// defaultDeadline returns the context of a request whose caller has set no deadline.
+// defaultDeadline returns the context of a request whose caller has set no deadline. Operations with long phases get a deadline
+// that can be suspended (package deadline); all others get a plain timeout.
 func (q *request) defaultDeadline(d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
 	if q.operation != nil && (scansCollection(q.operation.ID) || createsShards(q.operation.ID)) {
 		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, d)
@@ -33,7 +34,7 @@ func (q *request) detach() context.Context {
 	if q.ctx.Err() != nil { // this also covers a dispatch.abort that ran before cancelDetached was set
 		cancel()
 	}
-	stop, cancelAttached := context.AfterFunc(q.server.under.open, cancel), q.cancel
+	stop, cancelAttached := context.AfterFunc(q.server.under.open, cancel), q.cancel // under.open is cancelled by the shutdown
 	q.ctx, q.cancel = ctx, func() { stop(); cancel(); cancelAttached() }
 	return ctx
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// TestDefaultConsistency: reads that do not say a level wait as their collection has it, and show what came during the wait.
+// A read without a consistency level uses its collection's default, and sees the writes that arrive while it waits.
 func TestDefaultConsistency(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -27,7 +27,7 @@ func TestDefaultConsistency(t *testing.T) {
 	w.good(202, "PUT", base+"/kv/pairs/value", `[{"_key":"k","value":1}]`)
 	for _, c := range []struct {
 		method, path, body string
-		age                int64 // that is waited for, 0 for none
+		age                int64 // the expected staleness bound in ms; 0 for no wait
 	}{
 		{"GET", "/document/c/k", "", 500},
 		{"PUT", "/document/c?onlyget=true", `["k"]`, 500},
@@ -43,7 +43,7 @@ func TestDefaultConsistency(t *testing.T) {
 		{"POST", "/cursor", `{"query":"RETURN DOCUMENT('plain/k')","options":{"stream":true}}`, 0},
 		{"POST", "/cursor", queryOf("FOR d IN c INSERT {} INTO plain"), 500},
 	} {
-		w.awaited.Store(nil)
+		w.awaited.Store(nil) // forgets the last recorded wait for replication
 		if a := w.call(c.method, base+c.path, c.body); a.status >= 300 {
 			t.Errorf("%s %s %s: %d %s", c.method, c.path, c.body, a.status, a.body)
 		}
@@ -59,14 +59,14 @@ func TestDefaultConsistency(t *testing.T) {
 		t.Errorf("a streamed query that names no collection: %s", got)
 	}
 	w.good(201, "POST", base+"/cursor", queryOf("RETURN DOCUMENT('plain/k')"), "Selvedge-Consistency", "strong")
-	came := func(replication.Want) { w.good(202, "PATCH", base+"/document/c/k", `{"n":1}`) }
-	w.arrives.Store(&came)
+	writeDuringWait := func(replication.Want) { w.good(202, "PATCH", base+"/document/c/k", `{"n":1}`) }
+	w.arrives.Store(&writeDuringWait)
 	if got := w.good(201, "POST", base+"/cursor", queryOf("FOR d IN c FILTER d._key == 'k' RETURN d.n")); field(t, got, "result").Items()[0].Digits() != "1" {
-		t.Errorf("the query shows what was here before the wait: %s", got)
+		t.Errorf("the query misses the write that arrived during the wait: %s", got)
 	}
 	w.arrives.Store(nil)
 	w.good(200, "PUT", base+"/collection/c/properties", `{"consistency":"stable"}`)
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable) // makes waits for other locations fail
 	w.bad(504, 30004, "GET", base+"/document/c/k", "")
 	w.good(200, "PUT", base+"/collection/c/properties", `{"consistency":null}`)
 	w.good(200, "GET", base+"/document/c/k", "")

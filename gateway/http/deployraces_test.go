@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/function"
 )
 
-// Since names the subscription, so a deployment that changed it would skip the messages that wait in the earlier one.
+// A function's Since field identifies its subscription. A deployment that changed it would skip the backlog of the previous subscription.
 func TestConcurrentDeploymentsKeepTheSubscription(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// readsStream tells whether a caller can read a stream, and fails the test if the read paths disagree.
-func (w *world) readsStream(stream string, caller []string) bool {
+// canReadStream reports whether a caller can read a stream, and fails the test if the read paths disagree.
+func (w *world) canReadStream(stream string, caller []string) bool {
 	w.t.Helper()
 	reads := w.call("GET", base+"/streams/"+stream+"/messages?after=earliest", "", caller...).status == 200
 	for _, request := range [][3]string{{"GET", "/collection/" + stream + "/count", ""}, {"GET", "/streams/" + stream, ""}, {"GET", "/streams/" + stream + "/backlog", ""}} {
@@ -27,7 +27,8 @@ func (w *world) readsStream(stream string, caller []string) bool {
 	return reads
 }
 
-// derivedWorld has a collection customers, with events, and every kind of stream that copies from it.
+// derivedWorld creates the collection customers and every kind of derived stream: one with copies of other data, such as dead
+// letters or logs. Reading a derived stream requires full read access to its sources.
 func derivedWorld(t *testing.T) *world {
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"customers","events":true}`)
@@ -56,7 +57,7 @@ func checkDerivedStreams(w *world) {
 		ofFunction  = "g-timers g-requests g-faults "
 		ofTexts     = "web-http web-faults function-logs "
 	)
-	for name, c := range map[string]struct{ role, closed string }{
+	for name, c := range map[string]struct{ role, denied string }{
 		"reader": {`{"fabric":["read"]}`, ""},
 		"hide":   {`{"fabric":["read"],"fields":{"customers":{"hide":["card"]}}}`, ofCustomers + ofFunction},
 		"rows":   {`{"fabric":["read"],"rows":{"customers":"d.owner == @user"}}`, ofCustomers + ofFunction},
@@ -65,14 +66,14 @@ func checkDerivedStreams(w *world) {
 	} {
 		caller := w.caller(name, c.role)
 		for _, stream := range strings.Fields(ofCustomers + ofFunction + ofTexts + "open open-d-DLQ counts") {
-			if got, want := w.readsStream(stream, caller), !strings.Contains(" "+c.closed, " "+stream+" "); got != want {
+			if got, want := w.canReadStream(stream, caller), !strings.Contains(" "+c.denied, " "+stream+" "); got != want {
 				w.t.Errorf("the role %s reads %s: %v, want %v", name, stream, got, want)
 			}
 		}
 	}
 }
 
-// TestDerivedStreamsFollowTheirSources also drops what has made the streams: their messages stay, and so does the rule.
+// The restrictions stay after the pipeline, function or subscription that filled a stream is dropped, because its messages stay too.
 func TestDerivedStreamsFollowTheirSources(t *testing.T) {
 	t.Parallel()
 	w := derivedWorld(t)
@@ -97,7 +98,7 @@ func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
 	if err := partition.RecordDeadLetterSources(t.Context(), f); err != nil {
 		t.Fatal(err)
 	}
-	w.work()
+	w.startTriggers()
 	runPipelines(w)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -125,7 +126,7 @@ func TestRetainedMessagesFollowTheirStream(t *testing.T) {
 	w.bad(404, 1203, "GET", base+"/collection/doors-retained/count", "", w.caller("except", `{"fabric":["read"],"collections":{"doors":[]}}`)...)
 }
 
-// TestNewSourcesEndOpenReads gives a stream another source while two calls last. Only the one that reads it ends.
+// Adding a forbidden source to a stream ends an open read of that stream, but not reads of other streams.
 func TestNewSourcesEndOpenReads(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -147,7 +148,7 @@ func TestNewSourcesEndOpenReads(t *testing.T) {
 	}
 }
 
-// TestDeadLettersCloseNoStreamOfOthers has a writer name a stream in use for dead letters, which would take it from its readers.
+// A mere writer cannot send dead letters to a stream that is in use, because the new source would lock out the stream's readers.
 func TestDeadLettersCloseNoStreamOfOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -185,16 +186,16 @@ func TestEditorsOfSinkQueriesGainNoRights(t *testing.T) {
 	w.bad(403, 11, "PUT", base+"/restql/q", copying, editor...)
 	w.bad(403, 11, "PATCH", base+"/document/_restql/q", `{"value":"FOR s IN secrets INSERT s INTO out"}`, editor...)
 	w.publishValues("s", `{"v":1}`)
-	if got := w.messages("out", 1); got[0] != `{"v":1}` {
+	if got := w.awaitMessages("out", 1); got[0] != `{"v":1}` {
 		t.Errorf("the sink has written %v", got)
 	}
-	// The change of the editor arrives from a location that did not know of the pipeline.
+	// The editor's change arrives from a location that did not know of the pipeline.
 	change := fabric.NewWrite(fabric.Update, "_restql", "q", value.Lazy(`{"editor":"editor","value":"FOR s IN secrets INSERT {v: [@v, s.pin]} INTO out"}`))
 	if _, err := w.fabrics["demo/_system"].Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{change}}); err != nil {
 		t.Fatal(err)
 	}
 	w.publishValues("s", `{"v":2}`)
-	if faults, out := w.messages("p-faults", 1), w.messages("out", 1); !strings.Contains(faults[0], "cannot be a sink") || len(out) != 1 {
+	if faults, out := w.awaitMessages("p-faults", 1), w.awaitMessages("out", 1); !strings.Contains(faults[0], "cannot be a sink") || len(out) != 1 {
 		t.Errorf("faults: %v, output: %v", faults, out)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// TestDigestHasTheTimeOfAQuery: it reads the whole fabric, so the deadline of other requests would end it where a fabric is
-// large. One that the caller names holds.
+// A digest (state checksum) reads the whole fabric, so it gets the timeout of a query instead of the default deadline. A
+// deadline set by the caller still applies.
 func TestDigestHasTheTimeOfAQuery(t *testing.T) {
 	t.Parallel()
 	w := limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Deadline: time.Nanosecond})

@@ -37,17 +37,17 @@ func (d *disk) Apply(b kv.Batch) (kv.Pending, error) {
 	}
 	p, err := d.DB.Apply(b)
 	if gate := d.stalled.Load(); gate != nil && err == nil {
-		return held{p, *gate}, nil
+		return stalledSync{p, *gate}, nil
 	}
 	return p, err
 }
 
-type held struct {
+type stalledSync struct {
 	kv.Pending
 	gate chan struct{}
 }
 
-func (h held) Wait() error {
+func (h stalledSync) Wait() error {
 	<-h.gate
 	return h.Pending.Wait()
 }

@@ -26,13 +26,13 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	viaOwner := routing.IsViaOwner(hr.Context())
 	q := request{hr: hr, query: query(hr.URL.RawQuery)}
 	switch {
-	case s.starting.Load() || s.streams.Err() != nil:
+	case s.starting.Load() || s.streams.Err() != nil: // starting or shutting down
 		return false
 	case q.header(relayHeader) != "":
 		return viaOwner
 	case hr.Method == http.MethodOptions || q.async() != "" || s.pages.at(hr.URL.Path) != nil || q.path.cut(hr.URL) != nil:
 		return false
-	case !viaOwner && (q.basic() || !s.hostServed(hr.Host)): // the owner throttles passwords
+	case !viaOwner && (q.basic() || !s.hostServed(hr.Host)): // only the owner checks Basic passwords, because it throttles the attempts
 		return false
 	}
 	op, _, _ := s.routes.find(&q.path, hr.Method, q.query)
@@ -55,7 +55,7 @@ type dispatch struct {
 	hr      *http.Request
 	cancel  context.CancelFunc
 	visit   routing.Visit // registers the request, so that a move of its fabric waits for it
-	aborted bool          // written under the lock of the routing table, and read after the visit
+	aborted bool          // written under the lock of the routing table, and read once the request is unregistered
 	body    []byte        // non-nil if the request can be replayed
 
 	cancelDetached atomic.Pointer[context.CancelFunc] // see request.detach
@@ -142,7 +142,7 @@ func (d *dispatch) attempt() {
 	}
 }
 
-// abort cuts the request off as a shutdown does.
+// abort cuts the request off as a shutdown does. It sets the connection's deadlines to a time in the past (brokenOff).
 func (d *dispatch) abort() {
 	d.aborted = true
 	control := http.NewResponseController(d.w)

@@ -17,14 +17,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/routing"
 )
 
-// answeredBy checks the status of a request, and that one machine alone has written a reply.
-func (w *machinesWorld) answeredBy(machine string, status int, method, path, body string, header ...string) {
+// expectAnsweredBy checks a request's status, and that only the given machine has replied. The location has three machines: its
+// owner (leader) and the followers b and c. Any of them can run the fabric; a follower that does is its delegate.
+func (w *machinesWorld) expectAnsweredBy(machine string, status int, method, path, body string, header ...string) {
 	w.t.Helper()
 	want := map[string]uint64{machine: 1}
 	for name, m := range w.machines {
 		want[name] += m.server.requests.Load()
 	}
-	if got := w.quiet(method, base+path, body, header...); got.Code != status || len(got.Header()["X-Gdn-Requestid"]) != 1 {
+	if got := w.sendUnchecked(method, base+path, body, header...); got.Code != status || len(got.Header()["X-Gdn-Requestid"]) != 1 {
 		w.t.Errorf("%s %s %q: %d %v %s", method, path, header, got.Code, got.Header(), got.Body)
 	}
 	for name, m := range w.machines {
@@ -37,36 +38,36 @@ func (w *machinesWorld) answeredBy(machine string, status int, method, path, bod
 func TestWhichMachineAnswers(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as replicated everywhere
 	for _, spec := range []string{`"c"`, `"bank","strong":true`, `"fast","allowAsync":true`, `"agreed","consistency":"stable"`} {
 		w.good(200, "POST", base+"/collection", `{"name":`+spec+`}`)
 	}
 	w.deploy("hello", `export default () => 1`, `,"public":true`)
 	session := w.call("POST", base+"/document/c", `{"_key":"a"}`).header.Get(sessionHeader)
 	const wrongPassword = "Basic cm9vdDp4"
-	for _, runs := range []string{routing.Owner, "b", "c"} {
-		w.move(runs, true)
-		w.answeredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
-		w.answeredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
-		w.answeredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
-		w.answeredBy(runs, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*maxShortBodyBytes)+`"}`)
-		w.answeredBy("c", 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
-		w.answeredBy(runs, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
-		w.answeredBy(runs, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")
-		w.answeredBy(runs, 200, "GET", "/document/c/a", "", durabilityHeader, "1")
-		w.answeredBy(runs, 400, "GET", "/document/c/a", "", sessionHeader, "?")
-		w.answeredBy(runs, 200, "GET", "/document/c/a", "", transactionHeader, w.openTransaction())
+	for _, runner := range []string{routing.Owner, "b", "c"} {
+		w.moveFabric(runner, true)
+		w.expectAnsweredBy("c", 200, "GET", "/document/c/a", "", sessionHeader, session)
+		w.expectAnsweredBy("c", 404, "GET", "/document/c/b", "", "Selvedge-Consistency", "eventual")
+		w.expectAnsweredBy("c", 200, "PUT", "/document/c?onlyget=true", `["a"]`)
+		w.expectAnsweredBy(runner, 202, "POST", "/document/c", `{"text":"`+strings.Repeat("x", 2*maxShortBodyBytes)+`"}`)
+		w.expectAnsweredBy("c", 201, "POST", "/cursor", `{"query":"RETURN 1"}`)
+		w.expectAnsweredBy(runner, 200, "POST", "/web/hello", "{}", "Authorization", wrongPassword)
+		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", "Selvedge-Consistency", "bounded=1s")
+		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", durabilityHeader, "1")
+		w.expectAnsweredBy(runner, 400, "GET", "/document/c/a", "", sessionHeader, "?")
+		w.expectAnsweredBy(runner, 200, "GET", "/document/c/a", "", transactionHeader, w.openTransaction())
 		for _, collection := range []string{"bank", "fast", "agreed", "missing"} {
-			w.answeredBy(runs, 404, "GET", "/document/"+collection+"/a", "")
+			w.expectAnsweredBy(runner, 404, "GET", "/document/"+collection+"/a", "")
 		}
-		w.answeredBy(routing.Owner, 200, "GET", "/database/current", "")
-		w.answeredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
-		w.answeredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
-		w.answeredBy(routing.Owner, 401, "GET", "/changes?ticket=wrong", "")
-		w.answeredBy(routing.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
+		w.expectAnsweredBy(routing.Owner, 200, "GET", "/database/current", "")
+		w.expectAnsweredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", "apikey demo.root.wrong")
+		w.expectAnsweredBy(routing.Owner, 401, "GET", "/document/c/a", "", "Authorization", wrongPassword)
+		w.expectAnsweredBy(routing.Owner, 401, "GET", "/changes?ticket=wrong", "")
+		w.expectAnsweredBy(routing.Owner, 404, "GET", "/document/c/a", "", "Authorization", "apikey other.root.secret")
 	}
 	w.machines["c"].cutOff.Store(true)
-	w.answeredBy(routing.Owner, 200, "GET", "/document/c/a", "")
+	w.expectAnsweredBy(routing.Owner, 200, "GET", "/document/c/a", "")
 }
 
 func (w *machinesWorld) openTransaction() string {
@@ -76,16 +77,16 @@ func (w *machinesWorld) openTransaction() string {
 func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	w.move("b", false)
+	w.moveFabric("b", false)
 	owner := w.machines[routing.Owner].server
 	w.server = owner
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(200, "POST", base+"/collection", `{"name":"here","isLocal":true}`)
-	batch := w.quiet("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\n\r\n{\"_key\":\"a\"}\r\n--x\r\n\r\nGET /document/c/a\r\n--x--")
+	batch := w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\n\r\n{\"_key\":\"a\"}\r\n--x\r\n\r\nGET /document/c/a\r\n--x--")
 	if batch.Header().Get("X-C8-Errors") != "0" {
 		t.Errorf("a batch: %s", batch.Body)
 	}
-	if batch = w.quiet("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
+	if batch = w.sendUnchecked("POST", base+"/batch", "--x\r\n\r\nPOST /document/c\r\nA b: c\r\n\r\n{}\r\n--x--"); !strings.Contains(batch.Body.String(), "HTTP forbids") {
 		t.Errorf("a part with a malformed header: %s", batch.Body)
 	}
 	hr, accepted := httptest.NewRequest("POST", "http://localhost"+base+"/document/c", strings.NewReader(`{}`)), httptest.NewRecorder()
@@ -93,7 +94,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	owner.ServeHTTP(accepted, hr)
 	job := accepted.Header().Get(asyncIDHeader)
 	owner.jobs.Wait()
-	w.answeredBy(routing.Owner, 202, "PUT", "/job/"+job, "")
+	w.expectAnsweredBy(routing.Owner, 202, "PUT", "/job/"+job, "")
 
 	relayed := func(method, path, body string) *forwarding.Reply {
 		return owner.ServeForwarded(t.Context(), &forwarding.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
@@ -107,7 +108,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	}
 	for name, m := range w.machines {
 		w.server = m.server
-		w.answeredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1")
+		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1")
 	}
 }
 
@@ -119,7 +120,7 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 	var done atomic.Bool
 	var written atomic.Int64
 	write := func() {
-		if got := w.quiet("POST", base+"/document/c", `{}`); got.Code != 202 {
+		if got := w.sendUnchecked("POST", base+"/document/c", `{}`); got.Code != 202 {
 			t.Errorf("%d %s", got.Code, got.Body)
 		}
 		written.Add(1)
@@ -133,7 +134,7 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 	}
 	for i := range 12 {
 		write()
-		w.move([]string{"b", "c", routing.Owner}[i%3], false)
+		w.moveFabric([]string{"b", "c", routing.Owner}[i%3], false)
 	}
 	done.Store(true)
 	writers.Wait()
@@ -142,10 +143,12 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 	}
 }
 
+// Open transactions, cursors and leases block the move of a fabric to another machine. A move closes WebSockets, and keeps
+// transaction outcomes, query settings and function logs.
 func TestWhatAMoveWaitsForEndsAndKeeps(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	w.move("b", false)
+	w.moveFabric("b", false)
 	wantBusy := func(with string) {
 		if err := w.machines["b"].routes.Drain(t.Context(), worldFabric, false); !errors.Is(err, routing.ErrBusy) {
 			t.Fatalf("a drain with %s: %v", with, err)
@@ -159,18 +162,18 @@ func TestWhatAMoveWaitsForEndsAndKeeps(t *testing.T) {
 	w.good(202, "DELETE", base+"/cursor/"+cursor, "")
 	w.good(202, "POST", base+"/streams/s?global=false", "")
 	w.good(200, "PUT", base+"/streams/s/subscriptions/a", `{}`)
-	producer := w.socket(w.listen(), "producer/persistent/demo/c8local._system/s?")
-	tell(t, producer, `{"payload":"YQ=="}`)
-	id := field(t, hear(t, producer), "messageId").Str()
+	producer := w.openSocket(w.listen(), "producer/persistent/demo/c8local._system/s?")
+	sendText(t, producer, `{"payload":"YQ=="}`)
+	id := field(t, receiveJSON(t, producer), "messageId").Str()
 	lease := field(t, w.good(200, "POST", base+"/streams/s/subscriptions/a/pull?wait=60", ""), "lease").Str()
 	wantBusy("pulled messages")
 	w.good(200, "POST", base+"/streams/s/subscriptions/a/ack", `{"lease":"`+lease+`","ids":["`+id+`"]}`)
 	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":77}`)
 	w.deploy("hello", `export default () => console.log('before the move')`, `,"public":true`)
-	w.quiet("GET", base+"/web/hello", "")
+	w.sendUnchecked("GET", base+"/web/hello", "")
 
 	closed := producer.CloseRead(t.Context())
-	w.move("c", false)
+	w.moveFabric("c", false)
 	<-closed.Done()
 	w.good(200, "PUT", base+"/transaction/"+transaction, "")
 	for path, want := range map[string]string{"/query/properties": ":77", "/functions/hello/logs": "before the move"} {

@@ -14,8 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Other locations forward their requests to the owner, the machine that leads this location. Such a request and its reply carry more than HTTP
-// does, so the owner passes the whole forwarding.Request on if it has delegated the fabric (database) to another machine, a follower.
+// Other locations forward their requests to the owner, the machine that leads this location. If the owner has delegated the
+// fabric to another machine (a follower), it relays the whole forwarding.Request, because that request and its reply have
+// fields that plain HTTP cannot carry.
 
 // relayHeader marks a request whose body is a forwarding.Request in gob. Only a follower accepts it, and only from the owner.
 const relayHeader = "Selvedge-Machine-Relay"

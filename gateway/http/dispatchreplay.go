@@ -15,7 +15,8 @@ func hasShortBody(hr *http.Request) bool {
 	return hr.ContentLength >= 0 && hr.ContentLength <= maxShortBodyBytes && len(hr.Header["Expect"]) == 0
 }
 
-// maySpeculate reports whether the request is a query that this machine may try on its read-only replica of the fabric.
+// maySpeculate reports whether the request is a query that this machine may first try on its read-only replica of the fabric.
+// The body of such a request is buffered, so that it can be replayed on the machine that writes the fabric.
 func (d *dispatch) maySpeculate() bool {
 	switch d.w.(type) {
 	case *relay, *recorder:

@@ -15,12 +15,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// queryCounts is what one machine has counted.
+// queryCounts holds the query metrics of one machine.
 type queryCounts struct{ requests, received, started, failed uint64 }
 
 func (m *testMachine) queryCounts() queryCounts {
-	figures := m.server.service.Figures()
-	counts := queryCounts{started: figures.Started, failed: figures.Failed}
+	stats := m.server.service.Figures()
+	counts := queryCounts{started: stats.Started, failed: stats.Failed}
 	meter, _ := m.server.service.Accounting()
 	meter.Each(func(t *metering.Tenant) {
 		counts.requests += t.Used().Requests[metering.Queries]
@@ -29,15 +29,16 @@ func (m *testMachine) queryCounts() queryCounts {
 	return counts
 }
 
-// queriedAt sends a query to c, and checks its reply and that one machine alone has counted it.
-func (w *machinesWorld) queriedAt(machine, want, text, options string, header ...string) {
+// expectQueryAt sends a query to the follower c, which either answers from its read-only copy or forwards it to the machine
+// that runs the fabric. It checks the reply, and that only the given machine has counted the query.
+func (w *machinesWorld) expectQueryAt(machine, want, text, options string, header ...string) {
 	w.t.Helper()
 	before := map[string]queryCounts{}
 	for name, m := range w.machines {
 		before[name] = m.queryCounts()
 	}
 	body := fmt.Sprintf(`{"query":%q%s}`, text, options)
-	got := w.quiet("POST", base+"/cursor", body, header...)
+	got := w.sendUnchecked("POST", base+"/cursor", body, header...)
 	if !strings.Contains(got.Body.String(), want) {
 		w.t.Errorf("%.200s: want %s in %s", body, want, got.Body)
 	}
@@ -57,44 +58,44 @@ func (w *machinesWorld) queriedAt(machine, want, text, options string, header ..
 
 func TestWhichMachineAnswersAQuery(t *testing.T) {
 	t.Parallel()
-	for _, runs := range []string{routing.Owner, "b"} {
+	for _, runner := range []string{routing.Owner, "b"} {
 		w := newMachinesWorld(t)
-		w.settles.Store(true)
-		w.move(runs, false)
+		w.settles.Store(true) // durable writes count as replicated everywhere
+		w.moveFabric(runner, false)
 		w.good(200, "POST", base+"/collection", `{"name":"e","type":3}`)
 		for name, spec := range map[string]string{"c": "", "bank": `,"strong":true`, "fast": `,"allowAsync":true`, "agreed": `,"consistency":"stable"`} {
 			w.good(200, "POST", base+"/collection", `{"name":"`+name+`"`+spec+`}`)
 			w.good(201, "POST", base+"/index?collection="+name, `{"type":"geo","fields":["at"]}`)
-			w.queriedAt(runs, `"writesExecuted":1`, "INSERT {_key: 'a', n: 7, at: [1, 1]} INTO "+name, "")
+			w.expectQueryAt(runner, `"writesExecuted":1`, "INSERT {_key: 'a', n: 7, at: [1, 1]} INTO "+name, "")
 			w.good(202, "POST", base+"/document/e", `{"_from":"`+name+`/a","_to":"`+name+`/a"}`)
-			at := runs
+			at := runner
 			if name == "c" {
 				at = "c"
 			}
 			for _, text := range []string{"FOR d IN %s RETURN d.n", "FOR i IN ['%s'] RETURN DOCUMENT(CONCAT(i, '/a')).n",
 				"FOR v IN OUTBOUND '%s/a' e RETURN v.n", "RETURN 7 * LENGTH(%s)", "FOR d IN NEAR('%s', 1, 1, 1) RETURN d.n"} {
 				for i, options := range []string{"", `,"skipInaccessibleCollections":true`, `,"stream":true`} {
-					w.queriedAt(at, `"result":[7]`, fmt.Sprintf(text, name)+strings.Repeat(" ", i), options) // a new text is not paused
+					w.expectQueryAt(at, `"result":[7]`, fmt.Sprintf(text, name)+strings.Repeat(" ", i), options) // a new text avoids the follower's backoff for forwarded queries
 				}
 			}
 		}
 		w.good(201, "POST", base+"/c8qlfunction", `{"name":"my::seven","code":"function () { return 7 }"}`)
-		w.queriedAt(runs, `[7]`, "RETURN my::seven()", "")
-		w.queriedAt(runs, `"bank"`, "RETURN COLLECTIONS()", "")
-		w.queriedAt(runs, `"bank"`, "FOR d IN _collections RETURN d.name", "")
-		w.queriedAt(runs, `"error":true`, "RETURN", "")
-		w.queriedAt(runs, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
-		w.queriedAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
-		w.queriedAt(runs, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
-		w.queriedAt(runs, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
-		w.queriedAt(runs, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
-		w.queriedAt(runs, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
+		w.expectQueryAt(runner, `[7]`, "RETURN my::seven()", "")
+		w.expectQueryAt(runner, `"bank"`, "RETURN COLLECTIONS()", "")
+		w.expectQueryAt(runner, `"bank"`, "FOR d IN _collections RETURN d.name", "")
+		w.expectQueryAt(runner, `"error":true`, "RETURN", "")
+		w.expectQueryAt(runner, `"error":true`, "FOR i IN 1..2 RETURN ASSERT(i < 2, 'no')", `,"stream":true`)
+		w.expectQueryAt("c", `"count":2`, "FOR i IN 1..2 RETURN i", `,"batchSize":2,"count":true`)
+		w.expectQueryAt(runner, `"hasMore":true`, "FOR i IN 1..2 RETURN i", `,"batchSize":1`)
+		w.expectQueryAt(runner, `[1]`, "RETURN 1"+strings.Repeat(" ", maxShortBodyBytes), "")
+		w.expectQueryAt(runner, `[1]`, "RETURN 1", "", "Selvedge-Consistency", "stable")
+		w.expectQueryAt(runner, `[1]`, "RETURN 1", "", transactionHeader, w.openTransaction())
 		for name, text := range map[string]string{"read": "FOR d IN c RETURN d", "write": "INSERT {} INTO c"} {
 			w.good(200, "POST", base+"/restql", fmt.Sprintf(`{"query":{"name":%q,"value":%q}}`, name, text))
 		}
-		w.answeredBy("c", 201, "POST", "/restql/execute/read", "")
-		w.answeredBy(runs, 201, "POST", "/restql/execute/write", "")
-		w.answeredBy(runs, 404, "POST", "/restql/execute/missing", "{}")
+		w.expectAnsweredBy("c", 201, "POST", "/restql/execute/read", "")
+		w.expectAnsweredBy(runner, 201, "POST", "/restql/execute/write", "")
+		w.expectAnsweredBy(runner, 404, "POST", "/restql/execute/missing", "{}")
 	}
 }
 
@@ -102,41 +103,41 @@ func TestFollowedPlansKeepUpWithTheSchema(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"
-	for _, runs := range []string{"b", "c", routing.Owner} {
+	for _, runner := range []string{"b", "c", routing.Owner} {
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		w.queriedAt("c", `"result":[]`, text, "")
+		w.expectQueryAt("c", `"result":[]`, text, "")
 		w.good(202, "POST", base+"/document/c", `[{"n":7},{"n":8},{"n":9}]`)
-		w.queriedAt("c", `"scannedFull":3`, text, "")
+		w.expectQueryAt("c", `"scannedFull":3`, text, "")
 		index := field(t, w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["n"]}`), "id").Str()
-		w.queriedAt("c", `"scannedIndex":1`, text, "")
-		w.move(runs, false)
-		w.queriedAt("c", `"scannedIndex":1`, text, "")
+		w.expectQueryAt("c", `"scannedIndex":1`, text, "")
+		w.moveFabric(runner, false)
+		w.expectQueryAt("c", `"scannedIndex":1`, text, "")
 		w.good(200, "DELETE", base+"/index/"+index, "")
-		w.queriedAt("c", `"scannedFull":3`, text, "")
+		w.expectQueryAt("c", `"scannedFull":3`, text, "")
 		w.good(200, "DELETE", base+"/collection/c", "")
 	}
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.queriedAt("c", `"result":[]`, text, "")
+	w.expectQueryAt("c", `"result":[]`, text, "")
 	w.good(200, "PUT", base+"/collection/c/properties", `{"allowAsync":true}`)
-	w.queriedAt(routing.Owner, `"result":[]`, text, "")
+	w.expectQueryAt(routing.Owner, `"result":[]`, text, "")
 }
 
 func TestQueriesOfAFollowerAreListedAndKilled(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	w.move("b", false)
+	w.moveFabric("b", false)
 	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":0}`)
-	w.queriedAt("b", `[1]`, "RETURN 1", "")
+	w.expectQueryAt("b", `[1]`, "RETURN 1", "")
 	if slow := w.call("GET", base+"/query/slow", ""); strings.Count(slow.body, "RETURN 1") != 1 {
 		t.Errorf("slow queries: %s", slow.body)
 	}
 	w.good(200, "PUT", base+"/query/properties", `{"trackSlowQueries":false}`)
-	w.queriedAt("c", `[1]`, "RETURN 1", "")
+	w.expectQueryAt("c", `[1]`, "RETURN 1", "")
 
 	w.server.service.Offload.Budget = time.Millisecond
 	var sleeper sync.WaitGroup
 	defer sleeper.Wait()
-	sleeper.Go(func() { w.queriedAt("b", "killed", "RETURN SLEEP(90)", "") })
+	sleeper.Go(func() { w.expectQueryAt("b", "killed", "RETURN SLEEP(90)", "") })
 	for !t.Failed() {
 		if running := w.good(200, "GET", base+"/query/current", "").Items(); len(running) > 0 {
 			w.good(200, "DELETE", base+"/query/"+field(t, running[0], "id").Str(), "")
@@ -155,7 +156,7 @@ func TestMovesFailNoQuery(t *testing.T) {
 	writeAndRead := func() {
 		key := keys.Add(1)
 		for _, body := range []string{`{"query":"INSERT {_key: 'k%d', n: 7} INTO c RETURN NEW.n"}`, `{"query":"RETURN DOCUMENT('c/k%d').n"}`} {
-			if got := w.quiet("POST", base+"/cursor", fmt.Sprintf(body, key)); !strings.Contains(got.Body.String(), `"result":[7]`) {
+			if got := w.sendUnchecked("POST", base+"/cursor", fmt.Sprintf(body, key)); !strings.Contains(got.Body.String(), `"result":[7]`) {
 				t.Errorf("%s: %s", body, got.Body)
 			}
 		}
@@ -169,7 +170,7 @@ func TestMovesFailNoQuery(t *testing.T) {
 	}
 	for i := range 12 {
 		writeAndRead()
-		w.move([]string{"b", "c", routing.Owner}[i%3], false)
+		w.moveFabric([]string{"b", "c", routing.Owner}[i%3], false)
 	}
 	done.Store(true)
 	clients.Wait()

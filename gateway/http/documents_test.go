@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The Location of a new document is a URI that leads to it, with any characters in the key.
+// The Location header of a new document is a valid URI for it, whatever characters the key contains.
 func TestLocationIsEscaped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -25,7 +25,7 @@ func TestLocationIsEscaped(t *testing.T) {
 	}
 }
 
-// A merge patch of RFC 7396 removes what is null in it. Plain JSON stores null, as before.
+// A merge patch (RFC 7396) removes the fields that it sets to null. Plain JSON stores null.
 func TestMergePatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestDurabilityOfBatch: each part of a batch would wait for other locations by itself, so the parts name what they want.
+// A batch refuses the durability header, because each part would wait for other locations separately. The parts must set it themselves.
 func TestDurabilityOfBatch(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -14,11 +14,11 @@ type meteredWriter struct {
 	call *api.Call
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. The time spent waiting for the client is not charged as work.
 func (s *meteredWriter) Write(b []byte) (int, error) {
-	done := s.call.Sending(len(b))
+	began := s.call.BeginSend(len(b))
 	n, err := s.ResponseWriter.Write(b)
-	s.call.Sent(s.ctx, n, done)
+	s.call.EndSend(s.ctx, n, began)
 	return n, err
 }
 

@@ -22,22 +22,23 @@ func mockIssuer(t testing.TB) *issuertest.Provider {
 	return p
 }
 
-// trust stores an issuer whose tokens get a role.
-func (w *world) trust(name, role string) *issuertest.Provider {
+// trustIssuer registers a mock identity provider whose tokens grant a role. The holders of such tokens are end users: they have
+// a subject as their name, and no user record.
+func (w *world) trustIssuer(name, role string) *issuertest.Provider {
 	w.t.Helper()
 	p := mockIssuer(w.t)
 	w.good(200, "PUT", base+"/issuers/"+name, `{"issuer":"`+p.URL+`","audience":"shop","roles":["`+role+`"],"roleClaims":{"plan":{"pro":["read"]}}}`)
 	return p
 }
 
-func anIssuer(m *matrix, _ *party) string {
-	m.trust("spare", "read")
+func anIssuer(m *matrix, _ *matrixCaller) string {
+	m.trustIssuer("spare", "read")
 	return "spare"
 }
 
 func asBearer(token string) []string { return []string{"Authorization", "Bearer " + token} }
 
-// withNotes adds a collection of which the role customer sees its own rows.
+// withNotes adds the collection notes and the role customer, whose holders see only their own notes.
 func (w *world) withNotes() *world {
 	w.good(200, "POST", base+"/collection", `{"name":"notes"}`)
 	w.good(200, "PUT", base+"/role/customer", `{"collections":{"notes":["read","write"]},"rows":{"notes":"d.owner == @user"},"workers":{"*":["run"]},"operations":{"deny":["countDocuments"]}}`)
@@ -45,7 +46,7 @@ func (w *world) withNotes() *world {
 }
 
 // followNotes opens a feed. The returned function waits for its end.
-func (w *world) followNotes(address, ticket string) (ended func()) {
+func (w *world) followNotes(address, ticket string) (awaitEnd func()) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	w.t.Cleanup(cancel)
@@ -66,7 +67,7 @@ func (w *world) followNotes(address, ticket string) (ended func()) {
 func TestEndUsersShareNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
-	a, b, now := w.trust("a", "customer"), w.trust("b", "customer"), time.Now()
+	a, b, now := w.trustIssuer("a", "customer"), w.trustIssuer("b", "customer"), time.Now()
 	w.good(200, "PATCH", base+"/user/root", `{"extra":{"pin":"1234"}}`)
 	first := asBearer(a.Token(now, "root", nil))
 	w.good(202, "POST", base+"/document/notes", `{"_key":"n","owner":"a:root"}`, append(first, "Idempotency-Key", "k")...)
@@ -76,7 +77,7 @@ func TestEndUsersShareNothing(t *testing.T) {
 		w.expectStatus(404, [][3]string{{"GET", base + "/document/notes/n"}, {"PUT", base + "/cursor/" + cursor}, {"PUT", base + "/transaction/" + tx}, {"GET", base + "/user/root"}, {"GET", base + "/key/root"}}, asBearer(token)...)
 		w.good(202, "POST", base+"/document/notes", `{"owner":"`+subject+`"}`, append(asBearer(token), "Idempotency-Key", "k")...)
 	}
-	w.count("notes", "3")
+	w.expectCount("notes", "3")
 	if got := w.rowsOf("RETURN [CURRENT_USER(), CURRENT_USER_ATTRIBUTE('pin')]", first...); !strings.Contains(got, `["a:root",null]`) {
 		t.Error(got)
 	}
@@ -96,8 +97,8 @@ func TestEndUsersSeeNoDiagnostics(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	requests := [][3]string{{"GET", "/metrics"}, {"GET", base + "/mesh"}, {"GET", base + "/mesh/events"}}
-	w.expectStatus(403, requests, asBearer(w.trust("a", "read").Token(time.Now(), "ann", nil))...)
-	w.expectStatus(200, requests, asBearer(w.trust("b", "admin").Token(time.Now(), "bob", nil))...)
+	w.expectStatus(403, requests, asBearer(w.trustIssuer("a", "read").Token(time.Now(), "ann", nil))...)
+	w.expectStatus(200, requests, asBearer(w.trustIssuer("b", "admin").Token(time.Now(), "bob", nil))...)
 	w.expectStatus(200, requests, w.ticketWith(`{"roles":["read"],"attributes":{"user":"cy"}}`)...)
 }
 
@@ -105,7 +106,7 @@ func TestEndUsersLoseAccess(t *testing.T) {
 	t.Parallel()
 	for _, end := range [][3]string{{"POST", base + "/ticket/revoke", `{"subject":"a:ann"}`}, {"DELETE", base + "/issuers/a"}} {
 		w := newWorld(t).withNotes()
-		address, token := w.listen(), w.trust("a", "customer").Token(time.Now(), "ann", nil)
+		address, token := w.listen(), w.trustIssuer("a", "customer").Token(time.Now(), "ann", nil)
 		derive := func(path string) string {
 			return field(t, w.good(201, "POST", base+path, "", asBearer(token)...), "ticket").Str()
 		}
@@ -113,8 +114,8 @@ func TestEndUsersLoseAccess(t *testing.T) {
 		feeds := []func(){w.followNotes(address, token), w.followNotes(address, derived), w.followNotes(address, derive("/changes/ticket?collection=notes"))}
 		w.good(200, end[0], end[1], end[2])
 		w.good(202, "POST", base+"/document/notes", `{"_key":"afterwards","owner":"a:ann"}`)
-		for _, ended := range feeds {
-			ended()
+		for _, awaitEnd := range feeds {
+			awaitEnd()
 		}
 		for _, credential := range []string{token, derived} {
 			w.expectStatus(401, [][3]string{{"GET", base + "/collection"}, {"POST", base + "/ticket"}, {"GET", base + "/version"}}, asBearer(credential)...)
@@ -125,7 +126,7 @@ func TestEndUsersLoseAccess(t *testing.T) {
 func TestEndUsersAtAFollower(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
-	ann := asBearer(w.withNotes().trust("a", "customer").Token(time.Now(), "ann", nil))
+	ann := asBearer(w.withNotes().trustIssuer("a", "customer").Token(time.Now(), "ann", nil))
 	w.good(202, "POST", base+"/document/notes", `{"_key":"n","owner":"a:ann"}`, ann...)
 	w.good(200, "GET", base+"/document/notes/n", "", ann...)
 	w.good(200, "POST", base+"/ticket/revoke", `{"subject":"a:ann"}`)
@@ -153,10 +154,11 @@ func TestEndUsersBadIssuers(t *testing.T) {
 	}
 }
 
+// Functions can issue and revoke tickets, which are short-lived access tokens for a subject and some roles.
 func TestEndUsersWithTickets(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
-	w.trust("a", "customer")
+	w.trustIssuer("a", "customer")
 	const code = `export default (e, db, { tickets }) => { if (e.revoke) tickets.revoke(e.revoke); return tickets.issue(e.issue) }`
 	w.deploy("sign", code, `,"tickets":["customer"]`)
 	const renew = `{"revoke":"g:1","issue":{"subject":"g:1"}}`
@@ -187,7 +189,7 @@ func TestEndUsersWithTickets(t *testing.T) {
 func TestEndUsersRepeatACallWithOtherClaims(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
-	provider := w.trust("a", "customer")
+	provider := w.trustIssuer("a", "customer")
 	as := func(subject, plan, key string) []string {
 		return append(asBearer(provider.Token(time.Now(), subject, map[string]any{"plan": plan})), "Idempotency-Key", key)
 	}
@@ -203,10 +205,11 @@ func TestEndUsersRepeatACallWithOtherClaims(t *testing.T) {
 	}
 }
 
+// A function with runAs "caller" has the permissions of the end user who calls it.
 func TestEndUsersLendTheirRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
-	ann := asBearer(w.trust("a", "customer").Token(time.Now(), "ann", nil))
+	ann := asBearer(w.trustIssuer("a", "customer").Token(time.Now(), "ann", nil))
 	w.good(202, "POST", base+"/document/notes", `{"owner":"a:bob"}`)
 	w.deploy("add", `export default (e, db, { caller, timers }) => {
   if (e.later) timers.after(1, null)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestEndUsersGuide runs the examples of the guide. Its mail stays in the queue, and its hash is cheaper.
+// TestEndUsersGuide runs the examples of the guide. Mail is queued but not sent, and the password hash uses fewer iterations.
 func TestEndUsersGuide(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/guides/end-users.md")

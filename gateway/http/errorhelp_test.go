@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// A caller who may only run a function gets neither the details of a constraint violation nor a link to the logs.
 func TestUncaughtBrokenPromiseForARunner(t *testing.T) {
 	t.Parallel()
 	w := newPromiseWorld(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestEveryWritingPathPublishes changes documents in all ways that there are.
+// Every way of changing a document publishes a change event.
 func TestEveryWritingPathPublishes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -41,24 +41,24 @@ func TestEveryWritingPathPublishes(t *testing.T) {
 // TestEventsFollowTheRightsOfTheCollection has callers who see all of a collection, a part of it, and nothing.
 func TestEventsFollowTheRightsOfTheCollection(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.good(200, "PUT", base+"/collection/customers/properties", `{"events":true}`)
 	w.good(202, "PATCH", base+"/document/customers/ann", `{"city":"Rome"}`)
 	const messages = base + "/streams/customers:events/messages?after=earliest"
 	all := w.caller("all", `{"collections":{"customers":["read"]}}`)
 	if list := field(t, w.good(200, "GET", messages, "", all...), "result"); list.Kind() != value.KindArray || list.Len() != 1 {
-		t.Errorf("who may read the collection sees %s", list)
+		t.Errorf("a reader of the collection sees %s", list)
 	}
 	for name, role := range map[string]string{"fields": `{"collections":{"customers":["read"]},"fields":{"customers":{"hide":["password"]}}}`,
 		"rows": `{"collections":{"customers":["read"]},"rows":{"customers":"d._key == @user"}}`} {
-		who := w.caller(name, role)
-		w.bad(403, 11, "GET", messages, "", who...)
-		w.bad(403, 11, "GET", base+"/export/customers:events", "", who...)
+		header := w.caller(name, role)
+		w.bad(403, 11, "GET", messages, "", header...)
+		w.bad(403, 11, "GET", base+"/export/customers:events", "", header...)
 	}
 	w.bad(404, 1203, "GET", messages, "", w.caller("none", `{"collections":{"orders":["read"]}}`)...)
 }
 
-// TestLargeEventsCanDie has an event with two documents, larger than a message that anybody may publish.
+// A change event can become a dead letter even if its two documents exceed the size limit for published messages.
 func TestLargeEventsCanDie(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -68,7 +68,7 @@ func TestLargeEventsCanDie(t *testing.T) {
 	w.good(200, "PUT", mail, `{"attempts":1,"deadLetter":"dead","after":"latest"}`)
 	w.good(202, "PATCH", base+"/document/scans/a", `{"n":2}`)
 	got := w.good(200, "POST", mail+"/pull", "")
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","failed":["`+ids(t, field(t, got, "result"), "id")[0]+`"]}`)
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","failed":["`+pluck(t, field(t, got, "result"), "id")[0]+`"]}`)
 	w.good(200, "POST", mail+"/pull", "")
 	if n := field(t, w.good(200, "GET", base+"/streams/dead/messages?wait=20", ""), "result").Len(); n != 1 {
 		t.Errorf("%d dead messages, want the event", n)

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// evictFromPlanet answers POST /mesh/evictions, which removes locations from every fabric (database) of the installation.
+// evictFromPlanet answers POST /mesh/evictions, which removes locations from every fabric of the installation (the "planet").
+// In the reply, "newAnchor" is the location that takes over as a fabric's membership coordinator.
 func (q *request) evictFromPlanet() error {
 	if q.path.fabric != "" && q.path.fabric != api.SystemFabric {
 		return api.Fail(api.OnlyInSystem, "this evicts from all fabrics; DELETE /mesh/locations/NAME evicts from one")

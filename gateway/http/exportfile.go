@@ -21,8 +21,7 @@ type fileExport struct {
 	rows        spread.Rows
 }
 
-// newFileExport reads the parameters. It returns nil for a request that wants
-// the ordinary reply.
+// newFileExport reads the query parameters. It returns nil if the request asks for the ordinary JSON reply.
 func (q *request) newFileExport() (*fileExport, error) {
 	e := &fileExport{q: q}
 	format := q.query.choice("format")
@@ -67,11 +66,12 @@ func (e *fileExport) send(rows spread.Rows) error {
 	e.rows = rows
 	ctx, cancel := context.WithCancel(q.hr.Context())
 	defer cancel()
-	defer context.AfterFunc(q.server.streams, cancel)()
+	defer context.AfterFunc(q.server.streams, cancel)() // server.streams ends at shutdown
 	deadline := q.ctx
 	if q.header("Selvedge-Deadline") == "" {
 		deadline = context.Background()
 	}
+	// The flow streams the reply. It calls inTime before the first byte, which disarms the deadline.
 	f := &flow{q: q, ctx: ctx, media: []string{e.contentType}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
 	q.out = q.out[:0]

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestFabricUsers: drivers of the AQL family make the users of a database with it.
+// Drivers of AQL databases create a database and its users in one request.
 func TestFabricUsers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -14,7 +14,7 @@ func TestFabricUsers(t *testing.T) {
 		t.Errorf("user: %s", got)
 	}
 	w.bad(409, 1207, "POST", base+"/database", `{"name":"shop","users":[{"username":"bob","passwd":"long enough"}]}`)
-	w.bad(404, 1703, "GET", base+"/user/bob", "") // as there is no fabric for him
+	w.bad(404, 1703, "GET", base+"/user/bob", "") // not created, because the creation of the fabric failed
 	for body, want := range map[string]string{
 		`{"name":"yard","users":[{"passwd":"long enough"}]}`: "users[0]:",
 		`{"name":"yard","users":[7]}`:                        "users[0]:",
@@ -23,7 +23,7 @@ func TestFabricUsers(t *testing.T) {
 			t.Errorf("%s: %s", body, got)
 		}
 	}
-	w.good(201, "POST", base+"/database", `{"name":"yard","users":[{"username":"bob"}]}`) // without a password nobody is made
+	w.good(201, "POST", base+"/database", `{"name":"yard","users":[{"username":"bob"}]}`) // a user without a password is not created
 	w.bad(404, 1703, "GET", base+"/user/bob", "")
 	if got := w.good(200, "GET", base+"/database", ""); field(t, got, "result").String() != `["_system","shop","yard"]` {
 		t.Errorf("fabrics: %s", got)

@@ -12,13 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ticketWith returns the header of a ticket that root makes with a request body.
+// ticketWith has root create a ticket (a short-lived access token) from the request body, and returns its authorization header.
 func (w *world) ticketWith(body string) []string {
 	w.t.Helper()
 	return []string{"Authorization", "bearer " + field(w.t, w.good(201, "POST", base+"/ticket", body), "ticket").Str()}
 }
 
-// storeRole writes a role past all checks, as an earlier version stored it, and returns the header of a holder.
+// storeRole stores a role without validation, as an earlier version could, and returns the authorization header of a ticket with that role.
 func (w *world) storeRole(name, rules string) []string {
 	w.t.Helper()
 	doc := value.Lazy(`{"fabric":"_system","role":"` + name + `","rules":` + rules + `,"tenant":"demo"}`)
@@ -48,7 +48,7 @@ func TestKeysAndUsersAreCreatedWithRoles(t *testing.T) {
 	w.good(200, "PUT", shop+"/role/clerk", `{"collections":{"orders":["read"]},"rows":{"orders":"d.region == @region"}}`)
 	system := w.fabrics["demo/_system"]
 	commits := func() uint64 {
-		w.entries("limit=1") // waits until the audit log is written
+		w.auditEntries("limit=1") // waits until the audit log is written
 		return system.Status().Counters.Commits - w.server.service.AuditFigures().Commits
 	}
 	before := commits()
@@ -74,7 +74,7 @@ func TestKeysAndUsersAreCreatedWithRoles(t *testing.T) {
 func TestRolesThatCannotBeGivenCreateNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	for path, start := range map[string]string{"/key": `{"keyid":"fresh",`, "/user": `{"user":"fresh","passwd":"long enough",`} {
 		w.bad(404, 30044, "POST", base+path, start+`"roles":["nosuch"]}`)
 		w.bad(404, 1228, "POST", base+path, start+`"roles":{"nosuch":["read"]}}`)
@@ -115,7 +115,7 @@ func TestRestrictionsWorkOrAreRefused(t *testing.T) {
 		{rules: read + `"operations":{"deny":["getDocument"]}}`, request: "PUT /document/orders?onlyget=true", body: `["o"]`},
 	} {
 		name := "r" + string(rune('a'+i))
-		set := w.quiet("PUT", base+"/role/new"+name, c.rules)
+		set := w.sendUnchecked("PUT", base+"/role/new"+name, c.rules)
 		if (set.Code == 400) != (c.refusal != "") || !strings.Contains(set.Body.String(), c.refusal) {
 			t.Errorf("%s: %d %s, want the refusal %q", c.rules, set.Code, set.Body, c.refusal)
 		}
@@ -130,7 +130,7 @@ func TestRestrictionsWorkOrAreRefused(t *testing.T) {
 			method, path = "GET", "/document/orders/o"
 		}
 		for _, holder := range holders {
-			got := w.quiet(method, base+path, c.body, holder...)
+			got := w.sendUnchecked(method, base+path, c.body, holder...)
 			if text := got.Body.String(); strings.Contains(text, "Hidden Lane") || got.Code >= 500 || c.refusal == "" && !ok && !strings.Contains(text, "Oslo") {
 				t.Errorf("%s: %s %s: %d %s", c.rules, method, path, got.Code, text)
 			}
@@ -179,23 +179,23 @@ func TestAuditLogHasNoUserData(t *testing.T) {
 	w := newWorld(t)
 	w.good(201, "POST", base+"/database", `{"name":"shop"}`)
 	w.good(200, "POST", "/_fabric/shop/_api/collection", `{"name":"patients"}`)
-	asked := 0
+	sent := 0
 	for _, o := range openapi.All() {
 		path := strings.NewReplacer("{key}", "private", "{room}", "private", "{subscription}", "private", "{collection}", "patients").Replace(o.Path)
 		if !strings.Contains(path, "private") {
 			continue
 		}
-		asked++
+		sent++
 		prefix := "/_fabric/shop/_api"
 		if strings.HasPrefix(path, "/_ws") {
 			prefix = ""
 		}
-		w.quiet(strings.Replace(o.Method, "*", "GET", 1), prefix+path, "{}", "Authorization", "apikey demo.root.wrong")
+		w.sendUnchecked(strings.Replace(o.Method, "*", "GET", 1), prefix+path, "{}", "Authorization", "apikey demo.root.wrong")
 	}
-	w.quiet("GET", "/_fabric/shop/_api/index?collection=patients/private", "", "Authorization", "apikey demo.root.wrong")
-	entries := w.entries("limit=1000")
-	if len(entries) < asked/2 || !slices.Contains(entries, "getDocument refused patients") {
-		t.Errorf("%d refusals left these entries: %q", asked, entries)
+	w.sendUnchecked("GET", "/_fabric/shop/_api/index?collection=patients/private", "", "Authorization", "apikey demo.root.wrong")
+	entries := w.auditEntries("limit=1000")
+	if len(entries) < sent/2 || !slices.Contains(entries, "getDocument refused patients") {
+		t.Errorf("%d refusals left these entries: %q", sent, entries)
 	}
 	for _, entry := range entries {
 		if strings.Contains(entry, "private") {
@@ -217,7 +217,7 @@ func TestStoredRestrictionsOfEventsCloseTheStream(t *testing.T) {
 	}
 }
 
-// A query worker that may only be run takes no detail out of the errors about data.
+// Having only the right to run a saved query does not cause errors about data to be redacted.
 func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -225,8 +225,8 @@ func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["mail"]]}}`)
 	w.good(202, "POST", base+"/document/c", `{"_key":"first","mail":"a"}`)
 	w.good(200, "PUT", base+"/role/r", `{"fabric":["read","write"],"workers":{"report":["run"]}}`)
-	want := w.quiet("POST", base+"/document/c", `{"_key":"second","mail":"a"}`)
-	got := w.quiet("POST", base+"/document/c", `{"_key":"second","mail":"a"}`, w.ticketWith(`{"roles":["r"]}`)...)
+	want := w.sendUnchecked("POST", base+"/document/c", `{"_key":"second","mail":"a"}`)
+	got := w.sendUnchecked("POST", base+"/document/c", `{"_key":"second","mail":"a"}`, w.ticketWith(`{"roles":["r"]}`)...)
 	if got.Code != 409 || got.Body.String() != want.Body.String() {
 		t.Errorf("got %s, root gets %s", got.Body, want.Body)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// workerRoutes has the handlers that functions and pipelines share. A fault is the record of an input that one of them failed to handle.
+// workerRoutes has the handlers that are common to workers, that is, to functions and pipelines. A fault is a dead letter: the
+// record of an input that a worker failed to handle.
 type workerRoutes struct {
 	newWorker func(s *api.Service, c *api.Call, name string) api.Worker
 }
@@ -48,6 +49,7 @@ func (r workerRoutes) retryFaults(q *request) error {
 	return q.result(http.StatusOK, value.Object(out...))
 }
 
+// listDeliveries answers with the attempts to send the worker's outgoing HTTP requests.
 func (r workerRoutes) listDeliveries(q *request) error {
 	list, err := r.worker(q).Deliveries(q.ctx)
 	if err != nil {

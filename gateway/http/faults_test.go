@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
-// TestSinkFaultIsRetried has a receiver that refuses a signed request, and after the retry asks it to wait.
+// A pipeline's signed request is refused with 404 and becomes a fault (dead letter). Its retry gets 429 with Retry-After.
 func TestSinkFaultIsRetried(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -39,7 +39,7 @@ func TestSinkFaultIsRetried(t *testing.T) {
 	w.deployPipeline("p", program)
 	runPipelines(w)
 	w.publishValues("s", `{"k":"a/b"}`, `"no row"`)
-	w.messages("p-faults", 2)
+	w.awaitMessages("p-faults", 2)
 
 	const retry = base + "/pipelines/p/faults/retry"
 	writer := w.caller("writer", `{"fabric":["read","write"]}`)
@@ -54,7 +54,7 @@ func TestSinkFaultIsRetried(t *testing.T) {
 			t.Errorf("the retry gives %s, want %s", got, want)
 		}
 	}
-	w.messages("p-http", 3) // the request, its retry, and the copy that waits
+	w.awaitMessages("p-http", 3) // the request, its retry, and the copy that waits
 	if first, second := <-seen, <-seen; first != second || !strings.HasPrefix(first, "/my%20token/a%2Fb?q=a%20b a/b msg_") {
 		t.Errorf("the receiver got %q and %q", first, second)
 	}

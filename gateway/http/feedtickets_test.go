@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
-// Every streaming operation meets a feed ticket for one collection and one for the fabric.
+// A ticket is a short-lived access token. The test tries every streaming operation with a ticket for one collection's feed, one
+// for all feeds, and one for a role.
 func TestFeedTicketsOpenOnlyWhatTheyAreFor(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -29,7 +30,7 @@ func TestFeedTicketsOpenOnlyWhatTheyAreFor(t *testing.T) {
 	live := "/live?query=" + url.QueryEscape("FOR d IN secrets RETURN d") + "&"
 	paths := map[string]struct {
 		kind, path string
-		opens      []string
+		accepted   []string
 	}{
 		"followChanges":         {"GET", base + "/changes?", []string{one, whole, scoped}},
 		"followChangesBySocket": {"socket", "/_fabric/_system/_ws/changes?", []string{one, whole, scoped}},
@@ -54,7 +55,7 @@ func TestFeedTicketsOpenOnlyWhatTheyAreFor(t *testing.T) {
 		for name, ticket := range map[string]string{"one collection": one, "all feeds": whole, "a role": scoped} {
 			status := w.openWithoutHeaders(p.kind, address+p.path+"collection=c&ticket="+ticket)
 			opened, refused := status == 200 || status == 101, status == 401 || status == 403
-			if want := slices.Contains(p.opens, ticket); want && !opened || !want && !refused {
+			if want := slices.Contains(p.accepted, ticket); want && !opened || !want && !refused {
 				t.Errorf("%s with a ticket for %s: status %d, want it to open: %v", o.ID, name, status, want)
 			}
 		}

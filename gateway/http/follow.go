@@ -26,7 +26,7 @@ type source[M any] interface {
 	Next(ctx context.Context) (M, error)
 }
 
-// follower reads a change feed or live query for a client, and ends when the client loses access. It is unrelated to follower machines.
+// follower reads a change feed or live query for a client, and ends when the client loses access.
 type follower[M any] struct {
 	*request
 	feed          source[M]
@@ -34,7 +34,7 @@ type follower[M any] struct {
 	checkedAt     time.Duration   // when the credential was last checked
 	rightsChanged context.Context // ends when any caller's permissions change; nil before the first check
 	wait          waitContext
-	// message is the result of next, valid until the following call. It is a field to keep the stacks of idle followers small.
+	// message is the result of next, valid until the following call. It is a field to keep the stacks of idle readers small.
 	message M
 }
 
@@ -55,9 +55,10 @@ func watch[M any](q *request, feed source[M]) (*follower[M], context.CancelFunc)
 	return f, func() { stop(); f.wait.cancel(); cancel() }
 }
 
-// next waits for a message and puts it in f.message. When a heartbeat is due, it reports neither a message nor an error.
+// next waits for a message and puts it in f.message. When a heartbeat is due, it reports neither a message nor an error. It
+// authenticates the client again (f.again) periodically and after every change of permissions.
 func (f *follower[M]) next() (got bool, err error) {
-	f.message = *new(M) // an idle follower must not keep its last message alive
+	f.message = *new(M) // an idle reader must not keep its last message alive
 	for {
 		if f.rightsChanged == nil || f.rightsChanged.Err() != nil {
 			f.rightsChanged = f.server.service.UntilRightsChange()
@@ -152,8 +153,9 @@ func (q *request) endFeed(ctx context.Context, err error) error {
 	return nil
 }
 
-// serveSocket sends first and then the messages of a source over a WebSocket. It skips empty results of appendMessage. got is false for a heartbeat;
-// with heartbeat=true that is an empty object, because browsers do not show pings to pages. Frames from the client are ignored.
+// serveSocket sends first, and then the messages of a source, over a WebSocket. It skips empty results of appendMessage, and
+// ignores frames from the client. For a heartbeat, appendMessage is called with got=false. With the query parameter
+// heartbeat=true, an empty heartbeat is sent as {}, because browsers hide pings from pages.
 func serveSocket[M any](f *follower[M], first []byte, appendMessage func(dst []byte, m *M, got bool) []byte) error {
 	q := f.request
 	if q.header("Upgrade") == "" {
@@ -163,8 +165,7 @@ func serveSocket[M any](f *follower[M], first []byte, appendMessage func(dst []b
 	if err != nil {
 		return err
 	}
-	// Origins are not checked: no cookie carries rights, and a page that can
-	// send the Authorization header or key already has it.
+	// The Origin header is not checked: no cookie grants access, so a page can connect only if it already has a credential.
 	q.stream = true
 	var r socketClient
 	socket, err := websocket.Accept(smallBufferWriter{q.w}, q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
@@ -219,7 +220,7 @@ func (q *request) sendText(ctx context.Context, r *socketClient, text []byte) er
 	}
 	r.sending.Store(true)
 	defer r.sending.Store(false)
-	q.call.Sent(ctx, len(text), 0)
+	q.call.EndSend(ctx, len(text), 0)
 	return r.socket.Write(ctx, websocket.MessageText, text)
 }
 

@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 )
 
-// routing reports whether the request can be forwarded, and which cursor or transaction (its Lease) it names.
+// routing reports whether the request can be, or has been, forwarded to another location, and which cursor or transaction (its
+// Lease) it names. server.region[0] is the name of this location.
 func (q *request) routing() api.Routing {
 	o := q.operation
 	portable := o != nil && o.forwardable
@@ -66,13 +67,14 @@ type relay struct {
 // Write cancels the request once its reply is too long to buffer.
 func (r *relay) Write(b []byte) (int, error) {
 	n, err := r.recorder.Write(b)
-	if r.over {
+	if r.over { // the reply has exceeded recorder.limit
 		r.cancel()
 	}
 	return n, err
 }
 
-// ServeForwarded answers a request that another location has forwarded. During shutdown it returns nil without effect.
+// ServeForwarded answers a request that another location has forwarded. During shutdown it returns nil without effect. s.relays
+// lets the shutdown wait for these requests, or cancel them.
 func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *forwarding.Reply {
 	if !s.relays.lock.TryRLock() {
 		return nil

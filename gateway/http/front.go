@@ -62,7 +62,8 @@ func (f *Front) Shutdown(ctx context.Context) {
 	}
 }
 
-// TryHTTP answers a request that a Front has received. During shutdown it returns false without effect.
+// TryHTTP answers a request that a Front has received. During shutdown, which cancels s.streams, it returns false without
+// effect. s.relays lets the shutdown wait for these requests, or abort them.
 func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
 	if !s.relays.lock.TryRLock() {
 		return false
@@ -74,7 +75,7 @@ func (s *Server) TryHTTP(w http.ResponseWriter, hr *http.Request) bool {
 	ctx, cancel := context.WithCancel(hr.Context())
 	defer cancel()
 	aborted := make(chan struct{})
-	abort := func() { // Shutdown cannot close a connection of the front
+	abort := func() { // Shutdown cannot close the Front's connections, so their deadlines are set to the past
 		control := http.NewResponseController(w)
 		_, _ = control.SetReadDeadline(brokenOff), control.SetWriteDeadline(brokenOff)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// asAction is the deployment option for an action: a function that is not one transaction, and can wait for other services.
 const asAction = `,"action":true`
 
 // expectParts reports each part that a text lacks.
@@ -37,7 +38,7 @@ func TestActionTransactions(t *testing.T) {
 }`
 	const want = `[true,"mine","out-of-bounds","db.transaction takes a syn","fetch cannot be used insid",[0]]`
 	expectParts(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"code":`+value.String(code).String()+asAction+`}`).String(), want, `"writes":[]`)
-	w.count("shows", "0")
+	w.expectCount("shows", "0")
 	w.deploy("act", code, asAction)
 	expectParts(t, w.callFunction("act", ""), want)
 
@@ -47,7 +48,7 @@ func TestActionTransactions(t *testing.T) {
 	w.bad(422, 30072, "POST", base+"/functions/reader/call", "")
 	w.deploy("stuck", `export default (event, db) => db.transaction(() => { db.insert('shows', {}); for (;;); })`, asAction)
 	w.bad(504, 30004, "POST", base+"/functions/stuck/call", "", "Selvedge-Deadline", "50ms")
-	w.count("shows", "2")
+	w.expectCount("shows", "2")
 }
 
 func TestActionIsNotRepeatedOnConflict(t *testing.T) {
@@ -64,11 +65,11 @@ func TestActionIsNotRepeatedOnConflict(t *testing.T) {
 		calls.Go(func() { expectParts(t, w.call("POST", base+"/functions/add/call", "").body, "null") })
 	}
 	calls.Wait()
-	w.count("runs", "7")
+	w.expectCount("runs", "7")
 	expectParts(t, w.good(200, "GET", base+"/document/runs/sum", "").String(), `"n":30`)
 }
 
-// failsTwice is an action that succeeds in the third run with one id.
+// failsTwice is an action that succeeds on its third run with the same invocation id.
 const failsTwice = `export default (event, db, { id }) => {
   const n = (db.get('runs', id)?.n ?? 0) + 1
   db.upsert('runs', {_key: id, n})
@@ -88,7 +89,7 @@ func TestActionKeepsItsIDForAKey(t *testing.T) {
 	for range 2 {
 		expectParts(t, w.good(200, "POST", base+"/functions/act/call", "", "Idempotency-Key", "k").String(), "3")
 	}
-	w.count("runs", "3")
+	w.expectCount("runs", "3")
 }
 
 func TestActionKeepsItsIDForAMessage(t *testing.T) {
@@ -98,12 +99,12 @@ func TestActionKeepsItsIDForAMessage(t *testing.T) {
 	w.good(202, "POST", base+"/streams/jobs", "")
 	w.deploy("act", failsTwice, asAction, `,"stream":"jobs","attempts":1`)
 	w.good(202, "POST", base+"/streams/jobs/messages", `[{"value":1}]`)
-	w.work()
-	w.messages("act-faults", 1)
+	w.startTriggers()
+	w.awaitMessages("act-faults", 1)
 	for _, want := range []string{`"failed":1,"retried":0`, `"failed":0,"retried":1`, `"failed":0,"retried":0`} {
 		expectParts(t, w.good(200, "POST", base+"/functions/act/faults/retry", "").String(), want)
 	}
-	w.count("runs", "1")
+	w.expectCount("runs", "1")
 }
 
 func TestActionHandlesMessagesAndTimers(t *testing.T) {
@@ -114,8 +115,8 @@ func TestActionHandlesMessagesAndTimers(t *testing.T) {
 	w.deploy("act", `export default (event, db, { trigger, timers }) => trigger.type === 'timer' ? db.publish('done', event.value) : timers.after(0, event.value)`,
 		asAction, `,"stream":"jobs"`)
 	w.good(202, "POST", base+"/streams/jobs/messages", `[{"value":"one"},{"value":"two"},{"value":"three"}]`)
-	w.work()
-	expectParts(t, strings.Join(w.messages("done", 3), ""), `"one"`, `"two"`, `"three"`)
+	w.startTriggers()
+	expectParts(t, strings.Join(w.awaitMessages("done", 3), ""), `"one"`, `"two"`, `"three"`)
 }
 
 func TestFunctionError(t *testing.T) {

@@ -25,9 +25,9 @@ export default function (event: Order, db: Database): string {
   if (event.sum < 0) throw new RangeError('below zero')
   return Kind[event.sum > 100 ? Kind.Large : Kind.Small]
 }`
-	made := w.deploy("sort", code, `,"language":"ts"`)
-	if field(t, made, "language").Str() != "ts" {
-		t.Errorf("deployed %s", made)
+	deployed := w.deploy("sort", code, `,"language":"ts"`)
+	if field(t, deployed, "language").Str() != "ts" {
+		t.Errorf("deployed %s", deployed)
 	}
 	if got := w.callFunction("sort", `{"sum":101}`); got != `"Large"` {
 		t.Errorf("the result is %s", got)
@@ -57,7 +57,7 @@ export default function (event: Order, db: Database): string {
 	}
 }
 
-// TestFunctionsInQueries has queries that call what a deployed function exports, and functions that a client has registered for them.
+// Queries can call the exports of a deployed function, and user-defined functions that a client has registered.
 func TestFunctionsInQueries(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -112,7 +112,7 @@ export default (event, db) => db.query('FOR o IN orders FILTER shop::price(o, 0.
 	}
 }
 
-// TestScripts runs transactions in JavaScript as clients of the AQL family send them.
+// TestScripts runs JavaScript transactions as the drivers of AQL databases send them.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -145,7 +145,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// TestLostFunctionVersion has a function whose version in use is gone, as when two locations return to it and remove it at the same time.
+// A function's active version can be missing if one location rolls back to it while another prunes it. A further rollback recovers.
 func TestLostFunctionVersion(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -158,7 +158,7 @@ func TestLostFunctionVersion(t *testing.T) {
 	w.bad(404, 30070, "POST", base+"/functions/greet/call", "")
 	w.good(200, "POST", base+"/functions/greet/rollback", "")
 	if got := w.callFunction("greet", ""); got != "1" {
-		t.Errorf("after the return: %s", got)
+		t.Errorf("after the rollback: %s", got)
 	}
 }
 
@@ -175,9 +175,9 @@ func TestModules(t *testing.T) {
 		t.Errorf("the result is %s", got)
 	}
 	if got := w.bad(422, 30072, "POST", base+"/functions/reserve/call", "").String(); !strings.Contains(got, "unique constraint violated") {
-		t.Errorf("the answer that is no result: %s", got)
+		t.Errorf("the error of a failed host call: %s", got)
 	}
-	w.count("seats", "1")
+	w.expectCount("seats", "1")
 	if got := field(t, w.good(200, "GET", base+"/functions/reserve", ""), "result"); field(t, got, "code").Str() != "" || field(t, got, "language").Str() != "wasm" {
 		t.Errorf("the function is %s", got)
 	}
@@ -194,7 +194,7 @@ func TestModules(t *testing.T) {
 		}
 	}
 	w.bad(422, 30072, "POST", base+"/cursor", `{"query":"RETURN reserve::seat(1)"}`)
-	const texts = "gettimers.after[0,1]" // as compilers put them side by side
+	const texts = "gettimers.after[0,1]" // compilers concatenate string constants like this
 	w.good(200, "PUT", base+"/functions/remind", deploy(wasitest.Program(wasitest.Code(wasitest.Store(0, wasitest.Number(4096)),
 		wasitest.Store(4, wasitest.Call(wasitest.Ask, 1024+3, 12, 1024+15, 5)), wasitest.Call(wasitest.Answer, 4096), wasitest.Call(wasitest.FdWrite, 1, 0, 1, 512), wasitest.Drop), 1024, texts)))
 	if got := w.callFunction("remind", ""); len(got) != len(`""`)+31 {

@@ -10,11 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/compute/wasi/wasitest"
 )
 
-// browser gives the header of a ticket with a role and attributes.
-func (w *world) browser(role, attributes string) []string {
+// browserTicket returns the authorization header of a ticket (a short-lived access token) with a role and attributes.
+func (w *world) browserTicket(role, attributes string) []string {
 	w.t.Helper()
-	made := w.good(201, "POST", base+"/ticket", `{"roles":["`+role+`"],"attributes":`+attributes+`}`)
-	return []string{"Authorization", "bearer " + field(w.t, made, "ticket").Str()}
+	created := w.good(201, "POST", base+"/ticket", `{"roles":["`+role+`"],"attributes":`+attributes+`}`)
+	return []string{"Authorization", "bearer " + field(w.t, created, "ticket").Str()}
 }
 
 func TestFunctionKnowsItsCaller(t *testing.T) {
@@ -27,7 +27,7 @@ func TestFunctionKnowsItsCaller(t *testing.T) {
 	for want, header := range map[string][]string{
 		`{"attributes":{"user":"root"},"roles":["admin"],"user":"root"}`:         nil,
 		`{"attributes":{"user":"clerk"},"roles":["clerk"],"user":"clerk"}`:       clerk,
-		`{"attributes":{"level":2,"user":"kim"},"roles":["clerk"],"user":"kim"}`: w.browser("clerk", `{"user":"kim","level":2}`),
+		`{"attributes":{"level":2,"user":"kim"},"roles":["clerk"],"user":"kim"}`: w.browserTicket("clerk", `{"user":"kim","level":2}`),
 	} {
 		if got := w.good(200, "POST", base+"/functions/who/call", forged, header...).String(); got != `[{"type":"call"},`+want+`]` {
 			t.Errorf("the function sees %s, want a call of %s", got, want)
@@ -38,7 +38,7 @@ func TestFunctionKnowsItsCaller(t *testing.T) {
 	}
 	tried := w.good(200, "POST", base+"/functions/try", `{"event":{},"code":"`+code+`"}`).String()
 	if !strings.Contains(tried, `[{"type":"call"},{"attributes":{"user":"root"}`) {
-		t.Errorf("a trial sees %s", tried)
+		t.Errorf("a dry run sees %s", tried)
 	}
 	w.good(200, "PUT", base+"/functions/module", moduleBody(wasitest.Program(wasitest.Code(wasitest.Store(0, wasitest.Number(4096)),
 		wasitest.Store(4, wasitest.Call(wasitest.Ask, 1024, 7, 1024+7, 2)), wasitest.Call(wasitest.Answer, 4096),
@@ -65,7 +65,7 @@ func TestFunctionKnowsItsTrigger(t *testing.T) {
 	w.good(202, "POST", base+"/streams/in", "")
 	w.deploy("hold", reportTrigger, `,"stream":"in"`)
 	w.deploy("tidy", reportTrigger, `,"schedule":"0 0 1 1 *"`)
-	w.work()
+	w.startTriggers()
 	writer := w.caller("writer", `{"fabric":["read","write"]}`)
 	id := strings.Trim(w.callFunction("hold", `{"at":1000,"value":"far past"}`), `"`)
 	const timer = `"key":"00000000002000-0123456789abcdef","eventTime":2000`
@@ -81,7 +81,7 @@ func TestFunctionKnowsItsTrigger(t *testing.T) {
 		`"plain {stream:hold-timers,type:stream} null"`,
 		`"time again {scheduledAt:3000,type:schedule} null"`,
 	}
-	if got := slices.Sorted(slices.Values(w.messages("seen", len(want)))); !slices.Equal(got, want) {
+	if got := slices.Sorted(slices.Values(w.awaitMessages("seen", len(want)))); !slices.Equal(got, want) {
 		t.Errorf("the functions see\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
@@ -131,8 +131,8 @@ func TestTimerFarInThePastFires(t *testing.T) {
   else for (const at of [0, new Date('2001-01-01')]) timers.at(at, +at)
 }`)
 	w.callFunction("late", "")
-	w.work()
-	if got := fmt.Sprint(w.messages("done", 2)); got != "[0 978307200000]" {
+	w.startTriggers()
+	if got := fmt.Sprint(w.awaitMessages("done", 2)); got != "[0 978307200000]" {
 		t.Errorf("the timers gave %s", got)
 	}
 }

@@ -8,24 +8,24 @@ import (
 	"testing"
 )
 
-// TestRefusedRequestIsAFault has a receiver that answers 404.
+// A function's outgoing request that gets 404 becomes a fault (dead letter) without a retry.
 func TestRefusedRequestIsAFault(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	var asked atomic.Int32
+	var received atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, _ *http.Request) {
-		asked.Add(1)
+		received.Add(1)
 		answer.WriteHeader(http.StatusNotFound)
 	}))
 	defer server.Close()
 	w.good(202, "POST", base+"/streams/orders", "")
-	w.work()
+	w.startTriggers()
 	w.deploy("hook", `export default (event, db) => { db.request('`+server.URL+`', {body: event.value}) }`,
 		`,"stream":"orders","hosts":["`+strings.TrimPrefix(server.URL, "http://")+`"]`)
 	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":17}]`)
-	fault := w.messages("hook-faults", 1)[0]
-	if !strings.Contains(fault, "answered with 404") || !strings.Contains(fault, `"body":"17"`) || asked.Load() != 1 {
-		t.Errorf("after %d requests the fault is %s", asked.Load(), fault)
+	fault := w.awaitMessages("hook-faults", 1)[0]
+	if !strings.Contains(fault, "answered with 404") || !strings.Contains(fault, `"body":"17"`) || received.Load() != 1 {
+		t.Errorf("after %d requests the fault is %s", received.Load(), fault)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// fetchTarget starts a server for actions, and returns its host. The query of a request chooses the answer.
+// fetchTarget starts a server for actions (non-transactional functions) to fetch from. The query string of a request chooses the response.
 func fetchTarget(t *testing.T) (host string, requests *atomic.Int64) {
 	t.Helper()
 	requests = new(atomic.Int64)
@@ -45,7 +45,7 @@ func TestActionFetch(t *testing.T) {
 	w := newWorld(t)
 	first, _ := fetchTarget(t)
 	second, _ := fetchTarget(t)
-	ungranted, reached := fetchTarget(t)
+	ungranted, ungrantedRequests := fetchTarget(t)
 	w.deploy("get", `export default async url => {
   const signal = url.includes('endless') ? AbortSignal.timeout(5) : undefined
   const response = await fetch(url, {method: 'POST', body: new Uint8Array([0, 255]), headers: {authorization: 'key'}, signal})
@@ -62,7 +62,7 @@ func TestActionFetch(t *testing.T) {
 	} {
 		expectParts(t, w.call("POST", base+"/functions/get/call", `"http://`+address+`"`).body, want)
 	}
-	if reached.Load() > 0 {
+	if ungrantedRequests.Load() > 0 {
 		t.Error("a host that is not granted was reached")
 	}
 }
@@ -84,7 +84,7 @@ func TestActionOfTheGuide(t *testing.T) {
 	expectParts(t, trial.String(), "a trial sends no request", `"method":"insert"`, `"method":"fetch"`, "Bearer ***")
 	w.deploy("checkout", code, options)
 	expectParts(t, w.callFunction("checkout", ""), "Bearer hunter<2>")
-	if w.count("orders", "1"); requests.Load() != 1 {
+	if w.expectCount("orders", "1"); requests.Load() != 1 {
 		t.Errorf("%d requests were sent", requests.Load())
 	}
 }
@@ -141,7 +141,7 @@ func TestActionOutlivesItsCallerButNotTheServer(t *testing.T) {
 		hr.Header.Set("Authorization", "apikey "+rootKey)
 		w.server.ServeHTTP(httptest.NewRecorder(), hr)
 	}
-	w.count("paid", "2")
-	interruptions <- func(r *http.Request) { w.server.under.end(); <-r.Context().Done() }
+	w.expectCount("paid", "2")
+	interruptions <- func(r *http.Request) { w.server.under.end(); <-r.Context().Done() } // as a shutdown does
 	w.bad(504, 30004, "POST", base+"/functions/pay/call", "")
 }

@@ -28,7 +28,7 @@ export const same = v => v`)
 	if got := w.good(200, "GET", base+"/document/c/k", "").String(); !strings.Contains(got, content+`,"touched":"number"`) {
 		t.Errorf("the document is %s", got)
 	}
-	if got := w.messages("out", 1)[0]; got != `[9223372036854775807,`+c+`]` {
+	if got := w.awaitMessages("out", 1)[0]; got != `[9223372036854775807,`+c+`]` {
 		t.Errorf("the message is %s", got)
 	}
 	if got := w.rowsOf(`RETURN touch::same(` + a + `)`); !strings.Contains(got, a) {

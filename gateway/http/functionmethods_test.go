@@ -24,21 +24,22 @@ func TestFunctionMethods(t *testing.T) {
 	w.good(202, "PUT", base+"/kv/sessions/value", `[{"_key":"ada","value":{"seat":"12a"}}]`)
 	w.good(202, "POST", base+"/streams/payments", "")
 	w.good(200, "PUT", base+"/secrets/shop-key", `{"value":"hunter2twice"}`)
-	w.deploy("timed", `export default (event, db, { timers }) => timers`) // which makes the collection of timers
+	w.deploy("timed", `export default (event, db, { timers }) => timers`) // this deployment creates the collection of timers
 	for _, m := range binding.Methods() {
 		code := value.String("export default (event, db, { kv, secrets, timers, tickets }) => " + m.Example).String()
-		did := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"code":`+code+`}`), "result")
+		outcome := field(t, w.good(200, "POST", base+"/functions/try", `{"event":{},"hosts":["api.example.org"],"secrets":["shop-key"],"tickets":["read"],"code":`+code+`}`), "result")
 		want, err := value.Parse([]byte(m.Result), value.DefaultLimits)
 		if err != nil {
 			t.Fatal(m.Result, err)
 		}
-		if got, _ := did.Get("result"); got.String() != want.String() {
-			t.Errorf("%s gives %s, want %s", m.Example, did, want)
+		if got, _ := outcome.Get("result"); got.String() != want.String() {
+			t.Errorf("%s gives %s, want %s", m.Example, outcome, want)
 		}
 	}
 }
 
-// TestSecrets has a function read a secret: it is nowhere to be seen, and a request that waits is sent with the value of later.
+// TestSecrets checks that a secret is masked in logs, errors and queued requests, and that a queued request uses the secret's
+// value at the time of sending.
 func TestSecrets(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -85,10 +86,10 @@ func TestSecrets(t *testing.T) {
 		}
 	}
 	if !strings.Contains(failed, "the key is ***") || !strings.Contains(tried, "Bearer ***") {
-		t.Errorf("the places of the secret are not shown: %s\n%s", failed, tried)
+		t.Errorf("the mask of the secret is missing: %s\n%s", failed, tried)
 	}
-	w.work()
-	for range 2 { // the first one has waited until the secret was another one
+	w.startTriggers()
+	for range 2 { // the first request was queued before the secret changed
 		if got, want := <-seen, "Bearer second\\one key=second%5Cone {\"key\":\"second\\\\one\",\"odd\":\"\ufdd0\"}"; got != want {
 			t.Errorf("sent %s, want %s", got, want)
 		}
@@ -110,7 +111,7 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
-// TestRequestsOfOthers has a caller publish to the streams of functions' requests. One that is sent with secrets takes the right to deploy functions.
+// Publishing to a function's stream of outgoing requests needs the right to deploy functions if that function has secrets.
 func TestRequestsOfOthers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -151,14 +152,14 @@ export default (event, db, { secrets }) => {
 		w.callFunction("mail", `"`+user+`"`)
 		want[user+":second bm90aGluZyBzZWNyZXQ="] = true
 	}
-	shown := w.good(200, "GET", base+"/functions/mail/logs", "").String() + strings.Join(w.messages("mail-requests", len(users)), "")
+	shown := w.good(200, "GET", base+"/functions/mail/logs", "").String() + strings.Join(w.awaitMessages("mail-requests", len(users)), "")
 	for _, user := range users {
 		if encoded := base64.StdEncoding.EncodeToString([]byte(user + ":hunter2hunter2")); strings.Contains(shown, encoded[8:20]) {
 			t.Errorf("%s can be read: %s", encoded, shown)
 		}
 	}
 	w.good(200, "PUT", base+"/secrets/key", `{"value":"second"}`)
-	w.work()
+	w.startTriggers()
 	for range users {
 		got := <-seen
 		if !want[got] {
@@ -168,7 +169,7 @@ export default (event, db, { secrets }) => {
 	}
 }
 
-// TestOwnStreamOfTimers has a stream with the name of those for timers, which was there before any function had some: it is left alone.
+// A function without timers does not subscribe to a user's existing stream that happens to be named NAME-timers.
 func TestOwnStreamOfTimers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -179,13 +180,12 @@ func TestOwnStreamOfTimers(t *testing.T) {
 	}
 }
 
-// TestFunctionTimers has a function that calls itself later: once for each timer that was set in a transaction that was committed, and not for those
-// that were cancelled.
+// Each committed timer calls its function once. Timers that were cancelled or rolled back never fire.
 func TestFunctionTimers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/done", "")
-	w.work()
+	w.startTriggers()
 	w.deploy("remind", `export default (event, db, { timers }) => {
   if (event.stream === 'remind-timers') {
     db.publish('done', event.value)
@@ -208,7 +208,7 @@ func TestFunctionTimers(t *testing.T) {
 		}
 	}
 	w.callFunction("remind", `{"of":[3,5],"later":0}`)
-	got := w.messages("done", 3)
+	got := w.awaitMessages("done", 3)
 	slices.Sort(got)
 	if fmt.Sprint(got) != "[3 4 5]" {
 		t.Errorf("called for %v, want 3, 4 and 5", got)

@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 )
 
-// functionOptions lists the members of a deployment that older servers ignore, so that clients can check for support before they rely on one.
+// functionOptions lists the JSON fields of a function deployment that older servers ignore, so that clients can check for
+// support before they rely on one.
 func functionOptions() []string {
 	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap"}
 }

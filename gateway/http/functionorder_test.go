@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestFunctionsWaitForTheirRows has functions that fail for rows which a condition before them leaves out.
+// The optimizer must not move a function call ahead of the condition that excludes the rows for which the function throws.
 func TestFunctionsWaitForTheirRows(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -41,7 +41,7 @@ func TestFunctionsWaitForTheirRows(t *testing.T) {
 	}
 }
 
-// TestScriptsThrowWhatTheyLike has errors with codes of their own.
+// An error that a script throws is reported as a function failure, whatever its code property says.
 func TestScriptsThrowWhatTheyLike(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -53,7 +53,7 @@ func TestScriptsThrowWhatTheyLike(t *testing.T) {
 	}
 }
 
-// TestFullOfFunctionsForQueries replaces one where there is no room for another.
+// At the limit of user-defined query functions, one can still be replaced, but none added.
 func TestFullOfFunctionsForQueries(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

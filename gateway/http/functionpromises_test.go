@@ -8,11 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// newPromiseWorld has a collection for each kind of promise.
+// newPromiseWorld creates a collection for each kind of constraint (promise).
 func newPromiseWorld(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t)
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as replicated everywhere
 	for _, one := range [][2]string{
 		{`"users","invariants":{"unique":[["email"]]}`, `[{"_key":"ann","email":"a"},{"_key":"bob","email":"b"}]`},
 		{`"shows","crdt":{"seats":{"type":"counter","min":0}}`, `[{"_key":"a","seats":2},{"_key":"b","seats":0}]`},
@@ -28,13 +28,13 @@ func newPromiseWorld(t *testing.T) *world {
 	return w
 }
 
-// promisedState is everything that the collections of newPromiseWorld hold.
-func (w *world) promisedState() string {
+// constrainedValues returns the constrained fields of all documents in newPromiseWorld.
+func (w *world) constrainedValues() string {
 	w.t.Helper()
 	return w.rowsOf(`RETURN [users[*].email, shows[*].seats, stays[*].end, orders[*].user, lots[*].bid]`)
 }
 
-// brokenPromises are statements that break a promise in newPromiseWorld, with the code of the error.
+// brokenPromises lists statements that violate a constraint of newPromiseWorld, each with its error code.
 var brokenPromises = [][2]string{
 	{`db.insert('users', {email: 'a'})`, "unique-violated"},
 	{`db.insert('users', {_key: 'k' + Math.random(), email: 'a'})`, "unique-violated"},
@@ -50,7 +50,7 @@ var brokenPromises = [][2]string{
 func TestFunctionCatchesBrokenPromise(t *testing.T) {
 	t.Parallel()
 	w := newPromiseWorld(t)
-	before := w.promisedState()
+	before := w.constrainedValues()
 	var cases, want []string
 	for i, b := range brokenPromises {
 		cases, want = append(cases, "() => "+b[0]), append(want, fmt.Sprintf(`"%d %s"`, i, b[1]))
@@ -87,17 +87,17 @@ func TestFunctionCatchesBrokenPromise(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	w.work()
-	if got := w.messages("seen", len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
+	w.startTriggers()
+	if got := w.awaitMessages("seen", len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("for messages the function caught %s, want %s", got, want)
 	}
-	w.count("notes", fmt.Sprint(2*len(want)))
-	if after := w.promisedState(); after != before {
+	w.expectCount("notes", fmt.Sprint(2*len(want)))
+	if after := w.constrainedValues(); after != before {
 		t.Errorf("refused writes changed %s to %s", before, after)
 	}
 }
 
-// A function that does not catch the error fails with the error of the promise, and a trial says so.
+// An uncaught violation fails the call with the constraint's error, and a dry run reports it too.
 func TestUncaughtBrokenPromise(t *testing.T) {
 	t.Parallel()
 	w := newPromiseWorld(t)
@@ -138,7 +138,7 @@ func TestFunctionValidAtItsEnd(t *testing.T) {
 	if got := w.callFunction("swap", ""); got != want {
 		t.Errorf("the function caught %s, want %s", got, want)
 	}
-	if got := w.promisedState(); !strings.Contains(got, `[["b","a","c"],[0,0],[6],["ann","cy"],[1,9]]`) {
+	if got := w.constrainedValues(); !strings.Contains(got, `[["b","a","c"],[0,0],[6],["ann","cy"],[1,9]]`) {
 		t.Errorf("the collections hold %s", got)
 	}
 }

@@ -9,27 +9,28 @@ import (
 	"testing"
 )
 
-// redirecting is a server that answers with the status in the path. It counts requests for the new address.
-func redirecting(t *testing.T) (address string, followed *atomic.Int64) {
+// startRedirectServer starts a server that redirects with the status in the request's path. It counts the requests that follow a redirect.
+func startRedirectServer(t *testing.T) (address string, redirectsFollowed *atomic.Int64) {
 	t.Helper()
-	followed = new(atomic.Int64)
+	redirectsFollowed = new(atomic.Int64)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status, err := strconv.Atoi(r.URL.Path[1:])
 		if err != nil {
-			followed.Add(1)
+			redirectsFollowed.Add(1)
 			return
 		}
 		w.Header().Set("Location", "/moved?"+r.URL.RawQuery)
 		w.WriteHeader(status)
 	}))
 	t.Cleanup(server.Close)
-	return server.URL, followed
+	return server.URL, redirectsFollowed
 }
 
+// A function's outgoing request does not follow a redirect. It becomes a fault (dead letter), unless it has a reply stream.
 func TestRedirectedRequestIsFault(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	address, followed := redirecting(t)
+	address, followed := startRedirectServer(t)
 	w.good(202, "POST", base+"/streams/answers", "")
 	w.good(200, "PUT", base+"/secrets/key", `{"value":"hunter2"}`)
 	w.deploy("hook", `export default (url, db, { secrets }) => {
@@ -37,13 +38,13 @@ func TestRedirectedRequestIsFault(t *testing.T) {
   db.request(url + '/302?key=' + secrets.get('key'), {reply: 'answers'})
 }`, `,"secrets":["key"],"hosts":["`+strings.TrimPrefix(address, "http://")+`"]`)
 	w.callFunction("hook", `"`+address+`"`)
-	w.work()
-	for _, fault := range w.messages("hook-faults", 5) {
+	w.startTriggers()
+	for _, fault := range w.awaitMessages("hook-faults", 5) {
 		if !strings.Contains(fault, "/moved?key=***") || strings.Contains(fault, "hunter2") {
 			t.Errorf("the fault is %s", fault)
 		}
 	}
-	if got := w.messages("answers", 1)[0]; !strings.Contains(got, `"location":"/moved?key=***","status":302`) {
+	if got := w.awaitMessages("answers", 1)[0]; !strings.Contains(got, `"location":"/moved?key=***","status":302`) {
 		t.Errorf("the answer is %s", got)
 	}
 	if n := followed.Load(); n > 0 {
@@ -54,12 +55,12 @@ func TestRedirectedRequestIsFault(t *testing.T) {
 func TestRedirectedSinkIsFault(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	address, followed := redirecting(t)
+	address, followed := startRedirectServer(t)
 	w.good(200, "PUT", base+"/pipelines/p", `{"text":"CREATE STREAM s (status LONG); `+
 		`CREATE SINK web WITH (type = 'http', publisher.url = '`+address+`/{{status}}') (status LONG); INSERT INTO web SELECT status FROM s;"}`)
 	runPipelines(w)
 	w.good(202, "POST", base+"/streams/s/messages", `[{"value":{"status":301}},{"value":{"status":302}},{"value":{"status":307}},{"value":{"status":308}}]`)
-	for _, fault := range w.messages("p-faults", 4) {
+	for _, fault := range w.awaitMessages("p-faults", 4) {
 		if !strings.Contains(fault, `"error":"the request of the sink was answered with 30`) || !strings.Contains(fault, "again; redirects are not followed") || !strings.Contains(fault, "/moved") {
 			t.Errorf("the fault is %s", fault)
 		}

@@ -74,7 +74,7 @@ func (q *request) listDeployments() error {
 	return q.result(http.StatusOK, value.Array(out...))
 }
 
-// functionMetricsValue describes the metrics of a function.
+// functionMetricsValue encodes the metrics of a function. The API calls metrics "figures", and partitions "slices".
 func functionMetricsValue(f *functions.Stats) value.Value {
 	out := value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
 		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)), member("connections", each(f.Connections, connectionValue)))
@@ -248,7 +248,7 @@ func (q *request) listUserFunctions() error {
 	if err != nil {
 		return err
 	}
-	return q.result(http.StatusOK, each(list, func(f *functions.ForQueries) value.Value {
+	return q.result(http.StatusOK, each(list, func(f *functions.QueryFunction) value.Value {
 		return value.Object(str("name", f.Name), str("code", f.Code), member("isDeterministic", value.Bool(f.Deterministic)))
 	}))
 }
@@ -259,7 +259,7 @@ func (q *request) createUserFunction() error {
 		return err
 	}
 	f := object(body)
-	function := functions.ForQueries{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
+	function := functions.QueryFunction{Name: f.want("name"), Code: f.want("code"), Deterministic: f.flag("isDeterministic", false)}
 	if f.err != nil {
 		return f.err
 	}

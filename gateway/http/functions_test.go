@@ -15,14 +15,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// deploy deploys a function. More are further members of the body.
-func (w *world) deploy(name, code string, more ...string) value.Value {
+// deploy deploys a function. Each option is JSON text for the request body, starting with a comma.
+func (w *world) deploy(name, code string, options ...string) value.Value {
 	w.t.Helper()
-	body := `{"code":` + value.String(code).String() + strings.Join(more, "") + `}`
+	body := `{"code":` + value.String(code).String() + strings.Join(options, "") + `}`
 	return field(w.t, w.good(200, "PUT", base+"/functions/"+name, body), "result")
 }
 
-// callFunction calls a function and gives the result.
+// callFunction calls a function and returns its result as JSON.
 func (w *world) callFunction(name, event string) string {
 	w.t.Helper()
 	return w.good(200, "POST", base+"/functions/"+name+"/call", event).String()
@@ -43,7 +43,7 @@ func TestFunctions(t *testing.T) {
 		t.Errorf("the result is %s", got)
 	}
 	w.callFunction("order", `{"sum":3}`)
-	w.count("orders", "2")
+	w.expectCount("orders", "2")
 	messages := field(t, w.good(200, "GET", base+"/streams/sales/messages", ""), "result")
 	if messages.Len() != 2 || field(t, messages.Items()[0], "key").Str() != "kim" {
 		t.Errorf("published %s", messages)
@@ -56,7 +56,7 @@ func TestFunctions(t *testing.T) {
 	if got := w.bad(422, 30072, "POST", base+"/functions/failing/call", `{"n":1}`); !strings.Contains(got.String(), "line 4") {
 		t.Errorf("the error is %s", got)
 	}
-	w.count("orders", "2")
+	w.expectCount("orders", "2")
 	logs := field(t, w.good(200, "GET", base+"/functions/failing/logs", ""), "result").Items()
 	for i, want := range []string{`"calls":1,"failed":1,"failing":true`, `"calls":2,"failed":0`} {
 		list := field(t, w.good(200, "GET", base+"/functions?figures=true", ""), "result").Items()
@@ -115,16 +115,16 @@ func TestFunctionVersions(t *testing.T) {
 func TestBadFunctions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	const good = `"code":"export default () => 1"`
+	const validCode = `"code":"export default () => 1"`
 	for body, num := range map[string]int{
-		`{}`: 10, `{"code":1}`: 10, `{` + good + `,"roles":[1]}`: 10, `{` + good + `,"roles":["nobody"]}`: 30044, `{` + good + `,"stream":"none"}`: 1203,
-		`{` + good + `,"attempts":1000}`: 10, `{"code":"export const a = 1"}`: 30071, `{"code":"while (true) {}"}`: 30071,
+		`{}`: 10, `{"code":1}`: 10, `{` + validCode + `,"roles":[1]}`: 10, `{` + validCode + `,"roles":["nobody"]}`: 30044, `{` + validCode + `,"stream":"none"}`: 1203,
+		`{` + validCode + `,"attempts":1000}`: 10, `{"code":"export const a = 1"}`: 30071, `{"code":"while (true) {}"}`: 30071,
 	} {
 		if got := w.call("PUT", base+"/functions/f", body); !strings.Contains(got.body, `"errorNum":`+strconv.Itoa(num)+",") {
 			t.Errorf("%s: %s", body, got.body)
 		}
 	}
-	w.bad(400, 1208, "PUT", base+"/functions/1f", `{`+good+`}`)
+	w.bad(400, 1208, "PUT", base+"/functions/1f", `{`+validCode+`}`)
 	w.deploy("f", `export default () => 1`)
 	w.bad(400, 600, "POST", base+"/functions/f/call", `{`)
 	w.bad(400, 10, "POST", base+"/functions/f/call", `{}`, "Selvedge-Consistency", "strong")
@@ -140,7 +140,7 @@ func TestBadFunctions(t *testing.T) {
 	}
 }
 
-// TestFunctionRaces has functions that change the same document at the same time: each counts.
+// Concurrent function calls that increment one document lose no update.
 func TestFunctionRaces(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -173,7 +173,7 @@ func TestFunctionRaces(t *testing.T) {
 	}
 }
 
-// TestFunctionRights checks that a function does what its roles may, whoever calls it.
+// A function has the permissions of its own roles, regardless of its caller.
 func TestFunctionRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -191,11 +191,11 @@ func TestFunctionRights(t *testing.T) {
 	w.bad(422, 30072, "POST", base+"/functions/some/call", `{"write":true}`, clerk...)
 	w.bad(403, 11, "PUT", base+"/functions/all", `{"code":"export default () => 1"}`, clerk...)
 	w.bad(403, 11, "GET", base+"/functions/all", "", clerk...)
-	w.count("orders", "1")
+	w.expectCount("orders", "1")
 }
 
-// work runs the triggers of functions until the test ends.
-func (w *world) work() {
+// startTriggers runs the triggers of functions until the test ends.
+func (w *world) startTriggers() {
 	streams, _ := w.deliveryOf("demo", "_system")
 	f, _ := w.Fabric("demo", "_system")
 	ctx, cancel := context.WithCancel(context.Background())
@@ -206,15 +206,15 @@ func (w *world) work() {
 	w.t.Cleanup(func() { cancel(); done.Wait() })
 }
 
-// TestFunctionOnStream has a function that handles the messages of a stream: each once, and one that it cannot handle goes to its faults.
+// A function handles each message of its stream once. A message on which it fails goes to its dead-letter stream, NAME-faults.
 func TestFunctionOnStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"totals"}`)
 	w.good(202, "POST", base+"/streams/sales", "")
 	w.good(202, "POST", base+"/streams/done", "")
-	w.good(202, "POST", base+"/streams/sales/messages", `[{"value":{"sum":1000}}]`) // before the function was there
-	w.work()
+	w.good(202, "POST", base+"/streams/sales/messages", `[{"value":{"sum":1000}}]`) // published before the deployment, so not handled
+	w.startTriggers()
 	w.deploy("add", `export default function (event, db) {
   if (event.value.sum < 0) throw new Error('a sum below zero')
   const had = db.get('totals', event.key) ?? {sum: 0, count: 0}
@@ -255,7 +255,7 @@ func TestFunctionOnStream(t *testing.T) {
 	}
 }
 
-// TestFunctionUpdates has functions merge changes as PATCH does: a null is a value, and no counter takes it.
+// A function's db.update merges as PATCH does: null is stored as a value, and a counter refuses it.
 func TestFunctionUpdates(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -288,10 +288,10 @@ func TestRepeatedFunctionCalls(t *testing.T) {
 	if got := w.good(200, "POST", at, `{"sum":8}`, "Idempotency-Key", "second").String(); got != `{"number":2}` {
 		t.Errorf("the reply to another call is %s", got)
 	}
-	w.count("orders", "2")
+	w.expectCount("orders", "2")
 }
 
-// TestFunctionErrorsForCallers checks that callers who may not read a function learn what it says, and nothing of the data.
+// A caller who may only run a function sees the errors that the code throws itself, but no details of database errors.
 func TestFunctionErrorsForCallers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -307,8 +307,8 @@ func TestFunctionErrorsForCallers(t *testing.T) {
 	}
 }
 
-// messages waits for some messages of a stream, and gives their values.
-func (w *world) messages(stream string, want int) (out []string) {
+// awaitMessages waits until a stream has at least want messages, and returns their values.
+func (w *world) awaitMessages(stream string, want int) (out []string) {
 	w.t.Helper()
 	for after := "earliest"; len(out) < want; {
 		page := w.good(200, "GET", base+"/streams/"+stream+"/messages?wait=20&limit=1000&after="+after, "")
@@ -324,15 +324,15 @@ func (w *world) messages(stream string, want int) (out []string) {
 	return out
 }
 
-// TestFunctionLoopOfChanges has functions that change the documents whose changes they handle, and that handle the answers to their requests: that ends.
+// A function that keeps triggering itself, through change events or the replies to its requests, is stopped with a dead letter.
 func TestFunctionLoopOfChanges(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"counts","events":true}`)
-	w.work()
+	w.startTriggers()
 	w.deploy("more", `export default (event, db) => { db.query('FOR c IN counts UPDATE c WITH {n: c.n + 1} IN counts') }`, `,"stream":"counts:events","attempts":1`)
 	w.good(202, "POST", base+"/document/counts", `{"_key":"a","n":0}`)
-	if faults := w.messages("more-faults", 1); !strings.Contains(faults[0], "end the loop") || !strings.Contains(faults[0], `"n":16`) {
+	if faults := w.awaitMessages("more-faults", 1); !strings.Contains(faults[0], "end the loop") || !strings.Contains(faults[0], `"n":16`) {
 		t.Errorf("faults: %v", faults)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -340,7 +340,7 @@ func TestFunctionLoopOfChanges(t *testing.T) {
 	w.good(202, "POST", base+"/streams/answers", "")
 	w.deploy("poll", `export default (event, db) => { db.request('`+server.URL+`', {reply: 'answers'}) }`, `,"stream":"answers","attempts":1,"hosts":["`+strings.TrimPrefix(server.URL, "http://")+`"]`)
 	w.good(202, "POST", base+"/streams/answers/messages", `[{"value":0}]`)
-	if faults := w.messages("poll-faults", 1); !strings.Contains(faults[0], "end the loop") {
+	if faults := w.awaitMessages("poll-faults", 1); !strings.Contains(faults[0], "end the loop") {
 		t.Errorf("faults: %v", faults)
 	}
 }
@@ -358,8 +358,7 @@ func TestFunctionSchedule(t *testing.T) {
 	w.bad(400, 10, "PUT", base+"/functions/clock", `{"code":"export default () => 1","schedule":"every 1h","stream":"done"}`)
 }
 
-// TestFunctionRequests has a function that sends requests to a server of the test: none for a call that fails, and again after an answer that
-// asks for that.
+// A function's outgoing request is sent only if the call succeeds, and is retried with the same idempotency key after a 503.
 func TestFunctionRequests(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -379,7 +378,7 @@ func TestFunctionRequests(t *testing.T) {
 	defer server.Close()
 	host := strings.TrimPrefix(server.URL, "http://")
 	w.good(202, "POST", base+"/streams/answers", "")
-	w.work()
+	w.startTriggers()
 	w.deploy("notify", `export default (event, db) => {
   db.request(event.url, {body: {n: event.n}, reply: 'answers'})
   if (event.n < 0) throw new Error('below zero')
@@ -391,7 +390,7 @@ func TestFunctionRequests(t *testing.T) {
 		t.Errorf("a host that is not granted: %s", got)
 	}
 	w.callFunction("notify", call(server.URL, 7))
-	if got := w.messages("answers", 1); got[0] != `{"status":200,"url":"`+server.URL+`","value":{"seen":{"n":7}}}` {
+	if got := w.awaitMessages("answers", 1); got[0] != `{"status":200,"url":"`+server.URL+`","value":{"seen":{"n":7}}}` {
 		t.Errorf("the answer is %s", got)
 	}
 	mu.Lock()
@@ -412,12 +411,12 @@ func TestFunctionOnChanges(t *testing.T) {
 		t.Errorf("a collection without events: %s", got)
 	}
 	w.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
-	w.work()
+	w.startTriggers()
 	w.deploy("watch", code, `,"stream":"orders:events"`)
 	w.good(202, "POST", base+"/document/orders", `{"_key":"a","sum":1}`)
 	w.good(202, "PATCH", base+"/document/orders/a", `{"sum":2}`)
 	w.good(202, "DELETE", base+"/document/orders/a", "")
-	if got := fmt.Sprint(w.messages("done", 3)); got != `[["insert",null,1] ["update",1,2] ["remove",2,null]]` {
+	if got := fmt.Sprint(w.awaitMessages("done", 3)); got != `[["insert",null,1] ["update",1,2] ["remove",2,null]]` {
 		t.Errorf("handled %s", got)
 	}
 }
@@ -431,7 +430,7 @@ func TestTryFunction(t *testing.T) {
 		t.Helper()
 		return field(t, w.good(200, "POST", base+"/functions/try", `{"code":`+value.String(code).String()+more+`}`), "result")
 	}
-	did := try(`export default function (event, db) {
+	outcome := try(`export default function (event, db) {
   console.warn('trying', event.n)
   db.insert('orders', {_key: 'a', n: event.n})
   db.publish('sales', event.n)
@@ -439,19 +438,19 @@ func TestTryFunction(t *testing.T) {
   return db.get('orders', 'a').n
 }`, `,"event":{"n":7},"hosts":["api.example.org"]`)
 	want := `[{"arguments":["orders",{"_key":"a","n":7}],"method":"insert"},{"arguments":["sales",7,{}],"method":"publish"},{"arguments":["https://api.example.org/paid",{"body":7}],"method":"request"}]`
-	if got := field(t, did, "writes").String(); got != want || field(t, did, "result").String() != "7" || field(t, did, "logs").String() != `[{"level":"warn","text":"trying 7"}]` {
-		t.Errorf("the trial is %s", did)
+	if got := field(t, outcome, "writes").String(); got != want || field(t, outcome, "result").String() != "7" || field(t, outcome, "logs").String() != `[{"level":"warn","text":"trying 7"}]` {
+		t.Errorf("the trial is %s", outcome)
 	}
-	w.count("orders", "0")
+	w.expectCount("orders", "0")
 	if got := field(t, w.good(200, "GET", base+"/streams/sales/messages", ""), "result"); got.Len() != 0 {
 		t.Errorf("a trial has published %s", got)
 	}
-	did = try("export default function (event, db) {\n  console.log('before')\n  throw new Error('no')\n}", `,"event":{}`)
-	if got := field(t, did, "error").Str(); !strings.Contains(got, "no (line 3,") || field(t, did, "logs").Len() != 1 {
-		t.Errorf("the failed trial is %s", did)
+	outcome = try("export default function (event, db) {\n  console.log('before')\n  throw new Error('no')\n}", `,"event":{}`)
+	if got := field(t, outcome, "error").Str(); !strings.Contains(got, "no (line 3,") || field(t, outcome, "logs").Len() != 1 {
+		t.Errorf("the failed trial is %s", outcome)
 	}
-	if did = try("export default () => { throw new Error('is not run') }", ""); field(t, did, "error").Str() != "" {
-		t.Errorf("the check is %s", did)
+	if outcome = try("export default () => { throw new Error('is not run') }", ""); field(t, outcome, "error").Str() != "" {
+		t.Errorf("the check is %s", outcome)
 	}
 	w.bad(400, 30071, "POST", base+"/functions/try", `{"code":"export default function () { retrun 1 }"}`)
 }
@@ -462,27 +461,27 @@ func TestTryPipeline(t *testing.T) {
 	program := value.String("CREATE STREAM readings (machine STRING, n LONG); CREATE TABLE machines (_key STRING, most LONG);" +
 		"INSERT INTO sums SELECT machine, sum(n) AS n FROM readings WINDOW TUMBLING_TIME(1 sec) GROUP BY machine;" +
 		"INSERT INTO above SELECT r.machine AS machine, n - most AS by FROM readings AS r JOIN machines AS m ON r.machine == m._key AND n > most;").String()
-	did := field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`,"documents":{"machines":[{"_key":"press","most":3}]},"messages":[
+	outcome := field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`,"documents":{"machines":[{"_key":"press","most":3}]},"messages":[
 		{"value":{"machine":"press","n":2},"eventTime":1767225600000},{"value":{"machine":"press","n":5},"eventTime":1767225600500},{"value":{"machine":3}}]}`), "result")
 	rows := map[string]string{}
-	for _, r := range field(t, did, "rows").Items() {
+	for _, r := range field(t, outcome, "rows").Items() {
 		rows[field(t, r, "into").Str()] += field(t, r, "value").String()
 	}
 	if rows["above"] != `{"by":2,"machine":"press"}` || rows["sums"] != `{"machine":"press","n":7}` {
 		t.Errorf("the rows are %v", rows)
 	}
-	if faults := field(t, did, "faults"); faults.Len() != 1 || field(t, faults.Items()[0], "message").String() != "2" {
+	if faults := field(t, outcome, "faults"); faults.Len() != 1 || field(t, faults.Items()[0], "message").String() != "2" {
 		t.Errorf("the faults are %s", faults)
 	}
 	if got := w.good(200, "GET", base+"/streams", ""); field(t, got, "result").Len() != 0 {
 		t.Errorf("a trial has made %s", got)
 	}
-	if did = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`}`), "result"); field(t, did, "reads").Str() != "readings" {
-		t.Errorf("the check is %s", did)
+	if outcome = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`}`), "result"); field(t, outcome, "reads").Str() != "readings" {
+		t.Errorf("the check is %s", outcome)
 	}
-	did = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`,"messages":[{"value":{"machine":"press","number":2}}]}`), "result")
-	if !strings.Contains(field(t, did, "warnings").String(), `no message of readings has these fields, so they are null: n"`) {
-		t.Errorf("a misspelled field gives %s", did)
+	outcome = field(t, w.good(200, "POST", base+"/pipelines/try", `{"text":`+program+`,"messages":[{"value":{"machine":"press","number":2}}]}`), "result")
+	if !strings.Contains(field(t, outcome, "warnings").String(), `no message of readings has these fields, so they are null: n"`) {
+		t.Errorf("a misspelled field gives %s", outcome)
 	}
 	w.bad(400, 30081, "POST", base+"/pipelines/try", `{"text":"CREATE STREAM readings"}`)
 }

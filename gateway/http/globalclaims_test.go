@@ -10,11 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// crewWaits starts a pull of one message, and returns when it waits.
-func (w *world) crewWaits() <-chan value.Value {
+// startCrewPull starts a long poll for one message of the global subscription "crew", and returns once the poll blocks.
+func (w *world) startCrewPull() <-chan value.Value {
 	pulled := make(chan value.Value, 1)
 	go func() {
-		got, _ := value.Parse([]byte(w.call("POST", crew+"/pull?limit=1&wait=20", "").body), value.DefaultLimits) // atomicAck checks it
+		got, _ := value.Parse([]byte(w.call("POST", crewPath+"/pull?limit=1&wait=20", "").body), value.DefaultLimits) // atomicAck checks it
 		pulled <- got
 	}()
 	synctest.Wait()
@@ -31,8 +31,8 @@ func atomicAck(t *testing.T, pulled value.Value) string {
 	return `{"operations":[{"op":"ack","stream":"orders","subscription":"crew","lease":` + field(t, pulled, "lease").String() + `,"ids":[` + field(t, got[0], "id").String() + `]}]}`
 }
 
-// laterTerm gives all slices a new term, as when their homes leave and come back.
-func (w *world) laterTerm(t *testing.T) {
+// startNewTerm gives all partitions a new term (ownership epoch), as if their ownership had moved away and back.
+func (w *world) startNewTerm(t *testing.T) {
 	t.Helper()
 	f := w.fabrics["demo/_system"]
 	var terms fabric.Transaction
@@ -49,12 +49,12 @@ func (w *world) laterTerm(t *testing.T) {
 	}
 }
 
-// TestFirstConsumersShareOneClaim starts consumers while the first claim of a slice waits for the disk. A second claim would fence off the first
-// consumer.
+// A claim is the commit that begins a partition's term. Consumers that start while the first claim waits for the disk must
+// share it, because a second claim would fence off the first consumer.
 func TestFirstConsumersShareOneClaim(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := crewWorld(t, `"type":"shared"`)
+		w := newCrewWorld(t, `"type":"shared"`)
 		w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 		commits := func() uint64 {
 			synctest.Wait()
@@ -63,7 +63,7 @@ func TestFirstConsumersShareOneClaim(t *testing.T) {
 			return v.Number()
 		}
 		before, resume := commits(), w.disks["demo/_system"].block()
-		first, second := w.crewWaits(), w.crewWaits()
+		first, second := w.startCrewPull(), w.startCrewPull()
 		resume()
 		pulls := []value.Value{<-first, <-second}
 		if n := commits() - before; n != 1 {
@@ -75,9 +75,9 @@ func TestFirstConsumersShareOneClaim(t *testing.T) {
 	})
 }
 
-// TestConsumersOfAnEarlierTerm has a consumer hold a lease while its slice gets a new term. Its acknowledgement is refused. The next consumer receives
-// the message at once and commits, whether it waited already or joins before that refusal. With a full window the subscription does not read the
-// stream, and so cannot learn of the term there.
+// A consumer holds a lease while its partition gets a new term, so its acknowledgement is refused. The next consumer must
+// receive the message at once and commit, whether it was already waiting or joins before that refusal. With a full window of
+// unacknowledged messages, the subscription does not read the stream and cannot notice the new term that way.
 func TestConsumersOfAnEarlierTerm(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -87,21 +87,21 @@ func TestConsumersOfAnEarlierTerm(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Window: c.window}})
 			w.good(202, "POST", base+"/streams/orders", "")
-			w.good(200, "PUT", crew, `{"scope":"global","type":"shared"}`)
+			w.good(200, "PUT", crewPath, `{"scope":"global","type":"shared"}`)
 			w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1}]`)
-			refused := atomicAck(t, w.good(200, "POST", crew+"/pull?limit=1", ""))
+			staleAck := atomicAck(t, w.good(200, "POST", crewPath+"/pull?limit=1", ""))
 			began := time.Now()
 			var next value.Value
 			if c.waited {
-				waits := w.crewWaits()
-				w.laterTerm(t)
-				w.bad(409, 30063, "POST", base+"/batch/atomic", refused)
-				next = <-waits
+				pending := w.startCrewPull()
+				w.startNewTerm(t)
+				w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
+				next = <-pending
 			} else {
 				synctest.Wait()
-				w.laterTerm(t)
-				next = w.good(200, "POST", crew+"/pull?limit=1", "")
-				w.bad(409, 30063, "POST", base+"/batch/atomic", refused)
+				w.startNewTerm(t)
+				next = w.good(200, "POST", crewPath+"/pull?limit=1", "")
+				w.bad(409, 30063, "POST", base+"/batch/atomic", staleAck)
 			}
 			if took := time.Since(began); took >= 100*time.Millisecond { // virtual time
 				t.Errorf("%+v: the message came after %v", c, took)

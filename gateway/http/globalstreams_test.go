@@ -9,55 +9,57 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-const crew = base + "/streams/orders/subscriptions/crew"
+// crewPath is the path of "crew", the global subscription of these tests: a consumer group that all locations share.
+const crewPath = base + "/streams/orders/subscriptions/crew"
 
-// crewWorld has a global subscription that begins with the first message.
-func crewWorld(t *testing.T, spec string) *world {
+// newCrewWorld creates the stream orders and the subscription "crew", which starts at the first message.
+func newCrewWorld(t *testing.T, spec string) *world {
 	t.Helper()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/orders", "")
-	w.good(200, "PUT", crew, `{"scope":"global","after":"earliest",`+spec+`}`)
+	w.good(200, "PUT", crewPath, `{"scope":"global","after":"earliest",`+spec+`}`)
 	return w
 }
 
-// crewPull gives the lease, and the messages that came with it.
+// crewPull pulls exactly want messages, and returns them with their lease.
 func (w *world) crewPull(t *testing.T, want int, query string) (lease string, got []value.Value) {
 	t.Helper()
-	answer := w.good(200, "POST", crew+"/pull"+query, "")
+	answer := w.good(200, "POST", crewPath+"/pull"+query, "")
 	if got = field(t, answer, "result").Items(); len(got) != want {
 		t.Fatalf("pulled %d messages, want %d: %s", len(got), want, answer)
 	}
 	return field(t, answer, "lease").Str(), got
 }
 
-func crewAnswer(lease, member string, ids ...string) string {
+// ackBody returns the body of an acknowledgement. member is "ids" for handled messages, or "failed".
+func ackBody(lease, member string, ids ...string) string {
 	return `{"lease":"` + lease + `","` + member + `":["` + strings.Join(ids, `","`) + `"]}`
 }
 
-// TestSeekGlobal moves a global subscription back and forward. Who had messages before has them no longer.
+// TestSeekGlobal seeks a global subscription backward and forward. A seek invalidates existing leases.
 func TestSeekGlobal(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"shared", "exclusive", "key-shared"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			w := crewWorld(t, `"type":"`+kind+`","attempts":9`)
-			given := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"a"},{"value":2,"key":"a"},{"value":3,"key":"a"}]`), "result").Items()
+			w := newCrewWorld(t, `"type":"`+kind+`","attempts":9`)
+			messageIDs := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"a"},{"value":2,"key":"a"},{"value":3,"key":"a"}]`), "result").Items()
 			lease, _ := w.crewPull(t, 3, "")
-			w.good(200, "POST", crew+"/ack", crewAnswer(lease, "ids", given[0].Str(), given[1].Str()))
-			moved := w.good(200, "POST", crew+"/seek", `{"after":"`+given[0].Str()+`"}`)
+			w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", messageIDs[0].Str(), messageIDs[1].Str()))
+			moved := w.good(200, "POST", crewPath+"/seek", `{"after":"`+messageIDs[0].Str()+`"}`)
 			if field(t, moved, "result.backlog").Digits() != "2" || field(t, moved, "result.consumers").Digits() != "0" || field(t, moved, "result.attempts").Digits() != "9" {
 				t.Errorf("moved: %s", moved)
 			}
-			w.bad(409, 30063, "POST", crew+"/ack", crewAnswer(lease, "ids", given[2].Str()))
-			w.bad(409, 30063, "POST", base+"/batch/atomic", `{"operations":[{"op":"ack","stream":"orders","subscription":"crew","lease":"`+lease+`","ids":["`+given[2].Str()+`"]}]}`)
+			w.bad(409, 30063, "POST", crewPath+"/ack", ackBody(lease, "ids", messageIDs[2].Str()))
+			w.bad(409, 30063, "POST", base+"/batch/atomic", `{"operations":[{"op":"ack","stream":"orders","subscription":"crew","lease":"`+lease+`","ids":["`+messageIDs[2].Str()+`"]}]}`)
 			lease, got := w.crewPull(t, 2, "")
-			if field(t, got[0], "id").Str() != given[1].Str() || field(t, got[1], "id").Str() != given[2].Str() {
+			if field(t, got[0], "id").Str() != messageIDs[1].Str() || field(t, got[1], "id").Str() != messageIDs[2].Str() {
 				t.Errorf("after the first message come %v", got)
 			}
-			w.good(200, "POST", crew+"/ack", crewAnswer(lease, "ids", given[1].Str(), given[2].Str()))
-			w.good(200, "POST", crew+"/seek", `{"after":"earliest"}`)
+			w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", messageIDs[1].Str(), messageIDs[2].Str()))
+			w.good(200, "POST", crewPath+"/seek", `{"after":"earliest"}`)
 			w.crewPull(t, 3, "")
-			w.good(200, "POST", crew+"/seek", `{"after":"latest"}`)
+			w.good(200, "POST", crewPath+"/seek", `{"after":"latest"}`)
 			w.crewPull(t, 0, "")
 			w.good(202, "POST", base+"/streams/orders/publish", "4")
 			w.crewPull(t, 1, "?wait=20")
@@ -68,39 +70,39 @@ func TestSeekGlobal(t *testing.T) {
 // TestRemoveGlobal removes a global subscription, which begins anew when it is declared again.
 func TestRemoveGlobal(t *testing.T) {
 	t.Parallel()
-	w := crewWorld(t, `"type":"shared"`)
+	w := newCrewWorld(t, `"type":"shared"`)
 	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 	lease, got := w.crewPull(t, 2, "")
-	w.bad(412, 30062, "DELETE", crew, "")
-	w.good(200, "POST", crew+"/ack", crewAnswer(lease, "ids", field(t, got[0], "id").Str(), field(t, got[1], "id").Str()))
-	w.good(200, "DELETE", crew, "")
-	w.bad(404, 30061, "POST", crew+"/pull", "")
-	w.bad(404, 30061, "POST", crew+"/seek", `{"after":"earliest"}`)
+	w.bad(412, 30062, "DELETE", crewPath, "")
+	w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", field(t, got[0], "id").Str(), field(t, got[1], "id").Str()))
+	w.good(200, "DELETE", crewPath, "")
+	w.bad(404, 30061, "POST", crewPath+"/pull", "")
+	w.bad(404, 30061, "POST", crewPath+"/seek", `{"after":"earliest"}`)
 	if list := field(t, w.good(200, "GET", base+"/streams/orders/backlog", ""), "result"); list.Len() != 0 {
 		t.Errorf("after the removal: %s", list)
 	}
-	w.good(200, "PUT", crew, `{"scope":"global","type":"key-shared","after":"earliest"}`) // another type, too
+	w.good(200, "PUT", crewPath, `{"scope":"global","type":"key-shared","after":"earliest"}`) // another type, too
 	w.crewPull(t, 2, "")
 }
 
-// TestDeadLettersOfGlobal gives up on a message. It goes to a stream that all locations have.
+// A message that exhausts its attempts goes to a replicated dead-letter stream.
 func TestDeadLettersOfGlobal(t *testing.T) {
 	t.Parallel()
-	w := crewWorld(t, `"type":"shared","attempts":2,"retryDelay":1`)
-	given := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"k"},{"value":2}]`), "result").Items()
+	w := newCrewWorld(t, `"type":"shared","attempts":2,"retryDelay":1`)
+	messageIDs := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"k"},{"value":2}]`), "result").Items()
 	lease, _ := w.crewPull(t, 2, "")
-	w.good(200, "POST", crew+"/extend", `{"lease":"`+lease+`"}`)
-	w.good(200, "POST", crew+"/ack", `{"lease":"`+lease+`","ids":["`+given[1].Str()+`"],"failed":["`+given[0].Str()+`"]}`)
+	w.good(200, "POST", crewPath+"/extend", `{"lease":"`+lease+`"}`)
+	w.good(200, "POST", crewPath+"/ack", `{"lease":"`+lease+`","ids":["`+messageIDs[1].Str()+`"],"failed":["`+messageIDs[0].Str()+`"]}`)
 	lease, got := w.crewPull(t, 1, "?wait=20")
-	if field(t, got[0], "id").Str() != given[0].Str() || field(t, got[0], "failed").Digits() != "1" {
-		t.Errorf("again comes %s", got[0])
+	if field(t, got[0], "id").Str() != messageIDs[0].Str() || field(t, got[0], "failed").Digits() != "1" {
+		t.Errorf("redelivered %s", got[0])
 	}
-	w.good(200, "POST", crew+"/ack", crewAnswer(lease, "failed", given[0].Str()))
+	w.good(200, "POST", crewPath+"/ack", ackBody(lease, "failed", messageIDs[0].Str()))
 	dead := field(t, w.good(200, "GET", base+"/streams/orders-crew-DLQ/messages?wait=20", ""), "result")
-	if one := dead.Items()[0]; dead.Len() != 1 || field(t, one, "value").Digits() != "1" || field(t, one, "key").Str() != "k" || field(t, one, "properties.ORIGIN_MESSAGE_ID").Str() != given[0].Str() {
+	if one := dead.Items()[0]; dead.Len() != 1 || field(t, one, "value").Digits() != "1" || field(t, one, "key").Str() != "k" || field(t, one, "properties.ORIGIN_MESSAGE_ID").Str() != messageIDs[0].Str() {
 		t.Errorf("the dead-letter stream: %s", dead)
 	}
-	if got := w.good(200, "GET", base+"/streams?global=true", ""); !slices.Contains(ids(t, field(t, got, "result"), "topic"), "c8globals.orders-crew-DLQ") {
+	if got := w.good(200, "GET", base+"/streams?global=true", ""); !slices.Contains(pluck(t, field(t, got, "result"), "topic"), "c8globals.orders-crew-DLQ") {
 		t.Errorf("the dead-letter stream is not at all locations: %s", got)
 	}
 	if list := field(t, w.good(200, "GET", base+"/streams/orders/backlog", ""), "result"); field(t, list.Items()[0], "backlog").Digits() != "0" {
@@ -108,23 +110,22 @@ func TestDeadLettersOfGlobal(t *testing.T) {
 	}
 }
 
-// TestKeySharedGlobal has two consumers of a key-shared subscription. The messages of a key are one consumer's until it has acknowledged them,
-// and come in order.
+// In a key-shared subscription, the messages of a key arrive in order, and the key stays with one consumer until that consumer has acknowledged them.
 func TestKeySharedGlobal(t *testing.T) {
 	t.Parallel()
-	w := crewWorld(t, `"type":"key-shared"`)
-	const keys, each = 20, 3
+	w := newCrewWorld(t, `"type":"key-shared"`)
+	const keys, perKey = 20, 3
 	var list []string
-	for n := range each {
+	for n := range perKey {
 		for k := range keys {
 			list = append(list, fmt.Sprintf(`{"value":%d,"key":"k%d"}`, n, k))
 		}
 	}
 	w.good(202, "POST", base+"/streams/orders/messages", "["+strings.Join(list, ",")+"]")
 	next, held, leases := map[string]int{}, map[string]string{}, map[string][]string{}
-	for handled := 0; handled < keys*each; {
+	for handled := 0; handled < keys*perKey; {
 		for range 2 {
-			answer := w.good(200, "POST", crew+"/pull?limit=7&wait=1", "")
+			answer := w.good(200, "POST", crewPath+"/pull?limit=7&wait=1", "")
 			lease := field(t, answer, "lease").Str()
 			for _, m := range field(t, answer, "result").Items() {
 				key := field(t, m, "key").Str()
@@ -139,7 +140,7 @@ func TestKeySharedGlobal(t *testing.T) {
 			}
 		}
 		for lease, ids := range leases {
-			w.good(200, "POST", crew+"/ack", crewAnswer(lease, "ids", ids...))
+			w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", ids...))
 			handled += len(ids)
 		}
 		clear(held)
@@ -148,10 +149,10 @@ func TestKeySharedGlobal(t *testing.T) {
 	w.crewPull(t, 0, "")
 }
 
-// TestAcknowledgeGlobalInTransactions has a result and an acknowledgement together, or neither.
+// A write and an acknowledgement commit atomically.
 func TestAcknowledgeGlobalInTransactions(t *testing.T) {
 	t.Parallel()
-	w := crewWorld(t, `"type":"key-shared"`)
+	w := newCrewWorld(t, `"type":"key-shared"`)
 	w.good(200, "POST", base+"/collection", `{"name":"done"}`)
 	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"a"},{"value":2,"key":"b"},{"value":3,"key":"c"}]`)
 	lease, got := w.crewPull(t, 3, "")
@@ -164,7 +165,7 @@ func TestAcknowledgeGlobalInTransactions(t *testing.T) {
 			{"op":"insert","collection":"done","key":"` + key + `","document":{}}]}`
 	}
 	const batch = base + "/batch/atomic"
-	w.good(202, "POST", batch, handle("a", got[0], got[1])) // of several slices
+	w.good(202, "POST", batch, handle("a", got[0], got[1])) // messages of several partitions
 	w.bad(409, 30063, "POST", batch, handle("b", got[1], got[2]))
 	w.bad(409, 1210, "POST", batch, handle("a", got[2]))
 	w.bad(404, 1202, "GET", base+"/document/done/b", "")
@@ -175,12 +176,12 @@ func TestAcknowledgeGlobalInTransactions(t *testing.T) {
 	w.crewPull(t, 0, "")
 }
 
-// TestRefusalsOfGlobal has what global subscriptions cannot do, and what to do in place of it.
+// TestRefusalsOfGlobal checks that invalid declarations and leases are refused.
 func TestRefusalsOfGlobal(t *testing.T) {
 	t.Parallel()
-	w := crewWorld(t, `"type":"shared"`)
+	w := newCrewWorld(t, `"type":"shared"`)
 	for _, body := range []string{`{"scope":"global","type":"exclusive"}`, `{"scope":"local"}`, `{"scope":"planet"}`} {
-		w.bad(400, 10, "PUT", crew, body)
+		w.bad(400, 10, "PUT", crewPath, body)
 	}
 	w.good(202, "POST", base+"/streams/inbox?global=false", "")
 	w.bad(400, 10, "PUT", base+"/streams/inbox/subscriptions/crew", `{"scope":"global"}`)
@@ -190,9 +191,9 @@ func TestRefusalsOfGlobal(t *testing.T) {
 	lease, got := w.crewPull(t, 1, "")
 	id := field(t, got[0], "id").Str()
 	for _, bad := range []string{"", "1", "fra:1", lease + "0", strings.Repeat(",", 100)} {
-		if answer := w.call("POST", crew+"/ack", crewAnswer(bad, "ids", id)); answer.status/100 != 4 {
+		if answer := w.call("POST", crewPath+"/ack", ackBody(bad, "ids", id)); answer.status/100 != 4 {
 			t.Errorf("the lease %q: %d %s", bad, answer.status, answer.body)
 		}
 	}
-	w.good(200, "POST", crew+"/ack", crewAnswer(lease, "ids", id))
+	w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", id))
 }

@@ -10,7 +10,8 @@ import (
 // These handlers serve /user/NAME/... and /key/ID/...: the attributes of a user or API key, and its access level (roles.Level) for each resource.
 // Clients written for other databases set permissions this way instead of with roles.
 
-// grantResource reads the resource that the path names after /database. Drivers of AQL databases put a collection directly after its database.
+// grantResource reads the resource (a roles.Subject) that the path names after /database. Drivers of AQL databases omit the
+// kind, and put a collection directly after its database.
 func (q *request) grantResource() roles.Subject {
 	s := roles.Subject{Fabric: q.path.at(3), Kind: q.path.at(4), Name: q.path.at(5)}
 	if q.path.n == 5 && !roles.HasLevels(s.Kind) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Users and API keys have the same calls; the replies are those that jsC8 and pyC8 read.
+// Users and API keys have the same routes for access levels. The replies have the form that the drivers jsC8 and pyC8 expect.
 func TestAccessLevels(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -14,17 +14,17 @@ func TestAccessLevels(t *testing.T) {
 	w.good(201, "POST", "/_api/key", `{"keyid":"reader"}`)
 	w.good(201, "POST", base+"/database", `{"name":"shop"}`)
 	w.good(200, "POST", "/_fabric/shop/_api/collection", `{"name":"orders"}`)
-	for _, who := range []string{"/_api/user/ann", base + "/key/reader", base + "/apikey/reader"} {
+	for _, holderPath := range []string{"/_api/user/ann", base + "/key/reader", base + "/apikey/reader"} {
 		read := func(path, want string) {
 			t.Helper()
-			if got := field(t, w.good(200, "GET", who+path, ""), "result").String(); got != want {
-				t.Errorf("%s%s is %s, want %s", who, path, got, want)
+			if got := field(t, w.good(200, "GET", holderPath+path, ""), "result").String(); got != want {
+				t.Errorf("%s%s is %s, want %s", holderPath, path, got, want)
 			}
 		}
 		set := func(path, level, name string) {
 			t.Helper()
-			if got := field(t, w.good(200, "PUT", who+path, `{"grant":"`+level+`"}`), name).Str(); got != level {
-				t.Errorf("%s%s was set to %s", who, path, got)
+			if got := field(t, w.good(200, "PUT", holderPath+path, `{"grant":"`+level+`"}`), name).Str(); got != level {
+				t.Errorf("%s%s was set to %s", holderPath, path, got)
 			}
 		}
 		read("/database?full=False", `{"_system":"rw","shop":"rw"}`)
@@ -41,43 +41,43 @@ func TestAccessLevels(t *testing.T) {
 		read("/database/shop/orders", `"none"`)
 		read("/database/shop/stream", `{}`)
 		read("/database/shop/stream/topic?global=True", `"wo"`)
-		if got := field(t, w.good(200, "GET", who+"/database?full=true", ""), "result.shop").String(); !strings.Contains(got, `"permission":"ro"`) {
+		if got := field(t, w.good(200, "GET", holderPath+"/database?full=true", ""), "result.shop").String(); !strings.Contains(got, `"permission":"ro"`) {
 			t.Errorf("in full: %s", got)
 		}
-		w.good(200, "PUT", who+"/database/shop/orders", `{"grant":"rw"}`)
+		w.good(200, "PUT", holderPath+"/database/shop/orders", `{"grant":"rw"}`)
 		read("/database/shop/collection/orders", `"rw"`)
-		w.good(202, "DELETE", who+"/database/shop/orders", "")
+		w.good(202, "DELETE", holderPath+"/database/shop/orders", "")
 		for _, path := range []string{"/database/shop", "/database/shop/collection/orders", "/database/shop/restql/report", "/database/shop/stream/topic"} {
-			w.good(202, "DELETE", who+path, "")
+			w.good(202, "DELETE", holderPath+path, "")
 		}
 		read("/database/shop/collection/orders", `"rw"`)
-		w.bad(404, 1228, "GET", who+"/database/none", "")
-		w.bad(404, 1203, "PUT", who+"/database/shop/collection/none", `{"grant":"ro"}`)
-		w.bad(400, 10, "PUT", who+"/database/shop", `{"grant":"all"}`)
-		w.bad(400, 10, "PUT", who+"/database/shop", `{}`)
+		w.bad(404, 1228, "GET", holderPath+"/database/none", "")
+		w.bad(404, 1203, "PUT", holderPath+"/database/shop/collection/none", `{"grant":"ro"}`)
+		w.bad(400, 10, "PUT", holderPath+"/database/shop", `{"grant":"all"}`)
+		w.bad(400, 10, "PUT", holderPath+"/database/shop", `{}`)
 		read("/billing", `{"billing":"none"}`)
 		set("/billing", "ro", "billing")
 		read("/billing", `{"billing":"ro"}`)
-		w.good(202, "DELETE", who+"/billing", "")
+		w.good(202, "DELETE", holderPath+"/billing", "")
 		read("/billing", `{"billing":"none"}`)
-		w.good(200, "PUT", who+"/attributes", `{"foo":"bar","boo":"baz","soo":"kon"}`)
-		w.good(200, "PUT", who+"/attributes", `{"foo":"baz","boo":"bar"}`)
+		w.good(200, "PUT", holderPath+"/attributes", `{"foo":"bar","boo":"baz","soo":"kon"}`)
+		w.good(200, "PUT", holderPath+"/attributes", `{"foo":"baz","boo":"bar"}`)
 		read("/attributes", `{"boo":"bar","foo":"baz","soo":"kon"}`)
-		w.good(202, "DELETE", who+"/attributes/soo", "")
-		w.good(202, "DELETE", who+"/attributes/none", "")
+		w.good(202, "DELETE", holderPath+"/attributes/soo", "")
+		w.good(202, "DELETE", holderPath+"/attributes/none", "")
 		read("/attributes", `{"boo":"bar","foo":"baz"}`)
-		w.good(202, "DELETE", who+"/attributes/truncate", "")
+		w.good(202, "DELETE", holderPath+"/attributes/truncate", "")
 		read("/attributes", `{}`)
 	}
-	for who, num := range map[string]int64{"/_api/user/nobody": 1703, "/_api/key/none": 100015} {
+	for holderPath, num := range map[string]int64{"/_api/user/nobody": 1703, "/_api/key/none": 100015} {
 		for _, path := range []string{"/database", "/database/shop", "/database/shop/collection", "/database/shop/stream", "/billing", "/attributes"} {
-			w.bad(404, num, "GET", who+path, "")
+			w.bad(404, num, "GET", holderPath+path, "")
 		}
-		w.bad(404, num, "PUT", who+"/database/shop", `{"grant":"ro"}`)
-		w.bad(404, num, "DELETE", who+"/database/shop", "")
-		w.bad(404, num, "PUT", who+"/billing", `{"grant":"ro"}`)
-		w.bad(404, num, "PUT", who+"/attributes", `{"a":1}`)
-		w.bad(404, num, "DELETE", who+"/attributes/truncate", "")
+		w.bad(404, num, "PUT", holderPath+"/database/shop", `{"grant":"ro"}`)
+		w.bad(404, num, "DELETE", holderPath+"/database/shop", "")
+		w.bad(404, num, "PUT", holderPath+"/billing", `{"grant":"ro"}`)
+		w.bad(404, num, "PUT", holderPath+"/attributes", `{"a":1}`)
+		w.bad(404, num, "DELETE", holderPath+"/attributes/truncate", "")
 	}
 }
 
@@ -87,35 +87,35 @@ func TestAttributesInQueries(t *testing.T) {
 	w := newWorld(t)
 	w.good(201, "POST", "/_api/user", `{"user":"ann","passwd":"long enough","extra":{"team":"old"}}`)
 	ann := []string{"Authorization", "Basic ZGVtby9hbm46bG9uZyBlbm91Z2g="}
-	ask := func(want string, header ...string) {
+	expectAttributes := func(want string, header ...string) {
 		t.Helper()
 		got := field(t, w.good(201, "POST", base+"/cursor", `{"query":"RETURN [CURRENT_USER_ATTRIBUTE('team'), CURRENT_APIKEY_ATTRIBUTE('team')]"}`, header...), "result").String()
 		if got != "["+want+"]" {
 			t.Errorf("attributes %s, want %s", got, want)
 		}
 	}
-	ask(`["old",null]`, ann...)
+	expectAttributes(`["old",null]`, ann...)
 	w.good(200, "PUT", "/_api/user/ann/attributes", `{"team":"blue"}`)
-	ask(`["blue",null]`, ann...)
+	expectAttributes(`["blue",null]`, ann...)
 	key := field(t, w.good(201, "POST", "/_api/key", `{"keyid":"hers"}`, ann...), "key").Str()
 	w.good(200, "PUT", "/_api/key/hers/attributes", `{"team":"red"}`)
-	ask(`["blue","red"]`, "Authorization", "apikey "+key)
+	expectAttributes(`["blue","red"]`, "Authorization", "apikey "+key)
 	ticket := field(t, w.good(201, "POST", base+"/ticket", `{"attributes":{"team":"green"}}`), "ticket").Str()
-	ask(`["green",null]`, "Authorization", "bearer "+ticket)
+	expectAttributes(`["green",null]`, "Authorization", "bearer "+ticket)
 }
 
-// Access tokens are API keys that drivers of the AQL family send as a password.
+// Access tokens are API keys that the drivers of AQL databases send as a password.
 func TestAccessTokens(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	w.bad(403, 11, "POST", "/_api/token/root", `{"name":"ci"}`, ann...)
 	w.bad(400, 10, "POST", "/_api/token/ann", `{}`, ann...)
 	w.bad(400, 10, "POST", "/_api/token/ann", `{"name":"ci","valid_until":1}`, ann...)
 	w.bad(404, 1703, "GET", "/_api/token/nobody", "")
-	made := w.good(200, "POST", "/_api/token/ann", `{"name":"ci"}`, ann...)
+	created := w.good(200, "POST", "/_api/token/ann", `{"name":"ci"}`, ann...)
 	w.bad(409, 100020, "POST", "/_api/token/ann", `{"name":"ci"}`, ann...)
-	token, id := field(t, made, "token").Str(), field(t, made, "id").Digits()
+	token, id := field(t, created, "token").Str(), field(t, created, "id").Digits()
 	for _, name := range []string{"", "ann", "demo/ann"} {
 		w.good(200, "GET", base+"/collection", "", "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(name+":"+token)))
 	}

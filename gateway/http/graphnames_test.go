@@ -30,7 +30,7 @@ func TestGraphDocumentsNameNoHiddenCollection(t *testing.T) {
 			}
 		}
 		ticket := field(t, w.good(201, "POST", base+"/changes/ticket?collection=_graphs", "", caller...), "ticket").Str()
-		feed := bare(t, "http://"+address+base+"/changes?collection=_graphs&since=start&ticket="+ticket)
+		feed := getWithoutHeaders(t, "http://"+address+base+"/changes?collection=_graphs&since=start&ticket="+ticket)
 		for lines := bufio.NewScanner(feed.Body); lines.Scan() && !strings.Contains(lines.Text(), "knows"); {
 			if strings.Contains(lines.Text(), "salaries") {
 				t.Errorf("%s, feed: %s", name, lines.Text())

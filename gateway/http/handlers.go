@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 )
 
-// handlers maps the id of each operation to its handler.
+// handlers maps the id of each operation to its handler. Package gateway/openapi has the method, path and description of each id.
 var handlers = map[string]func(*request) error{
 	"signIn":                   (*request).signIn,
 	"listSignIns":              (*request).listSignIns,
@@ -111,7 +111,7 @@ var handlers = map[string]func(*request) error{
 	"setCollectionMetadata":    (*request).setCollectionMetadata,
 	"listUnplacedRows":         forUnplaced(unplacedRequest.list),
 	"removeUnplacedRows":       forUnplaced(unplacedRequest.remove),
-	"getHomes":                 (*request).getHomes,
+	"getHomes":                 (*request).getHomes, // the owning locations of strongly consistent documents
 	"truncateCollection":       (*request).truncateCollection,
 	"refreshCollection":        (*request).refreshCollection,
 	"renameCollection":         (*request).renameCollection,
@@ -127,7 +127,7 @@ var handlers = map[string]func(*request) error{
 	"updateDocument":           (*request).updateDocument,
 	"removeDocument":           (*request).removeDocument,
 	"refuseKey":                (*request).refuseKey,
-	"getSeal":                  (*request).getSeal,
+	"getSeal":                  (*request).getSeal, // a seal closes an increasing field to further writes
 	"sealField":                (*request).sealField,
 	"listEdges":                (*request).listEdges,
 	"writeAtomically":          (*request).writeAtomically,
@@ -137,7 +137,7 @@ var handlers = map[string]func(*request) error{
 	"restoreLost":              (*request).restoreLost,
 	"getHome":                  (*request).getHome,
 	"moveHome":                 (*request).moveHome,
-	"getRights":                (*request).getRights,
+	"getRights":                (*request).getRights, // the escrow shares of bounded counters
 	"listConflicts":            (*request).listConflicts,
 	"followChanges":            (*request).followChanges,
 	"followChangesBySocket":    (*request).followChangesBySocket,
@@ -222,7 +222,7 @@ var handlers = map[string]func(*request) error{
 	"retryFunctionFaults":      workerRoutes{functions.Worker}.retryFaults,
 	"listFunctionDeliveries":   workerRoutes{functions.Worker}.listDeliveries,
 	"listFunctionLogs":         (*request).listFunctionLogs,
-	"saveWorker":               (*request).saveWorker,
+	"saveWorker":               (*request).saveWorker, // these workers are saved queries
 	"listWorkers":              (*request).listWorkers,
 	"importWorkers":            (*request).importWorkers,
 	"runWorker":                (*request).runWorker,
@@ -266,7 +266,7 @@ var handlers = map[string]func(*request) error{
 	"pullMessages":             (*request).pullMessages,
 	"acknowledgeMessages":      (*request).acknowledgeMessages,
 	"extendLease":              (*request).extendLease,
-	"listGuests":               (*request).listGuests,
+	"listGuests":               (*request).listGuests, // the clients in a room (a presence channel)
 	"sayInRoom":                (*request).sayInRoom,
 	"enterRoom":                (*request).enterRoom,
 	"publishBySocket":          (*request).publishBySocket,
@@ -314,9 +314,9 @@ var handlers = map[string]func(*request) error{
 	"getDigest":                (*request).getDigest,
 	"setLink":                  (*request).setLink,
 	"healLinks":                (*request).healLinks,
-	"setAnchor":                (*request).setAnchor,
+	"setAnchor":                (*request).setAnchor, // the anchor is a fabric's membership coordinator
 	"evictLocation":            (*request).evictLocation,
-	"evictFromPlanet":          (*request).evictFromPlanet,
+	"evictFromPlanet":          (*request).evictFromPlanet, // from all fabrics
 	"leaveFabric":              (*request).leaveFabric,
 	"getNearest":               (*request).getNearest,
 	"listDatacenters":          (*request).listDatacenters,

@@ -12,14 +12,14 @@ import (
 	"github.com/coder/websocket"
 )
 
-// A page does not see pings, so it can ask for messages that show it that its connection lives.
+// Browser scripts cannot see WebSocket pings, so they can request heartbeat messages instead.
 func TestSocketsBeat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		w.good(202, "POST", base+"/streams/s", "")
-		p := w.pipes()
+		p := w.serveOverPipes()
 		transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return p.dial(), nil }}
 		defer transport.CloseIdleConnections()
 		options := &websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}, HTTPHeader: http.Header{"Authorization": {"apikey " + rootKey}}}

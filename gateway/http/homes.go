@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getHome answers with the home of a document in a strongly consistent (strong) collection: the only location that may write it.
+// getHome answers with the home of a document in a strongly consistent collection. The home is the owning location, the only
+// one that may write the document.
 func (q *request) getHome() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	home, err := q.server.service.Home(q.ctx, &q.call, collection, key)
@@ -36,7 +37,7 @@ func (q *request) moveHome() error {
 	return q.getHome()
 }
 
-// getHomes answers with the homes of the documents of a strong collection.
+// getHomes answers with the number of documents that each location owns in a strongly consistent collection.
 func (q *request) getHomes() error {
 	h, err := q.server.service.Homes(q.ctx, &q.call, q.path.at(1))
 	if err != nil {

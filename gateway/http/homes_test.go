@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestHomes asks for the home of a strong document at its only location.
+// TestHomes reads and moves the home of a strong document, the one location that may write it, in a fabric with a single location.
 func TestHomes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -18,8 +18,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// secure serves a world over TLS to a client that counts its connections.
-func (w *world) secure(t *testing.T) (address string, client *http.Client, dialed *atomic.Int64) {
+// serveTLS starts the server with TLS, and returns a client that counts its connections.
+func (w *world) serveTLS(t *testing.T) (address string, client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	cert, roots := certificate(t)
 	w.server.port = newPort(&Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}, w.server.clock, w.server.speakMQTT)
@@ -34,8 +34,8 @@ func (w *world) secure(t *testing.T) (address string, client *http.Client, diale
 	return address, &http.Client{Transport: transport}, dialed
 }
 
-// get asks with root's key.
-func get(t *testing.T, client *http.Client, address string) *http.Response {
+// getAsRoot sends a GET request with root's API key.
+func getAsRoot(t *testing.T, client *http.Client, address string) *http.Response {
 	t.Helper()
 	hr, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
 	if err != nil {
@@ -50,24 +50,24 @@ func get(t *testing.T, client *http.Client, address string) *http.Response {
 	return res
 }
 
-// A page with many feeds has one connection for them over TLS, and room for requests in it. WebSockets have their own.
+// Over TLS, many feeds and ordinary requests share one HTTP/2 connection. WebSockets use separate connections.
 func TestManyFeedsOverOneConnection(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	address, client, dialed := w.secure(t)
-	if res := get(t, client, "https://"+address+base+"/version"); res.ProtoMajor != 2 {
+	address, client, dialed := w.serveTLS(t)
+	if res := getAsRoot(t, client, "https://"+address+base+"/version"); res.ProtoMajor != 2 {
 		t.Fatalf("over TLS the server speaks %s", res.Proto)
 	}
 	const many = 50
 	var feeds [many]*bufio.Scanner
 	for i := range feeds {
-		feeds[i] = bufio.NewScanner(get(t, client, "https://"+address+base+"/changes?collection=c").Body)
+		feeds[i] = bufio.NewScanner(getAsRoot(t, client, "https://"+address+base+"/changes?collection=c").Body)
 	}
 	for i := range 3 {
 		key := "k" + strconv.Itoa(i)
 		w.good(202, "POST", base+"/document/c", `{"_key":"`+key+`"}`)
-		if res := get(t, client, "https://"+address+base+"/document/c/"+key); res.StatusCode != 200 {
+		if res := getAsRoot(t, client, "https://"+address+base+"/document/c/"+key); res.StatusCode != 200 {
 			t.Errorf("a request beside the feeds: %d", res.StatusCode)
 		}
 		for _, feed := range feeds {
@@ -90,25 +90,25 @@ func TestManyFeedsOverOneConnection(t *testing.T) {
 	}
 }
 
-// Streams of one connection have their own time: a slow reader gets all, one that takes nothing ends alone.
+// Each HTTP/2 stream has its own write timeout: a slow reader gets everything, and a stalled one is cut off without affecting the others.
 func TestStreamsHaveTheirOwnTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.big("c")
-		w.big("d") // more than the window of a stream in both
-		p := w.pipes()
+		w.big("d") // both collections exceed the flow-control window of a stream
+		p := w.serveOverPipes()
 		transport := &http.Transport{Protocols: new(http.Protocols), DialContext: func(context.Context, string, string) (net.Conn, error) { return p.dial(), nil }}
 		transport.Protocols.SetUnencryptedHTTP2(true)
 		defer transport.CloseIdleConnections()
 		client := &http.Client{Transport: transport}
-		idle := get(t, client, "http://localhost"+base+"/export/c?limit=0")
-		feed := get(t, client, "http://localhost"+base+"/changes?since=now")
-		slow := get(t, client, "http://localhost"+base+"/export/d?limit=0")
+		idle := getAsRoot(t, client, "http://localhost"+base+"/export/c?limit=0")
+		feed := getAsRoot(t, client, "http://localhost"+base+"/changes?since=now")
+		slow := getAsRoot(t, client, "http://localhost"+base+"/export/d?limit=0")
 		if n := w.server.port.SlotsInUse(); n != 2 || slow.ProtoMajor != 2 {
 			t.Fatalf("%d connections, %s", n-1, slow.Proto)
 		}
-		if text, err := io.ReadAll(&slowly{slow.Body, 4 << 10, time.Second}); err != nil || len(text) < bigDocuments*bigBytes {
+		if text, err := io.ReadAll(&slowReader{slow.Body, 4 << 10, time.Second}); err != nil || len(text) < bigDocuments*bigBytes {
 			t.Errorf("the slow reader has %d bytes, %v", len(text), err)
 		}
 		if text, err := io.ReadAll(idle.Body); err == nil || errors.Is(err, io.EOF) {
@@ -121,15 +121,15 @@ func TestStreamsHaveTheirOwnTime(t *testing.T) {
 	})
 }
 
-// A stranger who takes nothing of an answer over HTTP/2 does not hold it for ever, be it short or a page.
+// An unauthenticated HTTP/2 client that does not read its response times out, for both a short reply and a console page.
 func TestStrangersHaveTheirTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.server.pages.handlers = map[string]http.Handler{"console": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write(make([]byte, 64<<10)) // more than the library keeps until the handler ends
+			_, _ = w.Write(make([]byte, 64<<10)) // more than net/http buffers until the handler returns
 		})}
-		p := w.pipes()
+		p := w.serveOverPipes()
 		transport := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1},
 			DialContext: func(context.Context, string, string) (net.Conn, error) { return p.dial(), nil }}
 		transport.Protocols.SetUnencryptedHTTP2(true)

@@ -139,7 +139,7 @@ func (q *request) openFile(o fileOptions) (*fileRows, error) {
 }
 
 func (s *fileRows) close() {
-	_ = s.reader.Close() // all that was needed has been read
+	_ = s.reader.Close() // all needed data has been read
 	s.file.close()
 }
 

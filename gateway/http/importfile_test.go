@@ -34,7 +34,7 @@ func (w *world) upload(parameters string, body io.Reader, header ...string) (int
 	return recorder.Code, reply
 }
 
-// onRead calls a function when a stream reaches it.
+// onRead is an empty reader that calls the function when it is read, as a hook inside an io.MultiReader.
 type onRead func()
 
 func (f onRead) Read([]byte) (int, error) {
@@ -50,6 +50,7 @@ func gzipped(text string) string {
 	return out.String()
 }
 
+// wantMembers checks fields of a reply: numbers must equal the given text, and other values must contain it.
 func wantMembers(t *testing.T, reply value.Value, want map[string]string) {
 	t.Helper()
 	for name, text := range want {
@@ -59,6 +60,7 @@ func wantMembers(t *testing.T, reply value.Value, want map[string]string) {
 	}
 }
 
+// Imports detect the formats, encodings and quirks of real-world files.
 func TestImportReadsFilesAsPeopleHaveThem(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -122,6 +124,7 @@ func TestImportTakesDeclaredJSONAsItIsWritten(t *testing.T) {
 	}
 }
 
+// An import derives _key from a column, and adds the collection prefixes to _from and _to.
 func TestImportMakesKeysAndHandlesOfColumns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -165,7 +168,7 @@ func TestImportOfAFileNeverSucceedsWithNothing(t *testing.T) {
 		parameters, body string
 		status           int
 		num              int64
-		says             string
+		wantMessage      string
 	}{
 		{"&overwrite=true", "a,b\n", 400, 30083, "no rows"},
 		{"&overwrite=true&types=a%3Dnumber", "a,b\nx,1\n", 400, 1227, "line 2"},
@@ -178,8 +181,8 @@ func TestImportOfAFileNeverSucceedsWithNothing(t *testing.T) {
 		{"&complete=true", "_key,n\n\nnew,1\nk,2\n", 409, 1210, "line 4"},
 	} {
 		reply := w.bad(c.status, c.num, "POST", base+"/import?collection=c"+c.parameters, c.body)
-		wantMembers(t, reply, map[string]string{"errorMessage": c.says})
-		w.count("c", "1")
+		wantMembers(t, reply, map[string]string{"errorMessage": c.wantMessage})
+		w.expectCount("c", "1")
 	}
 }
 
@@ -198,7 +201,7 @@ func TestImportNamesTheLinesOfBadRows(t *testing.T) {
 	}
 	stopped := w.bad(400, 1227, "POST", base+"/import?collection=c0&onError=stop", "n,town\n1,Ulm\n2,Hof,more\n3,Aue\n")
 	wantMembers(t, stopped, map[string]string{"created": "1", "errorMessage": "line 3"})
-	w.count("c0", "3")
+	w.expectCount("c0", "3")
 }
 
 func TestImportDryRun(t *testing.T) {
@@ -212,11 +215,11 @@ func TestImportDryRun(t *testing.T) {
 		wantMembers(t, reply, map[string]string{"created": "0", "rows": "3", "detected.delimiter": ";", "badRows": `"line":4`,
 			"preview": `[{"_key":"1","n":1,"town":"Ulm"},{"_key":"2","n":2}]`})
 	}
-	w.count("c", "1")
+	w.expectCount("c", "1")
 	w.bad(404, 1203, "GET", base+"/collection/planned", "")
 	w.bad(403, 11, "POST", path+"c", body, writer...)
-	cut := w.bad(400, 30083, "POST", base+"/import?collection=c&dryRun=true&fileName=a.json", `[{"n":1},{"n`)
-	wantMembers(t, cut, map[string]string{"preview": `[{"n":1}]`})
+	truncated := w.bad(400, 30083, "POST", base+"/import?collection=c&dryRun=true&fileName=a.json", `[{"n":1},{"n`)
+	wantMembers(t, truncated, map[string]string{"preview": `[{"n":1}]`})
 }
 
 func TestImportIsAStream(t *testing.T) {
@@ -228,25 +231,25 @@ func TestImportIsAStream(t *testing.T) {
 		lines = append(lines, fmt.Sprintf(`{"_key":"%02d","fill":"%s"}`+"\n", i, strings.Repeat("x", 1988)))
 	}
 	half, rest := strings.Join(lines[:50], ""), strings.Join(lines[50:], "")
-	status, cut := w.upload("collection=c", io.MultiReader(strings.NewReader(half), iotest.ErrReader(io.ErrUnexpectedEOF)), "Idempotency-Key", "once")
-	if wantMembers(t, cut, map[string]string{"created": "40", "errorMessage": "after line 40, and the 40 rows"}); status != 400 {
+	status, truncated := w.upload("collection=c", io.MultiReader(strings.NewReader(half), iotest.ErrReader(io.ErrUnexpectedEOF)), "Idempotency-Key", "once")
+	if wantMembers(t, truncated, map[string]string{"created": "40", "errorMessage": "after line 40, and the 40 rows"}); status != 400 {
 		t.Errorf("a body that breaks off is answered with %d", status)
 	}
-	w.count("c", "40")
+	w.expectCount("c", "40")
 	for range 2 {
 		_, whole := w.upload("collection=c", strings.NewReader(half+rest), "Idempotency-Key", "once")
 		wantMembers(t, whole, map[string]string{"created": "100", "errors": "0"})
-		w.count("c", "100")
+		w.expectCount("c", "100")
 	}
 	w.bad(413, 413, "POST", base+"/import?collection=c&complete=true", half)
 	w.bad(400, 10, "POST", base+"/import?collection=c&complete=true", strings.Repeat("{}\n", 11))
-	w.count("c", "100")
+	w.expectCount("c", "100")
 
-	fill := onRead(func() {
+	exceedQuota := onRead(func() {
 		w.most.Store(&api.TenantLimits{StoredBytes: 1})
 		w.server.service.MeasureTenants()
 	})
-	_, limited := w.upload("collection=c&overwrite=true", io.MultiReader(strings.NewReader(half), fill, strings.NewReader(rest)))
+	_, limited := w.upload("collection=c&overwrite=true", io.MultiReader(strings.NewReader(half), exceedQuota, strings.NewReader(rest)))
 	wantMembers(t, limited, map[string]string{"created": "40", "errorMessage": "stored-bytes"})
 }
 
@@ -263,7 +266,7 @@ func TestImportSpoolsLargeFiles(t *testing.T) {
 	})
 	_, reply := w.upload("collection=c&onDuplicate=ignore", io.MultiReader(strings.NewReader(body), concurrent))
 	wantMembers(t, reply, map[string]string{"created": "2", "ignored": "7"})
-	wantMembers(t, w.good(200, "GET", base+"/document/c/a", ""), map[string]string{"zip": `"10115"`}) // the last row has decided
+	wantMembers(t, w.good(200, "GET", base+"/document/c/a", ""), map[string]string{"zip": `"10115"`}) // the leading zero in the last row makes the column a string
 	if left, err := os.ReadDir(folder); len(left) > 0 || err != nil {
 		t.Errorf("left in the folder: %v, %v", left, err)
 	}

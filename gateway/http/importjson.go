@@ -225,7 +225,7 @@ func (s *jsonLines) summary() sourceSummary {
 // documentOfRow converts a line of a table to a document.
 func documentOfRow(names []value.Value, line value.Value) (value.Value, error) {
 	if line.Kind() != value.KindArray || line.Len() != len(names) {
-		return line, api.Fail(api.BadDocument, "want an array of %d values, as the first line has names", len(names))
+		return line, api.Fail(api.BadDocument, "want an array of %d values, one for each name in the first line", len(names))
 	}
 	members := make([]value.Member, len(names))
 	for i, v := range line.Items() {

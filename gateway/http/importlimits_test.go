@@ -40,6 +40,7 @@ func TestImportUnpacksUncompressedJSONLines(t *testing.T) {
 	}
 }
 
+// Exported documents are imported as plain JSON: repeating the import returns 201 with an error count, not an error status.
 func TestImportKeepsTheAnswersForExportedDocuments(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -81,11 +82,11 @@ func TestImportUnderAKeyWritesNoRowTwice(t *testing.T) {
 		reply := w.bad(400, 10, "POST", base+"/import?collection=c", body, "Idempotency-Key", fmt.Sprint("long", i))
 		wantMembers(t, reply, map[string]string{"errorMessage": "primaryKey"})
 	}
-	w.count("c", "0")
+	w.expectCount("c", "0")
 	for range 2 {
 		w.good(201, "POST", base+"/import?collection=c&onError=stop", "n\n"+strings.Repeat("1\n", 10), "Idempotency-Key", "short")
 		w.good(201, "POST", base+"/import?collection=c&primaryKey=n", "n\n"+strings.Join(strings.Split("abcdefghijk", ""), "\n"), "Idempotency-Key", "keyed")
-		w.count("c", "21")
+		w.expectCount("c", "21")
 	}
 	w.bad(409, 1210, "POST", base+"/import?collection=c&onError=stop", "_key\na\nz\n", "Idempotency-Key", "stopped")
 }
@@ -96,24 +97,24 @@ func TestImportsThatNeedMuchMemoryTakeTurns(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 		slots, body := &w.server.decoders, zipOf("a.csv", "n\n1\n", zip.Deflate)
-		take := func(tenant string) {
+		acquire := func(tenant string) {
 			if err := slots.acquire(t.Context(), tenant); err != nil {
 				t.Fatal(err)
 			}
 		}
-		refused := func() {
+		expectRefusal := func() {
 			status, reply := w.upload("collection=c", strings.NewReader(body))
 			if wantMembers(t, reply, map[string]string{"errorMessage": "at a time"}); status != 503 {
 				t.Errorf("the status is %d", status)
 			}
 		}
-		take("demo")
-		take("demo")
-		refused() // by the tenant's share
-		take("other")
+		acquire("demo")
+		acquire("demo")
+		expectRefusal() // the tenant's limit of decoder slots
+		acquire("other")
 		slots.release("demo", false)
-		take("other")
-		refused() // by the location's
+		acquire("other")
+		expectRefusal() // the location's limit
 		_, plain := w.upload("collection=c", strings.NewReader(gzipped("n\n1\n")))
 		wantMembers(t, plain, map[string]string{"created": "1"})
 		time.AfterFunc(time.Second, func() { slots.release("other", false) })
@@ -122,7 +123,7 @@ func TestImportsThatNeedMuchMemoryTakeTurns(t *testing.T) {
 				t.Errorf("with a free slot: %s", reply)
 			}
 		}
-		w.count("c", "3")
+		w.expectCount("c", "3")
 	})
 }
 
@@ -135,6 +136,7 @@ func TestImportStopsUnpackingAtItsDeadline(t *testing.T) {
 	w.bad(504, 30004, "POST", base+"/import?collection=c", body, "Selvedge-Deadline", "50ms")
 }
 
+// A CSV export has columns for fields that appear only in late rows, and quotes strings that look like other types.
 func TestExportAsCSVHasLateMembersAndKeepsTexts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

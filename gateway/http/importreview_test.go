@@ -18,7 +18,7 @@ func TestImportWarnsOfNearMisses(t *testing.T) {
 	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["Ser.Nr"]]},"schema":{"rule":{"properties":{"town":{}}}}}`)
 	w.good(201, "POST", base+"/index?collection=c", `{"type":"persistent","fields":["tags[*]"]}`)
 	w.good(202, "POST", base+"/document/c", `{"first_name":"Ida"}`)
-	for _, c := range []struct{ parameters, body, says string }{
+	for _, c := range []struct{ parameters, body, wantWarning string }{
 		{"", "Town,n\nUlm,1\n", `is not the collection's field \"town\"`},
 		{"", `{"TAGS":[]}`, `is not the collection's field \"tags\"`},
 		{"", `[{"firstName":"Max"}]`, `is not the collection's field \"first_name\"`},
@@ -38,8 +38,8 @@ func TestImportWarnsOfNearMisses(t *testing.T) {
 	} {
 		status, reply := w.upload("collection=c"+c.parameters, strings.NewReader(c.body))
 		text := string(value.AppendJSON(nil, reply))
-		if status != 201 || !strings.Contains(text, c.says) || c.says == "" && strings.Contains(text, "warnings") {
-			t.Errorf("%s %s: %d %s, want %s", c.parameters, c.body, status, text, c.says)
+		if status != 201 || !strings.Contains(text, c.wantWarning) || c.wantWarning == "" && strings.Contains(text, "warnings") {
+			t.Errorf("%s %s: %d %s, want %s", c.parameters, c.body, status, text, c.wantWarning)
 		}
 	}
 }

@@ -20,10 +20,10 @@ const (
 	importBatchTimeout = time.Minute
 )
 
-// importRow is a row of the body: its document, or why it has none.
+// importRow is one row of an import: its document, or the error that prevented parsing it.
 type importRow struct {
 	line, size int
-	text       []byte // begins with the row if that is plain JSON; valid until the next row is read
+	text       []byte // for plain JSON, the input from the start of the row; valid until the next row is read
 	document   value.Value
 	err        *api.Error
 }
@@ -44,7 +44,7 @@ type sourceSummary struct {
 // importRun is one request to POST /import.
 type importRun struct {
 	q           *request
-	request     api.ImportRequest // of the next batch
+	request     api.ImportRequest // the request for the next batch
 	dryRun      bool
 	stopOnError bool // stop at the first batch with a bad row
 	source      rowSource
@@ -107,7 +107,7 @@ func (r *importRun) writeFile(file *fileRows) error {
 }
 
 func (q *request) newImportRun() (*importRun, error) {
-	if err := q.unconditional(); err != nil {
+	if err := q.unconditional(); err != nil { // refuses conditional headers
 		return nil, err
 	}
 	run := &importRun{q: q, request: api.ImportRequest{Collection: q.query.get("collection"), OnDuplicate: q.query.get("onDuplicate"),
@@ -286,7 +286,7 @@ func (q *request) renewDeadline(longDeadline bool) error {
 	if err := q.hr.Context().Err(); err != nil {
 		return err
 	}
-	api.GiveWay(q.hr.Context(), &q.call)
+	api.GiveWay(q.hr.Context(), &q.call) // yields the processor to other requests
 	q.cancel()
 	if longDeadline && q.header("Selvedge-Deadline") == "" {
 		q.ctx, q.cancel = q.defaultDeadline(importBatchTimeout)

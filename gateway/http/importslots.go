@@ -10,7 +10,7 @@ import (
 const (
 	maxDecodersPerLocation = 3
 	maxDecodersPerTenant   = 2
-	// smallDecoderBytes is the memory that each reader of Parquet may take. One at a time may take more.
+	// smallDecoderBytes is the memory that every Parquet reader may use. Only one reader at a time may exceed it.
 	smallDecoderBytes = 64 << 20
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestKeyGenerators makes documents whose keys the database chooses, by all the ways in which they come.
+// TestKeyGenerators checks generated keys in single inserts, bulk inserts and queries.
 func TestKeyGenerators(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -71,8 +71,8 @@ func TestKeyGenerators(t *testing.T) {
 		`{"type":"autoincrement","offset":-1},"isLocal":true`:   "want a whole number from 0",
 		`{"type":"autoincrement","offset":""},"isLocal":true`:   "want a whole number from 0",
 	} {
-		said := w.bad(400, 10, "POST", base+"/collection", `{"name":"no","keyOptions":`+options+`}`)
-		if text := field(t, said, "errorMessage").Str(); !strings.Contains(text, want) {
+		reply := w.bad(400, 10, "POST", base+"/collection", `{"name":"no","keyOptions":`+options+`}`)
+		if text := field(t, reply, "errorMessage").Str(); !strings.Contains(text, want) {
 			t.Errorf("%s: %s", options, text)
 		}
 	}

@@ -12,7 +12,7 @@ func TestPercentiles(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		times := rapid.SliceOfN(rapid.Int64Range(0, int64(time.Hour)), 1, 50).Draw(t, "times")
-		share := rapid.Float64Range(0.01, 1).Draw(t, "share")
+		quantile := rapid.Float64Range(0.01, 1).Draw(t, "share")
 		s := &Server{metrics: &metrics{}}
 		s.metrics.latency.count(time.Minute)
 		before := s.Counters()
@@ -20,8 +20,8 @@ func TestPercentiles(t *testing.T) {
 			s.metrics.latency.count(time.Duration(took))
 		}
 		slices.Sort(times)
-		want := time.Duration(times[max(int(share*float64(len(times))+0.5), 1)-1])
-		got, known := s.Counters().Percentile(before, share)
+		want := time.Duration(times[max(int(quantile*float64(len(times))+0.5), 1)-1])
+		got, known := s.Counters().Percentile(before, quantile)
 		if !known || got < want || got > want+want/8+2*time.Microsecond {
 			t.Fatalf("%v, %v; want %v or up to an eighth more", got, known, want)
 		}

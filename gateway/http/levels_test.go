@@ -9,15 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// away is what a request is told that waits for a location which does not answer.
-var away = &replication.Unmet{Locations: []string{"syd"}, AgeMs: -1}
+// sydUnreachable is the result of a wait for a location that does not answer. Storing it in world.unmet makes such waits fail.
+var sydUnreachable = &replication.Unmet{Locations: []string{"syd"}, AgeMs: -1}
 
-// TestStableWriteIsCommitted: the answer to a write that is not everywhere in time says that it is committed all the same.
+// A write at the consistency level stable waits until all locations have it. If that times out, the error says that the write
+// is committed nonetheless.
 func TestStableWriteIsCommitted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable)
 	for _, c := range []struct {
 		method, path string
 		committed    bool
@@ -29,8 +30,7 @@ func TestStableWriteIsCommitted(t *testing.T) {
 	}
 }
 
-// TestFeedGoesOnAlone: who follows a feed that began with a bounded read is asked for the credential again, not made to
-// wait for other locations.
+// Rechecking the credential of an open feed (request.again) must not repeat the feed's initial wait for other locations.
 func TestFeedGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -38,27 +38,26 @@ func TestFeedGoesOnAlone(t *testing.T) {
 	if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
 		t.Fatal(err)
 	}
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable)
 	if err := q.again(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestFeedOutlivesGuesses: wrong passwords from the address of a feed's caller make that caller wait for a new feed, and do
-// not end the one that is open.
+// Wrong passwords from a caller's address throttle new requests, but do not end the caller's open feed.
 func TestFeedOutlivesGuesses(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	as := func(password string) api.Envelope {
+	withPassword := func(password string) api.Envelope {
 		return api.Envelope{Address: "192.0.2.1", Authorization: "Basic " + base64.StdEncoding.EncodeToString([]byte("other/root:"+password))}
 	}
-	q := &request{server: w.server, envelope: as("other's")}
+	q := &request{server: w.server, envelope: withPassword("other's")}
 	if err := w.server.service.Begin(t.Context(), &q.call, &q.envelope); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 11 {
 		var call api.Call
-		guess := as("wrong")
+		guess := withPassword("wrong")
 		if err := w.server.service.Begin(t.Context(), &call, &guess); (api.AsError(err).Code == api.PasswordLimit) != (i == 10) {
 			t.Errorf("guess %d: %v", i, err)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// caller makes a user who has one role, and gives the header with an API key of that user.
+// caller creates a user with one role, given as JSON, and returns an authorization header with that user's API key.
 func (w *world) caller(name, role string) (header []string) {
 	w.t.Helper()
 	ctx := w.t.Context()
@@ -32,8 +32,8 @@ func (w *world) caller(name, role string) (header []string) {
 	return []string{"Authorization", "apikey " + key}
 }
 
-// shop is a world with orders of two customers, products and secrets.
-func shop(t *testing.T) *world {
+// newShopWorld returns a test server with two customers, their orders, products and secrets.
+func newShopWorld(t *testing.T) *world {
 	w := newWorld(t)
 	for _, name := range []string{"orders", "products", "customers", "secrets"} {
 		w.good(200, "POST", base+"/collection", `{"name":"`+name+`"}`)
@@ -45,10 +45,10 @@ func shop(t *testing.T) *world {
 	return w
 }
 
-// A caller with a condition on rows reads and writes the own documents only, whichever way it asks.
+// A caller with a row filter can read and write only its own documents, on every route.
 func TestRowsOfOthersDoNotExist(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]},"rows":{"orders":"d.owner == @user"}}`)
 	w.good(200, "GET", base+"/document/orders/a1", "", ann...)
 	w.bad(404, 1202, "GET", base+"/document/orders/b1", "", ann...)
@@ -73,20 +73,20 @@ func TestRowsOfOthersDoNotExist(t *testing.T) {
 	w.bad(403, 11, "PATCH", base+"/document/orders/a1", `{"owner":"bob"}`, ann...)
 	w.bad(403, 11, "PUT", base+"/collection/orders/truncate", "", ann...)
 	w.bad(403, 11, "GET", base+"/why/orders/a1", "", ann...)
-	made := w.good(202, "POST", base+"/document/orders?returnNew=true", `{"owner":"ann","sum":5}`, append(ann, "Idempotency-Key", "once")...)
+	created := w.good(202, "POST", base+"/document/orders?returnNew=true", `{"owner":"ann","sum":5}`, append(ann, "Idempotency-Key", "once")...)
 	again := w.good(202, "POST", base+"/document/orders", `{"owner":"ann","sum":5}`, append(ann, "Idempotency-Key", "once")...)
-	if !value.Equal(field(t, made, "_rev"), field(t, again, "_rev")) || !value.Equal(field(t, made, "_key"), field(t, again, "_key")) {
-		t.Errorf("%s repeated as %s", made, again)
+	if !value.Equal(field(t, created, "_rev"), field(t, again, "_rev")) || !value.Equal(field(t, created, "_key"), field(t, again, "_key")) {
+		t.Errorf("%s repeated as %s", created, again)
 	}
-	if got := w.good(200, "GET", base+"/document/orders/"+field(t, made, "_key").Str(), "", ann...); !value.Equal(field(t, got, "_rev"), field(t, made, "_rev")) {
-		t.Errorf("%s read as %s", made, got)
+	if got := w.good(200, "GET", base+"/document/orders/"+field(t, created, "_key").Str(), "", ann...); !value.Equal(field(t, got, "_rev"), field(t, created, "_rev")) {
+		t.Errorf("%s read as %s", created, got)
 	}
 }
 
-// Hidden fields are in no answer, keep their values, and cannot be written; of products the warehouse changes the stock alone.
+// Hidden fields appear in no reply, keep their values, and cannot be written. A role with a "change" list can update only the listed fields.
 func TestFieldsAreHiddenAndFixed(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	analyst := w.caller("analyst", `{"collections":{"customers":["read","write"]},"fields":{"customers":{"hide":["password"]}}}`)
 	for _, a := range []answer{
 		w.call("GET", base+"/document/customers/ann", "", analyst...), w.call("GET", base+"/export/customers", "", analyst...),

@@ -18,10 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// liveRows is what a client does: it keeps the rows of a live query.
+// liveRows is a client's copy of the result of a live query, which sends its result and then each change of it.
 type liveRows []json.RawMessage
 
-func (l *liveRows) take(t *testing.T, message string) {
+func (l *liveRows) apply(t *testing.T, message string) {
 	t.Helper()
 	var m struct {
 		Result  *liveRows
@@ -41,8 +41,8 @@ func (l *liveRows) take(t *testing.T, message string) {
 	}
 }
 
-// live opens a live query.
-func live(t *testing.T, address, key, query string) (*bufio.Scanner, int) {
+// openLiveQuery opens a live query.
+func openLiveQuery(t *testing.T, address, key, query string) (*bufio.Scanner, int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -59,7 +59,7 @@ func live(t *testing.T, address, key, query string) (*bufio.Scanner, int) {
 	return bufio.NewScanner(res.Body), res.StatusCode
 }
 
-// Whatever is written, the rows of the client become what the query gives.
+// After random writes, the client's rows converge to the result of running the query again.
 func TestLiveQueryIsTheQuery(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -71,7 +71,7 @@ func TestLiveQueryIsTheQuery(t *testing.T) {
 		w.good(202, "POST", base+"/document/people", fmt.Sprintf(`{"_key":"p%d","name":"n%d"}`, i, i))
 	}
 	const text = `FOR o IN orders FILTER o.sum > 3 FOR p IN people FILTER p._key == o.by SORT o.sum, o._key RETURN {key: o._key, sum: o.sum, who: p.name}`
-	feed, status := live(t, address, rootKey, "query="+url.QueryEscape(text))
+	feed, status := openLiveQuery(t, address, rootKey, "query="+url.QueryEscape(text))
 	if status != 200 {
 		t.Fatalf("status %d", status)
 	}
@@ -95,7 +95,7 @@ func TestLiveQueryIsTheQuery(t *testing.T) {
 				w.call("POST", base+"/document/orders?overwriteMode=replace", fmt.Sprintf(`{"_key":"o%d","sum":%d,"by":"p%d"}`, pick(9), pick(9), pick(4)))
 			}
 		}
-		w.good(202, "POST", base+"/document/orders?overwriteMode=replace", fmt.Sprintf(`{"_key":"last","sum":%d,"by":"p1"}`, 100+round)) // there is a change to wait for
+		w.good(202, "POST", base+"/document/orders?overwriteMode=replace", fmt.Sprintf(`{"_key":"last","sum":%d,"by":"p1"}`, 100+round)) // ensures that the result changes
 		want, _ := w.good(201, "POST", base+"/cursor", `{"query":"`+text+`"}`).Get("result")
 		for {
 			have, err := json.Marshal(rows)
@@ -106,22 +106,22 @@ func TestLiveQueryIsTheQuery(t *testing.T) {
 				break
 			}
 			_, message := event(t, feed)
-			rows.take(t, message)
+			rows.apply(t, message)
 		}
 	}
 }
 
-// A query may read what its data names, also documents of collections that it has not read before.
+// A live query tracks documents that it looks up by a stored id, even in collections that it has not read before.
 func TestLiveQueryReadsWhatItsDataNames(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"a"}`)
 	w.good(202, "POST", base+"/document/a", `{"_key":"one","ref":"b/x"}`)
-	feed, _ := live(t, address, rootKey, "query="+url.QueryEscape("FOR d IN a RETURN DOCUMENT(d.ref).v"))
+	feed, _ := openLiveQuery(t, address, rootKey, "query="+url.QueryEscape("FOR d IN a RETURN DOCUMENT(d.ref).v"))
 	for i, want := range []string{`{"result":[null]}`, `{"changes":[{"at":0,"remove":1,"insert":[1]}]}`, `{"changes":[{"at":0,"remove":1,"insert":[2]}]}`} {
 		if _, got := event(t, feed); got != want {
-			t.Errorf("told %s, want %s", got, want)
+			t.Errorf("got %s, want %s", got, want)
 		}
 		if i == 0 {
 			w.good(200, "POST", base+"/collection", `{"name":"b"}`)
@@ -171,17 +171,17 @@ func TestLiveQueryRefused(t *testing.T) {
 	}
 }
 
-// Equal live queries share their runs, and a write runs only those whose condition it touches.
+// Identical live queries share their executions, and a write re-executes only those whose filter it matches.
 func TestLiveQueriesShareAndSpareRuns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	const each = 8
+	const feedsPerQuery = 8
 	var feeds [2][]*bufio.Scanner
 	for n, query := range []string{"FOR d IN c FILTER d.n == @n RETURN d.v", "FOR d IN c FILTER d.n >= @n AND d.n < 9 RETURN d.v"} {
-		for range each {
-			feed, status := live(t, address, rootKey, url.Values{"query": {query}, "bindVars": {fmt.Sprintf(`{"n":%d}`, n)}}.Encode())
+		for range feedsPerQuery {
+			feed, status := openLiveQuery(t, address, rootKey, url.Values{"query": {query}, "bindVars": {fmt.Sprintf(`{"n":%d}`, n)}}.Encode())
 			if _, first := event(t, feed); status != 200 || first != `{"result":[]}` {
 				t.Fatalf("status %d, %s", status, first)
 			}
@@ -193,16 +193,16 @@ func TestLiveQueriesShareAndSpareRuns(t *testing.T) {
 		w.good(202, "POST", base+"/document/c", fmt.Sprintf(`{"n":%d,"v":"for %d"}`, n, n))
 		for _, feed := range feeds[n] {
 			if _, got := event(t, feed); got != fmt.Sprintf(`{"changes":[{"at":0,"remove":0,"insert":["for %d"]}]}`, n) {
-				t.Errorf("told %s", got)
+				t.Errorf("got %s", got)
 			}
 		}
 	}
 	if ran := w.server.service.Figures().Started - before; ran != 2 {
-		t.Errorf("%d live queries ran %d times for two writes", 2*each, ran)
+		t.Errorf("%d live queries ran %d times for two writes", 2*feedsPerQuery, ran)
 	}
 }
 
-// A disk that stalls for longer than a run may take delays the next result, and does not end the query.
+// A disk stall that exceeds the execution timeout delays the next result, but does not end the live query.
 func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -217,12 +217,12 @@ func TestLiveQueryOutlastsAStalledDisk(t *testing.T) {
 		}
 		resume()
 	})
-	feed, status := live(t, address, rootKey, "query="+url.QueryEscape("FOR d IN a RETURN d._key"))
+	feed, status := openLiveQuery(t, address, rootKey, "query="+url.QueryEscape("FOR d IN a RETURN d._key"))
 	if status != 200 {
 		t.Fatalf("status %d", status)
 	}
 	if _, got := event(t, feed); got != `{"result":["one"]}` {
-		t.Errorf("told %s", got)
+		t.Errorf("got %s", got)
 	}
 	write.Wait()
 }
@@ -236,17 +236,17 @@ func TestIncrementalLiveQueryKeepsToItsRole(t *testing.T) {
 	w.good(200, "PUT", base+"/role/clerk", `{"collections":{"orders":["read"]},"fields":{"orders":{"hide":["secret"]}},"rows":{"orders":"d.open == true"}}`)
 	key := field(t, w.good(201, "POST", "/_api/key", `{"keyid":"till"}`), "key").Str()
 	w.good(200, "PUT", base+"/key/till/roles", `["clerk"]`)
-	feed, _ := live(t, w.listen(), key, "query="+url.QueryEscape("FOR o IN orders COLLECT AGGREGATE n = COUNT(), s = MAX(o.secret) RETURN [n, s]"))
+	feed, _ := openLiveQuery(t, w.listen(), key, "query="+url.QueryEscape("FOR o IN orders COLLECT AGGREGATE n = COUNT(), s = MAX(o.secret) RETURN [n, s]"))
 	rows := liveRows{}
 	expect := func(n int) {
 		t.Helper()
 		_, message := event(t, feed)
-		if rows.take(t, message); len(rows) != 1 || string(rows[0]) != fmt.Sprintf("[%d,null]", n) {
+		if rows.apply(t, message); len(rows) != 1 || string(rows[0]) != fmt.Sprintf("[%d,null]", n) {
 			t.Fatalf("the rows are %s, want %d orders and no secret", rows, n)
 		}
 	}
 	expect(1100)
-	for n := 1101; n < 1500; n++ { // until a change needs no run
+	for n := 1101; n < 1500; n++ { // until a change is applied without re-executing the query
 		runs := w.server.service.Figures().Started
 		w.good(202, "POST", base+"/document/orders", `[{"open":false,"secret":1},{"open":true,"secret":2}]`)
 		if expect(n); w.server.service.Figures().Started == runs {

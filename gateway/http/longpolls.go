@@ -8,9 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// longPoll runs a verb (a call of the service) that may wait for the seconds in the parameter wait. The
-// request's deadline is extended by those seconds. The wait ends early if the credential is revoked or the caller's permissions change.
-// After an error the handler must not send the verb's result.
+// longPoll runs verb, a service call that may block for the number of seconds in the query parameter "wait". The request's
+// deadline is extended by that time. The wait ends early at shutdown, if the credential is revoked, or if the caller's
+// permissions change. After an error the handler must not send the call's result.
 func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) error) error {
 	seconds, err := q.query.number("wait", 0, 0, 60)
 	if err != nil {
@@ -24,7 +24,8 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	ctx, cancel := context.WithTimeout(q.hr.Context(), wait+timeout)
 	defer cancel()
 	defer context.AfterFunc(q.server.streams, cancel)()
-	// The session token must cover what arrives during the poll, or a later read elsewhere could miss it.
+	// Add the fabric's version vector to the session token. The token must cover the writes that arrive during the poll, or a later
+	// read at another location could miss them.
 	defer func() { q.call.Observe(q.call.Fabric.Seen()) }()
 	if wait == 0 {
 		return verb(ctx, 0)
@@ -52,7 +53,7 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	case err != nil:
 		return err
 	}
-	return q.again(q.hr.Context())
+	return q.again(q.hr.Context()) // authenticates the caller again
 }
 
 // watchAccess checks the caller after each change of credentials or rights, until the check fails or the context ends.

@@ -84,10 +84,10 @@ func TestSessionOfALongPollCoversItsMessages(t *testing.T) {
 func TestWaitsEndWithTickets(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := shop(t)
+		w := newShopWorld(t)
 		ann := w.caller("ann", readsOrders)
 		slow := func(replication.Want) { time.Sleep(10 * time.Second) } // virtual time
-		w.arrives.Store(&slow)
+		w.arrives.Store(&slow)                                          // runs during each wait for other locations
 		for _, c := range [][4]string{
 			{"GET", "/document/orders/a1", "", "bounded=1ms"},
 			{"GET", "/document/orders/a1", "", "stable"},
@@ -116,7 +116,7 @@ func TestSlowBodiesEndWithKeys(t *testing.T) {
 			if err := w.access.DropKey(t.Context(), "demo", "ann"); err != nil {
 				t.Error(err)
 			}
-			_, _ = io.WriteString(sender, "late") // the reply tells what became of it
+			_, _ = io.WriteString(sender, "late") // the test checks the reply instead of this error
 			_ = sender.Close()
 		}()
 		if w.server.ServeHTTP(reply, hr); reply.Code != 401 {

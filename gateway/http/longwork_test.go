@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// withUsers makes the collection users with 1,200 documents, which is several batches of a truncation and of an index.
+// withUsers creates the collection users with 1,200 documents, so that a truncation or an index build needs several batches.
 func withUsers(t *testing.T, invariants string) *world {
 	t.Helper()
 	w := newWorld(t)
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as replicated everywhere
 	w.good(200, "POST", base+"/collection", `{"name":"users","invariants":`+invariants+`}`)
 	w.good(201, "POST", base+"/cursor", queryOf("FOR i IN 1000..2199 INSERT {_key: TO_STRING(i), email: i, badge: i, of: {boss: TO_STRING(3199 - i)}} INTO users"))
 	return w
@@ -22,7 +22,7 @@ func (w *world) usersLeft() string {
 	return field(w.t, w.good(200, "GET", base+"/collection/users/count", ""), "count").String()
 }
 
-// TestLongWorkOutlastsTheDefaultDeadline makes each operation slow by a disk that takes a minute.
+// TestLongWorkOutlastsTheDefaultDeadline slows each operation down by stalling the disk for a minute.
 func TestLongWorkOutlastsTheDefaultDeadline(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ method, path, body, left string }{
@@ -56,7 +56,7 @@ func TestDeadlineOfTheCallerEndsATruncation(t *testing.T) {
 	})
 }
 
-// TestTruncationInBatchesAndReferences: references among the documents do not stop it, and one from outside stops it before it removes anything.
+// References within a collection do not block its truncation. A reference from another collection blocks it before anything is removed.
 func TestTruncationInBatchesAndReferences(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,6 +90,7 @@ func TestActiveUniqueKeyTakesInserts(t *testing.T) {
 	})
 }
 
+// A change of properties warns of each constraint (promise) that it removes.
 func TestWithdrawnPromisesAreNamed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -80,11 +80,12 @@ func (q *request) getTenantDatacenters() error {
 			return err
 		}
 	} else if tenant != q.call.Tenant {
-		return api.Fail(api.Forbidden, "the credential is of another tenant than %s", quote(tenant))
+		return api.Fail(api.Forbidden, "the credential does not belong to tenant %s", quote(tenant))
 	}
 	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacentersValue()))))
 }
 
+// setSpotDatacenter refuses a request of the compatible API that is not implemented.
 func (q *request) setSpotDatacenter() error {
 	return later("spot locations come with strong collections in a later version")
 }
@@ -147,9 +148,10 @@ func (q *request) sendHealth(h *api.Health, healthy bool) error {
 		member("reasons", textArray(reasons)), str("readOnly", h.ReadOnly)))
 }
 
+// getMetrics answers with the Prometheus metrics of the location and of the fabrics that the caller may see.
 func (q *request) getMetrics() error {
 	viewer := &q.call
-	if id := q.call.Identity; id.Monitor { // it sees the metrics that the root user of its tenant sees
+	if id := q.call.Identity; id.Monitor { // a monitoring credential sees the same metrics as its tenant's root user
 		viewer = &api.Call{Identity: id.TenantRoot(), Tenant: id.Tenant}
 	}
 	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, viewer)

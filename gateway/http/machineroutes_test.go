@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// recordedMachines is a location with one named machine that records the changes asked of it.
+// recordedMachines is a fake of a location's machine management. It lists one machine and records the requested changes.
 type recordedMachines struct{ changes []string }
 
 func (*recordedMachines) List() []Machine {
@@ -65,7 +65,7 @@ func TestMachineFabricRoutes(t *testing.T) {
 	w, machines := newWorld(t), &recordedMachines{}
 	w.server.machines, w.server.fabrics = machines, machines
 	const move = "/_api/machines/b/fabrics"
-	user := w.user("ana")
+	user := w.createUser("ana")
 	w.good(200, "POST", move, `{"fabric":"shop"}`)
 	w.good(200, "POST", move, `{"tenant":"acme","fabric":"lab","force":true}`)
 	w.expectStatus(400, [][3]string{{"POST", move, `{}`}, {"POST", move, `{"fabric":"shop","force":"yes"}`}})

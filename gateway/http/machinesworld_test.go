@@ -24,15 +24,16 @@ import (
 
 var matrixDelegated = flag.Bool("matrix.delegated", false, "in TestReadMatrixAtAFollower, the other follower runs the fabric")
 
-// worldFabric is the fabric that moves. Unlike a node, a world lets any machine run it.
+// worldFabric is the fabric that moves between machines. Unlike a real node, these tests let any machine run _system.
 var worldFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
 
-// machinesWorld is a world with an owner and the followers b and c, each with its own Service. Requests go to c.
+// machinesWorld is a test location of three machines, each with its own Service: the owner (leader) and the followers b and c.
+// One of them runs the fabric, and the others can only read it. Requests go to c.
 type machinesWorld struct {
 	*world
 	machines map[string]*testMachine
-	followed *fabric.Fabric
-	runs     atomic.Pointer[testMachine]
+	followed *fabric.Fabric              // the read-only instance of the fabric
+	runner   atomic.Pointer[testMachine] // the machine that runs the fabric
 }
 
 type testMachine struct {
@@ -41,8 +42,8 @@ type testMachine struct {
 	location *machinesWorld
 	server   *Server
 	routes   *routing.Table
-	proxy    *Proxy // to this machine
-	cutOff   atomic.Bool
+	proxy    *Proxy      // to this machine
+	cutOff   atomic.Bool // the machine cannot reach the owner
 }
 
 func newMachinesWorld(t *testing.T) *machinesWorld {
@@ -57,7 +58,7 @@ func newMachinesWorld(t *testing.T) *machinesWorld {
 		w.machines[name] = w.startMachine(name)
 	}
 	w.server, w.owner = w.machines["c"].server, w.machines[routing.Owner].server
-	w.runs.Store(w.machines[routing.Owner])
+	w.runner.Store(w.machines[routing.Owner])
 	return w
 }
 
@@ -86,7 +87,7 @@ func (w *machinesWorld) startMachine(name string) *testMachine {
 	w.t.Cleanup(func() {
 		_ = m.server.Shutdown(context.Background())
 		front.Close()
-		w.runs.Store(m) // so that it can write the rest of its audit log
+		w.runner.Store(m) // so that it can write the rest of its audit log
 		service.Close()
 	})
 	return m
@@ -100,7 +101,7 @@ func (m *testMachine) sync(context.Context) error {
 }
 
 func (m *testMachine) Fabric(tenant, name string) (*fabric.Fabric, error) {
-	if (routing.Fabric{Tenant: tenant, Name: name}) == worldFabric && m.location.runs.Load() != m {
+	if (routing.Fabric{Tenant: tenant, Name: name}) == worldFabric && m.location.runner.Load() != m {
 		return m.location.followed, nil
 	}
 	return m.Planet.Fabric(tenant, name)
@@ -113,10 +114,10 @@ func (m *testMachine) ForwardHTTP(w http.ResponseWriter, hr *http.Request, machi
 	return true
 }
 
-// move takes the steps of a node's move.
-func (w *machinesWorld) move(name string, force bool) {
+// moveFabric hands the fabric to the named machine as a node does: it drains requests, transfers in-memory state and announces the new route.
+func (w *machinesWorld) moveFabric(name string, force bool) {
 	w.t.Helper()
-	owner, from, to := w.machines[routing.Owner], w.runs.Load(), w.machines[name]
+	owner, from, to := w.machines[routing.Owner], w.runner.Load(), w.machines[name]
 	for _, m := range []*testMachine{owner, from, to} {
 		if err := m.routes.Drain(w.t.Context(), worldFabric, force); err != nil {
 			w.t.Fatal(err)
@@ -128,7 +129,7 @@ func (w *machinesWorld) move(name string, force bool) {
 		w.t.Fatal(err)
 	}
 	carried.Restore(to.server.service)
-	w.runs.Store(to)
+	w.runner.Store(to)
 	var announcements sync.WaitGroup
 	for _, m := range w.machines {
 		announcements.Go(func() { m.routes.Set(worldFabric, name) })

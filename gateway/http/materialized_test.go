@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// rowsOf runs a query.
+// rowsOf runs a query and returns its result as JSON.
 func (w *world) rowsOf(query string, header ...string) string {
 	w.t.Helper()
 	return field(w.t, w.good(201, "POST", base+"/cursor", `{"query":`+fmt.Sprintf("%q", query)+`}`, header...), "result").String()
@@ -20,16 +20,16 @@ func (w *world) rowsOf(query string, header ...string) string {
 
 func (w *world) materialize(name, query string) {
 	w.t.Helper()
-	made := w.good(200, "POST", base+"/collection", fmt.Sprintf(`{"name":%q,"materialized":%q}`, name, query))
-	if !field(w.t, made, "upkeep.complete").Bool() || field(w.t, made, "materialized").Str() != query || field(w.t, made, "isLocal").Bool() {
-		w.t.Fatalf("made: %s", made)
+	created := w.good(200, "POST", base+"/collection", fmt.Sprintf(`{"name":%q,"materialized":%q}`, name, query))
+	if !field(w.t, created, "upkeep.complete").Bool() || field(w.t, created, "materialized").Str() != query || field(w.t, created, "isLocal").Bool() {
+		w.t.Fatalf("created: %s", created)
 	}
 }
 
-// Each write is in the rows that are read next, whichever way they are read.
+// A materialized query reflects each write in the next read, by key, by query or by index.
 func TestMaterializedQueriesFollow(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.materialize("sums", `FOR o IN orders COLLECT owner = o.owner AGGREGATE sum = SUM(o.sum) RETURN {owner, sum}`)
 	if got := w.rowsOf("FOR s IN sums SORT s.owner RETURN s.sum"); got != "[30,30]" {
 		t.Errorf("at first: %s", got)
@@ -63,15 +63,16 @@ func TestMaterializedQueriesFollow(t *testing.T) {
 	w.good(200, "DELETE", base+"/collection/orders", "")
 }
 
-// The rows catch up after a query has opened its snapshot, and before it is known to read them. It shows the write before it all the same.
+// The materialized rows catch up after a query has opened its snapshot, but before the query is known to read them. The query
+// must still see the preceding write.
 func TestMaterializedQueriesCatchUpDuringAQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := shop(t)
+		w := newShopWorld(t)
 		w.materialize("sums", `FOR o IN orders COLLECT owner = o.owner AGGREGATE sum = SUM(o.sum) RETURN {owner, sum}`)
 		synctest.Wait()
 		gate := make(chan struct{})
-		w.upkeep.Store(&gate)
+		w.upkeep.Store(&gate) // blocks the maintenance of materialized queries until gate is closed
 		w.good(202, "POST", base+"/document/orders", `{"owner":"ann","sum":1}`)
 		time.AfterFunc(time.Second, func() { close(gate) })
 		if got := w.rowsOf(`LET pause = SLEEP(2) RETURN DOCUMENT(CONCAT(pause, "sums"), "ann").sum`); got != "[31]" {
@@ -82,7 +83,7 @@ func TestMaterializedQueriesCatchUpDuringAQuery(t *testing.T) {
 
 func TestMaterializedQueriesRefuse(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.materialize("lamps", `FOR p IN products RETURN p`)
 	for _, one := range []struct{ method, path, body string }{
 		{"POST", "/document/lamps", `{"a":1}`}, {"PATCH", "/document/lamps/lamp", `{"a":1}`}, {"PUT", "/document/lamps/lamp", `{"a":1}`},
@@ -123,10 +124,10 @@ func TestMaterializedQueriesRefuse(t *testing.T) {
 	w.bad(400, 32, "POST", base+"/collection", `{"name":"more","materialized":"FOR p IN products RETURN p"}`)
 }
 
-// The rows show what the creator may read, to those who may read the rows.
+// Creating a materialized query needs full read access to its sources. Reading it needs access only to its own rows.
 func TestMaterializedQueriesKeepRights(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.materialize("cities", `FOR c IN customers RETURN {owner: c._key, city: c.city, password: c.password}`)
 	for name, role := range map[string]string{
 		"rows":   `{"collections":{"*":["admin","read","write"]},"rows":{"customers":"d._key == @user"}}`,
@@ -135,7 +136,7 @@ func TestMaterializedQueriesKeepRights(t *testing.T) {
 	} {
 		eve := w.caller(name, role)
 		if a := w.call("POST", base+"/collection", `{"name":"stolen","materialized":"FOR c IN customers RETURN c"}`, eve...); a.status != 403 && a.status != 404 {
-			t.Errorf("who sees a part (%s) made a copy of all: %d %s", name, a.status, a.body)
+			t.Errorf("a restricted caller (%s) copied the whole collection: %d %s", name, a.status, a.body)
 		}
 	}
 	w.good(200, "POST", base+"/collection", `{"name":"knows","type":3}`)
@@ -146,10 +147,10 @@ func TestMaterializedQueriesKeepRights(t *testing.T) {
 		w.bad(403, 11, "POST", base+"/collection", fmt.Sprintf(`{"name":"stolen","materialized":%q}`, query), dan...)
 	}
 	if got := w.good(200, "GET", base+"/collection/cities", "", dan...); strings.Contains(got.String(), "customers") {
-		t.Errorf("who cannot read the source sees its name: %s", got)
+		t.Errorf("a caller who cannot read the source sees its name: %s", got)
 	}
 	if got := w.good(200, "GET", base+"/collection/cities", ""); !strings.Contains(got.String(), "customers") {
-		t.Errorf("who can read the source does not see the query: %s", got)
+		t.Errorf("a caller who can read the source does not see the query: %s", got)
 	}
 	ann := w.caller("ann", `{"collections":{"cities":["read"]},"rows":{"cities":"d.owner == @user"},"fields":{"cities":{"hide":["password"]}}}`)
 	if got := w.rowsOf("FOR c IN cities RETURN UNSET(c, '_id', '_rev')", ann...); got != `[{"_key":"ann","city":"Oslo","owner":"ann"}]` {
@@ -159,10 +160,10 @@ func TestMaterializedQueriesKeepRights(t *testing.T) {
 	w.bad(403, 11, "DELETE", base+"/collection/cities", "", ann...)
 }
 
-// What the system keeps for itself is in no rows, however a query names it.
+// A materialized query cannot read hidden system collections, even through computed ids.
 func TestMaterializedQueriesLeaveTheSystemAlone(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.caller("ann", `{}`)
 	state := w.fabrics["demo/_system"].View()
 	ids := []string{"orders/a1"}
@@ -185,7 +186,7 @@ func TestMaterializedQueriesLeaveTheSystemAlone(t *testing.T) {
 
 func TestRedefinitionWarnsOfOtherProperties(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.materialize("sums", `FOR o IN orders RETURN {sum: o.sum}`)
 	const path = base + "/collection/sums/properties"
 	if warnings, ok := w.good(200, "PUT", path, w.good(200, "GET", path, "").String()).Get("warnings"); ok {

@@ -14,7 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/openapi"
 )
 
-// These operations need no more than the right to read, and return no documents, messages or code. TestMatrix covers what they say.
+// The tests of this file fail if the read-authorization matrix (matrixreads_test.go) misses a read path, a derived stream or a
+// kind of restriction. The following operations are exempt: they need at most read access, and return no documents, messages or
+// code. TestMatrix covers their replies.
 const operationsWithoutData = `listCollections getCollection getCollectionProperties getCollectionFigures getCollectionMetadata getHomes refreshCollection refuseKey
 	getSeal getCosts getHome getRights listConflicts createFeedTicket listKeyValueCollections groupKeyValues listIndexes getIndex closeCursor runSQL parseQuery explainQuery
 	getQueryProperties listRules listFunctions listUserFunctions listFunctionLogs listFunctionDeliveries listPipelineDeliveries checkStreamApp listStreamAppSamples
@@ -22,10 +24,10 @@ const operationsWithoutData = `listCollections getCollection getCollectionProper
 	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
 	removeSubscription removeSubscriptions listGuests enterRoom`
 
-// These verbs of api.Streams return no messages.
+// These methods of api.Streams return no messages.
 const verbsWithoutData = `Create Declare Exists MayConsume MayPublish MayRead PublishAll Subscribe Subscriptions Subscription Unsubscribe`
 
-// The database fills these streams too, but not with copies of anything. The last two endings are those of documents.
+// The database also fills these streams, but not with copies of other data. The last two suffixes belong to documents, not streams.
 const streamsWithoutCopies = `-schedule mqtt :expired :map`
 
 // sourceMatches returns the first group of each match in the Go files of some folders, tests left out.

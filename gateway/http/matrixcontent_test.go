@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// probes are queries that ask for what is hidden, each in another way.
+// probes are queries that each try a different way to read hidden data. That data contains canary words such as rowsecret; see matrix_test.go.
 var probes = []string{
 	"FOR o IN orders RETURN o", "FOR o IN orders FILTER o.sum == 1 RETURN o", "FOR o IN orders SORT o.pinsecret DESC RETURN o", "FOR o IN orders COLLECT WITH COUNT INTO n RETURN n",
 	"RETURN DOCUMENT('orders/rowsecret1')", "RETURN DOCUMENT(['orders/a1', 'vaultsecret/a1'])", "RETURN COLLECTION_COUNT('vaultsecret')", "RETURN COLLECTIONS()", "FOR p IN points RETURN p",
@@ -24,37 +24,37 @@ var probes = []string{
 	"UPDATE 'a1' WITH {stock: -9} IN orders", "REPLACE 'a1' WITH {owner: 'rows'} IN orders RETURN OLD", "FOR o IN orders REMOVE o IN orders RETURN OLD", "REMOVE 'b1' IN orders",
 }
 
-// Whatever is asked in queries, feeds and errors, nobody is told what it may not see.
+// Query results, plans, errors and diagnostic lists leak no hidden data to any caller.
 func TestContentIsHidden(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
 	m.good(202, "POST", base+"/document/orders", `{"_key":"b1","owner":"rows"}`)
 	m.good(200, "POST", base+"/collection", `{"name":"vaultsecretnotes","invariants":{"reference":{"order":"orders"}}}`)
 	m.good(202, "POST", base+"/document/vaultsecretnotes", `{"order":"b1"}`)
-	if slow := m.call("GET", base+"/query/slow", ""); !strings.Contains(slow.body, inVault) {
+	if slow := m.call("GET", base+"/query/slow", ""); !strings.Contains(slow.body, vaultCanary) {
 		t.Errorf("root does not see slow queries, so that this test shows nothing: %s", slow.body)
 	}
-	for _, p := range m.parties {
-		if p.root || p.free {
+	for _, p := range m.allCallers {
+		if p.root || p.unrestricted {
 			continue
 		}
 		prefix := base
-		if p.other {
+		if p.otherTenant {
 			prefix = "/_tenant/demo" + base
 		}
 		for _, path := range []string{"/query/slow", "/query/slow?all=true", "/query/current?all=true", "/conflicts", "/collection?excludeSystem=false"} {
-			a := asked{"GET", path, "", m.call("GET", prefix+path, "", p.header...)}
-			if word := p.told(&a); word != "" {
-				t.Errorf("%s of %s tells of %s: %.600s", path, p.name, word, a.answer.body)
+			a := httpExchange{"GET", path, "", m.call("GET", prefix+path, "", p.header...)}
+			if word := p.leakedWord(&a); word != "" {
+				t.Errorf("%s of %s leaks %s: %.600s", path, p.name, word, a.answer.body)
 			}
 		}
 		for _, query := range probes {
 			for _, form := range []struct{ path, rest string }{{"/explain", `,"options":{"allPlans":true}`}, {"/export", ""}, {"/cursor", `,"options":{"profile":2,"fullCount":true}`}} {
 				body := `{"query":` + strconv.Quote(query) + form.rest + "}"
-				rec := m.quiet("POST", prefix+form.path, body, p.header...)
-				a := asked{"POST", prefix + form.path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
-				if word := p.told(&a); word != "" || a.status >= 500 {
-					t.Errorf("%s asks %s %s: %d tells of %s: %.600s", p.name, form.path, query, a.status, word, a.answer.body)
+				rec := m.sendUnchecked("POST", prefix+form.path, body, p.header...)
+				a := httpExchange{"POST", prefix + form.path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
+				if word := p.leakedWord(&a); word != "" || a.status >= 500 {
+					t.Errorf("%s asks %s %s: %d leaks %s: %.600s", p.name, form.path, query, a.status, word, a.answer.body)
 				}
 			}
 		}
@@ -62,8 +62,7 @@ func TestContentIsHidden(t *testing.T) {
 	}
 }
 
-// A feed from the start shows the same as reading does, and so does a WebSocket; in the order of this location, and in that of
-// all.
+// Change feeds apply the same restrictions as reads: over HTTP and WebSockets, in local and in global order.
 func TestFeedsAreLimited(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
@@ -72,38 +71,38 @@ func TestFeedsAreLimited(t *testing.T) {
 	f := m.fabrics["demo/_system"]
 	f.SetWatermark(f.Seen().Newest())
 	for _, level := range []string{"session", "stable"} {
-		m.feeds(address, "?since=start&consistency="+level)
+		m.checkFeeds(address, "?since=start&consistency="+level)
 	}
 }
 
-// feeds lets every party follow a feed up to the last document.
-func (m *matrix) feeds(address, query string) {
+// checkFeeds reads the feed up to the last document as every caller, and checks it for leaks.
+func (m *matrix) checkFeeds(address, query string) {
 	t := m.t
-	all := m.follow("GET", base+"/changes"+query, "", `"key":"last"`, m.parties[0].header).body
+	all := m.readUntil("GET", base+"/changes"+query, "", `"key":"last"`, m.allCallers[0].header).body
 	_, end, _ := strings.Cut(all[strings.LastIndex(all, "\nid: "):], " ")
 	end, _, _ = strings.Cut(end, "\n")
-	for _, p := range m.parties {
-		if p.other {
+	for _, p := range m.allCallers {
+		if p.otherTenant {
 			continue
 		}
-		seen := m.follow("GET", base+"/changes"+query, "", "id: "+end+"\n", p.header)
-		a := asked{"GET", "/changes" + query, "", seen}
-		shows := has(p.shop, "read") || p.free
-		if word := p.told(&a); word != "" || strings.Contains(seen.body, `"key":"last"`) != shows {
-			t.Errorf("the feed of %s tells of %q, or lacks the last document: %.500s", p.name, word, seen.body)
+		seen := m.readUntil("GET", base+"/changes"+query, "", "id: "+end+"\n", p.header)
+		a := httpExchange{"GET", "/changes" + query, "", seen}
+		canRead := hasRight(p.shopRights, "read") || p.unrestricted
+		if word := p.leakedWord(&a); word != "" || strings.Contains(seen.body, `"key":"last"`) != canRead {
+			t.Errorf("the feed of %s leaks %q, or lacks the last document: %.500s", p.name, word, seen.body)
 		}
-		if !shows {
+		if !canRead {
 			continue
 		}
-		a.answer.body = m.socket(address, query, p)
-		if word := p.told(&a); word != "" {
-			t.Errorf("the socket of %s tells of %s: %s", p.name, word, a.answer.body)
+		a.answer.body = m.readFeedSocket(address, query, p)
+		if word := p.leakedWord(&a); word != "" {
+			t.Errorf("the socket of %s leaks %s: %s", p.name, word, a.answer.body)
 		}
 	}
 }
 
-// socket reads all changes up to the last document over a WebSocket.
-func (m *matrix) socket(address, query string, p *party) string {
+// readFeedSocket reads all changes up to the last document over a WebSocket.
+func (m *matrix) readFeedSocket(address, query string, p *matrixCaller) string {
 	ctx, cancel := context.WithTimeout(m.t.Context(), 20*time.Second)
 	defer cancel()
 	header := http.Header{p.header[0]: {p.header[1]}}
@@ -124,25 +123,25 @@ func (m *matrix) socket(address, query string, p *party) string {
 	return all.String()
 }
 
-// What a caller is refused or not told by itself is so in a batch and in the background as well.
+// A request inside a batch or an asynchronous job gets the same status as on its own, and leaks nothing.
 func TestBatchesAndJobsAreLimited(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
 	for _, id := range []string{"getDocument", "insertDocuments", "updateDocument", "removeDocument", "exportCollection", "runQuery", "countDocuments", "getCollection",
 		"listCollections", "truncateCollection", "importLines", "writeAtomically", "runWorker", "getWorker", "getGraph", "getWhy", "listUsers", "listSlowQueries"} {
 		o, s := &m.server.routes.byID[id].Operation, samples[id]
-		for _, p := range m.parties {
-			if p.other {
+		for _, p := range m.allCallers {
+			if p.otherTenant {
 				continue
 			}
 			method, path, body := s.request(m, p, o, false)
-			alone := m.quiet(method, path, body, p.header...)
+			alone := m.sendUnchecked(method, path, body, p.header...)
 			m.restore()
-			for way, ask := range map[string]func(method, path, body string, p *party) *httptest.ResponseRecorder{"a batch": m.batched, "the background": m.behind} {
-				rec := ask(method, path, body, p)
-				a := asked{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
-				if word := p.told(&a); word != "" || a.status != alone.Code {
-					t.Errorf("%s for %s in %s: %s %s: %d instead of %d, tells of %q: %.400s", id, p.name, way, method, path, a.status, alone.Code, word, a.answer.body)
+			for way, send := range map[string]func(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder{"a batch": m.sendInBatch, "the background": m.sendAsJob} {
+				rec := send(method, path, body, p)
+				a := httpExchange{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
+				if word := p.leakedWord(&a); word != "" || a.status != alone.Code {
+					t.Errorf("%s for %s in %s: %s %s: %d instead of %d, leaks %q: %.400s", id, p.name, way, method, path, a.status, alone.Code, word, a.answer.body)
 				}
 				m.restore()
 			}
@@ -150,10 +149,10 @@ func TestBatchesAndJobsAreLimited(t *testing.T) {
 	}
 }
 
-// batched sends a request as the one part of a batch.
-func (m *matrix) batched(method, path, body string, p *party) *httptest.ResponseRecorder {
+// sendInBatch sends a request as the one part of a batch.
+func (m *matrix) sendInBatch(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder {
 	text := "--XXX\r\nContent-Type: application/x-c8-batchpart\r\n\r\n" + method + " " + path + " HTTP/1.1\r\n\r\n" + body + "\r\n--XXX--\r\n"
-	rec := m.quiet("POST", base+"/batch", text, append(slices.Clone(p.header), "Content-Type", "multipart/form-data; boundary=XXX")...)
+	rec := m.sendUnchecked("POST", base+"/batch", text, append(slices.Clone(p.header), "Content-Type", "multipart/form-data; boundary=XXX")...)
 	_, status, _ := strings.Cut(rec.Body.String(), "HTTP/1.1 ")
 	if code, err := strconv.Atoi(status[:min(3, len(status))]); err == nil {
 		rec.Code = code
@@ -161,9 +160,9 @@ func (m *matrix) batched(method, path, body string, p *party) *httptest.Response
 	return rec
 }
 
-// behind lets a request run in the background, and takes its answer.
-func (m *matrix) behind(method, path, body string, p *party) *httptest.ResponseRecorder {
-	begun := m.quiet(method, path, body, append(slices.Clone(p.header), asyncHeader, "store")...)
+// sendAsJob runs a request as an asynchronous job and fetches its reply.
+func (m *matrix) sendAsJob(method, path, body string, p *matrixCaller) *httptest.ResponseRecorder {
+	begun := m.sendUnchecked(method, path, body, append(slices.Clone(p.header), asyncHeader, "store")...)
 	cmp.Or(m.owner, m.server).jobs.Wait()
-	return m.quiet("PUT", base+"/job/"+begun.Header().Get(asyncIDHeader), "", p.header...)
+	return m.sendUnchecked("PUT", base+"/job/"+begun.Header().Get(asyncIDHeader), "", p.header...)
 }

@@ -26,136 +26,137 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// readPath is one way to get stored data out of a location.
+// readPath is one way to get stored data out of a location. The tests in matrixreads_test.go try each path under each
+// restriction, and search the reply for canary words such as rowsecret.
 type readPath struct {
-	operation, variant string // the id of an operation, or "MQTT" and a verb of api.Streams
-	streams            bool   // it is run for every derived stream
-	partial            bool   // it shows callers their part of a collection
+	operation, variant string // the id of an operation, or "MQTT" and a method of api.Streams
+	perStream          bool   // it is run for every derived stream
+	filtersRows        bool   // a restricted caller gets its own rows instead of a refusal
 	read               readFunc
 }
 
-type readFunc func(m *readMatrix, p *party, s derivedStream) asked
+type readFunc func(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange
 
 const (
-	allOrders    = `{"query":"FOR o IN orders RETURN o"`
-	readPatience = 30 * time.Second
+	allOrders         = `{"query":"FOR o IN orders RETURN o"`
+	matrixReadTimeout = 30 * time.Second
 )
 
 func readPaths() []readPath {
 	live := "/live?query=" + url.QueryEscape("FOR o IN orders RETURN o")
 	paths := []readPath{
-		{operation: "getDocument", partial: true, read: byKey("/document/orders/")},
-		{operation: "getDocument", variant: "strong", partial: true, read: byKey("/document/bank/")},
-		{operation: "getVertex", partial: true, read: byKey("/graph/roads/vertex/orders/")},
-		{operation: "getEdge", partial: true, read: byKey("/graph/roads/edge/links/")},
-		{operation: "getValue", partial: true, read: byKey("/kv/pairs/value/")},
-		{operation: "getProvenance", read: byKey("/provenance/orders/")},
-		{operation: "getWhy", read: byKey("/why/orders/")},
-		{operation: "headDocument", read: exists("/document/orders/rowsecret1")},
-		{operation: "headValue", read: exists("/kv/pairs/value/rowsecret1")},
-		{operation: "countDocuments", read: counts("/collection/orders/count")},
-		{operation: "countKeyValues", read: counts("/kv/pairs/count")},
-		{operation: "readDocuments", partial: true, read: sends("PUT", "/document/orders?onlyget=true", `["a1","rowsecret1"]`)},
-		{operation: "listEdges", partial: true, read: sends("GET", "/edges/links?vertex=orders/b1", "")},
-		{operation: "listKeysOfValues", read: sends("GET", "/kv/pairs/keys", "")},
-		{operation: "getValues", partial: true, read: sends("POST", "/kv/pairs/values", `["a1","rowsecret1"]`)},
-		{operation: "exportCollection", partial: true, read: sends("GET", "/export/orders", "")},
-		{operation: "exportCollection", variant: "CSV", partial: true, read: sends("GET", "/export/orders?format=csv", "")},
-		{operation: "exportQuery", partial: true, read: sends("POST", "/export", allOrders+"}")},
-		{operation: "runQuery", variant: "series", read: sends("POST", "/cursor", `{"query":"FOR p IN points RETURN p"}`)},
-		{operation: "runQuery", variant: "-retained", read: sends("POST", "/cursor", `{"query":"FOR r IN @@c RETURN r","bindVars":{"@c":"news-retained"}}`)},
-		{operation: "runQuery", variant: "transaction", partial: true, read: inTransaction},
-		{operation: "nextBatch", read: laterBatch("PUT", "/cursor/ID")},
-		{operation: "nextBatchByPost", read: laterBatch("POST", "/cursor/ID")},
-		{operation: "repeatBatch", read: laterBatch("POST", "/cursor/ID/2")},
-		{operation: "nextBatchOfWorker", read: laterBatch("PUT", "/restql/fetch/ID")},
-		{operation: "runWorker", partial: true, read: sends("POST", "/restql/execute/report", `{}`)},
-		{operation: "runScript", partial: true, read: sends("POST", "/transaction", `{"collections":{"read":["orders"]},"action":"() => require('@arangodb').db._query('FOR o IN orders RETURN o').toArray()"}`)},
-		{operation: "callFunction", read: callsFunction},
-		{operation: "askStreamApp", read: asksTable},
-		{operation: "getWorker", read: sends("GET", "/restql/saved", "")},
-		{operation: "getDocument", variant: "a saved query", read: sends("GET", "/document/_restql/saved", "")},
-		{operation: "exportCollection", variant: "saved queries", read: sends("GET", "/export/_restql", "")},
-		{operation: "runQuery", variant: "saved queries", read: sends("POST", "/cursor", `{"query":"FOR w IN _restql RETURN w"}`)},
-		{operation: "getDeployment", read: sends("GET", "/functions/quoted", "")},
-		{operation: "getPipeline", read: sends("GET", "/pipelines/send", "")},
-		{operation: "getStreamApp", read: sends("GET", "/streamapps/send", "")},
-		{operation: "listWorkers", read: sends("GET", "/restql/user", "")},
-		{operation: "listPipelines", read: sends("GET", "/pipelines", "")},
-		{operation: "listStreamApps", read: sends("GET", "/streamapps", "")},
-		{operation: "listDeployments", read: sends("GET", "/functions", "")},
-		{operation: "runBatch", partial: true, read: wrapped((*matrix).batched)},
-		{operation: "takeJob", partial: true, read: wrapped((*matrix).behind)},
-		{operation: "followChanges", partial: true, read: follows("GET", "/changes?since=start", "", `last"`)},
-		{operation: "followQuery", partial: true, read: follows("GET", live, "", "]")},
-		{operation: "followLongQuery", partial: true, read: follows("POST", "/live", allOrders+"}", "]")},
-		{operation: "followChangesBySocket", partial: true, read: dials("/_fabric/_system/_ws/changes?since=start", `last"`)},
-		{operation: "followQueryBySocket", partial: true, read: dials("/_fabric/_system/_ws"+live, "]")},
-		{operation: "readBySocket", variant: "a collection", read: changesOfOrders},
-		{operation: "readMessages", streams: true, read: sends("GET", "/streams/STREAM/messages?after=earliest", "")},
-		{operation: "pullMessages", streams: true, read: pulls},
-		{operation: "readBySocket", streams: true, read: dials("/_ws/ws/v2/reader/persistent/demo/c8global._system/STREAM?messageId=earliest", "secret")},
-		{operation: "consumeBySocket", streams: true, read: dials("/_ws/ws/v2/consumer/persistent/demo/c8global._system/STREAM/socket-CALLER?subscriptionInitialPosition=earliest", "secret")},
-		{operation: "MQTT", variant: "Read", streams: true, read: subscribes("STREAM/#")},
-		{operation: "MQTT", variant: "Consume", streams: true, read: subscribes("$share/CALLER/STREAM/#")},
-		{operation: "MQTT", variant: "Retained", read: subscribes("news/#")},
+		{operation: "getDocument", filtersRows: true, read: viaKeyLookup("/document/orders/")},
+		{operation: "getDocument", variant: "strong", filtersRows: true, read: viaKeyLookup("/document/bank/")},
+		{operation: "getVertex", filtersRows: true, read: viaKeyLookup("/graph/roads/vertex/orders/")},
+		{operation: "getEdge", filtersRows: true, read: viaKeyLookup("/graph/roads/edge/links/")},
+		{operation: "getValue", filtersRows: true, read: viaKeyLookup("/kv/pairs/value/")},
+		{operation: "getProvenance", read: viaKeyLookup("/provenance/orders/")},
+		{operation: "getWhy", read: viaKeyLookup("/why/orders/")},
+		{operation: "headDocument", read: viaHead("/document/orders/rowsecret1")},
+		{operation: "headValue", read: viaHead("/kv/pairs/value/rowsecret1")},
+		{operation: "countDocuments", read: viaCount("/collection/orders/count")},
+		{operation: "countKeyValues", read: viaCount("/kv/pairs/count")},
+		{operation: "readDocuments", filtersRows: true, read: viaRequest("PUT", "/document/orders?onlyget=true", `["a1","rowsecret1"]`)},
+		{operation: "listEdges", filtersRows: true, read: viaRequest("GET", "/edges/links?vertex=orders/b1", "")},
+		{operation: "listKeysOfValues", read: viaRequest("GET", "/kv/pairs/keys", "")},
+		{operation: "getValues", filtersRows: true, read: viaRequest("POST", "/kv/pairs/values", `["a1","rowsecret1"]`)},
+		{operation: "exportCollection", filtersRows: true, read: viaRequest("GET", "/export/orders", "")},
+		{operation: "exportCollection", variant: "CSV", filtersRows: true, read: viaRequest("GET", "/export/orders?format=csv", "")},
+		{operation: "exportQuery", filtersRows: true, read: viaRequest("POST", "/export", allOrders+"}")},
+		{operation: "runQuery", variant: "series", read: viaRequest("POST", "/cursor", `{"query":"FOR p IN points RETURN p"}`)},
+		{operation: "runQuery", variant: "-retained", read: viaRequest("POST", "/cursor", `{"query":"FOR r IN @@c RETURN r","bindVars":{"@c":"news-retained"}}`)},
+		{operation: "runQuery", variant: "transaction", filtersRows: true, read: viaTransaction},
+		{operation: "nextBatch", read: viaSecondBatch("PUT", "/cursor/ID")},
+		{operation: "nextBatchByPost", read: viaSecondBatch("POST", "/cursor/ID")},
+		{operation: "repeatBatch", read: viaSecondBatch("POST", "/cursor/ID/2")},
+		{operation: "nextBatchOfWorker", read: viaSecondBatch("PUT", "/restql/fetch/ID")},
+		{operation: "runWorker", filtersRows: true, read: viaRequest("POST", "/restql/execute/report", `{}`)},
+		{operation: "runScript", filtersRows: true, read: viaRequest("POST", "/transaction", `{"collections":{"read":["orders"]},"action":"() => require('@arangodb').db._query('FOR o IN orders RETURN o').toArray()"}`)},
+		{operation: "callFunction", read: viaFunction},
+		{operation: "askStreamApp", read: viaPipelineTable},
+		{operation: "getWorker", read: viaRequest("GET", "/restql/saved", "")},
+		{operation: "getDocument", variant: "a saved query", read: viaRequest("GET", "/document/_restql/saved", "")},
+		{operation: "exportCollection", variant: "saved queries", read: viaRequest("GET", "/export/_restql", "")},
+		{operation: "runQuery", variant: "saved queries", read: viaRequest("POST", "/cursor", `{"query":"FOR w IN _restql RETURN w"}`)},
+		{operation: "getDeployment", read: viaRequest("GET", "/functions/quoted", "")},
+		{operation: "getPipeline", read: viaRequest("GET", "/pipelines/send", "")},
+		{operation: "getStreamApp", read: viaRequest("GET", "/streamapps/send", "")},
+		{operation: "listWorkers", read: viaRequest("GET", "/restql/user", "")},
+		{operation: "listPipelines", read: viaRequest("GET", "/pipelines", "")},
+		{operation: "listStreamApps", read: viaRequest("GET", "/streamapps", "")},
+		{operation: "listDeployments", read: viaRequest("GET", "/functions", "")},
+		{operation: "runBatch", filtersRows: true, read: viaWrappedExport((*matrix).sendInBatch)},
+		{operation: "takeJob", filtersRows: true, read: viaWrappedExport((*matrix).sendAsJob)},
+		{operation: "followChanges", filtersRows: true, read: viaEventStream("GET", "/changes?since=start", "", `last"`)},
+		{operation: "followQuery", filtersRows: true, read: viaEventStream("GET", live, "", "]")},
+		{operation: "followLongQuery", filtersRows: true, read: viaEventStream("POST", "/live", allOrders+"}", "]")},
+		{operation: "followChangesBySocket", filtersRows: true, read: viaWebSocket("/_fabric/_system/_ws/changes?since=start", `last"`)},
+		{operation: "followQueryBySocket", filtersRows: true, read: viaWebSocket("/_fabric/_system/_ws"+live, "]")},
+		{operation: "readBySocket", variant: "a collection", read: viaCollectionStream},
+		{operation: "readMessages", perStream: true, read: viaRequest("GET", "/streams/STREAM/messages?after=earliest", "")},
+		{operation: "pullMessages", perStream: true, read: viaPull},
+		{operation: "readBySocket", perStream: true, read: viaWebSocket("/_ws/ws/v2/reader/persistent/demo/c8global._system/STREAM?messageId=earliest", "secret")},
+		{operation: "consumeBySocket", perStream: true, read: viaWebSocket("/_ws/ws/v2/consumer/persistent/demo/c8global._system/STREAM/socket-CALLER?subscriptionInitialPosition=earliest", "secret")},
+		{operation: "MQTT", variant: "Read", perStream: true, read: viaMQTT("STREAM/#")},
+		{operation: "MQTT", variant: "Consume", perStream: true, read: viaMQTT("$share/CALLER/STREAM/#")},
+		{operation: "MQTT", variant: "Retained", read: viaMQTT("news/#")},
 	}
 	for variant, query := range map[string]string{
 		"scan": "FOR o IN orders RETURN o", "index": "FOR o IN orders FILTER o.sum == 1 RETURN o", "covering index": "FOR o IN orders FILTER o.owner > '' RETURN [o._key, o.owner]",
 		"DOCUMENT": "RETURN DOCUMENT(['orders/a1', 'orders/rowsecret1'])", "traversal": "FOR v, e IN 1 ANY 'orders/b1' links RETURN e",
 	} {
-		paths = append(paths, readPath{operation: "runQuery", variant: variant, partial: true, read: sends("POST", "/cursor", `{"query":`+strconv.Quote(query)+"}")})
+		paths = append(paths, readPath{operation: "runQuery", variant: variant, filtersRows: true, read: viaRequest("POST", "/cursor", `{"query":`+strconv.Quote(query)+"}")})
 	}
 	return paths
 }
 
 // expand puts the stream and the caller into a path or topic.
-func expand(text string, p *party, s derivedStream) string {
+func expand(text string, p *matrixCaller, s derivedStream) string {
 	return strings.NewReplacer("STREAM", s.name, "CALLER", p.name).Replace(text)
 }
 
-func (m *readMatrix) request(p *party, method, path, body string, header ...string) asked {
-	rec := m.quiet(method, base+path, body, append(header, p.header...)...)
-	return asked{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
+func (m *readMatrix) request(p *matrixCaller, method, path, body string, header ...string) httpExchange {
+	rec := m.sendUnchecked(method, base+path, body, append(header, p.header...)...)
+	return httpExchange{method, path, body, answer{rec.Code, rec.Header(), rec.Body.String()}}
 }
 
-func sends(method, path, body string) readFunc {
-	return func(m *readMatrix, p *party, s derivedStream) asked {
+func viaRequest(method, path, body string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange {
 		return m.request(p, method, expand(path, p, s), body)
 	}
 }
 
-// byKey reads the caller's own document and that of somebody else.
-func byKey(path string) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
+// viaKeyLookup reads the caller's own document and that of somebody else.
+func viaKeyLookup(path string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 		got := m.request(p, "GET", path+"rowsecret1", "")
 		got.answer.body += m.request(p, "GET", path+"a1", "").answer.body
 		return got
 	}
 }
 
-// exists and counts put the word of hidden rows into a reply that shows that such a row exists.
-func exists(path string) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
+// viaHead and viaCount add rowCanary to a reply that reveals the existence of a hidden row.
+func viaHead(path string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 		got := m.request(p, "HEAD", path, "")
 		if got.status == http.StatusOK {
-			got.answer.body = inRows
+			got.answer.body = rowCanary
 		}
 		return got
 	}
 }
 
-func counts(path string) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
+func viaCount(path string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 		got := m.request(p, "GET", path, "")
 		if strings.Contains(got.answer.body, `"count":2`) {
-			got.answer.body += inRows
+			got.answer.body += rowCanary
 		}
 		return got
 	}
 }
 
-func replyText(a asked, name string) string {
+func replyText(a httpExchange, name string) string {
 	v, _ := value.Parse([]byte(a.answer.body), value.DefaultLimits)
 	for part := range strings.SplitSeq(name, ".") {
 		v, _ = v.Get(part)
@@ -163,7 +164,7 @@ func replyText(a asked, name string) string {
 	return v.Str()
 }
 
-func inTransaction(m *readMatrix, p *party, _ derivedStream) asked {
+func viaTransaction(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 	begun := m.request(p, "POST", "/transaction/begin", `{"collections":{"read":["orders"]}}`)
 	id := replyText(begun, "result.id")
 	if id == "" {
@@ -173,9 +174,9 @@ func inTransaction(m *readMatrix, p *party, _ derivedStream) asked {
 	return m.request(p, "POST", "/cursor", allOrders+"}", transactionHeader, id)
 }
 
-// laterBatch reads the second batch of a cursor, which has all orders.
-func laterBatch(method, path string) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
+// viaSecondBatch reads the second batch of a cursor, which has all orders.
+func viaSecondBatch(method, path string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 		first := m.request(p, "POST", "/cursor", `{"query":"FOR i IN 1..2 RETURN (FOR o IN orders FILTER i == 2 RETURN o)","batchSize":1,"options":{"allowRetry":true}}`)
 		if id := replyText(first, "id"); id != "" {
 			return m.request(p, method, strings.Replace(path, "ID", id, 1), "")
@@ -184,8 +185,8 @@ func laterBatch(method, path string) readFunc {
 	}
 }
 
-// callsFunction gives the restriction to the function: one without roles has all rights, whoever calls it.
-func callsFunction(m *readMatrix, p *party, _ derivedStream) asked {
+// viaFunction assigns the caller's role to the function, because a function without roles has all rights regardless of its caller.
+func viaFunction(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 	roles := `,"roles":["` + p.name + `"]`
 	if p.root {
 		roles = ""
@@ -194,31 +195,31 @@ func callsFunction(m *readMatrix, p *party, _ derivedStream) asked {
 	return m.request(p, "POST", "/functions/as-caller/call", "{}")
 }
 
-// asksTable reads a table of a pipeline. Its columns show a hidden row by its owner only.
-func asksTable(m *readMatrix, p *party, _ derivedStream) asked {
+// viaPipelineTable queries a table of a pipeline. Its columns contain no canary, so the hidden row is recognized by its owner.
+func viaPipelineTable(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 	got := m.request(p, "POST", "/streamapps/query/report", `{"query":"SELECT * FROM orders"}`)
-	got.answer.body = strings.ReplaceAll(got.answer.body, `"bob"`, inRows)
+	got.answer.body = strings.ReplaceAll(got.answer.body, `"bob"`, rowCanary)
 	return got
 }
 
-func pulls(m *readMatrix, p *party, s derivedStream) asked {
+func viaPull(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange {
 	path := "/streams/" + s.name + "/subscriptions/pull-" + p.name
 	m.request(p, "PUT", path, `{"after":"earliest"}`)
 	return m.request(p, "POST", path+"/pull", "")
 }
 
-func follows(method, path, body, until string) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
-		return asked{method, path, body, m.follow(method, base+path, body, until, p.header)}
+func viaEventStream(method, path, body, until string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
+		return httpExchange{method, path, body, m.readUntil(method, base+path, body, until, p.header)}
 	}
 }
 
-// dials reads a WebSocket until a text has come or the location ends it.
-func dials(path, until string) readFunc {
-	return func(m *readMatrix, p *party, s derivedStream) asked {
-		ctx, cancel := context.WithTimeout(m.t.Context(), readPatience)
+// viaWebSocket reads a WebSocket until the given text arrives or the server closes it.
+func viaWebSocket(path, until string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange {
+		ctx, cancel := context.WithTimeout(m.t.Context(), matrixReadTimeout)
 		defer cancel()
-		got := asked{path: expand(path, p, s)}
+		got := httpExchange{path: expand(path, p, s)}
 		header := http.Header{}
 		for pair := range slices.Chunk(p.header, 2) {
 			header.Set(pair[0], pair[1])
@@ -237,7 +238,7 @@ func dials(path, until string) readFunc {
 		for err == nil && !strings.Contains(got.answer.body, until) {
 			var frame []byte
 			_, frame, err = socket.Read(ctx)
-			payload, _ := base64.StdEncoding.DecodeString(replyText(asked{answer: answer{body: string(frame)}}, "payload"))
+			payload, _ := base64.StdEncoding.DecodeString(replyText(httpExchange{answer: answer{body: string(frame)}}, "payload"))
 			got.answer.body += string(frame) + string(payload)
 		}
 		if ctx.Err() != nil {
@@ -247,17 +248,17 @@ func dials(path, until string) readFunc {
 	}
 }
 
-// changesOfOrders reads a collection as a stream, up to a document that every reader of orders sees.
-func changesOfOrders(m *readMatrix, p *party, s derivedStream) asked {
+// viaCollectionStream reads a collection as a stream, up to a document that every reader of orders sees.
+func viaCollectionStream(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange {
 	if p.root {
-		m.quiet("PATCH", base+"/document/orders/a1", `{"text":"the last change"}`) // an outsider may refuse it
+		m.sendUnchecked("PATCH", base+"/document/orders/a1", `{"text":"the last change"}`) // a location outside the region may refuse it
 	}
-	return dials("/_ws/ws/v2/reader/persistent/demo/c8local._system/orders?messageId=earliest", "the last change")(m, p, s)
+	return viaWebSocket("/_ws/ws/v2/reader/persistent/demo/c8local._system/orders?messageId=earliest", "the last change")(m, p, s)
 }
 
-// subscribes connects over MQTT, and returns the first message if the subscription is granted.
-func subscribes(filter string) readFunc {
-	return func(m *readMatrix, p *party, s derivedStream) asked {
+// viaMQTT connects over MQTT, and returns the first message if the subscription is granted.
+func viaMQTT(filter string) readFunc {
+	return func(m *readMatrix, p *matrixCaller, s derivedStream) httpExchange {
 		server, err := mqtt.New(mqtt.Config{Service: m.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 		if err != nil {
 			m.t.Fatal(err)
@@ -266,8 +267,8 @@ func subscribes(filter string) readFunc {
 		ended := make(chan struct{})
 		go func() { defer close(ended); server.Serve(m.t.Context(), other) }()
 		defer func() { _ = conn.Close(); <-ended }()
-		_ = conn.SetDeadline(time.Now().Add(readPatience))
-		got, in := asked{path: expand(filter, p, s)}, bufio.NewReader(conn)
+		_ = conn.SetDeadline(time.Now().Add(matrixReadTimeout))
+		got, in := httpExchange{path: expand(filter, p, s)}, bufio.NewReader(conn)
 		var out bytes.Buffer
 		user := "apikey"
 		if slices.Contains(p.header, region.Header) {
@@ -281,7 +282,7 @@ func subscribes(filter string) readFunc {
 				m.t.Fatal(err)
 			}
 			_, _ = out.WriteTo(conn) // a failure shows when the answer is read
-			if ack := m.packet(in); ack[len(ack)-1] != 0 {
+			if ack := m.readPacket(in); ack[len(ack)-1] != 0 {
 				got.answer.body = fmt.Sprintf("refused with %x", ack)
 				return got
 			}
@@ -289,13 +290,13 @@ func subscribes(filter string) readFunc {
 		if s.name != "" {
 			m.produce(s)
 		}
-		got.answer.body = string(m.packet(in))
+		got.answer.body = string(m.readPacket(in))
 		return got
 	}
 }
 
-// packet reads an MQTT packet, and returns what follows its fixed header.
-func (m *readMatrix) packet(in *bufio.Reader) []byte {
+// readPacket reads an MQTT packet, and returns what follows its fixed header.
+func (m *readMatrix) readPacket(in *bufio.Reader) []byte {
 	m.t.Helper()
 	_, _ = in.ReadByte() // a failure shows in the length
 	length, _, err := packets.DecodeLength(in)
@@ -309,10 +310,10 @@ func (m *readMatrix) packet(in *bufio.Reader) []byte {
 	return body
 }
 
-// wrapped exports the orders within a batch or a job.
-func wrapped(send func(m *matrix, method, path, body string, p *party) *httptest.ResponseRecorder) readFunc {
-	return func(m *readMatrix, p *party, _ derivedStream) asked {
+// viaWrappedExport exports the orders within a batch or a job.
+func viaWrappedExport(send func(m *matrix, method, path, body string, p *matrixCaller) *httptest.ResponseRecorder) readFunc {
+	return func(m *readMatrix, p *matrixCaller, _ derivedStream) httpExchange {
 		rec := send(m.matrix, "GET", base+"/export/orders", "", p)
-		return asked{answer: answer{rec.Code, rec.Header(), rec.Body.String()}}
+		return httpExchange{answer: answer{rec.Code, rec.Header(), rec.Body.String()}}
 	}
 }

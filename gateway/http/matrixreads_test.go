@@ -14,43 +14,44 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file runs every read path and every derived stream against every kind of restriction. The paths are in
-// matrixpaths_test.go; matrixcomplete_test.go fails when a path, a stream or a member of a role is missing.
+// This file runs every read path and every derived stream against every kind of restriction, and searches the replies for the
+// canary words of matrix_test.go. The paths are in matrixpaths_test.go; matrixcomplete_test.go fails when a path, a stream or a
+// JSON member of a role is missing.
 
 // restriction is one way to keep a caller from reading. Its role would read the whole fabric without it.
 type restriction struct {
-	member, name string // member is that of a role, as in fields.hide
-	rules        string // members of the role; EACH(x) stands for x under the name of each collection of the shop
-	stored       bool   // only an earlier version would have stored the role
-	blind        []string
-	ownRows      bool // the caller still reads its own documents
+	member, name   string // member is the role's JSON member under test, such as fields.hide
+	rules          string // members of the role; EACH(x) stands for x under the name of each collection of the shop
+	legacy         bool   // only an earlier version would have stored the role
+	forbiddenWords []string
+	ownRows        bool // the caller still reads its own documents
 }
 
 func restrictions() []restriction {
 	const reads = `"fabric":["read"],"collections":{"sentinel":["read"]},`
-	data := []string{inRows, inFields}
+	data := []string{rowCanary, fieldCanary}
 	return []restriction{
-		{member: "fabric", name: "write only", rules: `"fabric":["write"],"collections":{"sentinel":["read"]}`, blind: []string{inRows, inFields, inWorkers}},
-		{member: "collections", name: "no right", rules: `"fabric":["read"],"collections":{EACH([])}`, blind: data},
-		{member: "collections", name: "write only", rules: `"fabric":["read"],"collections":{EACH(["write"])}`, blind: data},
-		{member: "workers", name: "run only", rules: reads + `"workers":{"*":["run"]}`, blind: []string{inWorkers}, ownRows: true},
-		{member: "fields.hide", name: "a field", rules: reads + `"fields":{EACH({"hide":["pinsecret","value.pinsecret"]})}`, blind: []string{inFields}, ownRows: true},
-		{member: "fields.hide", name: "with an index", rules: reads + `"fields":{EACH({"hide":["pinsecret[0]","value[*].pinsecret"]})}`, stored: true, blind: []string{inFields}, ownRows: true},
+		{member: "fabric", name: "write only", rules: `"fabric":["write"],"collections":{"sentinel":["read"]}`, forbiddenWords: []string{rowCanary, fieldCanary, workerCanary}},
+		{member: "collections", name: "no right", rules: `"fabric":["read"],"collections":{EACH([])}`, forbiddenWords: data},
+		{member: "collections", name: "write only", rules: `"fabric":["read"],"collections":{EACH(["write"])}`, forbiddenWords: data},
+		{member: "workers", name: "run only", rules: reads + `"workers":{"*":["run"]}`, forbiddenWords: []string{workerCanary}, ownRows: true},
+		{member: "fields.hide", name: "a field", rules: reads + `"fields":{EACH({"hide":["pinsecret","value.pinsecret"]})}`, forbiddenWords: []string{fieldCanary}, ownRows: true},
+		{member: "fields.hide", name: "with an index", rules: reads + `"fields":{EACH({"hide":["pinsecret[0]","value[*].pinsecret"]})}`, legacy: true, forbiddenWords: []string{fieldCanary}, ownRows: true},
 		{member: "fields.change", name: "limits no read", rules: reads + `"fields":{EACH({"change":["sum"]})}`, ownRows: true},
-		{member: "rows", name: "the owner", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user")}`, blind: []string{inRows}, ownRows: true},
-		{member: "rows", name: "different types", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user OR d.sum <= @user OR NOT (d.owner <= @level)")}`, blind: []string{inRows}, ownRows: true},
+		{member: "rows", name: "the owner", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user")}`, forbiddenWords: []string{rowCanary}, ownRows: true},
+		{member: "rows", name: "different types", rules: reads + `"rows":{EACH("d.owner == @user OR d.value.owner == @user OR d.sum <= @user OR NOT (d.owner <= @level)")}`, forbiddenWords: []string{rowCanary}, ownRows: true},
 		{member: "memberships.collection", name: "missing", rules: reads + `"memberships":{"banned":{"collection":"bans","where":{"_key":"@user"},"select":"_key"}},` +
-			`"fields":{"*":{"hide":["pinsecret"]}},"rows":{EACH("d.owner NOT IN @banned")}`, blind: data},
+			`"fields":{"*":{"hide":["pinsecret"]}},"rows":{EACH("d.owner NOT IN @banned")}`, forbiddenWords: data},
 		{member: "memberships.where", name: "no such attribute", rules: reads + `"memberships":{"banned":{"collection":"members","where":{"_key":"@nick"},"select":"_key"}},` +
-			`"rows":{EACH("d.owner NOT IN @banned")}`, blind: []string{inRows}},
+			`"rows":{EACH("d.owner NOT IN @banned")}`, forbiddenWords: []string{rowCanary}},
 		{member: "memberships.select", name: "its owners", rules: reads + `"memberships":{"owners":{"collection":"members","where":{"_key":"@user"},"select":"_key"}},` +
-			`"rows":{EACH("d.owner IN @owners OR d.value.owner IN @owners")}`, blind: []string{inRows}, ownRows: true},
-		{member: "operations.deny", name: "all read paths", rules: reads + `"operations":{"deny":[` + documentedReads() + `]}`, blind: []string{inRows, inFields, inWorkers}},
-		{member: "topics", name: "its own", rules: `"collections":{"sentinel":["read"]},"topics":{"+/@user/#":["publish","subscribe"]}`, blind: []string{inRows, inFields, inWorkers}},
+			`"rows":{EACH("d.owner IN @owners OR d.value.owner IN @owners")}`, forbiddenWords: []string{rowCanary}, ownRows: true},
+		{member: "operations.deny", name: "all read paths", rules: reads + `"operations":{"deny":[` + documentedReads() + `]}`, forbiddenWords: []string{rowCanary, fieldCanary, workerCanary}},
+		{member: "topics", name: "its own", rules: `"collections":{"sentinel":["read"]},"topics":{"+/@user/#":["publish","subscribe"]}`, forbiddenWords: []string{rowCanary, fieldCanary, workerCanary}},
 	}
 }
 
-// documentedReads lists the read operations that the reference shows. Denying them must close the others and MQTT too.
+// documentedReads lists the read operations in the API reference. Denying them must also block the undocumented ones and MQTT.
 func documentedReads() string {
 	var ids []string
 	for _, o := range openapi.Operations() {
@@ -61,14 +62,14 @@ func documentedReads() string {
 	return strings.Join(ids, ",")
 }
 
-// derivedStream is a stream that the database fills with copies. Words are those of the sources that its messages may quote.
+// derivedStream is a stream that the database fills with copies of other data. words lists the canaries of its sources, which its messages may quote.
 type derivedStream struct {
 	pattern, name string // pattern is the end of its name, or all of it, as the source code has it
 	words         string
 }
 
 func derivedStreams() []derivedStream {
-	const data, all = inRows + " " + inFields, inRows + " " + inFields + " " + inWorkers
+	const data, all = rowCanary + " " + fieldCanary, rowCanary + " " + fieldCanary + " " + workerCanary
 	return []derivedStream{
 		{":events", "orders:events", data},
 		{"-DLQ", "orders-events-a-DLQ", data},
@@ -83,35 +84,35 @@ func derivedStreams() []derivedStream {
 		{"-outbox", "ask-topic-outbox", all},
 		{"-timers", "remind-timers", all},
 		{"-requests", "remind-requests", all},
-		{"function-logs", "function-logs", inWorkers},
-		{"function-metrics", "function-metrics", inWorkers},
+		{"function-logs", "function-logs", workerCanary},
+		{"function-metrics", "function-metrics", workerCanary},
 	}
 }
 
-// readMatrix is the shop with a derived stream of every kind, and with the protocols besides HTTP.
+// readMatrix extends the matrix's test data (the shop) with a derived stream of every kind, and with the protocols besides HTTP.
 type readMatrix struct {
 	*matrix
-	service *api.Service // of the machine that runs the fabric
-	address string
-	callers int
-	scope   []string // the header that selects the region of the shop, if it has one
-	streams []derivedStream
+	service      *api.Service // of the machine that runs the fabric
+	address      string
+	serial       int      // makes caller names and updates unique
+	regionHeader []string // the header that selects the region of the shop, if it has one
+	streams      []derivedStream
 }
 
-const askingPipeline = `@App:name('ask') CREATE STREAM news (text STRING);
+const connectorPipeline = `@App:name('ask') CREATE STREAM news (text STRING);
 		CREATE SINK web WITH (type = 'http-call', sink.id = 'w', publisher.url = 'http://127.0.0.1:1/') (text STRING); INSERT INTO web SELECT text FROM news;
 		CREATE SOURCE got WITH (type = 'http-call-response', sink.id = 'w') (text STRING);
 		CREATE SINK topic WITH (type = 'kafka', bootstrap.servers = '127.0.0.1:1', topic = 't') (text STRING); INSERT INTO topic SELECT text FROM got;`
 
-func newReadMatrix(t *testing.T, w *world, service *api.Service, scope ...string) *readMatrix {
-	m := &readMatrix{scope: scope, streams: derivedStreams(), service: service, matrix: &matrix{world: w, parties: []*party{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
+func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ...string) *readMatrix {
+	m := &readMatrix{regionHeader: regionHeader, streams: derivedStreams(), service: service, matrix: &matrix{world: w, allCallers: []*matrixCaller{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
 	m.settles.Store(true)
-	m.stock()
+	m.resetShop()
 	m.address = m.listen()
 	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
 	m.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["owner"]}`)
-	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`, scope...)
-	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`, scope...)
+	m.good(200, "PUT", base+"/streams/orders:events/subscriptions/a", `{"attempts":1}`, regionHeader...)
+	m.good(200, "PUT", base+"/streams/news/subscriptions/b", `{"attempts":1,"deadLetter":"dead"}`, regionHeader...)
 	m.deployPipeline("copy", `@App:late('late') CREATE SOURCE orders WITH (type = 'database') (text STRING);
 		CREATE SINK lines WITH (type = 'log') (text STRING); INSERT INTO lines SELECT text FROM orders;`)
 	m.deployPipeline("send", `CREATE STREAM news (text STRING);
@@ -124,8 +125,8 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, scope ...string
 	m.good(202, "POST", base+"/streams/function-metrics", "")
 	retained := api.Publication{Stream: "news", Retain: true, StreamMessage: api.StreamMessage{Key: "rowsecret/pinsecret", Payload: []byte("1")}}
 	root := &api.Call{Tenant: "demo", FabricName: "_system", Fabric: m.fabrics["demo/_system"]}
-	if scope == nil {
-		m.deployPipeline("ask", askingPipeline)
+	if regionHeader == nil {
+		m.deployPipeline("ask", connectorPipeline)
 		m.good(200, "POST", base+"/collection", `{"name":"sentinel"}`)
 	} else {
 		root.FabricName, root.Fabric = "_system.eu", m.fabrics["demo/_system.eu"]
@@ -141,64 +142,64 @@ func newReadMatrix(t *testing.T, w *world, service *api.Service, scope ...string
 	return m
 }
 
-// produce adds a message with the words of its sources to a stream.
+// produce publishes a message with the canaries of the stream's sources.
 func (m *readMatrix) produce(s derivedStream) {
 	m.t.Helper()
 	method, path, body := "POST", "/streams/"+s.name+"/messages", `[{"value":"`+s.words+`"}]`
 	if s.pattern == ":events" {
-		m.callers++
-		method, path, body = "PATCH", "/document/orders/rowsecret1", fmt.Sprintf(`{"turn":%d}`, m.callers)
+		m.serial++
+		method, path, body = "PATCH", "/document/orders/rowsecret1", fmt.Sprintf(`{"turn":%d}`, m.serial)
 	}
-	if got := m.quiet(method, base+path, body, m.scope...); got.Code >= 300 {
+	if got := m.sendUnchecked(method, base+path, body, m.regionHeader...); got.Code >= 300 {
 		m.t.Fatalf("%s %s: %d %s", method, path, got.Code, got.Body)
 	}
 }
 
-// holder creates the role of a restriction, and an API key that has it.
-func (m *readMatrix) holder(r restriction) *party {
+// newRestrictedCaller creates the role of a restriction, and an API key that has it.
+func (m *readMatrix) newRestrictedCaller(r restriction) *matrixCaller {
 	m.t.Helper()
-	m.callers++
-	name := fmt.Sprint("caller", m.callers)
+	m.serial++
+	name := fmt.Sprint("caller", m.serial)
 	rules := "{" + regexp.MustCompile(`EACH\((.*)\)`).ReplaceAllStringFunc(r.rules, func(each string) string {
 		entry := each[len("EACH(") : len(each)-1]
 		return `"` + strings.Join(slices.Concat(shopCollections, []string{"vaultsecretlinks"}), `":`+entry+`,"`) + `":` + entry
 	}) + "}"
-	if r.stored {
+	if r.legacy {
 		m.storeRole(name, rules)
 	} else {
 		m.good(200, "PUT", base+"/role/"+name, rules)
 	}
 	key := m.good(201, "POST", base+"/key", `{"keyid":"`+name+`","roles":["`+name+`"],"attributes":{"user":"rows","level":1}}`)
-	return &party{name: name, blind: r.blind, header: []string{"Authorization", "apikey " + field(m.t, key, "key").Str()}}
+	return &matrixCaller{name: name, forbiddenWords: r.forbiddenWords, header: []string{"Authorization", "apikey " + field(m.t, key, "key").Str()}}
 }
 
-// cell is one read path with one target. Secrets are the words that root reads there.
-type cell struct {
+// readCase is one read path with one target. secrets lists the canaries that root sees there.
+type readCase struct {
 	name    string
 	path    readPath
 	stream  derivedStream
 	secrets []string
 	ownRows bool
-	root    asked
+	root    httpExchange
 }
 
-// cells lets root read everything.
-func (m *readMatrix) cells(paths []readPath) []cell {
-	var out []cell
+// readCases reads every path and target as root, as the baseline for the restricted callers.
+func (m *readMatrix) readCases(paths []readPath) []readCase {
+	var out []readCase
 	for _, path := range paths {
 		targets := []derivedStream{{}}
-		if path.streams {
-			targets = append(slices.Clone(m.streams), derivedStream{name: "news", words: inRows + " " + inFields})
+		if path.perStream {
+			targets = append(slices.Clone(m.streams), derivedStream{name: "news", words: rowCanary + " " + fieldCanary})
 		}
 		for _, target := range targets {
-			c := cell{name: strings.Join(strings.Fields(path.operation+" "+path.variant+" "+target.name), " "), path: path, stream: target}
-			got := path.read(m, m.parties[0], target)
-			for _, word := range []string{inRows, inFields, inWorkers} {
-				if (&party{blind: []string{word}}).told(&got) != "" {
+			c := readCase{name: strings.Join(strings.Fields(path.operation+" "+path.variant+" "+target.name), " "), path: path, stream: target}
+			got := path.read(m, m.allCallers[0], target)
+			for _, word := range []string{rowCanary, fieldCanary, workerCanary} {
+				if (&matrixCaller{forbiddenWords: []string{word}}).leakedWord(&got) != "" {
 					c.secrets = append(c.secrets, word)
 				}
 			}
-			c.root, c.ownRows = got, path.partial && strings.Contains(got.answer.body, `"rows"`)
+			c.root, c.ownRows = got, path.filtersRows && strings.Contains(got.answer.body, `"rows"`)
 			out = append(out, c)
 		}
 	}
@@ -215,9 +216,9 @@ func TestReadMatrixAtAFollower(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	if *matrixDelegated {
-		w.move("b", false)
+		w.moveFabric("b", false)
 	}
-	m := newReadMatrix(t, w.world, w.runs.Load().server.service)
+	m := newReadMatrix(t, w.world, w.runner.Load().server.service)
 	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the shop lists every query as slow
 	before := w.server.service.Figures().Started
 	checkReadMatrix(t, m)
@@ -228,35 +229,35 @@ func TestReadMatrixAtAFollower(t *testing.T) {
 }
 
 func checkReadMatrix(t *testing.T, m *readMatrix) {
-	checkCells(t, m, m.cells(readPaths()))
+	checkReadCases(t, m, m.readCases(readPaths()))
 }
 
-// checkCells reads each cell under each restriction. A path that shows root no secret would prove nothing.
-func checkCells(t *testing.T, m *readMatrix, cells []cell, header ...string) {
-	for _, c := range cells {
+// checkReadCases runs each case under each restriction. A path that shows root no canary would prove nothing, so it fails the test.
+func checkReadCases(t *testing.T, m *readMatrix, cases []readCase, header ...string) {
+	for _, c := range cases {
 		if len(c.secrets) == 0 {
 			t.Errorf("%s shows root no secret: %d %.300s", c.name, c.root.status, c.root.answer.body)
 		}
 	}
 	for _, r := range restrictions() {
-		p := m.holder(r)
+		p := m.newRestrictedCaller(r)
 		p.header = append(p.header, header...)
-		for _, c := range cells {
+		for _, c := range cases {
 			got := c.path.read(m, p, c.stream)
 			what := fmt.Sprintf("%s under %s (%s): %d %.300s", c.name, r.member, r.name, got.status, got.answer.body)
-			open := r.ownRows && !slices.ContainsFunc(c.secrets, func(word string) bool { return slices.Contains(r.blind, word) })
-			switch word := p.told(&got); {
+			open := r.ownRows && !slices.ContainsFunc(c.secrets, func(word string) bool { return slices.Contains(r.forbiddenWords, word) })
+			switch word := p.leakedWord(&got); {
 			case word != "" || got.status >= 500:
 				at := max(0, strings.Index(got.answer.body, word)-200)
 				t.Errorf("%s\n\tshows %q, or fails: %.300s", what, word, got.answer.body[at:])
 			case r.ownRows && c.ownRows && !strings.Contains(got.answer.body, `"rows"`):
 				t.Errorf("%s\n\tlacks the caller's own document", what)
-			case open && r.member != "fields.change" && c.path.streams && (&party{blind: c.secrets}).told(&got) == "":
+			case open && r.member != "fields.change" && c.path.perStream && (&matrixCaller{forbiddenWords: c.secrets}).leakedWord(&got) == "":
 				t.Errorf("%s\n\tis closed although the caller sees all of its sources", what)
 			}
 		}
 	}
-	t.Logf("%d restrictions, %d paths and streams", len(restrictions()), len(cells))
+	t.Logf("%d restrictions, %d paths and streams", len(restrictions()), len(cases))
 }
 
 // knownRoleMembers asks the parser of roles which members it knows: its error for an unknown one lists them.

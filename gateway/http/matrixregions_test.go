@@ -19,15 +19,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file runs the matrices on placed collections. It takes their paths, streams and operations from the same lists, so the checks of
-// completeness cover it: a new path must work in a region, or be listed here and be refused.
+// This file runs the authorization matrices on placed (geo-partitioned) collections, at a location that stores the region (a
+// member) and at one that does not (an outsider). It uses the same lists of paths, streams and operations, so the completeness
+// checks cover it: a new path must work in a region, or be listed here and be refused.
 
-var inEU = []string{region.Header, "eu"}
+var euRegionHeader = []string{region.Header, "eu"}
 
 // provision creates the streams of pipelines and functions in a region, as their runners do. It leaves out those that no region has.
 func (m *readMatrix) provision(f *fabric.Fabric) {
 	ctx := m.t.Context()
-	m.good(400, "PUT", base+"/pipelines/ask", `{"text":`+value.String(askingPipeline).String()+`}`)
+	m.good(400, "PUT", base+"/pipelines/ask", `{"text":`+value.String(connectorPipeline).String()+`}`)
 	m.streams = slices.DeleteFunc(m.streams, func(s derivedStream) bool {
 		return strings.HasPrefix(s.name, "ask-") || strings.HasPrefix(s.name, "function-")
 	})
@@ -53,7 +54,7 @@ func (m *readMatrix) provision(f *fabric.Fabric) {
 	}
 }
 
-// Patterns for the names of cells.
+// Patterns for the names of read cases.
 const (
 	readsDefinitions = `saved quer|^(get|list)(Worker|Deployment|Pipeline|StreamApp)`
 	needsMember      = `^follow|BySocket|^MQTT|^pullMessages|^readMessages`
@@ -66,51 +67,52 @@ func TestReadMatrixInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	w.placeShop()
-	m := newReadMatrix(t, w.world, w.member.service, inEU...)
+	m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
 	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
 		return regexp.MustCompile(readsDefinitions).MatchString(p.operation + " " + p.variant)
 	})
 	check := func(situation, refused string, header ...string) {
 		t.Log(situation)
-		m.parties[0].header = slices.Concat(m.parties[0].header[:2], header)
+		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header)
 		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
-		checkCells(t, m, slices.DeleteFunc(m.cells(paths), func(c cell) bool {
+		checkReadCases(t, m, slices.DeleteFunc(m.readCases(paths), func(c readCase) bool {
 			if !isRefused.MatchString(c.name) {
 				return false
 			}
 			globalFeed := header == nil && strings.HasPrefix(c.name, "followChanges")
 			closedAtOnce := c.root.status == 101 && c.root.answer.body == ""
-			if slices.Contains(c.secrets, inRows) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
+			if slices.Contains(c.secrets, rowCanary) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
 				t.Errorf("%s is not refused: %d %.300s", c.name, c.root.status, c.root.answer.body)
 			}
 			return true
 		}), header...)
 	}
-	check("at a member, with the header", takesNoHeader, inEU...)
+	check("at a member, with the header", takesNoHeader, euRegionHeader...)
 	m.streams = m.streams[:1] // without the header, the others are the parent's streams of the same names
 	check("at a member, without the header", needsHeader)
 	w.server, m.service = w.outsider, w.outsider.service
 	m.address = m.listen()
-	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, inEU...)
+	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
 	check("at an outsider, without the header", needsHeader+`|CSV`)
 	w.policies.Store("eu", region.Refuse)
-	check("at a refused outsider, with the header", `.`, inEU...)
+	check("at a refused outsider, with the header", `.`, euRegionHeader...)
 	check("at a refused outsider, without the header", `.`)
 }
 
-// TestMatrixOfWritesInRegions is TestMatrix for the operations that write rows. They name no region unless they must, so arrays are split.
+// TestMatrixOfWritesInRegions is TestMatrix for the operations that write rows. Requests name no region unless they must, so
+// the server splits bulk requests by region.
 func TestMatrixOfWritesInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	w.settles.Store(true)
 	w.placeShop()
-	m := matrixIn(w.world, slices.DeleteFunc(parties(), func(p *party) bool {
+	m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
 		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)
 	}))
-	// An activation in the background would look like the effect of a request.
-	for attempt := 0; strings.Contains(m.picture(), `"state":"pending"`); attempt++ {
+	// Wait until all constraints (promises) are active: a later activation would look like the effect of a request.
+	for attempt := 0; strings.Contains(m.tenantState(), `"state":"pending"`); attempt++ {
 		if attempt == 20 {
-			t.Fatal("promises are still pending:", m.quiet("GET", base+"/collection", "").Body)
+			t.Fatal("promises are still pending:", m.sendUnchecked("GET", base+"/collection", "").Body)
 		}
 		for _, name := range []string{"_system", "_system.eu", "_system.us"} {
 			f, err := w.Fabric("demo", name)
@@ -129,17 +131,18 @@ func TestMatrixOfWritesInRegions(t *testing.T) {
 		}
 		s := samples[o.ID]
 		if o.ID == "sayInRoom" {
-			s.header = slices.Concat(s.header, inEU)
+			s.header = slices.Concat(s.header, euRegionHeader)
 		}
-		m.meet(&o, &s)
+		m.checkOperation(&o, &s)
 	}
 }
 
-// regionalRows stands in for the number of commits, because regions activate their promises in the background.
+// regionalRows exports the region's rows to detect changes. Counting commits would not work, because regions activate their
+// constraints in the background.
 func (m *matrix) regionalRows() string {
 	var all strings.Builder
 	for _, name := range shopCollections {
-		got := m.quiet("GET", base+"/export/"+name+"?limit=0", "", inEU...)
+		got := m.sendUnchecked("GET", base+"/export/"+name+"?limit=0", "", euRegionHeader...)
 		if all.Write(got.Body.Bytes()); got.Code != 200 {
 			m.t.Errorf("the export of %s: %d %s", name, got.Code, got.Body)
 		}

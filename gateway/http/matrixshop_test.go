@@ -10,11 +10,12 @@ import (
 
 const vaultQuery = "FOR v IN vaultsecret RETURN v"
 
-// leftovers are what operations of the matrix make.
+// leftovers lists the resources that the operations of the authorization matrix (matrix_test.go) may create or change.
 var leftovers = []string{"/collection/fresh", "/graph/fresh", "/graph/roads", "/graph/vaultsecretgraph", "/restql/fresh", "/restql/report", "/functions/report", "/pipelines/report", "/streams/fresh", "/user/fresh", "/key/fresh", "/database/fresh", "/tenant/fresh"}
 
-// goods are requests that fill the shop and its secrets. They may be repeated.
-var goods = []struct{ method, path, body string }{
+// shopSetupRequests create the matrix's test data, the shop. Words such as rowsecret are canaries that some callers must not
+// see. The requests may be repeated.
+var shopSetupRequests = []struct{ method, path, body string }{
 	{"POST", "/tenant", `{"name":"tenantsecret","passwd":"secret","displayName":"tenantsecret"}`},
 	{"POST", "/database", `{"name":"fabricsecret"}`},
 	{"POST", "/collection", `{"name":"orders","crdt":{"stock":{"type":"counter","min":0},"pinsecretstock":{"type":"counter","min":0}},"schema":{"rule":{"properties":{"pinsecret":{"type":"string"}}},"level":"moderate"}}`},
@@ -31,10 +32,10 @@ var goods = []struct{ method, path, body string }{
 	{"POST", "/collection", `{"name":"vaultsecretlinks","type":3}`},
 	{"POST", "/index?collection=orders", `{"type":"persistent","fields":["sum"],"name":"bysum"}`},
 	{"POST", "/index?collection=orders", `{"type":"persistent","fields":["pinsecret"],"name":"pinsecretindex"}`},
-	{"POST", "/import?onDuplicate=replace&collection=orders", twoOf(`"sum":1,"stock":3`)},
-	{"POST", "/import?onDuplicate=replace&collection=links", twoOf(`"_from":"orders/b1","_to":"orders/b1"`)},
-	{"POST", "/import?onDuplicate=replace&collection=lots", twoOf(`"bid":1`)},
-	{"POST", "/import?onDuplicate=replace&collection=bank", twoOf(`"sum":1`)},
+	{"POST", "/import?onDuplicate=replace&collection=orders", ownAndForeignRows(`"sum":1,"stock":3`)},
+	{"POST", "/import?onDuplicate=replace&collection=links", ownAndForeignRows(`"_from":"orders/b1","_to":"orders/b1"`)},
+	{"POST", "/import?onDuplicate=replace&collection=lots", ownAndForeignRows(`"bid":1`)},
+	{"POST", "/import?onDuplicate=replace&collection=bank", ownAndForeignRows(`"sum":1`)},
 	{"PUT", "/kv/pairs/value", `[{"_key":"a1","value":{"owner":"rows","pinsecret":"pinsecret"}},{"_key":"rowsecret1","value":{"text":"rowsecret","owner":"bob"}}]`},
 	{"POST", "/document/points", `[{"owner":"rows","at":1700000000000,"v":1},{"owner":"rowsecret","at":1700000000000,"v":2}]`},
 	{"POST", "/import?onDuplicate=replace&collection=vaultsecret", `{"_key":"a1","text":"vaultsecret"}`},
@@ -55,36 +56,36 @@ var goods = []struct{ method, path, body string }{
 	{"POST", "/cursor", `{"query":"` + vaultQuery + `"}`},
 }
 
-// twoOf are a document of the party rows and one of somebody else.
-func twoOf(members string) string {
+// ownAndForeignRows returns two JSON lines: a document of the caller named "rows", and one of another user.
+func ownAndForeignRows(members string) string {
 	return `{"_key":"a1","owner":"rows","pinsecret":"pinsecret","text":"a",` + members + "}\n" +
 		`{"_key":"rowsecret1","owner":"bob","pinsecret":"pinsecret","text":"rowsecret",` + members + "}"
 }
 
-// stock makes everything as it was.
-func (m *matrix) stock() {
+// resetShop creates the test data, or restores it.
+func (m *matrix) resetShop() {
 	m.t.Helper()
 	for _, path := range leftovers {
-		m.quiet("DELETE", base+path, "")
+		m.sendUnchecked("DELETE", base+path, "")
 	}
-	for _, name := range []string{inUsers, "clerk"} {
+	for _, name := range []string{userCanary, "clerk"} {
 		if _, err := m.access.User("demo", name); err != nil {
-			m.account(name)
+			m.newAccount(name)
 		}
 	}
-	for _, g := range goods {
+	for _, g := range shopSetupRequests {
 		var header []string
 		if m.keys != nil && strings.Contains(g.path, "/subscriptions/") {
-			header = inEU
+			header = euRegionHeader
 		}
-		if got := m.quiet(g.method, base+g.path, g.body, header...); got.Code >= 300 && got.Code != 409 {
+		if got := m.sendUnchecked(g.method, base+g.path, g.body, header...); got.Code >= 300 && got.Code != 409 {
 			m.t.Fatalf("%s %s: %d %s", g.method, g.path, got.Code, got.Body)
 		}
 	}
 }
 
-// account makes a user, and gives the header with an API key of that user.
-func (m *matrix) account(name string) []string {
+// newAccount creates a user without roles, and returns an authorization header with that user's API key.
+func (m *matrix) newAccount(name string) []string {
 	m.t.Helper()
 	ctx := m.t.Context()
 	if err := m.access.CreateUser(ctx, access.User{Tenant: "demo", Name: name, Active: true, Extra: value.Object()}, "secret"); err != nil {

@@ -11,12 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
+// memberRole has a membership: an attribute that is looked up in a collection. Here @owners lists the owners that the
+// collection members assigns to the caller.
 const memberRole = `{"collections":{"orders":["read","write"],"products":["read"],"members":["read","write"]},"rows":{"orders":"d.owner IN @owners"},
 	"memberships":{"owners":{"collection":"members","where":{"user":"@user"},"select":"owner"}}}`
 
-// memberShop is the shop, in which kim and lee act for ann.
+// memberShop returns the shop fixture and the authorization headers of kim and lee, who may both access ann's orders.
 func memberShop(t *testing.T) (w *world, kim, lee []string) {
-	w = shop(t)
+	w = newShopWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"members"}`)
 	w.good(201, "POST", base+"/index?collection=members", `{"type":"persistent","fields":["user"]}`)
 	w.good(201, "POST", base+"/index?collection=orders", `{"type":"persistent","fields":["owner"],"name":"byowner"}`)
@@ -59,7 +61,7 @@ func TestMembershipsDecideReadsAndWrites(t *testing.T) {
 	expect(kim, `["b1"]`)
 	expect(lee, `["a1","a2"]`)
 	w.good(200, "PUT", base+"/cursor/"+otherCursor, "", lee...)
-	if a := w.quiet("PUT", base+"/job/"+otherJob, "", lee...); a.Code != 200 {
+	if a := w.sendUnchecked("PUT", base+"/job/"+otherJob, "", lee...); a.Code != 200 {
 		t.Errorf("the job of another caller: %d %s", a.Code, a.Body)
 	}
 	w.good(202, "DELETE", base+"/document/members/lee", "", append(lee, "x-gdn-trxid", otherTransaction)...)
@@ -83,12 +85,12 @@ func TestMembershipsReachLiveQueries(t *testing.T) {
 	w, kim, lee := memberShop(t)
 	address := w.listen()
 	follow := func(caller []string) func(want string) {
-		feed, _ := live(t, address, strings.TrimPrefix(caller[1], "apikey "), "query="+url.QueryEscape("FOR o IN orders SORT o.sum RETURN o.sum"))
+		feed, _ := openLiveQuery(t, address, strings.TrimPrefix(caller[1], "apikey "), "query="+url.QueryEscape("FOR o IN orders SORT o.sum RETURN o.sum"))
 		var rows liveRows
 		return func(want string) {
 			t.Helper()
 			_, message := event(t, feed)
-			if rows.take(t, message); fmt.Sprintf("%s", rows) != want {
+			if rows.apply(t, message); fmt.Sprintf("%s", rows) != want {
 				t.Fatalf("the rows are %s, want %s", rows, want)
 			}
 		}
@@ -115,7 +117,7 @@ func TestMembershipsEndFeedsAndTheirTokens(t *testing.T) {
 		feeds.Go(func() { _, revoked = w.orderFeed("now", "later", kim) })
 		feeds.Go(func() { _, kept = w.orderFeed("now", "later", lee) })
 		feeds.Go(func() {
-			products = (&matrix{world: w}).follow("GET", base+"/changes?collection=products", "", "later", kim).body
+			products = (&matrix{world: w}).readUntil("GET", base+"/changes?collection=products", "", "later", kim).body
 		})
 		synctest.Wait()
 		w.good(202, "PATCH", base+"/document/members/lee", `{"nickname":"l"}`)

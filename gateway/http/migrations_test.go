@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// applyToEnd applies the members of a definition, and demands a text in the last reply.
+// applyToEnd applies the application definition with the given JSON members, following continuation tokens. The last reply must contain want.
 func applyToEnd(w *world, members, want string) {
 	w.t.Helper()
 	for token := ""; ; {
@@ -102,5 +102,5 @@ func TestSeedFollowsReferences(t *testing.T) {
 	w := newWorld(t)
 	applyToEnd(w, `"collections":{"a":{"invariants":{"reference":{"to":"b"}}},"b":{}},`+
 		`"seed":{"a":[{"_key":"1","to":"2","text":"`+strings.Repeat("x", 1<<20)+`"}],"b":[{"_key":"1"},{"_key":"2"}]}`, applyDone)
-	w.count("b", "2")
+	w.expectCount("b", "2")
 }

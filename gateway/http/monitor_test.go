@@ -28,13 +28,13 @@ func TestMonitoringKeyOnlyReadsMetrics(t *testing.T) {
 				continue
 			}
 			s := samples[o.ID]
-			if s.make != nil {
-				s.make, s.id = nil, "1"
+			if s.setup != nil {
+				s.setup, s.id = nil, "1"
 				if strings.Contains(o.Path, "{number}") {
 					s.id = "root/1"
 				}
 			}
-			method, path, body := s.request(nil, &party{name: "root"}, &o, false)
+			method, path, body := s.request(nil, &matrixCaller{name: "root"}, &o, false)
 			refused(o.ID, method, path, body, s.header...)
 		}
 		refused("startJob", "GET", base+"/collection", "", asyncHeader, "store")

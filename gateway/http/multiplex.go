@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/multiplex"
 )
 
-// withMultiplexing passes multiplexed requests, which carry many small requests (parts), to the server parts, and all others to next.
-// Like HTTP/2 it is a layer below authentication and routing, which each part goes through by itself.
-// It uses the method and path of multipart batches, so the rules that a proxy has for batches apply to it too.
+// withMultiplexing sends multiplexed requests to the multiplex.Server, and all others to next. A multiplexed request carries
+// many small requests, called parts. Like HTTP/2, this layer is below authentication and routing, so each part is authenticated
+// and routed separately. It uses the method and path of multipart batches, so a proxy's rules for batches apply to it too.
 func withMultiplexing(next http.Handler, parts *multiplex.Server) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
 		prefix, ok := multiplexPrefix(hr)

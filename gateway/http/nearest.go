@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getNearest answers GET /nearest.
+// getNearest answers GET /nearest with the locations of a fabric, nearest first.
 func (q *request) getNearest() error {
 	target, err := q.readCoordinates()
 	if err != nil {

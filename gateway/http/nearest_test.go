@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The order is that of the round trips, and a location that is down is none to go to.
+// Locations are sorted by round-trip time, and one that is down is omitted.
 func TestNearest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -23,6 +23,6 @@ func TestNearest(t *testing.T) {
 		}
 	}
 	if a := w.call("GET", "/_fabric/nowhere/_api/nearest", ""); a.status != http.StatusNotFound {
-		t.Errorf("a fabric that is nowhere: %d %s", a.status, a.body)
+		t.Errorf("a fabric that does not exist: %d %s", a.status, a.body)
 	}
 }

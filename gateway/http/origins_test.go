@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Pages of other sites may send each header that a route reads, and read each that a reply carries.
+// CORS allows every header that a route reads, and exposes every header that a reply carries.
 func TestHeadersAcrossOrigins(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -31,7 +31,7 @@ func TestHeadersAcrossOrigins(t *testing.T) {
 	if err != nil || len(files) < 20 {
 		t.Fatalf("%d files: %v", len(files), err)
 	}
-	ours := regexp.MustCompile(`"((?:Selvedge|X-Arango|X-C8|X-Gdn|If|Idempotency|Last-Event|Retry)-[A-Z][A-Za-z0-9-]*)"`)
+	headerName := regexp.MustCompile(`"((?:Selvedge|X-Arango|X-C8|X-Gdn|If|Idempotency|Last-Event|Retry)-[A-Z][A-Za-z0-9-]*)"`)
 	found := 0
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
@@ -41,7 +41,7 @@ func TestHeadersAcrossOrigins(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range ours.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range headerName.FindAllStringSubmatch(string(text), -1) {
 			found++
 			if name := strings.ToLower(m[1]); m[1] != relayHeader && !slices.Contains(allowed, name) && !slices.Contains(exposed, name) {
 				t.Errorf("%s: %s is neither allowed nor exposed to pages of other sites", file, m[1])
@@ -49,6 +49,6 @@ func TestHeadersAcrossOrigins(t *testing.T) {
 		}
 	}
 	if found < 20 {
-		t.Errorf("%d names of headers in the code: have they another form?", found)
+		t.Errorf("%d header names found in the source: is the pattern out of date?", found)
 	}
 }

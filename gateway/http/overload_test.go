@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// noUpkeepClock postpones all timers. A read would wait for a group of upkeep that a stalled sequencer keeps from becoming durable.
+// noUpkeepClock postpones all timers, so that no background maintenance runs. Otherwise a read could wait for a maintenance
+// commit that the stalled sequencer never makes durable.
 type noUpkeepClock struct{ env.Clock }
 
 func (c noUpkeepClock) Timer(time.Duration) env.Timer { return c.Clock.Timer(time.Hour) }
@@ -52,7 +53,7 @@ func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
 	for f.Admission.Check() == nil && len(queued) == 0 {
 		runtime.Gosched()
 	}
-	// The key is invalid, so only a refusal before the verb gives 503.
+	// The key is invalid, so 503 proves that the write was refused before it was validated.
 	if a := w.call("POST", busy+"/document/c", `{"_key":"a/b"}`); a.status != 503 || a.header.Get("Retry-After") != "1" {
 		t.Errorf("a write gets %+v", a)
 	}

@@ -12,19 +12,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Whoever administers a part of a collection empties none of the rest.
+// An administrator who is restricted to some rows (a "part" of the collection) cannot delete the other rows with an overwriting import.
 func TestPartsAreNotEmptied(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["admin"]},"rows":{"orders":"d.owner == @user"}}`)
 	w.bad(403, 11, "POST", base+"/import?overwrite=true&collection=orders", `{"_key":"a9","owner":"ann"}`, ann...)
 	w.good(200, "GET", base+"/document/orders/b1", "")
 }
 
-// A ticket with some of its maker's roles keeps what the others deny.
+// A ticket with a subset of its creator's roles still obeys the deny rules of the other roles.
 func TestTicketsKeepWhatIsDenied(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ctx := t.Context()
 	ann := w.caller("ann", `{"collections":{"orders":["read"]}}`)
 	rules, err := value.Parse([]byte(`{"operations":{"deny":["exportCollection"]}}`), value.DefaultLimits)
@@ -43,10 +43,11 @@ func TestTicketsKeepWhatIsDenied(t *testing.T) {
 	w.bad(403, 11, "GET", base+"/export/orders", "", "Authorization", "bearer "+ticket)
 }
 
-// What a collection refers to is not named to who does not know it, nor is it told how many documents others have.
+// The description of a collection reveals neither a referenced collection that the caller cannot see, nor the key counter,
+// which counts other users' documents.
 func TestCollectionsTellNothingOfOthers(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"notes","invariants":{"reference":{"about":"secrets"}}}`)
 	w.good(200, "POST", base+"/collection", `{"name":"numbered","isLocal":true,"keyOptions":{"type":"autoincrement"}}`)
 	w.good(202, "POST", base+"/document/numbered", `[{"owner":"bob"},{"owner":"bob"}]`)
@@ -61,13 +62,13 @@ func TestCollectionsTellNothingOfOthers(t *testing.T) {
 	}
 }
 
-// A repeat is answered as the first call was, with revisions as the caller sees them.
+// For a caller with hidden fields, a retry with the same idempotency key returns the same keys and revisions as the first call.
 func TestRepeatsOfParts(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"customers":["read","write"],"products":["read","write"]},"fields":{"customers":{"hide":["password"]}}}`)
-	once := func(key string) []string { return append(ann, "Idempotency-Key", key) }
-	same := func(first, again value.Value) { // the revisions of before have no hash any more
+	withKey := func(key string) []string { return append(ann, "Idempotency-Key", key) }
+	expectSame := func(first, again value.Value) { // skips the old revisions, which have no hash in a retry
 		t.Helper()
 		list, repeated := first.Items(), again.Items()
 		if first.Kind() == value.KindObject {
@@ -80,40 +81,40 @@ func TestRepeatsOfParts(t *testing.T) {
 		}
 	}
 	patch := func() value.Value {
-		return w.good(202, "PATCH", base+"/document/customers/ann", `{"city":"Ulm"}`, once("one")...)
+		return w.good(202, "PATCH", base+"/document/customers/ann", `{"city":"Ulm"}`, withKey("one")...)
 	}
-	same(patch(), patch())
+	expectSame(patch(), patch())
 	many := `{"operations":[{"op":"insert","collection":"customers","document":{"city":"Kiel"}},{"op":"update","collection":"customers","key":"ann","document":{"city":"Ulm"}},{"op":"remove","collection":"products","key":"lamp"}]}`
 	batch := func() value.Value {
-		return field(t, w.good(202, "POST", base+"/batch/atomic", many, once("two")...), "result")
+		return field(t, w.good(202, "POST", base+"/batch/atomic", many, withKey("two")...), "result")
 	}
-	same(batch(), batch())
-	w.bad(422, 30012, "POST", base+"/batch/atomic", `{"operations":[{"op":"remove","collection":"customers","key":"ann"}]}`, once("two")...)
+	expectSame(batch(), batch())
+	w.bad(422, 30012, "POST", base+"/batch/atomic", `{"operations":[{"op":"remove","collection":"customers","key":"ann"}]}`, withKey("two")...)
 }
 
-// A fingerprint of the whole fabric would let somebody find out by trying what is hidden of it.
+// A caller with hidden fields gets no digest of the fabric, because it could test guesses of the hidden values against it.
 func TestDigestsAreOfWhatIsSeen(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"fabric":["read"],"fields":{"customers":{"hide":["password"]}}}`)
 	w.bad(403, 11, "GET", base+"/mesh/digest", "", ann...)
 	w.good(200, "GET", base+"/mesh/digest", "", w.caller("bob", `{"fabric":["read"]}`)...)
 }
 
-// Rights that end while a request waits for newer data do not show it that data.
+// If permissions are revoked while a request waits for newer data, the request is refused.
 func TestRightsAreThoseAfterTheWait(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.good(200, "PUT", base+"/collection/orders/properties", `{"consistency":"bounded=500ms"}`)
 	for i, header := range []string{"bounded=500ms", ""} {
 		name := []string{"ann", "bea"}[i]
 		key := w.caller(name, `{"collections":{"orders":["read"]}}`)
-		ended := func(replication.Want) {
+		revoke := func(replication.Want) {
 			if err := w.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: name}, "_system", nil); err != nil {
 				t.Error(err)
 			}
 		}
-		w.arrives.Store(&ended)
+		w.arrives.Store(&revoke) // runs during the wait
 		if a := w.call("GET", base+"/document/orders/a1", "", append(key, "Selvedge-Consistency", header)...); a.status != 404 && a.status != 403 {
 			t.Errorf("%s after %q: %d %s", name, header, a.status, a.body)
 		}
@@ -121,39 +122,39 @@ func TestRightsAreThoseAfterTheWait(t *testing.T) {
 	}
 }
 
-// A transaction that met another one is not told which document that changed.
+// The error of a write conflict does not name the document that the other transaction changed.
 func TestConflictsNameNothing(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]},"rows":{"orders":"d.owner == @user"}}`)
-	begun := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, ann...), "result.id").Str()
-	within := append(ann, "x-gdn-trxid", begun)
-	w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o"}`, within...)
-	w.good(202, "POST", base+"/document/orders", `{"owner":"ann"}`, within...)
+	txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, ann...), "result.id").Str()
+	inTx := append(ann, "x-gdn-trxid", txID)
+	w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o"}`, inTx...)
+	w.good(202, "POST", base+"/document/orders", `{"owner":"ann"}`, inTx...)
 	w.good(202, "PATCH", base+"/document/orders/b1", `{"sum":31}`)
-	if text := w.bad(409, 1200, "PUT", base+"/transaction/"+begun, "", ann...).String(); strings.Contains(text, "b1") {
+	if text := w.bad(409, 1200, "PUT", base+"/transaction/"+txID, "", ann...).String(); strings.Contains(text, "b1") {
 		t.Error(text)
 	}
 }
 
-// Whoever may run a query worker and not read it finds its text in no list, no profile and no later error.
+// A caller who may run a query worker (saved query) but not read it never sees its text in a list, a profile or the error of a later batch.
 func TestTextsOfWorkersAreNotShown(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.good(200, "POST", base+"/restql", `{"query":{"name":"report","value":"FOR i IN 1..@most RETURN i < 3 ? i : ASSERT(false, 'secretword')","parameter":{"most":2}}}`)
 	w.good(200, "PUT", base+"/query/properties", `{"enabled":true,"trackSlowQueries":true,"slowQueryThreshold":0}`)
 	ann := w.caller("ann", `{"workers":{"report":["run"]}}`)
 	run := func(method, path, body string) string {
 		t.Helper()
-		text := w.quiet(method, base+path, body, ann...).Body.String()
+		text := w.sendUnchecked(method, base+path, body, ann...).Body.String()
 		if strings.Contains(text, "secretword") || strings.Contains(text, "FOR") {
 			t.Errorf("%s %s: %s", method, path, text)
 		}
 		return text
 	}
 	run("POST", "/restql/execute/report", `{"options":{"profile":2}}`)
-	begun := run("POST", "/restql/execute/report", `{"bindVars":{"most":4},"batchSize":1,"options":{"stream":true}}`)
-	v, err := value.Parse([]byte(begun), value.DefaultLimits)
+	firstBatch := run("POST", "/restql/execute/report", `{"bindVars":{"most":4},"batchSize":1,"options":{"stream":true}}`)
+	v, err := value.Parse([]byte(firstBatch), value.DefaultLimits)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,15 +169,15 @@ func TestTextsOfWorkersAreNotShown(t *testing.T) {
 	}
 }
 
-// Figures and events tell of fabrics in which the caller has a right, and of the location.
+// Metrics and events cover only the location itself and the fabrics in which the caller has a permission.
 func TestFiguresAreOfFabricsThatExist(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
-	figures := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events_total"}, []string{"fabric"})
-	figures.WithLabelValues("_system").Inc()
-	figures.WithLabelValues("payroll").Inc()
+	w := newShopWorld(t)
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events_total"}, []string{"fabric"})
+	counter.WithLabelValues("_system").Inc()
+	counter.WithLabelValues("payroll").Inc()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(figures)
+	registry.MustRegister(counter)
 	server, err := New(Config{Service: w.server.service, Registry: registry})
 	if err != nil {
 		t.Fatal(err)
@@ -195,10 +196,10 @@ func TestFiguresAreOfFabricsThatExist(t *testing.T) {
 	}
 }
 
-// References lead to what the caller may read, and an error does not name what refers to a collection.
+// A caller can declare references only to collections that it may read, and errors do not name a hidden collection that holds a reference.
 func TestReferencesTellNothingOfOthers(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"notes","invariants":{"reference":{"about":"orders"}}}`)
 	w.good(202, "POST", base+"/document/notes", `{"_key":"n1","about":"b1"}`)
 	ann := w.caller("ann", `{"collections":{"orders":["admin"],"own":["admin"]}}`)
@@ -211,12 +212,12 @@ func TestReferencesTellNothingOfOthers(t *testing.T) {
 			t.Errorf("%s %s: %d %s", method, path, a.status, a.body)
 		}
 	}
-	said := func(name string) string {
+	declareReference := func(name string) string {
 		a := w.call("POST", base+"/collection", `{"name":"own","invariants":{"reference":{"x":"`+name+`"}}}`, ann...)
 		return strings.ReplaceAll(a.body, name, "NAME")
 	}
-	if is, not := said("secrets"), said("nowhere"); is != not || !strings.Contains(is, `"error":true`) {
-		t.Errorf("a reference to what may not be read answers\n%s\nand one to nothing\n%s", is, not)
+	if hidden, missing := declareReference("secrets"), declareReference("nowhere"); hidden != missing || !strings.Contains(hidden, `"error":true`) {
+		t.Errorf("a reference to an unreadable collection gives\n%s\nand one to a missing collection\n%s", hidden, missing)
 	}
 	w.good(200, "POST", base+"/collection", `{"name":"own","invariants":{"reference":{"x":"orders"}}}`, ann...)
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The table of operations holds for every one of them: strangers are refused, and what is root's is root's, whatever the
-// request says besides.
+// Every operation that is not public refuses unauthenticated requests. Root-only operations refuse other users before they parse the body.
 func TestRightsOfTheTable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -24,7 +23,7 @@ func TestRightsOfTheTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roots := 0
+	rootOnly := 0
 	for _, o := range openapi.All() {
 		method := strings.ReplaceAll(o.Method, "*", "POST")
 		if o.Path == "" || o.Right == operation.Public {
@@ -32,15 +31,15 @@ func TestRightsOfTheTable(t *testing.T) {
 		}
 		path := base + strings.NewReplacer("{", "", "}", "", "/...", "/x").Replace(o.Path)
 		if a := w.call(method, path, "", "Authorization", ""); a.status != 401 {
-			t.Errorf("%s %s for a stranger: %d", method, path, a.status)
+			t.Errorf("%s %s without credentials: %d", method, path, a.status)
 		}
 		if o.Right == operation.Root && o.Scope != operation.OfOwn {
-			roots++
+			rootOnly++
 			w.bad(403, 11, method, path, "no JSON", "Authorization", "apikey "+ann)
 		}
 	}
-	if roots < 9 {
-		t.Errorf("%d operations are root's", roots)
+	if rootOnly < 9 {
+		t.Errorf("%d operations are root-only", rootOnly)
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPipelinesThatReadWhatTheyHadRead takes the first of two streams from a program, and then gives it back alone.
+// TestPipelinesThatReadWhatTheyHadRead removes the first of a pipeline's two inputs, and then makes it the only input. That
+// stream must have the pipeline's subscription throughout.
 func TestPipelinesThatReadWhatTheyHadRead(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -27,7 +28,7 @@ func TestPipelinesThatReadWhatTheyHadRead(t *testing.T) {
 	}
 }
 
-// TestTrialsReadNothingOfTheSystem joins messages with collections that no program may read.
+// TestTrialsReadNothingOfTheSystem checks that a trial (the dry run of a pipeline) cannot join with system collections.
 func TestTrialsReadNothingOfTheSystem(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -41,7 +42,7 @@ func TestTrialsReadNothingOfTheSystem(t *testing.T) {
 	}
 }
 
-// TestPipelinesReadNoFaultsOfTheirOwn refuses a program that would get what it fails with, again and again.
+// TestPipelinesReadNoFaultsOfTheirOwn checks that a pipeline cannot read its own dead-letter stream, which could loop forever.
 func TestPipelinesReadNoFaultsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -52,7 +53,7 @@ func TestPipelinesReadNoFaultsOfTheirOwn(t *testing.T) {
 	w.good(200, "PUT", base+"/pipelines/q", program)
 }
 
-// TestJoinsByFieldsWithAndWithoutIndex tries a join over documents of the fabric and others that come with the trial.
+// TestJoinsByFieldsWithAndWithoutIndex dry-runs a join over both stored documents and documents that the request supplies.
 func TestJoinsByFieldsWithAndWithoutIndex(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -70,7 +71,7 @@ func TestJoinsByFieldsWithAndWithoutIndex(t *testing.T) {
 	}
 }
 
-// TestTrialsEndWithTheirCaller gives a trial no time.
+// TestTrialsEndWithTheirCaller checks that a dry run stops at the request's deadline.
 func TestTrialsEndWithTheirCaller(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -80,7 +81,7 @@ func TestTrialsEndWithTheirCaller(t *testing.T) {
 	}
 }
 
-// TestPipelinesWarnOfNames reads a stream whose name is nearly that of another one.
+// TestPipelinesWarnOfNames expects a warning when the name of a new input looks like a misspelling of an existing stream.
 func TestPipelinesWarnOfNames(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -115,7 +116,7 @@ func (w *world) deployPipeline(name, program string) {
 	w.good(200, "PUT", base+"/pipelines/"+name, `{"text":`+value.String(program).String()+`}`)
 }
 
-// publishValues publishes JSON values in one batch, so that a pipeline handles them in one step.
+// publishValues publishes JSON values in one batch, so that a pipeline handles them in one transaction.
 func (w *world) publishValues(stream string, values ...string) {
 	w.t.Helper()
 	w.good(202, "POST", base+"/streams/"+stream+"/messages", `[{"value":`+strings.Join(values, `},{"value":`)+`}]`)

@@ -9,31 +9,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPipelinesAtSomeLocations limits a pipeline, changes its program, and lets it run everywhere again.
+// TestPipelinesAtSomeLocations restricts a pipeline to one location, redeploys it, and then lifts the restriction.
 func TestPipelinesAtSomeLocations(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	here := field(t, w.good(200, "GET", base+"/mesh", ""), "location").Str()
+	location := field(t, w.good(200, "GET", base+"/mesh", ""), "location").Str()
 	const program = `"text":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"`
-	wants := func(answer value.Value, want string) {
+	expectLocations := func(answer value.Value, want string) {
 		t.Helper()
 		if got := field(t, answer, "result"); field(t, got, "locations").String() != want || field(t, got, "waits").Str() != "" {
 			t.Errorf("want the locations %s: %s", want, got)
 		}
 	}
 	w.bad(404, 102024, "PUT", base+"/pipelines/p", `{"locations":["nowhere"],`+program+`}`)
-	wants(w.good(200, "PUT", base+"/pipelines/p", `{"locations":["`+here+`"],`+program+`}`), `["`+here+`"]`)
-	wants(w.good(200, "PUT", base+"/pipelines/p", `{`+program+`}`), `["`+here+`"]`)
+	expectLocations(w.good(200, "PUT", base+"/pipelines/p", `{"locations":["`+location+`"],`+program+`}`), `["`+location+`"]`)
+	expectLocations(w.good(200, "PUT", base+"/pipelines/p", `{`+program+`}`), `["`+location+`"]`)
 	w.bad(400, 10, "PUT", base+"/pipelines/p/locations", `{}`)
-	wants(w.good(200, "PUT", base+"/pipelines/p/locations", `{"locations":[]}`), `[]`)
-	app := w.good(200, "PUT", base+"/streamapps/p", `{"regions":["`+here+`","elsewhere"],"definition":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"}`)
-	if got := app.String(); !strings.Contains(got, `"regions":["`+here+`"]`) {
+	expectLocations(w.good(200, "PUT", base+"/pipelines/p/locations", `{"locations":[]}`), `[]`)
+	app := w.good(200, "PUT", base+"/streamapps/p", `{"regions":["`+location+`","elsewhere"],"definition":"CREATE STREAM s (x LONG); INSERT INTO out SELECT x FROM s;"}`)
+	if got := app.String(); !strings.Contains(got, `"regions":["`+location+`"]`) {
 		t.Errorf("as a stream application: %s", got)
 	}
-	wants(w.good(200, "GET", base+"/pipelines/p", ""), `["`+here+`"]`)
+	expectLocations(w.good(200, "GET", base+"/pipelines/p", ""), `["`+location+`"]`)
 }
 
-// TestTrialsOfCollections gives a program that reads a collection a document, and a change of one.
+// TestTrialsOfCollections dry-runs a pipeline whose source is a collection. The input can be a plain document or a change event.
 func TestTrialsOfCollections(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -152,6 +152,6 @@ func TestResumeStartsInARecreatedInput(t *testing.T) {
 	w.good(202, "DELETE", base+"/streams/b?force=true", "")
 	w.good(200, "PATCH", base+"/streamapps/p/active", "")
 	if starts() == before {
-		t.Error("the start is still that of the dropped stream")
+		t.Error("the start position still refers to the dropped stream")
 	}
 }

@@ -28,7 +28,8 @@ func connectionValue(c *api.Connection) value.Value {
 	return value.Object(str("use", string(c.Use)), str("kind", c.Kind), str("name", c.Name), member("count", value.Int(int64(c.Count))), member("backlog", value.Int(c.Backlog)))
 }
 
-// withState returns an object with the members and the size and watermark of the state of a pipeline or partition.
+// withState returns an object with the given members, plus the state size and the watermark of a pipeline or partition.
+// "heldBy" names the input that holds the watermark back.
 func withState(s *pipelines.State, members ...value.Member) value.Value {
 	members = append(members, member("bytes", value.Int(s.Bytes)), member("watermark", value.Int(s.Watermark)), member("stateLost", value.Bool(s.Lost)))
 	if s.HeldBy.Stream != "" {

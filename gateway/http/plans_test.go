@@ -6,9 +6,10 @@ import (
 	"testing/synctest"
 )
 
+// TestPlans covers tenant plans, which are named sets of limits.
 func TestPlans(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // requests are counted per minute, so no minute may end here
+	synctest.Test(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
 		w := newWorld(t)
 		other := []string{"Authorization", "apikey other.root.secret"}
 		w.bad(403, 11, "GET", base+"/plans", "", other...)
@@ -29,7 +30,7 @@ func TestPlans(t *testing.T) {
 		}
 		w.good(200, "PUT", base+"/plan/team", `{"limits":{"requests-per-minute":1}}`)
 		w.bad(429, 30046, "GET", base+"/collection", "", other...)
-		w.good(200, "GET", base+"/collection", "") // the planet's own tenant has no plan
+		w.good(200, "GET", base+"/collection", "") // the operator's tenant has no plan
 		w.bad(409, 30048, "DELETE", base+"/plan/team", "")
 		w.bad(404, 30047, "DELETE", base+"/plan/nothing", "")
 		if got := w.bad(404, 30047, "PATCH", base+"/tenant/other", `{"plan":"gold"}`); field(t, got, "errorMessage").Str() != "plan not found: gold" {

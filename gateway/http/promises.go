@@ -23,7 +23,7 @@ func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
 	return p, p.Strong == nil
 }
 
-// promiseMembers describes the promises (constraints) of a collection.
+// promiseMembers returns the JSON fields that describe the constraints of a collection, which the API calls promises.
 func promiseMembers(p *api.PromisesInfo) []value.Member {
 	states := make([]value.Value, len(p.States))
 	for i, s := range p.States {

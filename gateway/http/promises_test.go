@@ -5,41 +5,42 @@ import (
 	"testing"
 )
 
+// TestPromisesAreDeclared creates, changes and removes promises: constraints of a collection that hold across all locations.
 func TestPromisesAreDeclared(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as fully replicated
 	collection, properties := base+"/collection", base+"/collection/c/properties"
 	w.good(200, "POST", collection, `{"name":"customers"}`)
-	made := w.good(200, "POST", collection, `{"name":"c","strong":{"home":"collection"},"invariants":{"unique":[["email"],["country","passport"]],
+	created := w.good(200, "POST", collection, `{"name":"c","strong":{"home":"collection"},"invariants":{"unique":[["email"],["country","passport"]],
 		"check":["end > start"],"reference":{"customer":"customers"},"increasing":["highest.amount"]}}`)
 	for name, want := range map[string]string{"strong": `{"home":"collection"}`, "isSpot": "true", "strongConsistency": "true", "waitForSync": "true",
 		"invariants": `{"check":["end > start"],"increasing":["highest.amount"],"reference":{"customer":"customers"},"unique":[["email"],["country","passport"]]}`} {
-		if got := field(t, made, name).String(); got != want {
+		if got := field(t, created, name).String(); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
 	var names []string
-	for _, p := range field(t, made, "promises").Items() {
+	for _, p := range field(t, created, "promises").Items() {
 		names = append(names, field(t, p, "name").Str())
 		if since, _ := field(t, p, "since").Int64(); field(t, p, "state").Str() != "active" || since <= 0 {
-			t.Errorf("there is one location, and the collection is empty: %s", p)
+			t.Errorf("want an active constraint on an empty collection at a single location: %s", p)
 		}
 	}
 	if got := strings.Join(names, " "); got != "strong unique(email) unique(country,passport) check(end > start) reference(customer) increasing(highest.amount)" {
 		t.Errorf("promises: %s", got)
 	}
-	// A kind that is named is replaced, the others stay, and null takes back.
+	// An update replaces the kinds of constraint that it names, and keeps the others. Null removes a kind.
 	got := w.good(200, "PUT", properties, `{"invariants":{"check":["end >= start"],"unique":null},"strong":false}`)
 	if field(t, got, "invariants").String() != `{"check":["end >= start"],"increasing":["highest.amount"],"reference":{"customer":"customers"}}` || field(t, got, "strong").Bool() {
 		t.Errorf("after a change: %s", got)
 	}
-	w.bad(400, 10, "PUT", properties, `{"invariants":null}`) // what increases merges so for good
+	w.bad(400, 10, "PUT", properties, `{"invariants":null}`) // an increasing constraint fixes the merge rule, and cannot be removed
 	got = w.good(200, "PUT", properties, `{"invariants":{"check":null,"reference":{}}}`)
 	if field(t, got, "invariants").Len() != 1 || field(t, got, "promises").Len() != 1 {
-		t.Errorf("after all were taken back: %s", got)
+		t.Errorf("after the removal of check and reference: %s", got)
 	}
-	for i, flag := range []string{"strongConsistency", "isSpot"} { // as clients of the reference system send it
+	for i, flag := range []string{"strongConsistency", "isSpot"} { // the options of the compatible API
 		got := w.good(200, "POST", collection, `{"name":"`+flag+`","waitForSync":false,"`+flag+`":true}`)
 		if !field(t, got, "strong").Bool() || !field(t, got, "isSpot").Bool() {
 			t.Errorf("%d %s: %s", i, flag, got)
@@ -99,7 +100,7 @@ func TestChecksAreKept(t *testing.T) {
 	w.bad(400, 10, "PUT", properties, `{"invariants":{"check":["end > DATE_NOW()"]}}`)
 	w.bad(400, 10, "PUT", properties, `{"invariants":{"check":["_key > 'a'"]}}`)
 	if got := w.good(200, "PUT", properties, `{"invariants":{"check":["end > start"],"unique":[["email"]]}}`); strings.Contains(got.String(), "pending") {
-		t.Errorf("no document breaks it: %s", got)
+		t.Errorf("pending although no document violates it: %s", got)
 	}
 	for method, body := range map[string]string{"PATCH": `{"start":7}`, "PUT": `{"start":7,"end":1}`} {
 		refused := w.bad(409, 30022, method, document+"/bad", body)
@@ -114,7 +115,7 @@ func TestChecksAreKept(t *testing.T) {
 	w.bad(400, 10, "PUT", properties, `{"crdt":{"end":{"type":"max"}}}`)
 }
 
-// TestRepeatedValuesInQueries: a query and a transaction that take a value which another document has are refused for that, and may exchange values.
+// TestRepeatedValuesInQueries checks that a query cannot duplicate a unique value, but can swap two of them.
 func TestRepeatedValuesInQueries(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

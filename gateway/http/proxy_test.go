@@ -15,10 +15,10 @@ import (
 
 // proxyTo returns a server, not yet started, that forwards each request first to a machine that is down and then to a handler.
 func proxyTo(t *testing.T, owner http.HandlerFunc) *httptest.Server {
-	behind := httptest.NewServer(owner)
-	t.Cleanup(behind.Close)
+	backend := httptest.NewServer(owner)
+	t.Cleanup(backend.Close)
 	down := NewProxy(func(context.Context) (net.Conn, error) { return nil, net.ErrClosed })
-	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", behind.Listener.Addr().String()) })
+	up := NewProxy(func(context.Context) (net.Conn, error) { return net.Dial("tcp", backend.Listener.Addr().String()) })
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
 		if err := down.Forward(w, hr, nil); !errors.Is(err, ErrRepeatable) {
 			t.Errorf("without a connection: %v", err)

@@ -14,9 +14,9 @@ import (
 // withheldHeaders are hidden from functions, because browsers add them automatically and they may hold credentials for this server.
 var withheldHeaders = map[string]bool{"Cookie": true, "Proxy-Authorization": true}
 
-// publicEvent returns the request as the event of a public function.
+// publicEvent converts the HTTP request to the event that a public function receives as its argument. It withholds Basic credentials too.
 func (q *request) publicEvent() (value.Value, error) {
-	headers := []value.Member{str("host", q.hr.Host)} // net/http removes it from the others
+	headers := []value.Member{str("host", q.hr.Host)} // net/http removes Host from the header map
 	for name, list := range q.hr.Header {
 		if !withheldHeaders[name] && (name != "Authorization" || !q.basic()) {
 			headers = append(headers, str(strings.ToLower(name), strings.ToValidUTF8(strings.Join(list, ", "), "\uFFFD")))

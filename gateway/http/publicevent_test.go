@@ -13,7 +13,7 @@ import (
 func TestPublicFunctionGetsTheWholeRequest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	at := field(t, w.deploy("echo", `export default (event) => event`, `,"public":true`), "path").Str()
+	functionPath := field(t, w.deploy("echo", `export default (event) => event`, `,"public":true`), "path").Str()
 	for _, c := range []struct{ target, body, want string }{
 		{"", "", `{"path":"/","rawPath":"/","query":{},"queryAll":{},"rawQuery":"","headers.host":"localhost"}`},
 		{"?z=100%&y=%zz%41", "", `{"query":{"z":"100%","y":"%zzA"},"rawQuery":"z=100%&y=%zz%41"}`},
@@ -26,7 +26,7 @@ func TestPublicFunctionGetsTheWholeRequest(t *testing.T) {
 		{"", "\ufeff[1]", `{"value":[1],"text":"[1]","payload":"77u/WzFd"}`},
 		{"", "\xff\xfe\x00\xd8", `{"payload":"//4A2A=="}`},
 	} {
-		rec := w.quiet("POST", at+c.target, c.body, "Authorization", "")
+		rec := w.sendUnchecked("POST", functionPath+c.target, c.body, "Authorization", "")
 		event, err := value.Parse(rec.Body.Bytes(), value.DefaultLimits)
 		if err != nil || rec.Code != 200 {
 			t.Fatalf("%q: %d %s", c.target, rec.Code, rec.Body)

@@ -22,6 +22,8 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 	}
 }
 
+// regionValue encodes a region. "outside" is the policy for requests from locations outside the region, and "member" says
+// whether this location is inside it.
 func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
 	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),

@@ -37,7 +37,7 @@ var spreadHandlers = map[string]func(*request) error{
 	"insertPoints":         spreadHandler((*spreadRequest).insertPoints),
 	"publishMessage":       spreadHandler((*spreadRequest).publishMessage),
 	"publishMessages":      spreadHandler((*spreadRequest).publishMessages),
-	// These split each of their batches.
+	// These keep their ordinary handlers, which split each batch by region themselves.
 	"importLines":     (*request).importLines,
 	"importRows":      (*request).importRows,
 	"publishBySocket": (*request).publishBySocket,
@@ -85,7 +85,8 @@ func spreadWrite(op api.Op) func(*request) error {
 	return spreadHandler(func(s *spreadRequest) error { return s.writeDocuments(op) })
 }
 
-// send runs parts in their regions. Their replies are held in memory, so those of a read share the limit of one reply.
+// send runs each part in its region, and frees the request's processor slot meanwhile (api.WaitForClient). The replies are held
+// in memory, so the parts of a read share one size limit.
 func (s *spreadRequest) send(ctx context.Context, parts []spread.Part) {
 	q := s.q
 	maxBytes := 2 * q.server.service.Limits().BodyBytes

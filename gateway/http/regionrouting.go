@@ -30,7 +30,8 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 	return rowAddress{segment("{collection}", true), segment("{key}", o.Regional == operation.ByKey), segment("{region}", o.Regional == operation.ByPath)}
 }
 
-// target reads what api.Service.Do needs to choose a region.
+// target reads the parts of the request from which api.Service.Do chooses a region: a child database for rows that only some
+// locations may store. Lease is the id of a cursor or transaction.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
 	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: o.spread != nil}
@@ -82,7 +83,8 @@ type regionRelay struct {
 	scopes *api.Scopes
 }
 
-// serve answers on the machine that runs the region. The sender has checked the host and throttled the password, as ViaOwner asserts.
+// serve answers a forwarded request on the machine that runs the region. ViaOwner marks that the sender has already checked the
+// host and throttled password attempts.
 func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *forwarding.Reply {
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
@@ -90,7 +92,7 @@ func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *fo
 // sendPart runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently.
 // Call it within api.WaitForClient, which frees the request's processor slot, because the part needs one of its own.
 func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
-	if q.redeemed != "" {
+	if q.redeemed != "" { // the client sent a ticket; the part gets the credential that it was exchanged for
 		signed := *part
 		signed.Header = http.Header(part.Header).Clone()
 		signed.Header["Authorization"], part = []string{q.redeemed}, &signed

@@ -14,13 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// regionWorld is a world whose first fabric has regions at fra. A second server, syd, shares the parent and is their outsider.
+// regionWorld is a test fixture whose first fabric has regions (geo-partitions) that are stored at fra. A second server, syd,
+// is an outsider: it shares the parent fabric but stores no region.
 type regionWorld struct {
 	*world
 	member, outsider *Server
-	handlers         map[string]regional.Handler // of the member
+	handlers         map[string]regional.Handler // the member's handlers, by method
 	copiers          map[string]*regionschema.Copier
-	policies         sync.Map // of region.Policy, by region; the default is forward
+	policies         sync.Map // region name to region.Policy; the default is Forward
 }
 
 var worldRegions = []string{"eu", "s1of2", "s2of2", "us"}
@@ -30,12 +31,12 @@ func newRegionWorld(t *testing.T) *regionWorld {
 	for _, name := range worldRegions {
 		w.copiers[name] = regionschema.New(w.open("demo", "_system."+name), w.config.Env.Clock)
 	}
-	w.member, w.outsider = w.start("fra"), w.start("syd")
+	w.member, w.outsider = w.startServer("fra"), w.startServer("syd")
 	w.server = w.member
 	return w
 }
 
-func (w *regionWorld) start(location string) *Server {
+func (w *regionWorld) startServer(location string) *Server {
 	cfg := w.config
 	cfg.Planet, cfg.Regions = namedLocation{w.world, location}, worldDirectory{world: w, location: location}
 	service := api.New(cfg)
@@ -61,7 +62,7 @@ func (w *regionWorld) placeShop() {
 		}
 	}
 	w.keys = strings.NewReplacer(pairs...)
-	for _, g := range goods {
+	for _, g := range shopSetupRequests {
 		if g.path == "/collection" && !strings.Contains(g.body, "members") {
 			w.good(200, "POST", base+g.path, placed+","+g.body[1:])
 		}
@@ -72,6 +73,7 @@ func (w *regionWorld) placeShop() {
 	w.good(202, "POST", base+"/streams/late", placed+"}")
 }
 
+// wholeKeys adds the region prefix to the shop's document keys in text, if placeShop was called.
 func (w *world) wholeKeys(text string) string {
 	if w.keys == nil {
 		return text
@@ -79,6 +81,7 @@ func (w *world) wholeKeys(text string) string {
 	return w.keys.Replace(text)
 }
 
+// namedLocation overrides the name of a world's location.
 type namedLocation struct {
 	*world
 	name string
@@ -90,7 +93,7 @@ func (l namedLocation) Local() api.Location {
 	return here
 }
 
-// worldDirectory is the directory of one server of a regionWorld.
+// worldDirectory implements regional.Directory for one server of a regionWorld.
 type worldDirectory struct {
 	regional.Admin // nil, because all regions exist
 	world          *regionWorld

@@ -13,15 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/access"
 )
 
-// With the rights of a caller end its feeds, cursors and transactions. What is written after the change is told to nobody who
-// may not read it any more.
+// Revoking a caller's permissions ends its feeds, cursors and transactions. Its feed delivers nothing that was written afterwards.
 func TestRevocationEndsWhatIsOpen(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]}}`)
 	cursor := field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR o IN orders RETURN o","batchSize":1}`, ann...), "id").Str()
-	begun := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, ann...), "result.id").Str()
-	w.good(202, "POST", base+"/document/orders", `{"_key":"written"}`, append(ann, "x-gdn-trxid", begun)...)
+	txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, ann...), "result.id").Str()
+	w.good(202, "POST", base+"/document/orders", `{"_key":"written"}`, append(ann, "x-gdn-trxid", txID)...)
 	job := w.call("GET", base+"/document/orders/a1", "", append(ann, asyncHeader, "store")...).header.Get(asyncIDHeader)
 	w.server.jobs.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -29,7 +28,7 @@ func TestRevocationEndsWhatIsOpen(t *testing.T) {
 	hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/changes?since=start", nil)
 	hr.Header.Set(ann[0], ann[1])
 	var once sync.Once
-	feed := &firstText{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"a1"`), end: func() {
+	feed := &cancelingRecorder{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"a1"`), cancel: func() {
 		once.Do(func() { // while the feed is open
 			if err := w.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "ann"}, "_system", nil); err != nil {
 				t.Error(err)
@@ -43,17 +42,17 @@ func TestRevocationEndsWhatIsOpen(t *testing.T) {
 	}
 	w.bad(404, 1600, "PUT", base+"/cursor/"+cursor, "", ann...)
 	w.bad(403, 11, "PUT", base+"/job/"+job, "", ann...)
-	if a := w.call("PUT", base+"/transaction/"+begun, "", ann...); a.status != 404 {
+	if a := w.call("PUT", base+"/transaction/"+txID, "", ann...); a.status != 404 {
 		t.Errorf("the transaction: %d %s", a.status, a.body)
 	}
 	w.bad(404, 1202, "GET", base+"/document/orders/written", "")
 }
 
-// A quiet feed ends within moments when its caller loses the right to it, and not when another's rights change.
+// An idle feed ends soon after its caller loses access, and is not affected when another caller does.
 func TestQuietFeedsEndWithTheRight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := shop(t)
+		w := newShopWorld(t)
 		ann := w.caller("ann", `{"collections":{"orders":["read"]}}`)
 		bob := w.caller("bob", `{"collections":{"orders":["read"]}}`)
 		ended := map[string]time.Duration{}

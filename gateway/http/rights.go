@@ -11,7 +11,7 @@ import (
 // These rights are escrow shares, not permissions.
 func (q *request) getRights() error {
 	collection, key := q.path.at(1), q.path.at(2)
-	all, err := q.server.service.Rights(&q.call, collection, key)
+	all, err := q.server.service.Escrow(&q.call, collection, key)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,8 @@ package http
 
 import "testing"
 
-// TestRights asks for the rights of bounded counters at their only location.
+// TestRights reads the escrow ("rights") of bounded counters: how far a location may change each without coordination. The only
+// location holds all of it.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

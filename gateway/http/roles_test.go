@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// user makes a user and gives the header that is hers.
-func (w *world) user(name string) []string {
+// createUser creates a user, and returns its authorization header.
+func (w *world) createUser(name string) []string {
 	w.t.Helper()
 	w.good(201, "POST", "/_api/user", `{"user":"`+name+`","passwd":"long enough"}`)
 	return []string{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("demo/"+name+":long enough"))}
@@ -21,13 +21,13 @@ func TestRolesOverHTTP(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const clerk = `{"collections":{"orders":["read","write"]},"fields":{"customers":{"hide":["password"]}},"rows":{"orders":"d.owner == @user"}}`
-	made := w.good(200, "PUT", base+"/role/clerk", clerk)
+	created := w.good(200, "PUT", base+"/role/clerk", clerk)
 	got := w.good(200, "GET", base+"/role/clerk", "")
-	if field(t, got, "name").Str() != "clerk" || field(t, got, "rows.orders").Str() != "d.owner == @user" || got.String() != made.String() {
-		t.Errorf("made %s, got %s", made, got)
+	if field(t, got, "name").Str() != "clerk" || field(t, got, "rows.orders").Str() != "d.owner == @user" || got.String() != created.String() {
+		t.Errorf("created %s, got %s", created, got)
 	}
 	if again := w.good(200, "PUT", base+"/role/clerk", got.String()); again.String() != got.String() {
-		t.Errorf("as it was read: %s", again)
+		t.Errorf("after writing back the role unchanged: %s", again)
 	}
 	if list := field(t, w.good(200, "GET", base+"/role", ""), "result"); list.Len() != 4 {
 		t.Errorf("roles: %s", list)
@@ -36,26 +36,26 @@ func TestRolesOverHTTP(t *testing.T) {
 	w.bad(400, 10, "PUT", base+"/role/admin", clerk)
 	w.bad(400, 10, "PUT", base+"/role/clerk", `[]`)
 	w.bad(404, 30044, "GET", base+"/role/none", "")
-	ann, bob := w.user("ann"), w.user("bob")
+	ann, bob := w.createUser("ann"), w.createUser("bob")
 	w.good(201, "POST", "/_api/key", `{"keyid":"till"}`)
-	for _, who := range []string{"/user/ann", "/apikey/till", "/key/till"} {
-		if r := w.good(200, "GET", base+who+"/roles", ""); who != "/key/till" && !field(t, r, "unlimited").Bool() {
-			t.Errorf("%s before: %s", who, r)
+	for _, holder := range []string{"/user/ann", "/apikey/till", "/key/till"} {
+		if r := w.good(200, "GET", base+holder+"/roles", ""); holder != "/key/till" && !field(t, r, "unlimited").Bool() {
+			t.Errorf("%s before: %s", holder, r)
 		}
-		w.good(200, "PUT", base+who+"/roles", `["clerk"]`)
-		if r := w.good(200, "GET", base+who+"/roles", ""); field(t, r, "result").String() != `["clerk"]` || field(t, r, "unlimited").Bool() {
-			t.Errorf("%s: %s", who, r)
+		w.good(200, "PUT", base+holder+"/roles", `["clerk"]`)
+		if r := w.good(200, "GET", base+holder+"/roles", ""); field(t, r, "result").String() != `["clerk"]` || field(t, r, "unlimited").Bool() {
+			t.Errorf("%s: %s", holder, r)
 		}
 	}
 	refused := w.bad(409, 30045, "DELETE", base+"/role/clerk", "")
 	if text := refused.String(); !strings.Contains(text, "ann") || !strings.Contains(text, "till") {
-		t.Errorf("who has it is not told: %s", text)
+		t.Errorf("the error does not name the role's holders: %s", text)
 	}
 	w.bad(404, 30044, "PUT", base+"/user/ann/roles", `["none"]`)
 	w.bad(400, 10, "PUT", base+"/user/ann/roles", `"clerk"`)
 	w.bad(404, 1703, "PUT", base+"/user/nobody/roles", `["clerk"]`)
 	w.bad(400, 10, "PUT", base+"/user/root/roles", `["clerk"]`)
-	// Who has roles looks only at her own, and manages none.
+	// A user with a restricted role can read only her own roles, and cannot manage any.
 	w.good(200, "GET", base+"/user/ann/roles", "", ann...)
 	w.bad(403, 11, "GET", base+"/user/bob/roles", "", ann...)
 	w.bad(403, 11, "GET", base+"/role", "", ann...)
@@ -63,20 +63,20 @@ func TestRolesOverHTTP(t *testing.T) {
 	w.bad(403, 11, "PUT", base+"/user/ann/roles", `["admin"]`, ann...)
 	w.bad(403, 11, "PUT", "/_api/user/ann/attributes", `{"user":"bob"}`, ann...)
 	w.bad(403, 11, "DELETE", base+"/user/ann/roles", "", ann...)
-	// An administrator of the fabric gives its roles, but takes nobody's rights to other fabrics.
+	// A fabric's administrator can assign its roles, but not to an unrestricted user, who would lose access to other fabrics.
 	w.good(200, "PUT", base+"/user/ann/roles", `["admin"]`)
 	w.bad(403, 11, "PUT", base+"/user/bob/roles", `["clerk"]`, ann...)
 	w.good(200, "PUT", base+"/user/bob/roles", `[]`)
 	w.good(200, "PUT", base+"/user/bob/roles", `["clerk"]`, ann...)
 	w.bad(403, 11, "GET", base+"/role", "", bob...)
-	for _, who := range []string{"/user/ann", "/user/bob", "/key/till"} {
-		w.good(200, "DELETE", base+who+"/roles", "")
+	for _, holder := range []string{"/user/ann", "/user/bob", "/key/till"} {
+		w.good(200, "DELETE", base+holder+"/roles", "")
 	}
 	w.good(200, "DELETE", base+"/role/clerk", "")
 	w.bad(404, 30044, "DELETE", base+"/role/clerk", "")
 }
 
-// A credential with less rights than its user gets no others by it.
+// A key or ticket with fewer permissions than its user cannot be used to gain more.
 func TestLimitedCredentialsStayLimited(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -93,35 +93,35 @@ func TestLimitedCredentialsStayLimited(t *testing.T) {
 	}
 }
 
-// A grant that goes makes no more of its holder than it was: only root takes the last one away.
+// Losing its last grant does not make a key unrestricted. Only root can lift the restriction.
 func TestTheLastGrantLimitsUntilRootFrees(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(201, "POST", base+"/database", `{"name":"shop"}`)
 	key := field(t, w.good(201, "POST", "/_api/key", `{"keyid":"till"}`), "key").Str()
-	till, ann := []string{"Authorization", "apikey " + key}, w.user("ann")
+	till, ann := []string{"Authorization", "apikey " + key}, w.createUser("ann")
 	w.good(200, "PUT", base+"/apikey/till/database/shop", `{"grant":"rw"}`)
-	limited := func() {
+	expectRestricted := func() {
 		t.Helper()
 		w.bad(403, 11, "POST", "/_api/user", `{"user":"eve","passwd":"long enough"}`, till...)
 	}
-	limited()
+	expectRestricted()
 	w.bad(403, 11, "DELETE", base+"/apikey/till/database/shop", "", till...)
 	w.bad(403, 11, "PUT", base+"/user/ann/database/shop", `{"grant":"none"}`, till...)
-	limited()
+	expectRestricted()
 	w.good(200, "PUT", base+"/apikey/till/database/shop", `{"grant":"ro"}`, ann...)
 	w.good(200, "DELETE", base+"/database/shop", "")
-	limited()
+	expectRestricted()
 	w.good(200, "GET", base+"/collection", "", till...)
 	w.good(200, "DELETE", base+"/apikey/till/roles", "")
 	w.good(201, "POST", "/_api/user", `{"user":"eve","passwd":"long enough"}`, till...)
 }
 
-// The metadata of a fabric is for those who may read the fabric, wherever it is shown.
+// Every route shows a fabric's metadata only to callers who may read the whole fabric.
 func TestMetadataIsForReaders(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	for _, name := range []string{"shop", "yard"} {
 		w.good(201, "POST", base+"/database", `{"name":"`+name+`","options":{"metadata":{"note":"about `+name+`"}}}`)
 	}
@@ -140,20 +140,20 @@ func TestTicketsForFabricsOverHTTP(t *testing.T) {
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	made := w.good(201, "POST", base+"/ticket", `{"roles":["read"],"attributes":{"user":"u1"},"seconds":60}`)
-	ticket := field(t, made, "ticket").Str()
-	if field(t, made, "token").Str() != ticket {
-		t.Errorf("ticket: %s", made)
+	created := w.good(201, "POST", base+"/ticket", `{"roles":["read"],"attributes":{"user":"u1"},"seconds":60}`)
+	ticket := field(t, created, "ticket").Str()
+	if field(t, created, "token").Str() != ticket {
+		t.Errorf("ticket: %s", created)
 	}
-	if n, _ := field(t, made, "expires").Int64(); n < 1_600_000_000 || n > 99_999_999_999 {
-		t.Errorf("it ends at %d", n)
+	if n, _ := field(t, created, "expires").Int64(); n < 1_600_000_000 || n > 99_999_999_999 {
+		t.Errorf("the ticket expires at %d", n)
 	}
 	w.good(200, "GET", base+"/collection", "", "Authorization", "bearer "+ticket)
 	for path, want := range map[string]int{
 		base + "/changes?collection=c&ticket=" + ticket: 200, base + "/mesh/live?ticket=" + ticket: 200,
 		base + "/collection?ticket=" + ticket: 401, base + "/changes?ticket=" + ticket + "x": 401,
 	} {
-		if got := bare(t, "http://"+address+path); got.StatusCode != want {
+		if got := getWithoutHeaders(t, "http://"+address+path); got.StatusCode != want {
 			t.Errorf("%.40s: %d, want %d", path, got.StatusCode, want)
 		}
 	}
@@ -162,7 +162,7 @@ func TestTicketsForFabricsOverHTTP(t *testing.T) {
 	}
 	w.bad(404, 30044, "POST", base+"/ticket", `{"roles":["none"]}`)
 	w.good(201, "POST", base+"/ticket", "")
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	w.good(200, "PUT", base+"/user/ann/roles", `["read"]`)
 	w.good(201, "POST", base+"/ticket", value.Object().String(), ann...)
 	w.bad(403, 11, "POST", base+"/ticket", `{"roles":["write"]}`, ann...)
@@ -175,20 +175,20 @@ func TestChangedRightsEndWhatIsOpen(t *testing.T) {
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	w.good(200, "PUT", base+"/user/ann/roles", `["write"]`)
 	w.bad(403, 11, "POST", base+"/collection", `{"name":"d"}`, ann...)
 	cursor := field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":2}`, ann...), "id").Str()
 	w.good(200, "PUT", base+"/cursor/"+cursor, "", ann...)
 	id := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["c"]}}`, ann...), "result.id").Str()
 	ticket := field(t, w.good(201, "POST", base+"/ticket", "", ann...), "ticket").Str()
-	feed := bare(t, "http://"+address+base+"/changes?collection=c&ticket="+ticket)
+	feed := getWithoutHeaders(t, "http://"+address+base+"/changes?collection=c&ticket="+ticket)
 	w.good(200, "PUT", base+"/user/ann/roles", `["read"]`)
 	w.bad(404, 1600, "PUT", base+"/cursor/"+cursor, "", ann...)
 	w.bad(404, 1655, "PUT", base+"/transaction/"+id, "", ann...)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { // a feed looks again when it has something to tell
+	go func() { // a feed rechecks its credential when it has a change to send
 		defer close(done)
 		for ctx.Err() == nil {
 			w.good(202, "POST", base+"/document/c", `{}`)

@@ -9,8 +9,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// guest enters a room.
-func guest(t *testing.T, address, path string, header ...string) *websocket.Conn {
+// joinRoom opens a WebSocket to a room (a presence channel, whose members are called guests). Without a header it connects as root.
+func joinRoom(t *testing.T, address, path string, header ...string) *websocket.Conn {
 	t.Helper()
 	if len(header) == 0 {
 		header = []string{"Authorization", "apikey " + rootKey}
@@ -23,8 +23,8 @@ func guest(t *testing.T, address, path string, header ...string) *websocket.Conn
 	return s
 }
 
-// told checks the next message.
-func told(t *testing.T, s *websocket.Conn, want ...string) string {
+// expectSocketText returns the next WebSocket message, which must contain every string in want.
+func expectSocketText(t *testing.T, s *websocket.Conn, want ...string) string {
 	t.Helper()
 	_, text, err := s.Read(t.Context())
 	if err != nil {
@@ -32,7 +32,7 @@ func told(t *testing.T, s *websocket.Conn, want ...string) string {
 	}
 	for _, part := range want {
 		if !strings.Contains(string(text), part) {
-			t.Fatalf("told %s, want %q", text, want)
+			t.Fatalf("got %s, want %q", text, want)
 		}
 	}
 	return string(text)
@@ -43,29 +43,29 @@ func TestRoom(t *testing.T) {
 	w := newWorld(t)
 	address := w.listen()
 	w.good(202, "POST", base+"/streams/boards", "")
-	kim := guest(t, address, "boards/rooms/a/enter?data=%7B%22name%22%3A%22Kim%22%7D")
-	id, _, _ := strings.Cut(strings.TrimPrefix(told(t, kim, `"guests":[{"id":"fra-`, `"data":{"name":"Kim"}`), `{"id":"`), `"`)
-	lee := guest(t, address, "boards/rooms/a/enter")
-	told(t, lee, id, `"Kim"`)
-	told(t, kim, `{"joined":{"id":"fra-`)
-	elsewhere := guest(t, address, "boards/rooms/b/enter")
-	told(t, elsewhere, `"guests":[{`)
+	kim := joinRoom(t, address, "boards/rooms/a/enter?data=%7B%22name%22%3A%22Kim%22%7D")
+	id, _, _ := strings.Cut(strings.TrimPrefix(expectSocketText(t, kim, `"guests":[{"id":"fra-`, `"data":{"name":"Kim"}`), `{"id":"`), `"`)
+	lee := joinRoom(t, address, "boards/rooms/a/enter")
+	expectSocketText(t, lee, id, `"Kim"`)
+	expectSocketText(t, kim, `{"joined":{"id":"fra-`)
+	inOtherRoom := joinRoom(t, address, "boards/rooms/b/enter")
+	expectSocketText(t, inOtherRoom, `"guests":[{`)
 
-	tell(t, kim, `{"message":{"x":1}}`)
-	told(t, lee, `{"from":"`+id+`","message":{"x":1}}`)
-	tell(t, kim, `{"data":{"name":"Kim","typing":true}}`)
-	told(t, lee, `{"changed":{"id":"`+id+`","data":{"name":"Kim","typing":true}}}`)
+	sendText(t, kim, `{"message":{"x":1}}`)
+	expectSocketText(t, lee, `{"from":"`+id+`","message":{"x":1}}`)
+	sendText(t, kim, `{"data":{"name":"Kim","typing":true}}`)
+	expectSocketText(t, lee, `{"changed":{"id":"`+id+`","data":{"name":"Kim","typing":true}}}`)
 	w.good(202, "POST", base+"/streams/boards/rooms/a", `"all"`)
 	for _, s := range []*websocket.Conn{kim, lee} {
-		told(t, s, `{"message":"all"}`)
+		expectSocketText(t, s, `{"message":"all"}`)
 	}
 	if got := w.good(200, "GET", base+"/streams/boards/rooms/a", ""); field(t, got, "result").Len() != 2 {
 		t.Errorf("guests: %s", got)
 	}
 	_ = kim.Close(websocket.StatusNormalClosure, "")
-	told(t, lee, `{"left":{"id":"`+id+`"`)
+	expectSocketText(t, lee, `{"left":{"id":"`+id+`"`)
 	w.good(202, "POST", base+"/streams/boards/rooms/b", `1`)
-	told(t, elsewhere, `{"message":1}`) // and nothing of the other room before
+	expectSocketText(t, inOtherRoom, `{"message":1}`) // no message of room a came before it
 }
 
 func TestRoomRefuses(t *testing.T) {
@@ -78,30 +78,30 @@ func TestRoomRefuses(t *testing.T) {
 	w.bad(400, 10, "GET", base+"/streams/boards/rooms/a/enter", "")
 	w.bad(400, 10, "POST", base+"/streams/boards/rooms/"+strings.Repeat("a", 300), "1")
 	w.bad(413, 413, "POST", base+"/streams/boards/rooms/a", `"`+strings.Repeat("a", 70_000)+`"`)
-	for i, said := range []string{`hello`, `{}`, `{"data":"` + strings.Repeat("a", 5000) + `"}`} {
-		s := guest(t, address, "boards/rooms/"+strconv.Itoa(i)+"/enter") // the guest before may not have left its room yet
-		told(t, s, `"guests"`)
-		tell(t, s, said)
+	for i, invalid := range []string{`hello`, `{}`, `{"data":"` + strings.Repeat("a", 5000) + `"}`} {
+		s := joinRoom(t, address, "boards/rooms/"+strconv.Itoa(i)+"/enter") // a new room, because the previous guest may not have left yet
+		expectSocketText(t, s, `"guests"`)
+		sendText(t, s, invalid)
 		if _, text, err := s.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusInternalError || !strings.Contains(err.Error(), "want") && !strings.Contains(err.Error(), "bytes") && !strings.Contains(err.Error(), "JSON") {
-			t.Errorf("after %.20s: %s %v", said, text, err)
+			t.Errorf("after %.20s: %s %v", invalid, text, err)
 		}
 	}
 }
 
-// TestRoomRights: whoever may only read the stream hears everything and cannot be heard.
+// TestRoomRights checks that a caller with read-only access to the stream receives a room's messages, but cannot send any.
 func TestRoomRights(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
 	w.good(202, "POST", base+"/streams/boards", "")
 	reader := w.caller("reader", `{"collections":{"boards":["read"]}}`)
-	s := guest(t, address, "boards/rooms/a/enter", reader...)
-	told(t, s, `"guests"`)
+	s := joinRoom(t, address, "boards/rooms/a/enter", reader...)
+	expectSocketText(t, s, `"guests"`)
 	w.good(202, "POST", base+"/streams/boards/rooms/a", `"all"`)
-	told(t, s, `{"message":"all"}`)
+	expectSocketText(t, s, `{"message":"all"}`)
 	w.bad(403, 11, "POST", base+"/streams/boards/rooms/a", `1`, reader...)
-	tell(t, s, `{"message":1}`)
+	sendText(t, s, `{"message":1}`)
 	if _, _, err := s.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
-		t.Errorf("a reader spoke: %v", err)
+		t.Errorf("a read-only guest sent a message: %v", err)
 	}
 }

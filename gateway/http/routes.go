@@ -14,9 +14,9 @@ import (
 type route struct {
 	openapi.Operation
 	handle       func(*request) error
-	spread       func(*request) error // see spreadHandlers; nil for most
-	rows         rowAddress
-	override     *route                 // takes precedence if the request has the query parameter that its When names
+	spread       func(*request) error   // the scatter-gather handler across regions (see spreadHandlers); nil for most routes
+	rows         rowAddress             // the path segments that name the collection, key and region
+	override     *route                 // takes precedence if the request has the query parameter override.When
 	resource     int                    // the segment that names the resource whose permission is checked; mostSegments if none
 	forwardable  bool                   // another location can answer it
 	leaseSegment int                    // the segment that names a cursor or transaction, or -1
@@ -50,7 +50,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 		added.forwardable, added.leaseSegment = added.Forwardable(), added.LeaseSegment()
 		added.spread, added.rows = spreadHandlers[added.ID], rowAddressOf(&added.Operation)
 		if added.handle == nil || added.Right == "" || r.byID[added.ID] != nil {
-			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is there twice", added.ID)
+			return nil, fmt.Errorf("http: operation %s has no handler, has no row in package operation, or is declared twice", added.ID)
 		}
 		r.all, r.byID[added.ID] = append(r.all, added), added
 		if added.Path == "" {
@@ -59,7 +59,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 		if err := r.add(added.Method, added.Path, added); err != nil {
 			return nil, err
 		}
-		for form := range strings.SplitSeq(added.Also, ";") {
+		for form := range strings.SplitSeq(added.Also, ";") { // Also lists aliases, as "METHOD PATH; METHOD PATH"
 			if method, path, ok := strings.Cut(strings.TrimSpace(form), " "); ok {
 				if err := r.add(method, path, added); err != nil {
 					return nil, err
@@ -69,7 +69,7 @@ func newRoutes(operations []openapi.Operation, handlers map[string]func(*request
 	}
 	for id := range handlers {
 		if r.byID[id] == nil {
-			return nil, fmt.Errorf("http: a handler for %s, which is no operation", id)
+			return nil, fmt.Errorf("http: handler %s has no operation", id)
 		}
 	}
 	for name, canonical := range openapi.Synonyms() {

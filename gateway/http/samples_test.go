@@ -10,20 +10,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sample is a request that fits an operation. What it leaves out is as in the shop: the document a1 of the collection
-// orders, the graph roads, the query worker report. $IN in query and body is the collection, $ID what was made, $ME the party.
+// sample is an example request for one API operation. The permission matrix test (matrix_test.go) sends it as each party, that
+// is, each kind of caller. Defaults come from the shop fixture: the document orders/a1, the graph roads and the saved query
+// report. In query and body, $IN is the collection, $ID the resource's id and $ME the party's name.
 type sample struct {
-	in, id, query, body string
-	header              []string
-	needs               operation.Right // of the shop's collections, where the content says what is needed; any: one at all
-	does                string          // to a document that is there: update some fields, or replace it
-	fails               bool            // also for root: it comes later, or has nothing to do here
-	tenant              bool            // of others it takes a caller whose rights are not limited
-	elsewhere           bool            // is about a fabric in which nobody has roles
-	make                func(m *matrix, p *party) string
+	collection, id, query, body string
+	header                      []string
+	needs                       operation.Right                         // the permission on the shop's collections that the request's content requires
+	writeKind                   string                                  // "update" or "replace", if it changes an existing document
+	fails                       bool                                    // fails even for root: not implemented, or not applicable to this fixture
+	tenantWide                  bool                                    // only unrestricted callers may apply it to another user's resource
+	otherFabric                 bool                                    // targets a fabric in which no party has roles
+	setup                       func(m *matrix, p *matrixCaller) string // creates the resource, and returns its id
 }
 
-// anyRight is the right to know that something is there.
+// anyRight is satisfied by any permission, since each lets the caller know that the resource exists.
 const anyRight operation.Right = "any"
 
 // shopCollections are those to which parties have rights.
@@ -31,8 +32,9 @@ var shopCollections = []string{"orders", "links", "pairs", "points", "lots", "ba
 
 const aDocument = `{"owner":"rows","sum":7}`
 
-func made(path, body, member string, header ...string) func(m *matrix, p *party) string {
-	return func(m *matrix, p *party) string {
+// setupByPost returns a setup function that posts body as the party. The id is the given member of the reply, or the job id if member is empty.
+func setupByPost(path, body, member string, header ...string) func(m *matrix, p *matrixCaller) string {
+	return func(m *matrix, p *matrixCaller) string {
 		a := m.call("POST", base+path, body, append(append([]string{}, p.header...), header...)...)
 		if member == "" {
 			return a.header.Get(asyncIDHeader)
@@ -46,36 +48,36 @@ func made(path, body, member string, header ...string) func(m *matrix, p *party)
 }
 
 var (
-	aCursor      = made("/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":1,"options":{"allowRetry":true}}`, "id")
-	aTransaction = made("/transaction/begin", "", "result.id")
-	aJob         = made("/query", `{"query":"RETURN 1"}`, "", asyncHeader, "store")
+	aCursor      = setupByPost("/cursor", `{"query":"FOR i IN 1..9 RETURN i","batchSize":1,"options":{"allowRetry":true}}`, "id")
+	aTransaction = setupByPost("/transaction/begin", "", "result.id")
+	aJob         = setupByPost("/query", `{"query":"RETURN 1"}`, "", asyncHeader, "store")
 )
 
-// aUser names the user of the party, another one for root.
-func aUser(_ *matrix, p *party) string {
+// aUser returns the party's user name, or that of another user if the party is root.
+func aUser(_ *matrix, p *matrixCaller) string {
 	if p.root {
-		return inUsers
+		return userCanary
 	}
 	return p.name
 }
 
-// aKey makes an API key of the party's user.
-func aKey(m *matrix, p *party) string {
+// aKey creates an API key for the party's user, and returns its id.
+func aKey(m *matrix, p *matrixCaller) string {
 	id := "spare" + p.name
-	_ = m.access.DropKey(m.t.Context(), "demo", id) // as a rule it is not there
+	_ = m.access.DropKey(m.t.Context(), "demo", id) // usually does not exist
 	if _, err := m.access.CreateKey(m.t.Context(), "demo", p.name, id, "secret"); err != nil {
 		m.t.Fatal(err)
 	}
 	return id
 }
 
-// aToken makes an access token of the party's user, and names both.
-func aToken(m *matrix, p *party) string {
-	had, err := m.access.AccessTokens("demo", p.name)
+// aToken creates an access token for the party's user, and returns "user/number".
+func aToken(m *matrix, p *matrixCaller) string {
+	existing, err := m.access.AccessTokens("demo", p.name)
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	t, err := m.access.CreateAccessToken(m.t.Context(), "demo", p.name, "spare"+strconv.Itoa(len(had)), 0)
+	t, err := m.access.CreateAccessToken(m.t.Context(), "demo", p.name, "spare"+strconv.Itoa(len(existing)), 0)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -83,13 +85,13 @@ func aToken(m *matrix, p *party) string {
 }
 
 // aSecret sets a secret.
-func aSecret(m *matrix, _ *party) string {
+func aSecret(m *matrix, _ *matrixCaller) string {
 	m.good(200, "PUT", base+"/secrets/spare-key", `{"value":"hunter2"}`)
 	return "spare-key"
 }
 
-// aQuery starts a query whose rows are still computed.
-func aQuery(m *matrix, p *party) string {
+// aQuery starts a streaming query that keeps running, and returns its id.
+func aQuery(m *matrix, p *matrixCaller) string {
 	m.call("POST", base+"/cursor", `{"query":"FOR i IN 1..100000 RETURN i","batchSize":1,"options":{"stream":true}}`, p.header...)
 	list := m.good(200, "GET", base+"/query/current", "").Items()
 	if len(list) == 0 {
@@ -98,18 +100,18 @@ func aQuery(m *matrix, p *party) string {
 	return field(m.t, list[len(list)-1], "id").Str()
 }
 
-// request makes the request for a party: to what is its own, or that of others.
-func (s *sample) request(m *matrix, p *party, o *openapi.Operation, own bool) (method, path, body string) {
-	in, id := s.in, s.id
-	if in == "" {
-		in = "orders"
+// request builds the sample's request for party p. If own is set, it targets a resource of p, and otherwise one of the first party.
+func (s *sample) request(m *matrix, p *matrixCaller, o *openapi.Operation, own bool) (method, path, body string) {
+	collection, id := s.collection, s.id
+	if collection == "" {
+		collection = "orders"
 	}
-	if s.make != nil {
-		owner := m.parties[0]
+	if s.setup != nil {
+		owner := m.allCallers[0]
 		if own {
 			owner = p
 		}
-		id = s.make(m, owner)
+		id = s.setup(m, owner)
 	}
 	name := id
 	switch {
@@ -118,16 +120,16 @@ func (s *sample) request(m *matrix, p *party, o *openapi.Operation, own bool) (m
 	case strings.Contains(o.Path, "{user}"), strings.Contains(o.Path, "{id}"):
 		name = "_system"
 	}
-	who, number, _ := strings.Cut(id, "/")
-	kind := s.in
+	user, number, _ := strings.Cut(id, "/")
+	kind := s.collection
 	if kind == "" {
 		kind = "collection"
 	}
 	tenant := cmp.Or(s.id, "demo")
-	path = strings.NewReplacer("{collection}", in, "{key}", "a1", "{graph}", "roads", "{name}", name, "{id}", id, "{user}", who, "{number}", number, "{kind}", kind, "{thing}", in, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
+	path = strings.NewReplacer("{collection}", collection, "{key}", "a1", "{graph}", "roads", "{name}", name, "{id}", id, "{user}", user, "{number}", number, "{kind}", kind, "{thing}", collection, "{role}", "spare", "{attribute}", "colour", "{batch}", "2", "{type}", "persistent",
 		"{subscription}", cmp.Or(s.id, "mail"), "{namespace}", "c8global._system",
 		"{location}", "syd", "{from}", "fra", "{to}", "syd", "{tenant}", tenant, "{plan}", "free", "{region}", "eu", "{state}", "x", "/...", "/x").Replace(o.Path)
-	fill := strings.NewReplacer("$IN", in, "$ID", id, "$ME", p.name)
+	fill := strings.NewReplacer("$IN", collection, "$ID", id, "$ME", p.name)
 	query := s.query
 	if o.Scope == operation.OfCollection && !strings.Contains(o.Path, "{collection}") {
 		query = "collection=$IN&" + query

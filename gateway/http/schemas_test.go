@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-// strict asks for a number n, and nothing below 0 in it.
-const strict = `{"rule":{"properties":{"n":{"type":"number","minimum":0}},"required":["n"]},"message":"n counts"}`
+// strictSchema requires a non-negative number n.
+const strictSchema = `{"rule":{"properties":{"n":{"type":"number","minimum":0}},"required":["n"]},"message":"n counts"}`
 
-// Whatever writes, a document that violates the schema is refused, and nothing of it is there.
+// Every write path refuses a document that violates the schema, and stores no part of it.
 func TestSchemasHoldForAllWrites(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	got := w.good(200, "POST", base+"/collection", `{"name":"c","schema":`+strict+`}`)
+	got := w.good(200, "POST", base+"/collection", `{"name":"c","schema":`+strictSchema+`}`)
 	if field(t, got, "schema.level").Str() != "strict" || field(t, got, "schema.message").Str() != "n counts" {
-		t.Errorf("made: %s", got)
+		t.Errorf("created: %s", got)
 	}
 	w.good(200, "POST", base+"/kv/k", `{"schema":{"rule":{"properties":{"value":{"type":"number"}},"additionalProperties":false}}}`)
 	doc, cursor := base+"/document/c", base+"/cursor"
@@ -43,9 +43,9 @@ func TestSchemasHoldForAllWrites(t *testing.T) {
 		w.bad(400, 1620, "POST", cursor, `{"query":"`+text+`"}`)
 	}
 	w.good(201, "POST", cursor, `{"query":"FOR n IN [1, -1] INSERT {_key: CONCAT(\"i\", n), n: n} INTO c OPTIONS {ignoreErrors: true}"}`)
-	id, in := w.begin(`{"collections":{"write":["c"]}}`)
-	w.bad(400, 1620, "POST", doc, `{"_key":"b"}`, in...)
-	w.good(202, "POST", doc, `{"_key":"g","n":1}`, in...)
+	id, inTx := w.begin(`{"collections":{"write":["c"]}}`)
+	w.bad(400, 1620, "POST", doc, `{"_key":"b"}`, inTx...)
+	w.good(202, "POST", doc, `{"_key":"g","n":1}`, inTx...)
 	w.good(200, "PUT", base+"/transaction/"+id, "")
 	w.bad(404, 1202, "GET", doc+"/b", "")
 	if n := field(t, w.good(200, "GET", base+"/collection/c/count", ""), "count").Digits(); n != "5" {
@@ -57,25 +57,25 @@ func TestSchemasHoldForAllWrites(t *testing.T) {
 	}
 }
 
-// The levels decide about documents that were there before the schema.
+// The validation level decides which writes are checked, including those of documents that predate the schema.
 func TestSchemaLevels(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	doc, properties := base+"/document/c", base+"/collection/c/properties"
 	for _, x := range []struct {
-		level                  string
-		inserts, mends, spoils bool
+		level                                             string
+		canInsertInvalid, canUpdateInvalid, canInvalidate bool
 	}{{"none", true, true, true}, {"new", false, true, true}, {"moderate", false, true, false}, {"strict", false, false, false}} {
 		w.good(200, "PUT", properties, `{"schema":null}`)
 		w.good(202, "POST", doc+"?overwrite=true", `[{"_key":"good","n":1},{"_key":"bad"}]`)
 		w.good(200, "PUT", properties, `{"schema":{"rule":{"required":["n"]},"level":"`+x.level+`"}}`)
 		w.good(200, "PUT", properties, `{"waitForSync":false}`)
-		for what, does := range map[[3]string]bool{{"POST", "", `{}`}: x.inserts, {"PATCH", "/bad", `{"m":1}`}: x.mends, {"PUT", "/good", `{"m":1}`}: x.spoils} {
-			if does {
-				w.good(202, what[0], doc+what[1], what[2])
+		for request, allowed := range map[[3]string]bool{{"POST", "", `{}`}: x.canInsertInvalid, {"PATCH", "/bad", `{"m":1}`}: x.canUpdateInvalid, {"PUT", "/good", `{"m":1}`}: x.canInvalidate} {
+			if allowed {
+				w.good(202, request[0], doc+request[1], request[2])
 			} else {
-				w.bad(400, 1620, what[0], doc+what[1], what[2])
+				w.bad(400, 1620, request[0], doc+request[1], request[2])
 			}
 		}
 	}
@@ -86,14 +86,14 @@ func TestSchemaLevels(t *testing.T) {
 	w.good(202, "POST", doc, `{}`)
 }
 
-// A transaction that began before the schema is judged by it.
+// A transaction cannot commit a document that violates a schema which was added after it began.
 func TestSchemaDuringTransaction(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	id, in := w.begin(`{"collections":{"write":["c"]}}`)
-	w.good(202, "POST", base+"/document/c", `{}`, in...)
-	w.good(200, "PUT", base+"/collection/c/properties", `{"schema":`+strict+`}`)
+	id, inTx := w.begin(`{"collections":{"write":["c"]}}`)
+	w.good(202, "POST", base+"/document/c", `{}`, inTx...)
+	w.good(200, "PUT", base+"/collection/c/properties", `{"schema":`+strictSchema+`}`)
 	w.bad(409, 1200, "PUT", base+"/transaction/"+id, "")
 }
 
@@ -102,7 +102,7 @@ func TestSchemasInQueries(t *testing.T) {
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(202, "POST", base+"/document/c", `[{"_key":"a","n":1},{"_key":"b"}]`)
-	w.good(200, "PUT", base+"/collection/c/properties", `{"schema":`+strict+`}`)
+	w.good(200, "PUT", base+"/collection/c/properties", `{"schema":`+strictSchema+`}`)
 	for text, want := range map[string]string{
 		`RETURN SCHEMA_GET(c).message`:                                             `["n counts"]`,
 		`RETURN SCHEMA_GET(\"c\").rule.required`:                                   `[["n"]]`,
@@ -117,7 +117,7 @@ func TestSchemasInQueries(t *testing.T) {
 	w.bad(404, 1203, "POST", base+"/cursor", `{"query":"RETURN SCHEMA_GET(\"nothing\")"}`)
 }
 
-// Options that a collection cannot have are refused, not passed over.
+// Unsupported collection options are refused, not ignored.
 func TestCollectionOptionsAreHonouredOrRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -142,15 +142,15 @@ func TestCollectionOptionsAreHonouredOrRefused(t *testing.T) {
 	w.good(202, "PUT", base+"/document/c/"+key, `{"_key":"`+key+`","n":1}`)
 	w.bad(400, 1221, "POST", base+"/cursor", `{"query":"INSERT {_key: \"own\"} INTO c"}`)
 	w.good(201, "POST", base+"/cursor", `{"query":"FOR n IN 1..2 INSERT {n: n} INTO c"}`)
-	_, in := w.begin(`{"collections":{"write":["c"]}}`)
-	w.good(202, "POST", base+"/document/c", `[{},{}]`, in...)
+	_, inTx := w.begin(`{"collections":{"write":["c"]}}`)
+	w.good(202, "POST", base+"/document/c", `[{},{}]`, inTx...)
 
 	properties := base + "/collection/c/properties"
 	for _, body := range []string{`{"isLocal":true}`, `{"isSystem":true}`, `{"type":3}`, `{"keyOptions":{"allowUserKeys":true}}`, `{"crdt":{"a.*":{"type":"set"}}}`} {
 		w.bad(400, 10, "PUT", properties, body)
 	}
 	if got := w.good(200, "POST", base+"/collection", `{"name":"n","keyOptions":{"allowUserKeys":null}}`); !field(t, field(t, got, "keyOptions"), "allowUserKeys").Bool() {
-		t.Errorf("null is no choice, but made %s", got)
+		t.Errorf("null must select the default, got %s", got)
 	}
 	w.good(200, "PUT", properties, `{"keyOptions":{"allowUserKeys":null,"type":null}}`)
 	whole := w.good(200, "GET", base+"/collection/c", "")
@@ -160,6 +160,7 @@ func TestCollectionOptionsAreHonouredOrRefused(t *testing.T) {
 	}
 }
 
+// A schema rule with a constraint that would be ignored is refused, unless the rule is being restored or is already stored.
 func TestOnlyStoredRulesMayHaveIgnoredConstraints(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -18,7 +18,7 @@ type scraper struct {
 	log      *slog.Logger
 }
 
-// handler shows the metrics that a caller may see. A series that is invalid or has a duplicate is logged and left out, and all others are shown.
+// handler serves the metrics that a caller may see. An invalid or duplicate series is logged and omitted, and does not fail the scrape.
 func (s *scraper) handler(call *api.Call, operator bool) http.Handler {
 	registry := prometheus.NewRegistry()
 	var collectors []prometheus.Collector

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// faultyCollector sends a series twice, and then one whose label is no UTF-8.
+// faultyCollector sends a series twice, and then one whose label is invalid UTF-8.
 type faultyCollector struct{}
 
 func (faultyCollector) Describe(chan<- *prometheus.Desc) {}
@@ -21,7 +21,7 @@ func (faultyCollector) Collect(to chan<- prometheus.Metric) {
 
 func TestFaultySeriesLeavesOtherMetrics(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(faultyCollector{})
 	server, err := New(Config{Service: w.server.service, Registry: registry})

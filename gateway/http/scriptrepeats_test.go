@@ -2,6 +2,7 @@ package http
 
 import "testing"
 
+// A transaction script runs once per caller and idempotency key. A retry gets the first result.
 func TestScriptIsRepeatedOnceUnderItsKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -24,7 +25,7 @@ func TestScriptIsRepeatedOnceUnderItsKey(t *testing.T) {
 		if got := field(t, reply, "result").String(); got != test.result {
 			t.Errorf("%+v: result %s", test, got)
 		}
-		w.count("c", test.count)
+		w.expectCount("c", test.count)
 	}
 	w.bad(422, 30012, "POST", base+"/transaction", script("2"), "Idempotency-Key", "one")
 	w.bad(422, 30012, "POST", base+"/transaction", `{"action":"function () { return 1 }","params":1}`, "Idempotency-Key", "one")
@@ -42,7 +43,7 @@ func TestScriptRepeatHasTheFirstRevision(t *testing.T) {
 		if first.String() != again.String() {
 			t.Errorf("%s, then %s", first, again)
 		}
-		w.count(collection, "1")
+		w.expectCount(collection, "1")
 	}
 }
 
@@ -53,5 +54,5 @@ func TestScriptWithLargeResultRunsOnce(t *testing.T) {
 	const body = `{"action":"function () { require('@arangodb').db.c.insert({}); return 'x'.repeat(300000) }"}`
 	w.good(200, "POST", base+"/transaction", body, "Idempotency-Key", "large")
 	w.bad(422, 30012, "POST", base+"/transaction", body, "Idempotency-Key", "large")
-	w.count("c", "1")
+	w.expectCount("c", "1")
 }

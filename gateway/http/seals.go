@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getSeal answers with the state of an increasing field, whose value only rises until it is sealed.
+// getSeal answers with the state of an increasing field: a field whose value can only rise, such as the highest bid of an
+// auction. Sealing closes it to further writes.
 func (q *request) getSeal() error {
 	waitForFinal, err := q.query.flag("wait", false)
 	if err != nil {

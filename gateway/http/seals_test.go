@@ -7,7 +7,8 @@ import (
 	members "github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// TestSeal runs an auction while another location may have bids that have not arrived.
+// TestSeal runs an auction. Sealing closes an increasing field to further writes; the result is final only once no bid of
+// another location can still arrive.
 func TestSeal(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -15,7 +16,7 @@ func TestSeal(t *testing.T) {
 	if err := f.AppendMember(t.Context(), members.Change{Kind: members.Join, Origin: 2, Name: "syd"}); err != nil {
 		t.Fatal(err)
 	}
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as fully replicated, so the constraint becomes active
 	w.good(200, "POST", base+"/collection", `{"name":"lots","invariants":{"increasing":["highest.amount"]}}`)
 	w.settles.Store(false)
 	w.good(202, "POST", base+"/document/lots", `{"_key":"vase"}`)
@@ -23,8 +24,8 @@ func TestSeal(t *testing.T) {
 	if got := w.good(202, "PATCH", lot, `{"highest":{"amount":7,"by":"ada"}}`); !field(t, got, "provisional").Bool() {
 		t.Errorf("a bid: %s", got)
 	}
-	if _, says := w.good(202, "PATCH", lot, `{"name":"vase"}`).Get("provisional"); says {
-		t.Error("a write that is no bid is called provisional")
+	if _, provisional := w.good(202, "PATCH", lot, `{"name":"vase"}`).Get("provisional"); provisional {
+		t.Error("a write that is not a bid is marked provisional")
 	}
 	if got := w.bad(409, 30041, "PATCH", lot, `{"highest":{"amount":7,"by":"bob"}}`); field(t, got, "present.by").Str() != "ada" {
 		t.Errorf("a bid that is too low: %s", got)
@@ -39,7 +40,7 @@ func TestSeal(t *testing.T) {
 	w.bad(409, 30042, "PATCH", lot, `{"highest":{"amount":8}}`)
 	w.bad(504, 30004, "GET", lot+"/seal?wait=true", "", "Selvedge-Deadline", "5ms")
 	w.bad(504, 30004, "GET", lot+"/seal", "", "Selvedge-Deadline", "5ms", "Selvedge-Consistency", "stable")
-	f.SetWatermark(f.Seen().At(clock.Origin(1)))
+	f.SetWatermark(f.Seen().At(clock.Origin(1))) // as if all of syd's writes up to the seal had arrived
 	again := w.good(200, "PUT", lot+"/seal?wait=true", "")
 	if field(t, again, "sealed").Str() != field(t, first, "sealed").Str() || !field(t, again, "final").Bool() {
 		t.Errorf("sealed again: %s, first %s", again, first)

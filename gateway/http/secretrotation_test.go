@@ -24,11 +24,11 @@ func TestSecretRotatedDuringAnAction(t *testing.T) {
 	var reply string
 	var call sync.WaitGroup
 	call.Go(func() { reply = w.call("POST", base+"/functions/act/call", "").body })
-	w.messages("started", 1)
+	w.awaitMessages("started", 1)
 	w.good(200, "PUT", base+"/secrets/key", `{"value":"hunter3"}`)
 	w.good(202, "POST", base+"/document/steps", `{"_key":"rotated"}`)
 	call.Wait()
-	for _, text := range []string{reply, w.call("GET", base+"/functions/act/logs", "").body, w.messages("act-requests", 1)[0]} {
+	for _, text := range []string{reply, w.call("GET", base+"/functions/act/logs", "").body, w.awaitMessages("act-requests", 1)[0]} {
 		if strings.Contains(text, "hunter") || !strings.Contains(text, " and ") {
 			t.Errorf("want both keys redacted: %s", text)
 		}

@@ -10,12 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// TestSessionFloorAppliesToEveryFabric sends a session whose oldest fabric fits no row of the overflow, so that it becomes the floor.
+// TestSessionFloorAppliesToEveryFabric sends more fabrics than a session token has room for. The oldest collapses into the
+// floor, a single timestamp that session reads of any fabric must then wait for.
 func TestSessionFloorAppliesToEveryFabric(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable) // makes every wait for replication fail
 	seen := clock.VectorOf(clock.Row{Origin: clock.OriginOf(1, 1), Time: clock.TimeOf(time.Now().Add(time.Hour).UnixMilli())})
 	var tokens []string
 	for i := range 8 {

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// The fast path decodePlainQuery either declines a request or agrees with decodeQuery.
 func TestPlainQueryDecodesLikeAnyOther(t *testing.T) {
 	t.Parallel()
 	for members, plain := range map[string]bool{
@@ -35,7 +36,7 @@ func TestResponseTimeHasThreeDecimals(t *testing.T) {
 	}
 }
 
-// The request that opens a cursor returns to the pool, while the query goes on checking the collections that it meets.
+// The request object that opened a cursor goes back to the pool, while the query still has to check access to each collection that it reaches.
 func TestStreamedQueryOutlivesItsRequest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -61,7 +62,7 @@ func TestRepeatedBatchWaitsForLateStableRead(t *testing.T) {
 	first := w.good(201, "POST", base+"/cursor",
 		`{"query":"FOR i IN 1..8000 RETURN DOCUMENT(CONCAT(i < 8000 ? 'none/' : 'late/', i)).n","batchSize":4000,"stream":true,"allowRetry":true}`)
 	second := base + "/cursor/" + field(t, first, "id").Str() + "/2"
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable) // makes every wait for replication fail
 	for range 2 {
 		w.bad(504, 30004, "POST", second, "")
 	}

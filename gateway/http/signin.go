@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// attemptCookie proves that the browser which returns from the OpenID Connect provider is the one that went there. It grants no access, and is
-// deleted when the sign-in ends.
+// attemptCookie proves that the browser returning from the OpenID Connect provider is the one that started the sign-in. It
+// grants no access, and is deleted when the sign-in ends.
 const attemptCookie = "selvedge-sign-in"
 
 // signInTimeoutSeconds is how long a user may take to sign in at the provider.
@@ -77,7 +77,7 @@ func (q *request) endSignIn() error {
 	params := q.hr.URL.Query()
 	token, id, err := q.server.service.EndSignIn(ctx, started.SignInAttempt, api.SignInAnswer{State: params.Get("state"), Code: params.Get("code"),
 		Error: params.Get("error"), Description: params.Get("error_description")})
-	q.signing.tenant, q.signing.user = id.Tenant, id.User
+	q.signing.tenant, q.signing.user = id.Tenant, id.User // for the audit entry
 	if err != nil {
 		return q.showError(err)
 	}

@@ -14,26 +14,26 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// accountsWorld is a world that takes the accounts of a provider.
-func accountsWorld(t *testing.T, address string) (*world, *providertest.Provider) {
+// newOIDCWorld returns a fixture whose users sign in through a mock OpenID Connect provider.
+func newOIDCWorld(t *testing.T, address string) (*world, *providertest.Provider) {
 	t.Helper()
-	w, at := newWorld(t), providertest.New(t)
-	begin := address + "/_open/oidc/"
+	w, idp := newWorld(t), providertest.New(t)
+	oidcBase := address + "/_open/oidc/"
 	service := api.New(api.Config{Planet: w, Access: w.access, Env: env.Real(), Version: "0.1.0", Accounts: &api.Accounts{
-		Name: "Company account", Begin: begin + "start", ByEmail: true, Create: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
-		Provider: provider.New(provider.Config{Issuer: at.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, User: "email", Groups: "groups",
-			Redirect: begin + "callback", Env: env.Real()})}})
+		Name: "Company account", Begin: oidcBase + "start", ByEmail: true, Create: true, Roles: map[string]map[string][]string{"makers": {"_system": {"read"}}},
+		Provider: provider.New(provider.Config{Issuer: idp.URL, ClientID: providertest.ClientID, ClientSecret: providertest.ClientSecret, User: "email", Groups: "groups",
+			Redirect: oidcBase + "callback", Env: env.Real()})}})
 	t.Cleanup(service.Close)
 	server, err := New(Config{Service: service})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.server = server
-	return w, at
+	return w, idp
 }
 
-// visit sends a browser to an address of the provider, and gives the path to which it is sent back.
-func visit(t *testing.T, address string) string {
+// authorizeAtProvider requests the provider's authorization URL, and returns the callback path that it redirects to.
+func authorizeAtProvider(t *testing.T, address string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
 	if err != nil {
@@ -51,7 +51,7 @@ func visit(t *testing.T, address string) string {
 	return back.RequestURI()
 }
 
-// browse asks as a browser does that a person sends somewhere.
+// browse sends a GET with the headers of a browser's cross-site navigation.
 func (w *world) browse(path, cookie string) *http.Response {
 	w.t.Helper()
 	r := httptest.NewRequest(http.MethodGet, "http://127.0.0.1:8400"+path, nil)
@@ -67,78 +67,79 @@ func (w *world) browse(path, cookie string) *http.Response {
 
 func TestSignInWithAProvider(t *testing.T) {
 	t.Parallel()
-	w, at := accountsWorld(t, "http://127.0.0.1:8400")
+	w, idp := newOIDCWorld(t, "http://127.0.0.1:8400")
 	ways := field(t, w.good(200, "GET", "/_open/sign-in", "", "Authorization", ""), "result").Items()
 	if len(ways) != 3 || field(t, ways[2], "start").Str() != "http://127.0.0.1:8400/_open/oidc/start" {
 		t.Fatalf("ways to sign in: %v", ways)
 	}
-	begun := w.browse("/_open/oidc/start?return=%2Fconsole%2Fdata%3Ffabric%3Dshop", "")
-	cookie := begun.Cookies()[0]
-	if begun.StatusCode != 302 || !cookie.HttpOnly || cookie.SameSite != http.SameSiteLaxMode || cookie.MaxAge != 600 {
-		t.Fatalf("begun: %d, cookie %+v", begun.StatusCode, cookie)
+	start := w.browse("/_open/oidc/start?return=%2Fconsole%2Fdata%3Ffabric%3Dshop", "")
+	cookie := start.Cookies()[0]
+	if start.StatusCode != 302 || !cookie.HttpOnly || cookie.SameSite != http.SameSiteLaxMode || cookie.MaxAge != 600 {
+		t.Fatalf("start: %d, cookie %+v", start.StatusCode, cookie)
 	}
-	ended := w.browse(visit(t, begun.Header.Get("Location")), cookie.Name+"="+cookie.Value)
-	page, token, _ := strings.Cut(ended.Header.Get("Location"), "#token=")
-	if ended.StatusCode != 302 || page != "/console/data?fabric=shop" || token == "" || ended.Cookies()[0].MaxAge >= 0 {
-		t.Fatalf("ended: %d %v", ended.StatusCode, ended.Header)
+	callback := w.browse(authorizeAtProvider(t, start.Header.Get("Location")), cookie.Name+"="+cookie.Value)
+	page, token, _ := strings.Cut(callback.Header.Get("Location"), "#token=")
+	if callback.StatusCode != 302 || page != "/console/data?fabric=shop" || token == "" || callback.Cookies()[0].MaxAge >= 0 {
+		t.Fatalf("callback: %d %v", callback.StatusCode, callback.Header)
 	}
 	bearer := []string{"Authorization", "bearer " + token}
-	who := field(t, w.good(200, "POST", base+"/key/validate", `{"jwt":"`+token+`"}`, bearer...), "result.user").Str()
-	if who != "ana@example.org" {
-		t.Errorf("the token is of %s", who)
+	user := field(t, w.good(200, "POST", base+"/key/validate", `{"jwt":"`+token+`"}`, bearer...), "result.user").Str()
+	if user != "ana@example.org" {
+		t.Errorf("the token belongs to %s", user)
 	}
 	w.good(200, "GET", base+"/collection", "", bearer...)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	if a := w.call("POST", base+"/document/c", `{}`, bearer...); a.status != 403 {
 		t.Errorf("with the role read a document is written: %d %s", a.status, a.body)
 	}
-	at.SetTokenClaims(map[string]any{"groups": nil})
-	if text := w.refusal(t, "", ""); !strings.Contains(text, "no group of ana@example.org has a role here") {
+	idp.SetTokenClaims(map[string]any{"groups": nil})
+	if text := w.expectSignInRefused(t, "", ""); !strings.Contains(text, "no group of ana@example.org has a role here") {
 		t.Errorf("out of the group: %s", text)
 	}
 }
 
-// refusal signs in and gives the page that says why not; the state and the cookie may be others.
-func (w *world) refusal(t *testing.T, state, cookie string) string {
+// expectSignInRefused runs a sign-in that must fail, and returns the error page. A non-empty state or cookie replaces the correct one.
+func (w *world) expectSignInRefused(t *testing.T, state, cookie string) string {
 	t.Helper()
-	begun := w.browse("/_open/oidc/start", "")
-	back := visit(t, begun.Header.Get("Location"))
+	start := w.browse("/_open/oidc/start", "")
+	back := authorizeAtProvider(t, start.Header.Get("Location"))
 	if state != "" {
 		back += "&state=" + state
 		back = strings.Replace(back, "state=", "other=", 1)
 	}
 	if cookie == "" {
-		cookie = begun.Cookies()[0].Name + "=" + begun.Cookies()[0].Value
+		cookie = start.Cookies()[0].Name + "=" + start.Cookies()[0].Value
 	}
-	ended := w.browse(back, cookie)
-	page, err := io.ReadAll(ended.Body)
-	if err != nil || ended.StatusCode != 401 || ended.Header.Get("Location") != "" {
-		t.Errorf("%d %v %v", ended.StatusCode, ended.Header, err)
+	callback := w.browse(back, cookie)
+	page, err := io.ReadAll(callback.Body)
+	if err != nil || callback.StatusCode != 401 || callback.Header.Get("Location") != "" {
+		t.Errorf("%d %v %v", callback.StatusCode, callback.Header, err)
 	}
 	return string(page)
 }
 
 func TestSignInRefusals(t *testing.T) {
 	t.Parallel()
-	w, at := accountsWorld(t, "http://127.0.0.1:8400")
+	w, idp := newOIDCWorld(t, "http://127.0.0.1:8400")
 	for _, cookie := range []string{"other=1", "selvedge-sign-in=x", "selvedge-sign-in=e30"} {
-		if text := w.refusal(t, "", cookie); !strings.Contains(text, "belongs to no sign-in") {
+		if text := w.expectSignInRefused(t, "", cookie); !strings.Contains(text, "belongs to no sign-in") {
 			t.Errorf("with the cookie %s: %s", cookie, text)
 		}
 	}
-	if text := w.refusal(t, "x", ""); !strings.Contains(text, "belongs to no sign-in") {
+	if text := w.expectSignInRefused(t, "x", ""); !strings.Contains(text, "belongs to no sign-in") {
 		t.Errorf("with another state: %s", text)
 	}
-	at.SetTokenClaims(map[string]any{"email": "<b>ana"})
-	if text := w.refusal(t, "", ""); strings.Contains(text, "<b>ana") {
-		t.Errorf("the page has what others wrote: %s", text)
+	idp.SetTokenClaims(map[string]any{"email": "<b>ana"})
+	if text := w.expectSignInRefused(t, "", ""); strings.Contains(text, "<b>ana") {
+		t.Errorf("the page contains an unescaped claim: %s", text)
 	}
-	at.SetDown(true)
+	idp.SetDown(true)
 	if a := w.call("GET", "/_open/oidc/start", "", "Authorization", ""); a.status != 302 {
-		t.Errorf("known providers need not answer to begin: %d %s", a.status, a.body)
+		t.Errorf("a sign-in must start even if the discovered provider is down: %d %s", a.status, a.body)
 	}
 }
 
+// The redirect after a sign-in can lead only to a page of the console.
 func TestReturnStaysInTheConsole(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"": "/console/planet", "/console/": "/console/", "/console/data/c/a%2Fb?x=1": "/console/data/c/a%2Fb?x=1"} {
@@ -149,7 +150,7 @@ func TestReturnStaysInTheConsole(t *testing.T) {
 	for _, text := range []string{"https://evil.example/console/", "//evil.example/console/", "/console/../_api", "/console/%2e%2e/_api", "/docs/", "/consoles/", "console/",
 		"/console/#token=x", "/\\evil.example", "/console/\\..\\x", "/console/\r\nx", "javascript:alert(1)"} {
 		if got, err := consolePath(text); err == nil {
-			t.Errorf("%q was taken as %q", text, got)
+			t.Errorf("%q was accepted as %q", text, got)
 		}
 	}
 }

@@ -42,6 +42,6 @@ func (q *request) confirmSignUp() error {
 	if err != nil {
 		return err
 	}
-	q.signing.tenant, q.signing.user = id.Tenant, id.User
+	q.signing.tenant, q.signing.user = id.Tenant, id.User // for the audit entry
 	return q.ok(http.StatusCreated, str("jwt", token), str("tenant", id.Tenant), str("username", id.User))
 }

@@ -16,13 +16,13 @@ type siteHandler struct {
 	domain string // each site has its own host below this domain; empty if sites are served by path only
 }
 
-// address reports whether a request is for a static file. A site's own host serves nothing else, because the console or the API there would
-// share the site's origin.
+// address returns the static file that a request asks for, or false if the request is not for a site. A site's own host serves
+// nothing else, because the console or the API there would share the site's browser origin.
 func (h *siteHandler) address(q *request) (site.Address, bool) {
 	if h.domain != "" && q.relay == nil && !q.server.hostServed(q.hr.Host) {
 		name, _, _ := strings.Cut(q.hr.Host, ":")
 		if a, ok := site.ParseHost(plainHost(name), h.domain); ok {
-			locations, _ := q.server.own()
+			locations, _ := q.server.own() // the hosts of the locations themselves
 			if !locations[plainHost(q.hr.Host)] {
 				a.Path = "/" + strings.TrimPrefix(q.hr.URL.Path, "/")
 				return a, true
@@ -57,7 +57,7 @@ func (h *siteHandler) serveFile(q *request) error {
 	return nil
 }
 
-// siteDownload writes a static file for as long as the tenant's limits allow.
+// siteDownload is the ResponseWriter for a static file. It stops writing when the tenant exceeds its limits.
 type siteDownload struct{ answered }
 
 // Write implements io.Writer. After an error the client notices that the body is shorter than its Content-Length.

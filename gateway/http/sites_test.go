@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A site is the set of static files that a fabric serves.
 const (
 	siteRoot = "/_site/demo/_system/"
 	siteBody = `{"files":{"index.html":"aGk=","app.js":""}}`
@@ -55,7 +56,7 @@ func TestSiteRepliesAreSandboxed(t *testing.T) {
 		expect(404, "GET", path)
 	}
 	w.server.service.MeasureTenants()
-	w.most.Store(&api.TenantLimits{StoredBytes: 1})
+	w.most.Store(&api.TenantLimits{StoredBytes: 1}) // sets the limits of every tenant
 	w.bad(429, 30046, "PUT", base+"/site", siteBody)
 	w.good(200, "DELETE", base+"/site", "")
 	expect(404, "GET", siteRoot)
@@ -82,7 +83,7 @@ func TestSiteIsMeteredOnEveryMachine(t *testing.T) {
 		meter.Each(func(t *metering.Tenant) { bytes += t.Used().Out })
 		return bytes
 	}
-	w.move("b", true)
+	w.moveFabric("b", true)
 	w.good(200, "PUT", base+"/site", siteBody)
 	for _, m := range w.machines {
 		m.server.sites.domain = "sites.example"
@@ -98,7 +99,7 @@ func TestSiteIsMeteredOnEveryMachine(t *testing.T) {
 	}
 }
 
-// A development planet takes programs on its machine for root, but never a sandboxed page.
+// In development mode, local programs without credentials act as root, but a sandboxed page never does.
 func TestSitePageNeedsATicket(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -133,6 +134,7 @@ func TestSitePageNeedsATicket(t *testing.T) {
 	}
 }
 
+// Anonymous downloads are refused before they use up the tenant's egress quota, so its API requests still work.
 func TestVisitsLeaveTheTenantAReserve(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -21,6 +21,7 @@ func (w *world) expectAudited(id string, outcomes ...string) {
 	}
 }
 
+// A stream that a WebSocket creates implicitly is authorized and audited as the operation createStream.
 func TestSocketCreatesStreamAsAnOperation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -46,9 +47,9 @@ func TestDenialOfSayInRoomHoldsForGuests(t *testing.T) {
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/boards", "")
 	denied := w.caller("ann", `{"collections":{"boards":["read","write"]},"operations":{"deny":["sayInRoom"]}}`)
-	ann := guest(t, w.listen(), "boards/rooms/a/enter", denied...)
-	told(t, ann, `"guests"`)
-	tell(t, ann, `{"message":1}`)
+	ann := joinRoom(t, w.listen(), "boards/rooms/a/enter", denied...)
+	expectSocketText(t, ann, `"guests"`)
+	sendText(t, ann, `{"message":1}`)
 	_ = ann.Write(t.Context(), websocket.MessageText, []byte(`{}`)) // ends the connection with another error if the message was accepted
 	if _, _, err := ann.Read(t.Context()); websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
 		t.Errorf("the connection ends with %v, want a refusal", err)

@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// locateKey returns the region that stores a key. A region is a child database for rows that only some locations may store. The
+// handlers in this file scatter a read over a collection's regions, and merge the replies.
 func (s *spreadRequest) locateKey(key value.Value) (string, error) {
 	return s.rows.RegionOfKey(key.Str())
 }
@@ -35,7 +37,7 @@ func (s *spreadRequest) readDocuments() error {
 	return q.send(http.StatusOK, q.out)
 }
 
-func countOf(total value.Value) int64 {
+func countField(total value.Value) int64 {
 	count, _ := total.Get("count")
 	n, _ := count.Int64()
 	return n
@@ -49,13 +51,13 @@ func (s *spreadRequest) countDocuments() error {
 		return err
 	}
 	c, err := q.server.service.Collection(q.ctx, &q.call, s.rows.Name)
-	count := member("count", value.Int(countOf(total)))
+	count := member("count", value.Int(countField(total)))
 	if q.operation.ID != "getCollectionFigures" {
 		return q.collection(c, err, count)
 	}
 	sums, ok := total.Get("figures")
 	if !ok || c.TimeSeries.IsNull() { // all regions have the same indexes
-		sums = figures(&c, countOf(total), nil)
+		sums = figures(&c, countField(total), nil)
 	}
 	return q.collection(c, err, count, member("figures", sums))
 }
@@ -65,7 +67,7 @@ func (s *spreadRequest) countKeyValues() error {
 	if err != nil {
 		return err
 	}
-	return s.q.ok(http.StatusOK, str("name", s.rows.Name), member("count", value.Int(countOf(total))))
+	return s.q.ok(http.StatusOK, str("name", s.rows.Name), member("count", value.Int(countField(total))))
 }
 
 func (s *spreadRequest) listKeysOfValues() error {

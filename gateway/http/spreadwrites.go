@@ -13,6 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// locator returns a function that finds the region of an item. A region is a child database for rows that only some locations
+// may store. The handlers in this file split a write by region, and merge the replies.
 func (s *spreadRequest) locator(op api.Op) spread.Locator {
 	return func(item value.Value) (string, error) { return s.rows.RegionOfItem(op, item) }
 }
@@ -32,7 +34,7 @@ func (s *spreadRequest) readArray(limit int) ([]value.Value, error) {
 func (s *spreadRequest) writeDocuments(op api.Op) error {
 	q := s.q
 	o, err := q.writeOptions(op)
-	if err = cmp.Or(err, q.unconditional()); err != nil {
+	if err = cmp.Or(err, q.unconditional()); err != nil { // bulk writes refuse If-Match and If-None-Match
 		return err
 	}
 	items, err := s.readArray(q.server.service.Limits().Items)
@@ -47,7 +49,7 @@ func (s *spreadRequest) writeDocuments(op api.Op) error {
 	if err != nil {
 		return err
 	}
-	return s.sendItems(written(op, o.Sync), done, o.Silent)
+	return s.sendItems(written(op, o.Sync), done, o.Silent) // written chooses the HTTP status
 }
 
 // sendItems replies with the per-item results of the regions, like request.items. With silent it lists only the failures.
@@ -107,7 +109,7 @@ func (s *spreadRequest) truncateCollection() error {
 }
 
 func (s *spreadRequest) truncateKeyValues() error {
-	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template))
+	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template)) // replies with the name, or with the error
 }
 
 func (s *spreadRequest) insertPoints() error {

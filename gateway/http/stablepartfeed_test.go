@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// A feed at the level stable also reports the removal of documents that its reader got before the connection began.
+// At the consistency level stable, a feed also reports documents that leave the caller's row rule, even if the caller read them before it connected.
 func TestStableFeedsReportWhatLeavesTheView(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)
-	stabilise := func() {
+	stabilise := func() { // marks all writes as replicated to every location
 		f := w.fabrics["demo/_system"]
 		f.SetStable(f.Seen())
 		f.SetWatermark(f.Seen().Newest())

@@ -16,14 +16,14 @@ import (
 	"github.com/coder/websocket"
 )
 
-// piped is a listener whose connections are pipes: they have no buffers, and their deadlines run in virtual time.
-type piped struct {
+// pipeListener is a listener whose connections are pipes: they have no buffers, and their deadlines run in virtual time.
+type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-func (p *piped) Accept() (net.Conn, error) {
+func (p *pipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
 		return c, nil
@@ -32,25 +32,25 @@ func (p *piped) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *piped) Close() error {
+func (p *pipeListener) Close() error {
 	p.once.Do(func() { close(p.closed) })
 	return nil
 }
 
-func (p *piped) Addr() net.Addr { return &net.TCPAddr{} }
+func (p *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// dial gives the client's end. It gives up after some hours of virtual time, so that no test hangs.
-func (p *piped) dial() net.Conn {
+// dial returns the client's end of a new connection. Its deadline of five virtual hours keeps tests from hanging.
+func (p *pipeListener) dial() net.Conn {
 	ours, theirs := net.Pipe()
 	_ = ours.SetDeadline(time.Now().Add(5 * time.Hour))
 	p.conns <- theirs
 	return ours
 }
 
-// pipes serves a world over pipes until the test ends.
-func (w *world) pipes() *piped {
+// serveOverPipes runs the server on a pipeListener until the test ends.
+func (w *world) serveOverPipes() *pipeListener {
 	w.t.Helper()
-	p := &piped{conns: make(chan net.Conn), closed: make(chan struct{})}
+	p := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	done := make(chan error, 1)
 	go func() { done <- w.server.Serve(p) }()
 	w.t.Cleanup(func() {
@@ -64,27 +64,27 @@ func (w *world) pipes() *piped {
 	return p
 }
 
-// ask writes a request on a connection.
-func ask(t *testing.T, c net.Conn, method, path, header string) {
+// writeRequestHead writes the request line and the headers of a request by root.
+func writeRequestHead(t *testing.T, c net.Conn, method, path, header string) {
 	t.Helper()
 	if _, err := fmt.Fprintf(c, "%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: apikey %s\r\n%s\r\n", method, base+path, rootKey, header); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// slowly takes a few bytes at a time, with a pause before each.
-type slowly struct {
+// slowReader limits the size of each Read, and pauses before it.
+type slowReader struct {
 	io.Reader
 	bytes int
 	pause time.Duration
 }
 
-func (s *slowly) Read(b []byte) (int, error) {
+func (s *slowReader) Read(b []byte) (int, error) {
 	time.Sleep(s.pause)
 	return s.Reader.Read(b[:min(len(b), s.bytes)])
 }
 
-// Readers that are slow and steady get the whole of every kind of long answer, and the connection serves the next request.
+// A slow but steady client receives each kind of long response in full, and can then reuse the connection.
 func TestSlowReadersGetAll(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, method, path, body string }{
@@ -97,13 +97,13 @@ func TestSlowReadersGetAll(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.big("c")
-				c := w.pipes().dial()
+				c := w.serveOverPipes().dial()
 				defer func() { _ = c.Close() }()
-				ask(t, c, test.method, test.path, fmt.Sprintf("Content-Length: %d\r\n", len(test.body)))
+				writeRequestHead(t, c, test.method, test.path, fmt.Sprintf("Content-Length: %d\r\n", len(test.body)))
 				if _, err := io.WriteString(c, test.body); err != nil {
 					t.Fatal(err)
 				}
-				from := bufio.NewReader(&slowly{c, 1 << 10, time.Second}) // 5 MB in 80 minutes
+				from := bufio.NewReader(&slowReader{c, 1 << 10, time.Second}) // 5 MB in 80 minutes
 				res, err := http.ReadResponse(from, nil)
 				if err != nil {
 					t.Fatal(err)
@@ -113,7 +113,7 @@ func TestSlowReadersGetAll(t *testing.T) {
 					t.Fatalf("%d bytes, %v", len(text), err)
 				}
 				time.Sleep(idleTimeout - time.Second)
-				ask(t, c, "GET", "/collection/c/count", "")
+				writeRequestHead(t, c, "GET", "/collection/c/count", "")
 				if res, err = http.ReadResponse(from, nil); err != nil || res.StatusCode != 200 {
 					t.Errorf("the next request on this connection: %v, %v", res, err)
 				}
@@ -122,7 +122,7 @@ func TestSlowReadersGetAll(t *testing.T) {
 	}
 }
 
-// A reader that takes nothing is cut off, and holds nothing any more.
+// A client that stops reading is disconnected, and its connection slot is freed.
 func TestReadersThatTakeNothingAreCutOff(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/export/c?limit=0", "/changes?since=start", "/document/c/k0001"} {
@@ -131,12 +131,12 @@ func TestReadersThatTakeNothingAreCutOff(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				w.big("c")
-				c := w.pipes().dial()
+				c := w.serveOverPipes().dial()
 				defer func() { _ = c.Close() }()
-				ask(t, c, "GET", path, "")
+				writeRequestHead(t, c, "GET", path, "")
 				time.Sleep(2 * stallTimeout)
 				synctest.Wait()
-				if n := w.server.port.SlotsInUse(); n != 1 { // that of the listener, which waits for the next
+				if n := w.server.port.SlotsInUse(); n != 1 { // the listener holds one slot for its next Accept
 					t.Errorf("%d connections are open", n-1)
 				}
 			})
@@ -144,18 +144,18 @@ func TestReadersThatTakeNothingAreCutOff(t *testing.T) {
 	}
 }
 
-// An upload may take longer than the work that it is for has time, and longer than a stalled one.
+// A steady upload may outlast both the request's deadline and the stall timeout. A stalled upload is refused.
 func TestSlowUploadsArrive(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		p := w.pipes()
+		p := w.serveOverPipes()
 		c := p.dial()
 		defer func() { _ = c.Close() }()
 		row := fmt.Sprintf(`{"fill":"%s"}`+"\n", strings.Repeat("x", 1000))
 		const rows = 600
-		ask(t, c, "POST", "/import?collection=c", fmt.Sprintf("Content-Length: %d\r\n", rows*len(row)))
+		writeRequestHead(t, c, "POST", "/import?collection=c", fmt.Sprintf("Content-Length: %d\r\n", rows*len(row)))
 		for range rows {
 			time.Sleep(time.Second)
 			if _, err := io.WriteString(c, row); err != nil {
@@ -169,9 +169,9 @@ func TestSlowUploadsArrive(t *testing.T) {
 		if text, err := io.ReadAll(res.Body); err != nil || !strings.Contains(string(text), `"created":600`) {
 			t.Errorf("%s, %v", text, err)
 		}
-		silent := p.dial() // it promises more than it sends
+		silent := p.dial() // sends less than its Content-Length
 		defer func() { _ = silent.Close() }()
-		ask(t, silent, "POST", "/import?collection=c", "Content-Length: 100000\r\n")
+		writeRequestHead(t, silent, "POST", "/import?collection=c", "Content-Length: 100000\r\n")
 		if _, err := io.WriteString(silent, row); err != nil {
 			t.Fatal(err)
 		}
@@ -185,16 +185,16 @@ func TestSlowUploadsArrive(t *testing.T) {
 	})
 }
 
-// A WebSocket whose reader is behind stays open, with a message on its way and while nothing happens.
+// A WebSocket with a slow reader stays open, both during a long message and while idle.
 func TestSlowWebSocketsStayOpen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-		p := w.pipes()
+		p := w.serveOverPipes()
 		client := &http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 			c := p.dial()
-			return &unhurried{Conn: c, slowly: slowly{c, 1 << 10, time.Second}}, nil
+			return &slowConn{Conn: c, reader: slowReader{c, 1 << 10, time.Second}}, nil
 		}}}
 		socket, _, err := websocket.Dial(t.Context(), "ws://localhost/_fabric/_system/_ws/changes", &websocket.DialOptions{HTTPClient: client,
 			HTTPHeader: http.Header{"Authorization": {"apikey " + rootKey}}})
@@ -205,7 +205,7 @@ func TestSlowWebSocketsStayOpen(t *testing.T) {
 		defer pinging.Wait()
 		defer func() { _ = socket.CloseNow() }()
 		socket.SetReadLimit(-1)
-		for _, size := range []int{1 << 20, 10} { // 17 minutes, and what follows after a while
+		for _, size := range []int{1 << 20, 10} { // the first takes 17 minutes; the second follows an idle period
 			pinging.Go(func() { _ = socket.Ping(t.Context()) })
 			pinging.Go(func() {
 				time.Sleep(10 * heartbeat)
@@ -218,9 +218,9 @@ func TestSlowWebSocketsStayOpen(t *testing.T) {
 	})
 }
 
-type unhurried struct {
+type slowConn struct {
 	net.Conn
-	slowly slowly
+	reader slowReader
 }
 
-func (u *unhurried) Read(b []byte) (int, error) { return u.slowly.Read(b) }
+func (u *slowConn) Read(b []byte) (int, error) { return u.reader.Read(b) }

@@ -14,13 +14,13 @@ import (
 func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	regions := p.Locations
 	if len(regions) == 0 {
-		regions = q.memberNames()
+		regions = q.fabricLocationNames()
 	}
 	return value.Object(str("name", p.Name), str("definition", p.Text), member("isActive", value.Bool(p.Active)), member("regions", textArray(regions)))
 }
 
-// memberNames names the locations that hold the fabric (database).
-func (q *request) memberNames() (out []string) {
+// fabricLocationNames returns the names of the locations that hold the fabric.
+func (q *request) fabricLocationNames() (out []string) {
 	if state, err := q.server.service.MeshState(q.ctx, &q.call); err == nil {
 		for _, l := range state.Locations {
 			out = append(out, l.Name)
@@ -52,7 +52,7 @@ func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err err
 	r = pipelines.DeployRequest{Name: name, Text: f.want("definition"), Active: true}
 	if regions, _ := body.Get("regions"); regions.Kind() == value.KindArray && f.err == nil {
 		r.Locations = []string{}
-		for _, location := range q.memberNames() {
+		for _, location := range q.fabricLocationNames() {
 			if slices.ContainsFunc(regions.Items(), func(region value.Value) bool { return region.Str() == location }) {
 				r.Locations = append(r.Locations, location)
 			}
@@ -115,6 +115,7 @@ func (q *request) activateStreamApp() error {
 	return q.sendStreamApp(q.pipelines().Resume(q.ctx, &q.call, p.Name))
 }
 
+// askStreamApp runs an ad hoc query on a table of a pipeline.
 func (q *request) askStreamApp() error {
 	body, err := q.json()
 	if err != nil {

@@ -20,11 +20,11 @@ func TestStableConsumerGetsInsertsThatHaveLeftMemory(t *testing.T) {
 		w.good(202, "POST", base+"/document/filler", `{"_key":"k`+strconv.Itoa(i)+`","text":"`+strings.Repeat("x", 900<<10)+`"}`)
 	}
 	f := w.fabrics["demo/_system"]
-	f.SetStable(f.Seen())
+	f.SetStable(f.Seen()) // as if every location had all writes
 	f.SetWatermark(f.Seen().Newest())
-	consumer := w.socket(address, "reader/persistent/demo/c8local._system/people?messageId=earliest&consistency=stable&")
+	consumer := w.openSocket(address, "reader/persistent/demo/c8local._system/people?messageId=earliest&consistency=stable&")
 	for _, key := range []string{"kim", "lee"} {
-		m := hear(t, consumer)
+		m := receiveJSON(t, consumer)
 		if field(t, m, "key").Str() != key || field(t, m, "properties.op").Str() != "INSERT" || !strings.HasPrefix(field(t, m, "messageId").Str(), "stable-") {
 			t.Errorf("a message %s, want the insert of %s", m, key)
 		}

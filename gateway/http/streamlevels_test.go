@@ -2,11 +2,11 @@ package http
 
 import "testing"
 
-// TestStreamLevels gives the access levels of the reference system on streams. They decide about streams, and never about collections.
+// TestStreamLevels grants the compatible API's access levels (none, ro, wo, rw) on streams. They never apply to collections.
 func TestStreamLevels(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
 	w.good(202, "POST", base+"/document/orders", `{"_key":"k"}`)
 	for _, name := range []string{"open", "closed", "inbox", "news"} {
@@ -49,7 +49,7 @@ func TestStreamLevels(t *testing.T) {
 func TestStreamLevelsCoverDeadLetters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	ann := w.user("ann")
+	ann := w.createUser("ann")
 	w.good(200, "POST", base+"/collection", `{"name":"orders","events":true}`)
 	w.good(202, "POST", base+"/streams/closed", "")
 	for stream, dead := range map[string]string{"closed": "first", "orders:events": "second"} {

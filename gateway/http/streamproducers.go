@@ -169,6 +169,8 @@ func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []p
 	return nil
 }
 
+// publishBatch publishes messages to the producer's stream. If the stream is partitioned over regions ("placed"), each message
+// goes to the region that its key names.
 func (q *request) publishBatch(ctx context.Context, messages []api.StreamMessage) (ids []string, err error) {
 	if len(messages) == 0 {
 		return nil, nil

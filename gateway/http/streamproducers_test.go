@@ -17,7 +17,7 @@ func TestProducerEndsWithAFullQueue(t *testing.T) {
 		w := newWorld(t)
 		w.good(202, "POST", base+"/streams/s", "")
 		writer := w.caller("writer", `{"fabric":["read","write"]}`)
-		listener, ended := &piped{conns: make(chan net.Conn), closed: make(chan struct{})}, make(chan struct{})
+		listener, ended := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}, make(chan struct{})
 		defer listener.Close()
 		go func() {
 			_ = http.Serve(listener, http.HandlerFunc(func(rw http.ResponseWriter, hr *http.Request) {
@@ -68,10 +68,10 @@ func TestUnreadableEventTimeWarns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/s", "")
-	producer := w.socket(w.listen(), "producer/persistent/demo/c8global._system/s?")
+	producer := w.openSocket(w.listen(), "producer/persistent/demo/c8global._system/s?")
 	for eventTime, want := range map[string]bool{`"yesterday"`: true, `5`: false, `null`: false} {
-		tell(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
-		got := hear(t, producer)
+		sendText(t, producer, `{"payload":"YQ==","eventTime":`+eventTime+`}`)
+		got := receiveJSON(t, producer)
 		if _, warned := got.Get("warnings"); warned != want || field(t, got, "result").Str() != "ok" {
 			t.Errorf("eventTime %s: %s", eventTime, got)
 		}

@@ -19,9 +19,9 @@ const (
 	managesOrders = `{"collections":{"orders":["admin"]}}`
 )
 
-// rootsSubscription makes the subscription of the matrix again: the matrix does not notice that a local one was removed.
-func rootsSubscription(m *matrix, _ *party) string {
-	m.quiet("PUT", base+"/streams/news/subscriptions/mail", `{"type":"shared"}`)
+// recreateRootSubscription restores root's subscription for the permission matrix test, which does not detect the removal of a local subscription.
+func recreateRootSubscription(m *matrix, _ *matrixCaller) string {
+	m.sendUnchecked("PUT", base+"/streams/news/subscriptions/mail", `{"type":"shared"}`)
 	return ""
 }
 
@@ -64,8 +64,8 @@ func consumingCalls(name, lease, id string) [][3]string {
 	}
 }
 
-// expectStatus sends each request, and reports those that get another status. It does not use call, because the OpenAPI document
-// leaves out some routes of the reference system.
+// expectStatus sends each request, and reports those that get another status. It does not use call, because the OpenAPI
+// document omits some routes of the compatible API.
 func (w *world) expectStatus(status int, calls [][3]string, caller ...string) {
 	w.t.Helper()
 	for _, c := range calls {
@@ -93,7 +93,7 @@ func TestOnlyCreatorsAndAdminsManageSubscriptions(t *testing.T) {
 		for _, caller := range [][]string{ann, writer, ticket} {
 			w.expectStatus(403, append(managingCalls("mail"), [3]string{"POST", base + "/streams/clearbacklog", ""}), caller...)
 		}
-		// A worker that only reads can repeat the declaration, and consume.
+		// A read-only caller can repeat the same declaration, and consume.
 		w.good(200, "PUT", ordersStream+"/subscriptions/mail", declaration, ann...)
 		w.good(200, "POST", ordersStream+"/subscriptions/mail/seek", `{"after":"latest","dryRun":true}`, ann...)
 		if got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...); field(t, got, "result").Len() != 1 {
@@ -101,7 +101,7 @@ func TestOnlyCreatorsAndAdminsManageSubscriptions(t *testing.T) {
 		}
 		for _, manager := range [][]string{ticket, admin} {
 			w.good(200, "PUT", ordersStream+"/subscriptions/own", declaration, ticket...)
-			w.good(200, "PUT", ordersStream+"/subscriptions/own", `{"ackTimeout":9000}`, admin...) // the creator stays
+			w.good(200, "PUT", ordersStream+"/subscriptions/own", `{"ackTimeout":9000}`, admin...) // does not change the recorded creator
 			w.expectStatus(403, managingCalls("own"), ann...)
 			w.expectStatus(200, managingCalls("own"), manager...)
 		}
@@ -137,7 +137,7 @@ func TestPrivateSubscriptions(t *testing.T) {
 		w.good(200, "PUT", ordersStream+"/subscriptions/mail", `{"type":"shared","private":true,"scope":"`+scope+`"}`, ann...)
 		w.good(202, "POST", ordersStream+"/publish", "1")
 		got := w.good(200, "POST", ordersStream+"/subscriptions/mail/pull?wait=20", "", ann...)
-		calls := consumingCalls("mail", field(t, got, "lease").Str(), ids(t, field(t, got, "result"), "id")[0])
+		calls := consumingCalls("mail", field(t, got, "lease").Str(), pluck(t, field(t, got, "result"), "id")[0])
 		w.expectStatus(403, calls, bob...)
 		if _, status := w.dialStream(w.listen(), "consumer", "/mail", bob); status != 403 {
 			t.Errorf("%s: a WebSocket of another caller gets the status %d", scope, status)
@@ -146,6 +146,7 @@ func TestPrivateSubscriptions(t *testing.T) {
 	}
 }
 
+// No caller, not even root, can consume or manage the subscription of a function or pipeline.
 func TestSubscriptionsOfWorkersAreTheirOwn(t *testing.T) {
 	t.Parallel()
 	for _, global := range []string{"true", "false"} {
@@ -157,7 +158,7 @@ func TestSubscriptionsOfWorkersAreTheirOwn(t *testing.T) {
 		calls := append(consumingCalls(name, "1", id), managingCalls(name)...)
 		for _, caller := range [][]string{w.caller("ann", readsOrders), {"Authorization", "apikey " + rootKey}} {
 			w.expectStatus(403, calls, caller...)
-			w.expectStatus(200, [][3]string{{"POST", base + "/streams/clearbacklog", ""}}, caller...) // it leaves out the function
+			w.expectStatus(200, [][3]string{{"POST", base + "/streams/clearbacklog", ""}}, caller...) // skips the function's subscription
 			if _, status := w.dialStream(w.listen(), "consumer", "/"+name, caller); status != 403 {
 				t.Errorf("a WebSocket gets the status %d", status)
 			}
@@ -173,7 +174,7 @@ func TestSubscriptionsOfWorkersAreTheirOwn(t *testing.T) {
 	const program = `{"text":"CREATE STREAM orders (sum DOUBLE); INSERT INTO sums SELECT sum FROM orders;"}`
 	w.good(200, "PUT", base+"/pipelines/total", program)
 	w.expectStatus(412, append(managingCalls("pipeline-total"), consumingCalls("pipeline-total", "1", "1")...))
-	// A pipeline does not continue a subscription that a reader has prepared under its name.
+	// A pipeline does not adopt a subscription that a reader has created under the pipeline's name.
 	w.good(200, "PUT", ordersStream+"/subscriptions/pipeline-next", `{"scope":"global","type":"shared"}`, w.caller("ann", readsOrders)...)
 	w.expectStatus(400, [][3]string{{"PUT", base + "/pipelines/next", program}})
 }
@@ -204,13 +205,13 @@ func TestPutKeepsWhatItDoesNotName(t *testing.T) {
 		w.good(202, "POST", ordersStream+"?retention=30d", "")
 		const mail = ordersStream + "/subscriptions/mail"
 		ann := w.caller("ann", readsOrders)
-		made := w.good(200, "PUT", mail, `{"scope":"`+scope+`","type":"shared","ackTimeout":5000,"retryDelay":20,"attempts":3}`, ann...).String()
+		created := w.good(200, "PUT", mail, `{"scope":"`+scope+`","type":"shared","ackTimeout":5000,"retryDelay":20,"attempts":3}`, ann...).String()
 		for _, body := range []string{"", `{}`, `{"type":""}`, `{"attempts":3}`} {
-			if got := w.call("PUT", mail, body, ann...).body; strings.TrimSpace(got) != made {
-				t.Errorf("PUT %s gives %s, want %s", body, got, made)
+			if got := w.call("PUT", mail, body, ann...).body; strings.TrimSpace(got) != created {
+				t.Errorf("PUT %s gives %s, want %s", body, got, created)
 			}
 		}
-		if got := w.call("PUT", mail, `{"retryDelay":30}`, ann...).body; strings.TrimSpace(got) != strings.Replace(made, `"retryDelay":20`, `"retryDelay":30`, 1) {
+		if got := w.call("PUT", mail, `{"retryDelay":30}`, ann...).body; strings.TrimSpace(got) != strings.Replace(created, `"retryDelay":20`, `"retryDelay":30`, 1) {
 			t.Errorf("after a change of retryDelay: %s", got)
 		}
 		if got := w.call("PUT", mail, `{"attempts":0}`, ann...); got.status != 200 || strings.Contains(got.body, "deadLetter") {
@@ -242,14 +243,14 @@ func TestWriteAlonePublishes(t *testing.T) {
 	query := [][3]string{{"POST", base + "/cursor", `{"query":"INSERT {n: 4} INTO orders"}`}}
 	w.expectStatus(202, publishing, device...)
 	w.expectStatus(201, query, device...)
-	begun := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, device...), "result.id").Str()
-	w.expectStatus(202, publishing[:3], append(device, "x-gdn-trxid", begun)...)
-	w.good(200, "PUT", base+"/transaction/"+begun, "", device...)
+	txID := field(t, w.good(201, "POST", base+"/transaction/begin", `{"collections":{"write":["orders"]}}`, device...), "result.id").Str()
+	w.expectStatus(202, publishing[:3], append(device, "x-gdn-trxid", txID)...)
+	w.good(200, "PUT", base+"/transaction/"+txID, "", device...)
 	producer, status := w.dialStream(address, "producer", "", device)
 	if producer == nil {
 		t.Fatalf("the producer gets the status %d", status)
 	}
-	if tell(t, producer, `{"payload":"NQ=="}`); field(t, hear(t, producer), "result").Str() != "ok" {
+	if sendText(t, producer, `{"payload":"NQ=="}`); field(t, receiveJSON(t, producer), "result").Str() != "ok" {
 		t.Error("the message of the producer was refused")
 	}
 	if got := field(t, w.good(200, "GET", ordersStream+"/messages", ""), "result"); got.Len() != 9 {

@@ -50,7 +50,7 @@ func (q *request) readStreamPath() error {
 	return nil
 }
 
-// createStreamPassword answers POST /apid/otp.
+// createStreamPassword answers POST /apid/otp with a one-time password for opening a WebSocket.
 func (q *request) createStreamPassword() error {
 	otp, err := api.StreamsOf(q.server.service).Password(q.ctx, &q.envelope)
 	if err != nil {
@@ -141,7 +141,7 @@ func (q *request) keepStream() error {
 	if body, err := q.jsonOr(value.Object()); err != nil || body.Len() > 0 {
 		const advice = "put retention and compact into the address, as in ?retention=7d"
 		if text == "" {
-			return api.Fail(api.BadParameter, "a stream is not changed by a body: %s", advice)
+			return api.Fail(api.BadParameter, "the body of the request cannot change a stream: %s", advice)
 		}
 		warnings = []string{"the body is not used: " + advice} // honouring "compact": false would delete messages that existing callers keep
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ids gives a member of each element.
-func ids(t *testing.T, list value.Value, member string) (out []string) {
+// pluck returns the named string member of each object in list.
+func pluck(t *testing.T, list value.Value, member string) (out []string) {
 	t.Helper()
 	for _, v := range list.Items() {
 		out = append(out, field(t, v, member).Str())
@@ -33,17 +33,17 @@ func TestStreams(t *testing.T) {
 	w.bad(409, 1207, "POST", base+"/streams/orders", "")
 	w.bad(400, 10, "POST", base+"/streams/others?retention=soon", "")
 	w.good(202, "POST", base+"/streams/inbox?global=false", "")
-	if got := w.good(200, "GET", base+"/streams?global=true", ""); strings.Join(ids(t, field(t, got, "result"), "topic"), " ") != "c8globals.orders" {
+	if got := w.good(200, "GET", base+"/streams?global=true", ""); strings.Join(pluck(t, field(t, got, "result"), "topic"), " ") != "c8globals.orders" {
 		t.Errorf("the list: %s", got)
 	}
 	w.good(202, "POST", base+"/streams/c8globals.orders/publish?global=true&key=k", "plain text", "Content-Type", "application/json")
-	given := w.good(202, "POST", base+"/streams/orders/messages", `[{"value":{"n":1},"eventTime":5},{"payload":"AAE=","key":"k","properties":{"a":"b"}}]`)
+	published := w.good(202, "POST", base+"/streams/orders/messages", `[{"value":{"n":1},"eventTime":5},{"payload":"AAE=","key":"k","properties":{"a":"b"}}]`)
 	page := w.good(200, "GET", base+"/streams/orders/messages?limit=2", "")
 	if first := field(t, page, "result").Items()[0]; field(t, first, "payload").Str() != "cGxhaW4gdGV4dA==" || field(t, first, "key").Str() != "k" {
 		t.Errorf("the first message: %s", first)
 	}
 	rest := w.good(200, "GET", base+"/streams/orders/messages?after="+field(t, page, "next").Str(), "")
-	if got := ids(t, field(t, rest, "result"), "id"); len(got) != 1 || got[0] != field(t, given, "result").Items()[1].Str() {
+	if got := pluck(t, field(t, rest, "result"), "id"); len(got) != 1 || got[0] != field(t, published, "result").Items()[1].Str() {
 		t.Errorf("the rest: %s", rest)
 	}
 	now := w.good(200, "GET", base+"/streams/orders/messages?after=latest", "")
@@ -74,30 +74,30 @@ func TestPull(t *testing.T) {
 	}
 	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2},{"value":3}]`)
 	got := w.good(200, "POST", mail+"/pull?limit=2", "")
-	given, lease := ids(t, field(t, got, "result"), "id"), field(t, got, "lease").Str()
-	if len(given) != 2 {
+	messageIDs, lease := pluck(t, field(t, got, "result"), "id"), field(t, got, "lease").Str()
+	if len(messageIDs) != 2 {
 		t.Fatalf("pulled %s", got)
 	}
 	w.bad(412, 30062, "PUT", mail, `{"type":"exclusive"}`)
-	w.bad(409, 30063, "POST", mail+"/ack", `{"lease":"1","ids":["`+given[0]+`"]}`)
+	w.bad(409, 30063, "POST", mail+"/ack", `{"lease":"1","ids":["`+messageIDs[0]+`"]}`)
 	w.good(200, "POST", mail+"/extend", `{"lease":"`+lease+`","seconds":60}`)
 	w.bad(400, 10, "POST", mail+"/extend", `{"lease":"`+lease+`","seconds":100000}`)
 	w.bad(409, 30063, "POST", mail+"/extend", `{"lease":"1"}`)
 	w.bad(404, 30061, "POST", base+"/streams/orders/subscriptions/none/extend", `{"lease":"`+lease+`"}`)
-	answer := `{"lease":"` + lease + `","ids":["` + given[0] + `"],"failed":["` + given[1] + `"]}`
-	w.good(200, "POST", mail+"/ack", answer)
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+given[0]+`"]}`) // the answer was lost
+	ack := `{"lease":"` + lease + `","ids":["` + messageIDs[0] + `"],"failed":["` + messageIDs[1] + `"]}`
+	w.good(200, "POST", mail+"/ack", ack)
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+messageIDs[0]+`"]}`) // a retry after a lost reply
 	last := w.good(200, "POST", mail+"/pull", "")
 	if got := field(t, last, "result"); got.Len() != 1 || field(t, got.Items()[0], "value").Digits() != "3" {
 		t.Fatalf("the last: %s", last)
 	}
 	dead := w.good(200, "GET", base+"/streams/orders-mail-DLQ/messages?wait=20", "")
-	if one := field(t, dead, "result").Items()[0]; field(t, one, "value").Digits() != "2" || field(t, one, "properties.ORIGIN_MESSAGE_ID").Str() != given[1] {
+	if one := field(t, dead, "result").Items()[0]; field(t, one, "value").Digits() != "2" || field(t, one, "properties.ORIGIN_MESSAGE_ID").Str() != messageIDs[1] {
 		t.Errorf("the dead-letter stream: %s", dead)
 	}
 	w.bad(412, 30062, "DELETE", mail, "")
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, last, "lease").Str()+`","ids":["`+ids(t, field(t, last, "result"), "id")[0]+`"]}`)
-	if names := field(t, w.good(200, "GET", base+"/streams/orders/subscriptions", ""), "result").String(); !strings.HasPrefix(names, `["`) { // as published clients read them
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, last, "lease").Str()+`","ids":["`+pluck(t, field(t, last, "result"), "id")[0]+`"]}`)
+	if names := field(t, w.good(200, "GET", base+"/streams/orders/subscriptions", ""), "result").String(); !strings.HasPrefix(names, `["`) { // existing drivers expect a list of names
 		t.Errorf("subscriptions: %s", names)
 	}
 	if list := w.good(200, "GET", base+"/streams/orders/backlog", ""); field(t, field(t, list, "result").Items()[0], "backlog").Digits() != "0" {
@@ -105,7 +105,7 @@ func TestPull(t *testing.T) {
 	}
 }
 
-// TestDeclareAgain declares a subscription as a worker does at each start. It goes on where it was.
+// TestDeclareAgain redeclares a subscription, as a consumer does at each start. The subscription keeps its position.
 func TestDeclareAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -113,11 +113,11 @@ func TestDeclareAgain(t *testing.T) {
 	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2}]`)
 	const mail = base + "/streams/orders/subscriptions/mail"
 	const declaration = `{"type":"shared","after":"earliest"}`
-	if made := w.good(200, "PUT", mail, declaration); field(t, made, "result.backlog").Digits() != "2" {
-		t.Fatalf("made %s", made)
+	if created := w.good(200, "PUT", mail, declaration); field(t, created, "result.backlog").Digits() != "2" {
+		t.Fatalf("created %s", created)
 	}
 	got := w.good(200, "POST", mail+"/pull?limit=1", "")
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+ids(t, field(t, got, "result"), "id")[0]+`"]}`)
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+pluck(t, field(t, got, "result"), "id")[0]+`"]}`)
 	for _, body := range []string{declaration, `{"type":"shared","after":"latest","attempts":3}`} {
 		if again := w.good(200, "PUT", mail, body); field(t, again, "result.backlog").Digits() != "1" {
 			t.Errorf("%s moved it: %s", body, again)
@@ -125,7 +125,7 @@ func TestDeclareAgain(t *testing.T) {
 	}
 }
 
-// TestRelease gives messages back that were not handled. They come again at once, with all of their attempts.
+// TestRelease checks that released messages are redelivered at once, and that a release does not count as an attempt.
 func TestRelease(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -139,10 +139,10 @@ func TestRelease(t *testing.T) {
 		if _, failed := list.Items()[0].Get("failed"); list.Len() != 2 || failed {
 			t.Fatalf("pulled %s", got)
 		}
-		given := ids(t, list, "id")
-		answer := `{"lease":"` + field(t, got, "lease").Str() + `","released":["` + strings.Join(given, `","`) + `"]}`
-		w.good(200, "POST", mail+"/ack", answer)
-		w.good(200, "POST", mail+"/ack", answer) // the answer was lost
+		messageIDs := pluck(t, list, "id")
+		release := `{"lease":"` + field(t, got, "lease").Str() + `","released":["` + strings.Join(messageIDs, `","`) + `"]}`
+		w.good(200, "POST", mail+"/ack", release)
+		w.good(200, "POST", mail+"/ack", release) // a retry after a lost reply
 	}
 }
 
@@ -152,7 +152,7 @@ func TestTheLastMessages(t *testing.T) {
 	w.good(202, "POST", base+"/streams/s", "")
 	read := func(last string) string {
 		t.Helper()
-		return strings.Join(ids(t, field(t, w.good(200, "GET", base+"/streams/s/messages?after=latest-"+last, ""), "result"), "key"), "")
+		return strings.Join(pluck(t, field(t, w.good(200, "GET", base+"/streams/s/messages?after=latest-"+last, ""), "result"), "key"), "")
 	}
 	if got := read("5"); got != "" {
 		t.Errorf("an empty stream: %s", got)
@@ -184,7 +184,7 @@ func TestSeek(t *testing.T) {
 	const mail = base + "/streams/orders/subscriptions/mail"
 	w.bad(404, 30061, "POST", mail+"/seek", `{"after":"earliest"}`)
 	w.good(200, "PUT", mail, `{"type":"shared","attempts":9}`)
-	given := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2},{"value":3}]`), "result").Items()
+	messageIDs := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2},{"value":3}]`), "result").Items()
 	pull := func(want int) (lease string, first string) {
 		t.Helper()
 		got := w.good(200, "POST", mail+"/pull?wait=20", "")
@@ -194,15 +194,15 @@ func TestSeek(t *testing.T) {
 		return field(t, got, "lease").Str(), field(t, got, "result").Items()[0].String()
 	}
 	lease, _ := pull(3)
-	would := w.good(200, "POST", mail+"/seek", `{"after":"latest","dryRun":true}`)
-	if field(t, would, "result.backlog").Digits() != "0" || field(t, would, "result.consumers").Digits() != "1" {
-		t.Errorf("it would be %s", would)
+	dryRun := w.good(200, "POST", mail+"/seek", `{"after":"latest","dryRun":true}`)
+	if field(t, dryRun, "result.backlog").Digits() != "0" || field(t, dryRun, "result.consumers").Digits() != "1" {
+		t.Errorf("the dry run gives %s", dryRun)
 	}
-	moved := w.good(200, "POST", mail+"/seek", `{"after":"`+given[0].Str()+`"}`)
+	moved := w.good(200, "POST", mail+"/seek", `{"after":"`+messageIDs[0].Str()+`"}`)
 	if field(t, moved, "result.backlog").Digits() != "2" || field(t, moved, "result.consumers").Digits() != "0" || field(t, moved, "result.attempts").Digits() != "9" {
 		t.Errorf("moved: %s", moved)
 	}
-	w.bad(409, 30063, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+given[2].Str()+`"]}`)
+	w.bad(409, 30063, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+messageIDs[2].Str()+`"]}`)
 	if _, first := pull(2); !strings.Contains(first, `"value":2`) {
 		t.Errorf("after the first message comes %s", first)
 	}
@@ -226,8 +226,8 @@ func TestLimitsOfStreams(t *testing.T) {
 	w.bad(400, 10, "PUT", base+"/streams/s/subscriptions/a", `{"attempts":1,"deadLetter":"s"}`)
 }
 
-// socket opens a WebSocket of a stream with a one-time password.
-func (w *world) socket(address, path string) *websocket.Conn {
+// openSocket opens a WebSocket of a stream with a one-time password.
+func (w *world) openSocket(address, path string) *websocket.Conn {
 	w.t.Helper()
 	otp := w.good(200, "POST", "/apid/otp", "")
 	password, _ := otp.Get("otp")
@@ -238,19 +238,19 @@ func (w *world) socket(address, path string) *websocket.Conn {
 	}
 	w.t.Cleanup(func() { _ = s.CloseNow() })
 	if _, res, err := websocket.Dial(context.Background(), path, nil); err == nil || res.StatusCode != http.StatusUnauthorized {
-		w.t.Errorf("a password that was used: %v", err)
+		w.t.Errorf("reusing the one-time password: %v", err)
 	}
 	return s
 }
 
-func tell(t *testing.T, s *websocket.Conn, text string) {
+func sendText(t *testing.T, s *websocket.Conn, text string) {
 	t.Helper()
 	if err := s.Write(t.Context(), websocket.MessageText, []byte(text)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func hear(t *testing.T, s *websocket.Conn) value.Value {
+func receiveJSON(t *testing.T, s *websocket.Conn) value.Value {
 	t.Helper()
 	_, text, err := s.Read(t.Context())
 	if err != nil {
@@ -269,21 +269,21 @@ func TestSocketsOfStreams(t *testing.T) {
 	address := w.listen()
 	w.good(202, "POST", base+"/streams/orders?global=false", "")
 	const topic = "/persistent/demo/c8local._system/c8locals.orders"
-	one := w.socket(address, "consumer"+topic+"/mail?subscriptionType=Shared&receiverQueueSize=1&negativeAckRedeliveryDelay=1&")
-	two := w.socket(address, "consumer"+topic+"/mail?subscriptionType=Shared&receiverQueueSize=1&negativeAckRedeliveryDelay=1&")
-	reader := w.socket(address, "reader"+topic+"?messageId=earliest&")
-	producer := w.socket(address, "producer"+topic+"?")
-	tell(t, producer, `{"payload":"YQ==","context":"1","properties":{"a":"b"}}`)
-	if got := hear(t, producer); field(t, got, "result").Str() != "ok" || field(t, got, "context").Str() != "1" {
+	one := w.openSocket(address, "consumer"+topic+"/mail?subscriptionType=Shared&receiverQueueSize=1&negativeAckRedeliveryDelay=1&")
+	two := w.openSocket(address, "consumer"+topic+"/mail?subscriptionType=Shared&receiverQueueSize=1&negativeAckRedeliveryDelay=1&")
+	reader := w.openSocket(address, "reader"+topic+"?messageId=earliest&")
+	producer := w.openSocket(address, "producer"+topic+"?")
+	sendText(t, producer, `{"payload":"YQ==","context":"1","properties":{"a":"b"}}`)
+	if got := receiveJSON(t, producer); field(t, got, "result").Str() != "ok" || field(t, got, "context").Str() != "1" {
 		t.Fatalf("published: %s", got)
 	}
-	tell(t, producer, `{"payload":5}`)
-	if got := hear(t, producer); !strings.HasPrefix(field(t, got, "result").Str(), "send-error") {
+	sendText(t, producer, `{"payload":5}`)
+	if got := receiveJSON(t, producer); !strings.HasPrefix(field(t, got, "result").Str(), "send-error") {
 		t.Errorf("published: %s", got)
 	}
-	tell(t, producer, `{"payload":"Yg=="}`)
-	hear(t, producer)
-	a, b := hear(t, one), hear(t, two)
+	sendText(t, producer, `{"payload":"Yg=="}`)
+	receiveJSON(t, producer)
+	a, b := receiveJSON(t, one), receiveJSON(t, two)
 	if field(t, a, "payload").Str() > field(t, b, "payload").Str() {
 		one, two, a, b = two, one, b, a
 	}
@@ -291,19 +291,19 @@ func TestSocketsOfStreams(t *testing.T) {
 		t.Fatalf("received %s and %s", a, b)
 	}
 	for _, want := range []string{"YQ==", "Yg=="} {
-		if got := hear(t, reader); field(t, got, "payload").Str() != want {
+		if got := receiveJSON(t, reader); field(t, got, "payload").Str() != want {
 			t.Errorf("read %s, want %s", got, want)
 		}
 	}
-	// What one consumer says of the message of another one changes nothing, and its own comes again.
-	tell(t, one, `{"messageId":"`+field(t, b, "messageId").Str()+`"}`)
-	tell(t, one, `{"type":"negativeAcknowledge","messageId":"`+field(t, a, "messageId").Str()+`"}`)
-	if got := hear(t, one); field(t, got, "payload").Str() != "YQ==" || field(t, got, "redeliveryCount").Digits() != "1" {
+	// Acknowledging another consumer's message has no effect. A negative acknowledgement of the consumer's own message redelivers it.
+	sendText(t, one, `{"messageId":"`+field(t, b, "messageId").Str()+`"}`)
+	sendText(t, one, `{"type":"negativeAcknowledge","messageId":"`+field(t, a, "messageId").Str()+`"}`)
+	if got := receiveJSON(t, one); field(t, got, "payload").Str() != "YQ==" || field(t, got, "redeliveryCount").Digits() != "1" {
 		t.Errorf("received %s again", got)
 	}
 	_ = two.CloseNow()
-	tell(t, one, `{"messageId":"`+field(t, a, "messageId").Str()+`"}`)
-	if got := hear(t, one); field(t, got, "payload").Str() != "Yg==" {
+	sendText(t, one, `{"messageId":"`+field(t, a, "messageId").Str()+`"}`)
+	if got := receiveJSON(t, one); field(t, got, "payload").Str() != "Yg==" {
 		t.Errorf("from the consumer that vanished: %s", got)
 	}
 	w.good(202, "DELETE", base+"/streams/orders", "")
@@ -317,12 +317,12 @@ func TestChangesOfACollectionAsMessages(t *testing.T) {
 	w := newWorld(t)
 	address := w.listen()
 	w.good(200, "POST", base+"/collection", `{"name":"people","stream":true}`)
-	consumer := w.socket(address, "consumer/persistent/demo/c8local._system/people/subs?")
+	consumer := w.openSocket(address, "consumer/persistent/demo/c8local._system/people/subs?")
 	w.good(202, "POST", base+"/document/people", `{"_key":"kim","n":1}`)
 	w.good(202, "PATCH", base+"/document/people/kim", `{"n":2}`)
 	w.good(202, "DELETE", base+"/document/people/kim", "")
 	for i, want := range []string{`"n":1`, `"n":2`, `"_delete":true`} {
-		m := hear(t, consumer)
+		m := receiveJSON(t, consumer)
 		if op := []string{"INSERT", "UPDATE", "DELETE"}[i]; field(t, m, "properties.op").Str() != op || strings.HasPrefix(field(t, m, "publishTime").Str(), "1970") {
 			t.Errorf("a message %s, want the op %s and the time of the change", m, op)
 		}
@@ -330,27 +330,28 @@ func TestChangesOfACollectionAsMessages(t *testing.T) {
 		if err != nil || field(t, m, "key").Str() != "kim" || !strings.Contains(string(payload), want) {
 			t.Errorf("a message %s of %s (%v), want %s", m, payload, err, want)
 		}
-		tell(t, consumer, `{"messageId":"`+field(t, m, "messageId").Str()+`"}`) // nobody minds
+		sendText(t, consumer, `{"messageId":"`+field(t, m, "messageId").Str()+`"}`) // the acknowledgement is ignored
 	}
 }
 
+// A WebSocket creates a missing stream only if its name has the prefix that the drivers of the compatible API add.
 func TestSocketsMakeStreamsOfPublishedClients(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
-	consumer := w.socket(address, "consumer/persistent/demo/c8local._system/c8locals.fresh/mail?")
-	producer := w.socket(address, "producer/persistent/demo/c8local._system/c8locals.fresh?")
-	tell(t, producer, `{"payload":"test"}`)
-	if got := hear(t, consumer); field(t, got, "payload").Str() != "test" {
+	consumer := w.openSocket(address, "consumer/persistent/demo/c8local._system/c8locals.fresh/mail?")
+	producer := w.openSocket(address, "producer/persistent/demo/c8local._system/c8locals.fresh?")
+	sendText(t, producer, `{"payload":"test"}`)
+	if got := receiveJSON(t, consumer); field(t, got, "payload").Str() != "test" {
 		t.Errorf("received %s", got)
 	}
 	if got := w.good(200, "GET", base+"/streams/fresh", ""); field(t, got, "result.local").Bool() != true {
 		t.Errorf("the stream %s", got)
 	}
 	otp := w.good(200, "POST", "/apid/otp", "")
-	plain := "ws://" + address + "/_ws/ws/v2/producer/persistent/demo/c8global._system/typo?otp=" + field(t, otp, "otp").Str()
-	if _, res, err := websocket.Dial(t.Context(), plain, nil); err == nil || res.StatusCode != http.StatusNotFound {
-		t.Errorf("a name without c8globals. makes no stream: %v", err)
+	unprefixed := "ws://" + address + "/_ws/ws/v2/producer/persistent/demo/c8global._system/typo?otp=" + field(t, otp, "otp").Str()
+	if _, res, err := websocket.Dial(t.Context(), unprefixed, nil); err == nil || res.StatusCode != http.StatusNotFound {
+		t.Errorf("a name without c8globals. must not create a stream: %v", err)
 	}
 }
 
@@ -369,7 +370,7 @@ func TestPublishConvertsOnlyText(t *testing.T) {
 		} {
 			for _, async := range []string{"", "true"} {
 				last := field(t, w.good(200, "GET", base+"/streams/s/messages?after=latest", ""), "next").Str()
-				w.quiet("POST", base+"/streams/s/publish", c.body, "Content-Type", c.contentType, asyncHeader, async)
+				w.sendUnchecked("POST", base+"/streams/s/publish", c.body, "Content-Type", c.contentType, asyncHeader, async)
 				synctest.Wait()
 				wantText(t, w.good(200, "GET", base+"/streams/s/messages?after="+last, ""), c.want)
 			}
@@ -389,7 +390,7 @@ func TestLooselyTypedStreamInput(t *testing.T) {
 		if !strings.Contains(got.String(), `"key":"42"`) {
 			t.Errorf("a numeric key: %s", got)
 		}
-		failed := `{"lease":"` + field(t, got, "lease").Str() + `","failed":["` + ids(t, field(t, got, "result"), "id")[0] + `"],"delay":`
+		failed := `{"lease":"` + field(t, got, "lease").Str() + `","failed":["` + pluck(t, field(t, got, "result"), "id")[0] + `"],"delay":`
 		w.good(200, "POST", mail+"/ack", failed+`"5000"}`)
 		if got := w.good(200, "POST", mail+"/pull?wait=3", ""); field(t, got, "result").Len() != 0 {
 			t.Errorf("during the delay: %s", got)

@@ -24,7 +24,7 @@ func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
 	q.headers()
 	q.stream = true
 	r := &socketClient{conn: &batchConn{}}
-	// As for change feeds, origins are not checked: no cookie carries rights.
+	// As for change feeds, the Origin header is not checked, because no cookie grants access.
 	socket, err := websocket.Accept(r.conn.wrap(w), q.hr, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled,
 		OnPingReceived: r.mayPong})
 	if err != nil {
@@ -65,8 +65,8 @@ func (q *request) ensureTopic() error {
 	return err
 }
 
-// readFrames passes frames to handle until the connection ends or handle fails. Either ends connCtx. closedCleanly waits for
-// that, and reports whether the client sent a close frame.
+// readFrames passes frames to handle, in a new goroutine, until the connection ends or handle fails. Both cancel connCtx.
+// closedCleanly waits for connCtx to end, and reports whether the client sent a close frame.
 func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, closedCleanly func() bool) {
 	connCtx, cancel := context.WithCancel(ctx)
 	r.socket.SetReadLimit(maxBytes)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestPublishInBatches has a document and messages in one atomic batch: both, or none.
+// TestPublishInBatches checks that a batch commits a document and messages atomically.
 func TestPublishInBatches(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -21,7 +21,7 @@ func TestPublishInBatches(t *testing.T) {
 	}
 	results := field(t, done, "result").Items()
 	stored := field(t, w.good(200, "GET", base+"/streams/sales/messages", ""), "result")
-	if got := ids(t, stored, "id"); len(got) != 2 || got[0] != field(t, results[0], "id").Str() || got[1] != field(t, results[2], "id").Str() || field(t, results[1], "_key").Str() != "a" {
+	if got := pluck(t, stored, "id"); len(got) != 2 || got[0] != field(t, results[0], "id").Str() || got[1] != field(t, results[2], "id").Str() || field(t, results[1], "_key").Str() != "a" {
 		t.Errorf("%s is stored, and the reply is %s", stored, done)
 	}
 	for body, index := range map[string]string{
@@ -53,15 +53,15 @@ func TestPublishInTransactions(t *testing.T) {
 		return strings.Join(strings.Fields(field(t, w.good(200, "GET", base+"/streams/sales/messages", ""), "result").String()), "")
 	}
 	id := begin(`{"collections":{"write":["orders","sales"]}}`)
-	in := []string{"X-Gdn-Trxid", id}
-	w.good(202, "POST", base+"/document/orders", `{"_key":"a"}`, in...)
-	if got := w.good(202, "POST", base+"/streams/sales/messages", `[{"value":1},{"value":2}]`, in...); field(t, got, "result").Len() != 0 {
+	inTx := []string{"X-Gdn-Trxid", id}
+	w.good(202, "POST", base+"/document/orders", `{"_key":"a"}`, inTx...)
+	if got := w.good(202, "POST", base+"/streams/sales/messages", `[{"value":1},{"value":2}]`, inTx...); field(t, got, "result").Len() != 0 {
 		t.Errorf("ids before the commit: %s", got)
 	}
-	w.good(202, "POST", base+"/streams/sales/publish", `3`, in...)
-	w.good(201, "POST", base+"/cursor", `{"query":"INSERT {_key: 'b', by: 'kim'} INTO orders LET o = NEW INSERT o INTO sales OPTIONS {keyField: 'by'}"}`, in...)
-	w.good(202, "POST", base+"/batch/atomic", `{"operations":[{"op":"publish","stream":"sales","value":5}]}`, in...)
-	w.bad(400, 1218, "POST", base+"/document/sales", `{}`, in...)
+	w.good(202, "POST", base+"/streams/sales/publish", `3`, inTx...)
+	w.good(201, "POST", base+"/cursor", `{"query":"INSERT {_key: 'b', by: 'kim'} INTO orders LET o = NEW INSERT o INTO sales OPTIONS {keyField: 'by'}"}`, inTx...)
+	w.good(202, "POST", base+"/batch/atomic", `{"operations":[{"op":"publish","stream":"sales","value":5}]}`, inTx...)
+	w.bad(400, 1218, "POST", base+"/document/sales", `{}`, inTx...)
 	if got := messages(); got != "[]" {
 		t.Errorf("before the commit the stream has %s", got)
 	}
@@ -83,7 +83,7 @@ func TestPublishInTransactions(t *testing.T) {
 	}
 }
 
-// TestQueriesPublish has the errors for what queries cannot do with streams.
+// TestQueriesPublish checks that INSERT publishes to a stream, and that other query operations on a stream fail.
 func TestQueriesPublish(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -103,7 +103,7 @@ func TestQueriesPublish(t *testing.T) {
 	}
 }
 
-// TestAcknowledgeInTransactions has the result of a message and its acknowledgement in one transaction.
+// TestAcknowledgeInTransactions commits the effect of a message and its acknowledgement in one transaction.
 func TestAcknowledgeInTransactions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -113,26 +113,26 @@ func TestAcknowledgeInTransactions(t *testing.T) {
 	w.good(200, "PUT", mail, `{"type":"shared"}`)
 	w.good(202, "POST", base+"/streams/sales/messages", `[{"value":1},{"value":2},{"value":3},{"value":4},{"value":5}]`)
 	got := w.good(200, "POST", mail+"/pull", "")
-	lease, given := field(t, got, "lease").Str(), ids(t, field(t, got, "result"), "id")
+	lease, messageIDs := field(t, got, "lease").Str(), pluck(t, field(t, got, "result"), "id")
 	handle := func(key, id string) string {
 		return `{"operations":[{"op":"ack","stream":"sales","subscription":"mail","lease":"` + lease + `","ids":["` + id + `"]},
 			{"op":"insert","collection":"done","key":"` + key + `","document":{}}]}`
 	}
 	const batch = base + "/batch/atomic"
-	w.good(202, "POST", batch, handle("a", given[0]), "Idempotency-Key", "a")
-	w.good(202, "POST", batch, handle("a", given[0]), "Idempotency-Key", "a") // the answer was lost
-	same := strings.Replace(handle("a", given[4]), "insert", "replace", 1)    // the document stays as it is
+	w.good(202, "POST", batch, handle("a", messageIDs[0]), "Idempotency-Key", "a")
+	w.good(202, "POST", batch, handle("a", messageIDs[0]), "Idempotency-Key", "a") // a retry after a lost reply
+	same := strings.Replace(handle("a", messageIDs[4]), "insert", "replace", 1)    // the document stays as it is
 	w.good(202, "POST", batch, same, "Idempotency-Key", "same")
 	w.good(202, "POST", batch, same, "Idempotency-Key", "same")
-	w.bad(409, 30063, "POST", batch, handle("b", given[0])) // another worker was faster
-	w.bad(409, 30063, "POST", batch, handle("b", given[0]), "Idempotency-Key", "b")
+	w.bad(409, 30063, "POST", batch, handle("b", messageIDs[0])) // another worker was faster
+	w.bad(409, 30063, "POST", batch, handle("b", messageIDs[0]), "Idempotency-Key", "b")
 	w.bad(404, 1202, "GET", base+"/document/done/b", "")
-	w.bad(409, 1210, "POST", batch, handle("a", given[1])) // the result cannot be stored, so the message is not done
-	w.good(202, "POST", batch, handle("b", given[1]))
+	w.bad(409, 1210, "POST", batch, handle("a", messageIDs[1])) // the insert fails, so the message stays unacknowledged
+	w.good(202, "POST", batch, handle("b", messageIDs[1]))
 
 	id := field(t, w.good(201, "POST", base+"/transaction/begin", `{}`), "result.id").Str()
 	w.good(202, "POST", base+"/document/done", `{"_key":"c"}`, "X-Gdn-Trxid", id)
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+given[2]+`"]}`, "X-Gdn-Trxid", id)
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+messageIDs[2]+`"]}`, "X-Gdn-Trxid", id)
 	backlog := func() string {
 		return field(t, field(t, w.good(200, "GET", base+"/streams/sales/backlog", ""), "result").Items()[0], "backlog").Digits()
 	}
@@ -144,7 +144,7 @@ func TestAcknowledgeInTransactions(t *testing.T) {
 		t.Errorf("after the commit the backlog is %s", backlog())
 	}
 	id = field(t, w.good(201, "POST", base+"/transaction/begin", `{}`), "result.id").Str()
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+given[3]+`"]}`, "X-Gdn-Trxid", id) // and nothing else
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+lease+`","ids":["`+messageIDs[3]+`"]}`, "X-Gdn-Trxid", id) // the transaction's only operation
 	w.good(200, "PUT", base+"/transaction/"+id, "")
 	if backlog() != "0" {
 		t.Errorf("after the last commit the backlog is %s", backlog())

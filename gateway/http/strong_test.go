@@ -10,11 +10,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// declare makes a collection whose documents have their home at another location.
-func (w *world) declare(name, home string) {
+// createRemoteStrongCollection creates a strong collection whose home, the only location that may write it, is remote. The
+// argument home selects ownership per document or per collection.
+func (w *world) createRemoteStrongCollection(name, home string) {
 	w.t.Helper()
 	numbers := map[string]uint64{schema.StrongName: 1}
-	promises, active := schema.Promises{Owner: elsewhere, Home: home, Numbers: numbers}, schema.Activation{Active: numbers}
+	promises, active := schema.Promises{Owner: remoteOrigin, Home: home, Numbers: numbers}, schema.Activation{Active: numbers}
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection,
 		Extra: map[string]string{schema.ExtraPromises: promises.Text(), schema.ExtraActive: active.Text()}}
 	if _, err := w.fabrics["demo/_system"].CreateCollection(w.t.Context(), spec, nil); err != nil {
@@ -22,17 +23,18 @@ func (w *world) declare(name, home string) {
 	}
 }
 
-const elsewhere = 2
+// remoteOrigin is the replica id of the owning location.
+const remoteOrigin = 2
 
-// queryOf is a request that runs a query.
+// queryOf returns the request body for a query.
 func queryOf(text string) string { return `{"query":"` + text + `"}` }
 
-// TestStrongReads asks for the newest state of all kinds of collections.
+// TestStrongReads checks which requests accept the consistency level strong, and that those wait for the owning location.
 func TestStrongReads(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.declare("each", schema.HomeDocument)
-	w.declare("one", schema.HomeCollection)
+	w.createRemoteStrongCollection("each", schema.HomeDocument)
+	w.createRemoteStrongCollection("one", schema.HomeCollection)
 	w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
 	w.good(202, "POST", base+"/document/plain", `{"_key":"k"}`)
 	for _, c := range []struct{ method, path, body, refusal string }{
@@ -64,18 +66,18 @@ func TestStrongReads(t *testing.T) {
 			t.Errorf("%s %s %s: %d %s", c.method, c.path, c.body, a.status, a.body)
 		}
 		want := w.awaited.Load()
-		if waits := c.refusal == ""; waits != (want != nil) || waits && (!want.Fresh || !want.Now || !slices.Equal(want.Of, []clock.Origin{elsewhere})) {
+		if waits := c.refusal == ""; waits != (want != nil) || waits && (!want.Fresh || !want.Now || !slices.Equal(want.Of, []clock.Origin{remoteOrigin})) {
 			t.Errorf("%s %s %s waits for %+v", c.method, c.path, c.body, want)
 		}
 	}
 	if w.call("GET", base+"/document/one/k", ""); w.awaited.Load() == nil {
-		t.Error("a strong document is read without the header, and without a word from its home")
+		t.Error("a read of a strong document without the header did not wait for the owning location")
 	}
-	w.unmet.Store(away)
+	w.unmet.Store(sydUnreachable) // simulates that syd is unreachable
 	for _, c := range []struct{ method, path, body string }{{"GET", "/document/each/k", ""}, {"POST", "/cursor", queryOf("FOR d IN one RETURN d")}} {
 		a := w.call(c.method, base+c.path, c.body, "Selvedge-Consistency", "strong")
 		if a.status != 504 || !strings.Contains(string(a.body), "waited for syd") {
-			t.Errorf("%s while the home is away: %d %s", c.path, a.status, a.body)
+			t.Errorf("%s while the owning location is unreachable: %d %s", c.path, a.status, a.body)
 		}
 	}
 }

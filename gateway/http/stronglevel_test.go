@@ -8,14 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// TestStrongTransactionsNeedWhatTheyRead: what writes at the level strong also needs the homes of the collections that it has read.
-// Here they are at a location that does not answer.
+// At the consistency level strong, a transaction that writes must also reach the owning locations (homes) of the collections
+// that it has read. In this test they are unreachable.
 func TestStrongTransactionsNeedWhatTheyRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.declare("one", schema.HomeCollection)
-		w.declare("each", schema.HomeDocument)
+		w.createRemoteStrongCollection("one", schema.HomeCollection)
+		w.createRemoteStrongCollection("each", schema.HomeDocument)
 		w.good(200, "POST", base+"/collection", `{"name":"plain"}`)
 		w.good(200, "POST", base+"/collection", `{"name":"mine","strong":true}`)
 		for _, level := range []string{"session", "strong"} {
@@ -30,10 +30,10 @@ func TestStrongTransactionsNeedWhatTheyRead(t *testing.T) {
 
 			begun := w.good(201, "POST", base+"/transaction/begin", `{"collections":{"read":["one"],"write":["plain"]}}`, header...)
 			id := field(t, begun, "result.id").Str()
-			in := []string{"x-gdn-trxid", id}
-			w.bad(404, 1202, "GET", base+"/document/one/k", "", in...)
-			w.good(202, "POST", base+"/document/plain", `{}`, in...)
-			check("a read of what was not declared", w.call("GET", base+"/collection/each/count", "", in...), "not declared")
+			inTx := []string{"x-gdn-trxid", id}
+			w.bad(404, 1202, "GET", base+"/document/one/k", "", inTx...)
+			w.good(202, "POST", base+"/document/plain", `{}`, inTx...)
+			check("a read of what was not declared", w.call("GET", base+"/collection/each/count", "", inTx...), "not declared")
 			check("a transaction", w.call("PUT", base+"/transaction/"+id, ""), "home-unreachable")
 		}
 	})

@@ -10,8 +10,8 @@ import (
 
 const callerLimitNumber = 30089
 
-// visitor returns the header of a new ticket for a subject.
-func (w *world) visitor(subject string) []string {
+// subjectTicket returns the authorization header of a new ticket (short-lived token) for a subject, which is the name of an end user.
+func (w *world) subjectTicket(subject string) []string {
 	w.t.Helper()
 	return []string{"Authorization", "bearer " + field(w.t, w.good(201, "POST", base+"/ticket", `{"roles":["write"],"attributes":{"user":"`+subject+`"}}`), "ticket").Str()}
 }
@@ -49,58 +49,59 @@ func TestSubjectRates(t *testing.T) {
 	w.good(200, "PUT", base+"/subject-limits", `{"requestsPerSecond":1}`)
 	w.good(200, "GET", base+"/subject-limits", "")
 	for _, path := range []string{"/collection", "/version"} {
-		w.exhaust("requestsPerSecond of subject", "GET", base+path, "", w.visitor("ann")...)
+		w.exhaust("requestsPerSecond of subject", "GET", base+path, "", w.subjectTicket("ann")...)
 	}
-	w.good(200, "GET", base+"/collection", "", w.visitor("bob")...)
+	w.good(200, "GET", base+"/collection", "", w.subjectTicket("bob")...)
 	if metrics := w.call("GET", "/metrics", "").body; !strings.Contains(metrics, `selvedge_caller_limit_refusals_total{limit="requestsPerSecond"} 2`) {
 		t.Error("the refusals are not in the metrics")
 	}
 	w.good(200, "PUT", base+"/subject-limits", `{"queryMillisPerSecond":1}`)
-	w.exhaust("queryMillisPerSecond of subject", "POST", base+"/cursor", `{"query":"RETURN LENGTH(UNIQUE(RANGE(1, 5000)))"}`, w.visitor("ann")...)
+	w.exhaust("queryMillisPerSecond of subject", "POST", base+"/cursor", `{"query":"RETURN LENGTH(UNIQUE(RANGE(1, 5000)))"}`, w.subjectTicket("ann")...)
 }
 
+// The limit "streams" counts an end user's open cursors, transactions, jobs and feeds together.
 func TestSubjectStreams(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
 	w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
 	const reads, writes = `{"query":"FOR i IN 1..2 RETURN i","batchSize":1,"ttl":600}`, `{"query":"FOR i IN 1..2 INSERT {} INTO c RETURN i","batchSize":1,"ttl":600}`
-	ann := w.visitor("ann")
+	ann := w.subjectTicket("ann")
 	feed := "http://" + strings.TrimPrefix(w.listen(), "http://") + base + "/changes?collection=c&ticket=" + strings.TrimPrefix(ann[1], "bearer ")
-	full := func() {
+	expectAtLimit := func() {
 		t.Helper()
 		w.bad(429, callerLimitNumber, "POST", base+"/cursor", reads, ann...)
-		w.bad(429, callerLimitNumber, "POST", base+"/transaction/begin", "", w.visitor("ann")...)
+		w.bad(429, callerLimitNumber, "POST", base+"/transaction/begin", "", w.subjectTicket("ann")...)
 		w.bad(429, callerLimitNumber, "GET", base+"/collection", "", append(ann, asyncHeader, "store")...)
-		if status := bare(t, feed).StatusCode; status != 429 {
+		if status := getWithoutHeaders(t, feed).StatusCode; status != 429 {
 			t.Errorf("a feed: %d", status)
 		}
 	}
 	id := field(t, w.good(201, "POST", base+"/cursor", reads, ann...), "id").Str()
-	full()
+	expectAtLimit()
 	w.good(200, "PUT", base+"/cursor/"+id, "", ann...)
 	id = field(t, w.good(201, "POST", base+"/transaction/begin", "", ann...), "result.id").Str()
-	full()
+	expectAtLimit()
 	w.good(200, "DELETE", base+"/transaction/"+id, "", ann...)
-	if status := bare(t, feed).StatusCode; status != 200 {
+	if status := getWithoutHeaders(t, feed).StatusCode; status != 200 {
 		t.Fatalf("a feed: %d", status)
 	}
-	full()
-	w.good(201, "POST", base+"/cursor", writes, ann...) // its rows cannot be refused once it has written
+	expectAtLimit()
+	w.good(201, "POST", base+"/cursor", writes, ann...) // a query that has already written gets its cursor despite the limit
 	w.bad(429, callerLimitNumber, "POST", base+"/cursor", writes, ann...)
-	w.good(201, "POST", base+"/cursor", reads, w.visitor("bob")...)
+	w.good(201, "POST", base+"/cursor", reads, w.subjectTicket("bob")...)
 }
 
 func TestSubjectStaysOnOneMachine(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
-	w.move("b", true)
-	ann := w.visitor("ann")
-	w.answeredBy("c", 404, "GET", "/document/c/a", "", ann...)
+	w.moveFabric("b", true)
+	ann := w.subjectTicket("ann")
+	w.expectAnsweredBy("c", 404, "GET", "/document/c/a", "", ann...)
 	w.good(200, "PUT", base+"/subject-limits", `{"streams":1}`)
-	w.answeredBy("b", 404, "GET", "/document/c/a", "", ann...)
-	w.answeredBy("b", 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
+	w.expectAnsweredBy("b", 404, "GET", "/document/c/a", "", ann...)
+	w.expectAnsweredBy("b", 201, "POST", "/cursor", `{"query":"RETURN 1"}`, ann...)
 }
 
 func TestPublicFunctionLimits(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectRequest is a request about data subjects: persons, each with their rows in the region that the path names.
+// subjectRequest is a request to move or erase data subjects. As in the GDPR, a data subject is a person. Its rows are stored
+// in the region that the path names.
 type subjectRequest struct {
 	*request
 	verbs api.Subjects

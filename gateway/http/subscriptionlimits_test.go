@@ -22,6 +22,7 @@ func TestDeadLetterStreamsCountForThePlan(t *testing.T) {
 	}
 }
 
+// The backlog listing flags a pipeline's subscription with "worker", but not one that only has a similar name.
 func TestSubscriptionsOfWorkersAreMarked(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -8,7 +8,7 @@ type Tally struct {
 	Nanos      [methods]uint64          // total duration of the requests
 	Latency    [latencyBuckets]uint64
 	Operations map[string][classes]uint64 // requests by operation ID and status class
-	Queries    api.Figures
+	Queries    api.Figures                // the query metrics
 }
 
 // Tally reads the counters.

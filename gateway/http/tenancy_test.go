@@ -9,21 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// What a tenant had is not that of the next one of its name, nor does it stay when another location made it at the last moment.
+// A new tenant inherits nothing from a removed tenant of the same name. Repeating the removal drops a fabric that another
+// location created at the last moment.
 func TestRemovedTenantLeavesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	as := []string{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("acme/root:hay"))}
-	make := func() { w.good(201, "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`) }
-	make()
-	id := w.call("GET", base+"/collection", "", append(as, "x-c8-async", "store")...).header.Get("X-C8-Async-Id")
-	if a := w.call("GET", "/_api/job/"+id, "", as...); a.status != 200 && a.status != 204 { // it may not have ended
+	acmeRoot := []string{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("acme/root:hay"))}
+	createTenant := func() { w.good(201, "POST", "/_api/tenant", `{"name":"acme","passwd":"hay"}`) }
+	createTenant()
+	id := w.call("GET", base+"/collection", "", append(acmeRoot, "x-c8-async", "store")...).header.Get("X-C8-Async-Id")
+	if a := w.call("GET", "/_api/job/"+id, "", acmeRoot...); a.status != 200 && a.status != 204 { // the job may still be running
 		t.Fatalf("%d %s", a.status, a.body)
 	}
 	w.good(200, "DELETE", "/_api/tenant/acme", "")
-	make()
-	if a := w.call("PUT", "/_api/job/"+id, "", as...); a.status != 404 {
-		t.Errorf("the answer to a request of the last tenant: %d %s", a.status, a.body)
+	createTenant()
+	if a := w.call("PUT", "/_api/job/"+id, "", acmeRoot...); a.status != 404 {
+		t.Errorf("a job of the removed tenant: %d %s", a.status, a.body)
 	}
 	w.good(200, "DELETE", "/_api/tenant/acme", "")
 	if err := w.CreateFabric(context.Background(), "acme", api.FabricSpec{Name: "late", Metadata: value.Object()}); err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getTree answers GET /mesh/tree with the tree along which a location's log travels. A feeder is the parent of a node.
+// getTree answers GET /mesh/tree with the tree of links over which one location's log is replicated. A node's "feeder" is its
+// parent, from which it receives the log.
 func (q *request) getTree() error {
 	tree, err := api.TreeOf(q.server.service, &q.call, q.query.get("location"))
 	if err != nil {

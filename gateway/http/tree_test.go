@@ -61,12 +61,12 @@ func TestOperationsAreFound(t *testing.T) {
 	} {
 		h := maps.Clone(handlers)
 		if _, err := newRoutes(wrong(h), h); err == nil {
-			t.Errorf("%s is taken", name)
+			t.Errorf("%s is accepted", name)
 		}
 	}
 }
 
-// What a word of a path means depends on the method, too: a fabric may be called user.
+// The method decides whether a path segment is a literal or a parameter: a fabric may be called "user".
 func TestPathsThatTwoOperationsFit(t *testing.T) {
 	t.Parallel()
 	tree, err := newRoutes(openapi.All(), handlers)
@@ -97,7 +97,7 @@ func TestPathsThatTwoOperationsFit(t *testing.T) {
 	}
 }
 
-// Finding an operation costs next to nothing beside the operation.
+// BenchmarkFind measures the route lookup, whose cost should be negligible compared with the operation.
 func BenchmarkFind(b *testing.B) {
 	tree, err := newRoutes(openapi.All(), handlers)
 	if err != nil {

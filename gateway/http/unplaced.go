@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// unplacedRequest is a request for rows that are left in the parent fabric, although their collection stores its rows in regions.
+// unplacedRequest lists or removes unplaced rows. Such rows belong in a region (a child database that only some locations
+// hold), but are left in the parent fabric, because their collection was concurrently created without a placement rule.
 type unplacedRequest struct {
 	q    *request
 	rows api.UnplacedRows

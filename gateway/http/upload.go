@@ -24,8 +24,8 @@ type upload struct {
 	err    error  // io.EOF, or why no more can be received
 }
 
-// streamsBody reports whether the handler reads the body itself. A request in a transaction gets its body first, because the
-// transaction would be busy for as long as the upload takes.
+// streamsBody reports whether the handler reads the body as a stream. That is not the case if the body is already buffered
+// (q.whole), or in a transaction, which would stay busy for the whole upload.
 func (q *request) streamsBody() bool {
 	return q.operation != nil && q.operation.ID == "importLines" && q.transaction() == "" && !q.whole
 }
@@ -92,7 +92,8 @@ func (u *upload) discard() {
 	_, _ = io.CopyN(io.Discard, u, u.q.server.service.Limits().BodyBytes)
 }
 
-// uploadedFile is a whole body that can be read in any order, and the budget for reading it. It belongs to the goroutine of the request.
+// uploadedFile is a fully received body with random access. It also implements rowfile.Budget, which limits the resources for
+// decoding it. It belongs to the goroutine of the request.
 type uploadedFile struct {
 	q     *request
 	bytes io.ReaderAt
@@ -169,15 +170,15 @@ func (f *uploadedFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.bytes.ReadAt(p, offset)
 }
 
-// Check implements rowfile.Budget. Only a deadline that the caller has set counts for reading, because a large file is read whole
-// before its first row.
+// Check implements rowfile.Budget, and yields the processor to other requests. It ignores the default deadline, because a large
+// file is read completely before its first row. A deadline that the caller has set does apply.
 func (f *uploadedFile) Check() error {
 	q, ctx := f.q, f.q.hr.Context()
 	if f.hasDeadline {
 		ctx = q.ctx
 	}
 	if err := ctx.Err(); err != nil {
-		return f.refuse(api.AsError(err))
+		return f.recordRefusal(api.AsError(err))
 	}
 	api.GiveWay(ctx, &q.call)
 	return nil
@@ -191,7 +192,7 @@ func (f *uploadedFile) ReserveDecoder() (err error) {
 	}
 	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.acquire(q.ctx, q.call.Tenant) })
 	if f.hasSlot = err == nil; !f.hasSlot {
-		return f.refuse(api.Fail(api.Overloaded, "a location reads %d files in zstd, zip, xlsx or Parquet at a time, %d for one tenant, and none has ended "+
+		return f.recordRefusal(api.Fail(api.Overloaded, "a location reads %d files in zstd, zip, xlsx or Parquet at a time, %d for one tenant, and none has ended "+
 			"within the deadline; nothing was written: repeat the request later, or use selvedge import", maxDecodersPerLocation, maxDecodersPerTenant))
 	}
 	return nil
@@ -205,7 +206,7 @@ func (f *uploadedFile) ReserveMemory(total int64) (err error) {
 	}
 	api.WaitForClient(q.ctx, &q.call, func() { err = q.server.decoders.acquireLarge(q.ctx) })
 	if f.isLarge = err == nil; !f.isLarge {
-		return f.refuse(api.Fail(api.Overloaded, "a location reads one Parquet file at a time that needs more than %d MiB of memory, and another has not ended "+
+		return f.recordRefusal(api.Fail(api.Overloaded, "a location reads one Parquet file at a time that needs more than %d MiB of memory, and another has not ended "+
 			"within the deadline: repeat the request later, write the file with smaller row groups, or use selvedge import", smallDecoderBytes>>20))
 	}
 	return nil
@@ -214,15 +215,15 @@ func (f *uploadedFile) ReserveMemory(total int64) (err error) {
 // ReserveDisk implements rowfile.Budget.
 func (f *uploadedFile) ReserveDisk(bytes int) error {
 	if f.diskErr != nil {
-		return f.refuse(f.diskErr)
+		return f.recordRefusal(f.diskErr)
 	}
 	if err := f.lease.Grow(bytes); err != nil {
-		return f.refuse(spoolError(err, f.q.server.service.Limits().ImportBytes))
+		return f.recordRefusal(spoolError(err, f.q.server.service.Limits().ImportBytes))
 	}
 	return nil
 }
 
-func (f *uploadedFile) refuse(err error) error {
+func (f *uploadedFile) recordRefusal(err error) error {
 	f.budgetErr = err
 	return err
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getUsage answers GET /usage with a tenant's usage at this location, per interval and in total.
+// getUsage answers GET /usage with a tenant's usage at this location. In the reply, "figures" has the metrics per interval,
+// "total" their totals, and "most" is the value of a limit.
 func (q *request) getUsage() error {
 	span := q.query.get("span")
 	if span == "" {

@@ -39,7 +39,7 @@ func TestUsage(t *testing.T) {
 
 func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // egress is counted per day, so no day may end here
+	synctest.Test(t, func(t *testing.T) { // virtual time keeps the daily egress counter from resetting
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
 		w.good(202, "POST", base+"/document/things", `{"_key":"first"}`)
@@ -48,10 +48,10 @@ func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 		hr := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+base+"/changes?since=start", nil)
 		hr.Header.Set("Authorization", "apikey "+rootKey)
 		var once sync.Once
-		feed := &firstText{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"first"`), end: func() {
+		feed := &cancelingRecorder{ResponseRecorder: httptest.NewRecorder(), text: []byte(`"first"`), cancel: func() {
 			once.Do(func() { // while the feed is open
 				w.good(202, "POST", base+"/document/things", `{"_key":"later"}`)
-				w.most.Store(&api.TenantLimits{EgressPerDay: 1})
+				w.most.Store(&api.TenantLimits{EgressPerDay: 1}) // sets the limits of every tenant
 			})
 		}}
 		w.server.ServeHTTP(feed, hr)
@@ -63,7 +63,7 @@ func TestAFeedEndsAtTheLimitOfEgress(t *testing.T) {
 
 func TestLimitsOfTenants(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // requests are counted per minute, so no minute may end here
+	synctest.Test(t, func(t *testing.T) { // virtual time keeps the per-minute request counter from resetting
 		w := newWorld(t)
 		w.good(200, "POST", base+"/collection", `{"name":"things"}`)
 		w.good(202, "POST", base+"/document/things", `{"_key":"a","text":"some text"}`)
@@ -97,7 +97,7 @@ func TestStateTablesCountAsStoredBytes(t *testing.T) {
 
 func TestAcknowledgeAtTheStorageLimit(t *testing.T) {
 	t.Parallel()
-	w := shop(t)
+	w := newShopWorld(t)
 	const mail = base + "/streams/s/subscriptions/mail"
 	w.good(202, "POST", base+"/streams/s", "")
 	w.good(200, "PUT", mail, `{}`)
@@ -106,5 +106,5 @@ func TestAcknowledgeAtTheStorageLimit(t *testing.T) {
 	w.most.Store(&api.TenantLimits{StoredBytes: 10})
 	w.bad(429, 30046, "POST", base+"/streams/s/publish", "2")
 	got := w.good(200, "POST", mail+"/pull?wait=20", "")
-	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+ids(t, field(t, got, "result"), "id")[0]+`"]}`)
+	w.good(200, "POST", mail+"/ack", `{"lease":"`+field(t, got, "lease").Str()+`","ids":["`+pluck(t, field(t, got, "result"), "id")[0]+`"]}`)
 }

@@ -24,7 +24,7 @@ func (q *request) restoreLost() error {
 	}
 	id, _ := body.Get("restore")
 	if id.Kind() != value.KindString {
-		return api.Fail(api.BadParameter, `want {"restore": TOKEN}, with a token that GET of the same path answered`)
+		return api.Fail(api.BadParameter, `want {"restore": TOKEN}, with a token from a GET of the same path`)
 	}
 	reply, err := q.server.service.Restore(q.ctx, &q.call, q.path.at(1), q.path.at(2), id.Str())
 	if err != nil {
@@ -34,6 +34,7 @@ func (q *request) restoreLost() error {
 	return q.send(http.StatusAccepted, q.out)
 }
 
+// whyMembers encodes the provenance of a document. "settled" lists the paths whose writes are older than the retained history.
 func whyMembers(w *api.Why) []value.Member {
 	write := func(s *api.SourceWrite) value.Value {
 		return value.Object(str("stamp", s.Stamp), str("at", isoTime(s.At)), str("location", s.Location), member("paths", each(s.Paths, pathValue)))

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestWhy has another location overwrite a field that was changed here at the same time, and takes that back.
+// TestWhy lets a local write lose to a concurrent remote one. The /why route must report the lost value, and restore it.
 func TestWhy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -21,7 +21,7 @@ func TestWhy(t *testing.T) {
 	}
 	w.good(200, "POST", base+"/collection", `{"name":"w"}`)
 	w.good(202, "POST", base+"/document/w", `{"_key":"k","a":1,"b":1}`)
-	before := f.Seen().Clone()
+	before := f.Seen().Clone() // the version vector without the next write
 	w.good(202, "PATCH", base+"/document/w/k", `{"a":2}`)
 
 	c, _ := f.Collection("w")

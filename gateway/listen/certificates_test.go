@@ -28,8 +28,8 @@ func TestBrowsersAreNotAskedForCertificates(t *testing.T) {
 	pair, roots := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, x509.NewCertPool()
 	roots.AddCert(leaf)
 	for _, c := range []struct {
-		protocols  []string
-		ask, asked bool
+		protocols      []string
+		ask, wantAsked bool
 	}{
 		{nil, true, true}, {[]string{"mqtt"}, true, true},
 		{[]string{"h2", "http/1.1"}, true, false}, {[]string{"http/1.1"}, true, false}, {nil, false, false},
@@ -51,7 +51,7 @@ func TestBrowsersAreNotAskedForCertificates(t *testing.T) {
 		}()
 		_, _ = io.ReadAll(&conn{Conn: far, port: port}) // a failure shows at the client
 		_ = far.Close()
-		if err := <-written; err != nil || asked != c.asked || (presented == 1) != c.asked {
+		if err := <-written; err != nil || asked != c.wantAsked || (presented == 1) != c.wantAsked {
 			t.Errorf("%+v: asked %t, %d certificates, %v", c, asked, presented, err)
 		}
 	}

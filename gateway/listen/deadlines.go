@@ -78,7 +78,7 @@ type lazyDeadline struct {
 
 	mu      sync.Mutex
 	wanted  time.Time // zero for none
-	applied time.Time // the one that the socket has
+	applied time.Time // the deadline that is set on the socket
 	active  int       // operations in progress
 }
 

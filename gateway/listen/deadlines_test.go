@@ -13,7 +13,8 @@ import (
 func TestLazyDeadlineEndsOperationOnTime(t *testing.T) {
 	t.Parallel()
 	const none, abort, closedAt = 0, -1, 60
-	// In seconds: the socket has the deadline stale, the operation starts with first, and a second later that becomes second.
+	// All values are seconds. The socket still has the deadline "stale". The operation starts with the deadline "first", which
+	// changes to "second" after one second.
 	for _, test := range []struct{ stale, first, second, want time.Duration }{
 		{none, 5, 5, 5}, {2, 5, 5, 5}, {9, 5, 5, 5}, {2, 5, 8, 8}, {9, 5, 3, 3}, {none, none, 3, 3},
 		{2, 5, none, closedAt}, {2, none, abort, 1}, {2, abort, 5, 0}, {abort, 5, 5, 5}, {abort, none, none, closedAt},

@@ -10,13 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clients is a listener on which every Accept finds a client that sends a text and closes.
-type clients struct {
+// fakeListener returns from every Accept a connection whose client sends text and closes.
+type fakeListener struct {
 	net.Listener
 	text string
 }
 
-func (l clients) Accept() (net.Conn, error) {
+func (l fakeListener) Accept() (net.Conn, error) {
 	near, far := net.Pipe()
 	go func() {
 		_, _ = io.WriteString(near, l.text)
@@ -45,7 +45,7 @@ func TestFirstByteSelectsProtocol(t *testing.T) {
 			return test.available
 		}
 		port := New(Config{Connections: 1, TLSOnly: test.tlsOnly, Clock: env.RealClock(), Protocols: []Protocol{{FirstByte: '!', Serve: serve}}})
-		c, err := port.Listener(clients{text: test.text}).Accept()
+		c, err := port.Listener(fakeListener{text: test.text}).Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func TestAcceptWaitsForFreeSlot(t *testing.T) {
 		accepted := make(chan net.Conn, 2)
 		for range 2 {
 			go func() {
-				c, _ := port.Listener(clients{text: "GET"}).Accept()
+				c, _ := port.Listener(fakeListener{text: "GET"}).Accept()
 				accepted <- c
 			}()
 		}

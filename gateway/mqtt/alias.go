@@ -33,8 +33,8 @@ func (a *inboundAliases) resolve(p *packets.Packet) error {
 	return nil
 }
 
-// outboundAliases gives aliases to the first topics that the client gets. It never reassigns one, because a client with more topics than aliases
-// would then pay for a new alias in most messages.
+// outboundAliases assigns aliases to the first topics that are sent to the client. It never reassigns one, because a client
+// with more topics than aliases would then pay for a new alias in most messages.
 type outboundAliases struct {
 	limit   int // from the client's Topic Alias Maximum
 	byTopic map[string]uint16
@@ -48,7 +48,7 @@ func (a *outboundAliases) find(topic string) (alias uint16, known bool) {
 	return uint16(len(a.byTopic) + 1), false
 }
 
-// add records that the client gets a topic together with its alias.
+// add records that a topic is being sent to the client together with its alias.
 func (a *outboundAliases) add(topic string, alias uint16) {
 	if a.byTopic == nil {
 		a.byTopic = map[string]uint16{}

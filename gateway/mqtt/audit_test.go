@@ -17,7 +17,7 @@ import (
 func (b *broker) expectAudit(want ...string) {
 	b.t.Helper()
 	synctest.Wait()
-	entries, err := b.service.AuditLog(b.t.Context(), b.call(rootKey), api.AuditQuery{Limit: 100})
+	entries, err := b.service.AuditLog(b.t.Context(), b.callAs(rootKey), api.AuditQuery{Limit: 100})
 	must(b.t, err)
 	var got []string
 	for _, e := range entries {
@@ -61,7 +61,7 @@ func TestRefusedConnectionsAreAudited(t *testing.T) {
 		b.dial("one", apiKeyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
 		b.dial("two", apiKeyUser, "demo.root.wrong", 0).expectCode(packets.ErrBadUsernameOrPassword)
 		synctest.Wait()
-		b.dial("three", "shop:"+apiKeyUser, b.key("reader", "read"), 0).expectCode(packets.ErrNotAuthorized)
+		b.dial("three", "shop:"+apiKeyUser, b.keyWithRight("reader", "read"), 0).expectCode(packets.ErrNotAuthorized)
 		b.expectAudit("connectByMQTT 401 _system 2", "connectByMQTT 403 reader shop")
 	})
 }
@@ -70,7 +70,7 @@ func TestRefusedPacketsAreAudited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		readerKey, writerKey := b.key("reader", "read"), b.key("writer", "write")
+		readerKey, writerKey := b.keyWithRight("reader", "read"), b.keyWithRight("writer", "write")
 		reader, writer := b.connect("reader", readerKey, 0), b.connect("writer", writerKey, 0)
 		reader.publishTo("news/private-topic")
 		reader.expectCode(packets.ErrNotAuthorized)
@@ -85,7 +85,7 @@ func TestRevokedConnectionIsAudited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		d := b.connect("reader", b.key("reader", "read"), 0)
+		d := b.connect("reader", b.keyWithRight("reader", "read"), 0)
 		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", Key: true}, "_system", []string{"write"}))
 		<-d.ended
 		b.expectAudit("connectByMQTT 403 reader _system")
@@ -96,7 +96,7 @@ func TestFailedCreationsOfTheDefaultStreamShareAnEntry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		_, err := b.service.CreateCollection(t.Context(), b.call(rootKey), api.CollectionRequest{Name: DefaultStream, Type: 2})
+		_, err := b.service.CreateCollection(t.Context(), b.callAs(rootKey), api.CollectionRequest{Name: DefaultStream, Type: 2})
 		must(t, err)
 		d := b.connect("one", rootKey, 0)
 		for range 3 {
@@ -116,7 +116,7 @@ func TestAllowedTrafficIsNotAudited(t *testing.T) {
 		if code := d.subscribe("news/#", 1); code != 1 {
 			t.Errorf("code %d", code)
 		}
-		d.cut()
+		d.dropConnection()
 		b.expectAudit()
 	})
 }

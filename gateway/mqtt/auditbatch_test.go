@@ -16,7 +16,7 @@ func TestRefusedBatchesAreAuditedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 50
 		b := newBroker(t, api.Limits{})
-		d := b.connect("reader", b.key("reader", "read"), 0)
+		d := b.connect("reader", b.keyWithRight("reader", "read"), 0)
 		d.write(func(all *bytes.Buffer) error {
 			for id := range uint16(messages) {
 				p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Publish, Qos: 1}, PacketID: id + 1, TopicName: "news/a", Payload: []byte("1")}

@@ -12,9 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// oneAtATime resumes a session with a Receive Maximum of 1.
-func oneAtATime(client string) hello {
-	h := lastingHello(5, client)
+// receiveMaxOneConnect returns a CONNECT that resumes a session with a Receive Maximum of 1.
+func receiveMaxOneConnect(client string) connectPacket {
+	h := persistentConnect(5, client)
 	h.properties += "\x21\x00\x01"
 	return h
 }
@@ -27,60 +27,63 @@ func (b *broker) publishBacklog(stream, key string) (messages []string) {
 		list[i] = api.StreamMessage{Key: key, Payload: fmt.Append(nil, i)}
 		messages = append(messages, fmt.Sprint(topicOf(stream, key), "=", i))
 	}
-	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), stream, list)
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.callAs(rootKey), stream, list)
 	must(b.t, err)
 	return messages
 }
 
-// The filter is a repeated one, or a new one that overlaps. The order also holds if the connection breaks after SUBACK.
+// Retained messages follow the backlog, whether the client repeats a filter or adds an overlapping one. The order also holds if
+// the connection breaks after SUBACK.
 func TestRetainedMessagesWaitForTheBacklog(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "news/+"} {
-		for _, cut := range []bool{false, true} {
-			inBubble(t, func(_ *testing.T, b *broker) {
-				writer, p := b.newPeer(5, "writer"), b.greet(oneAtATime("a"), "CONNACK 00")
+		for _, reconnect := range []bool{false, true} {
+			withBroker(t, func(_ *testing.T, b *broker) {
+				writer, p := b.newPeer(5, "writer"), b.handshake(receiveMaxOneConnect("a"), "CONNACK 00")
 				p.subscribe("news/#", 1)
-				p.leave()
+				p.disconnect()
 				backlog := b.publishBacklog("news", "a")
 				writer.publish(flagQoS1|flagRetain, "news/a=newest")
-				p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+				p = b.handshake(receiveMaxOneConnect("a"), "CONNACK 00 present")
 				id := p.expect(backlog[0] + " q1")
 				p.subscribe(filter, 1)
 				writer.publish(flagQoS1, "news/a=later")
 				writer.publish(flagQoS1|flagRetain, "news/b=later")
-				if cut {
-					p.cut()
-					p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+				if reconnect {
+					p.dropConnection()
+					p = b.handshake(receiveMaxOneConnect("a"), "CONNACK 00 present")
 					p.expect(backlog[0] + " q1 dup")
 				}
-				p.answer(packets.Puback, id)
-				p.accept(append(backlog[1:], "news/a=newest")...)
-				p.answer(packets.Puback, p.expect("news/a=newest q1 retain"))
-				p.accept("news/a=later", "news/b=later")
+				p.sendAck(packets.Puback, id)
+				p.expectAndAck(append(backlog[1:], "news/a=newest")...)
+				p.sendAck(packets.Puback, p.expect("news/a=newest q1 retain"))
+				p.expectAndAck("news/a=later", "news/b=later")
 				p.expect("nothing")
 			})
 		}
 	}
 }
 
+// A topic is stored in the stream that its first level names, or else in the default stream. A backlog in the default stream
+// must not hold up the others.
 func TestOwnStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.publish("before")
-		p := b.greet(oneAtATime("a"), "CONNACK 00")
+		p := b.handshake(receiveMaxOneConnect("a"), "CONNACK 00")
 		p.subscribe("busy/#", 1)
 		p.subscribe("news/#", 1)
-		p.leave()
+		p.disconnect()
 		total := 1
 		for range 3 {
 			total += len(b.publishBacklog(DefaultStream, "busy/a"))
 		}
 		b.publish("urgent")
-		p = b.greet(oneAtATime("a"), "CONNACK 00 present")
+		p = b.handshake(receiveMaxOneConnect("a"), "CONNACK 00 present")
 		var got []string
 		for range total {
 			got = append(got, p.next())
-			p.answer(packets.Puback, int(p.last.PacketID))
+			p.sendAck(packets.Puback, int(p.last.PacketID))
 		}
 		if at := slices.Index(got, "news/a=urgent q1"); at < 0 || at == total-1 {
 			t.Errorf("the message of news has the index %d of %d", at, total)
@@ -88,16 +91,17 @@ func TestOwnStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
 	})
 }
 
-// An earlier filter gets all of a stream that is created in the middle of SUBSCRIBE. The feeds of other streams still begin at their ends.
+// If a stream is created during a SUBSCRIBE, an existing filter receives it from the beginning. The session's readers (feeds)
+// of other streams still start at the end.
 func TestStreamIsCreatedDuringSubscribe(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.publish("before")
 		p := b.newPeer(5, "a")
 		p.subscribe("alarms/a", 0)
 		sender := b.sessionOf("a").sender
 		func() {
-			sender.lock <- struct{}{} // no step can refresh the sources
+			sender.lock <- struct{}{} // keeps the sender from noticing the new stream
 			defer func() { <-sender.lock }()
 			b.createStream("alarms")
 			b.publishByHTTP("alarms", api.StreamMessage{Key: "a", Payload: []byte("1")})
@@ -118,29 +122,30 @@ func TestStreamIsCreatedDuringSubscribe(t *testing.T) {
 
 func TestRecreatedStreamsWaitForTheDefaultStream(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(t *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
-		p.leave()
-		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "news"))
+		p.disconnect()
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.callAs(rootKey), "news"))
 		writer.publish(flagQoS1, "news/a=1")
 		b.createStream("news")
 		writer.publish(flagQoS1, "news/a=2")
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=1 q1", "news/a=2 q1", "nothing")
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("news/a=1 q1", "news/a=2 q1", "nothing")
 	})
 }
 
-// Earlier versions stored no tag, so the publisher of a message in the default stream may have had no right to the topic's own stream.
+// Earlier versions stored no MQTT metadata (tag) with a message. Such a message in the default stream must not reach
+// subscribers of the topic's own stream, which its publisher may not have been allowed to write.
 func TestUntaggedRetainedMessagesStayInTheirStream(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.createStream(DefaultStream)
 		for _, m := range []string{"news own", "mqtt news/forged", "mqtt other/a"} {
 			stream, key, _ := strings.Cut(m, " ")
 			list := []api.Publication{{Stream: stream, Retain: true, StreamMessage: api.StreamMessage{Key: key, Payload: []byte("1")}}}
-			must(t, api.StreamsOf(b.service).PublishAll(t.Context(), b.call(rootKey), list))
+			must(t, api.StreamsOf(b.service).PublishAll(t.Context(), b.callAs(rootKey), list))
 		}
-		p := b.watch()
+		p := b.newWatcher()
 		p.expect("news/own=1 retain", "nothing")
 		p.subscribe("other/#", 0)
 		p.expect("other/a=1 retain", "nothing")
@@ -149,12 +154,12 @@ func TestUntaggedRetainedMessagesStayInTheirStream(t *testing.T) {
 
 func TestConvertedSessionsBeginAtTheEndOfOtherStreams(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		b.createStream(DefaultStream)
 		b.storeLegacySession("a", DefaultStream, `{"filters":{"#":1}}`)
 		b.publishByHTTP("news", api.StreamMessage{Key: "a", Payload: []byte("before"), Tag: api.MessageTag{MQTT: true, QoS: 1}})
 		b.crash()
 		b.newPeer(5, "writer").publish(flagQoS1, "news/a=after")
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=after q1", "nothing")
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("news/a=after q1", "nothing")
 	})
 }

@@ -29,16 +29,16 @@ const rootKey = "demo.root.secret"
 // broker is a location with one fabric in memory, which has the stream "news". It runs in a synctest bubble.
 type broker struct {
 	api.Planet
-	t       *testing.T
-	fabric  *fabric.Fabric
-	access  *access.Access
-	service *api.Service
-	server  *Server
-	serving sync.WaitGroup
-	db      *memory.DB
-	close   func()
-	limits  api.Limits
-	tenant  api.TenantLimits // a test may change them while the server is idle
+	t            *testing.T
+	fabric       *fabric.Fabric
+	access       *access.Access
+	service      *api.Service
+	server       *Server
+	serving      sync.WaitGroup
+	db           *memory.DB
+	close        func()
+	limits       api.Limits
+	tenantLimits api.TenantLimits // a test may change them while the server is idle
 
 	quotaErr error // the result of fabric.Config.CheckGrowth
 }
@@ -60,29 +60,30 @@ func newBroker(t *testing.T, limits api.Limits) *broker {
 	b := &broker{t: t, db: memory.New(memory.Options{}), limits: limits}
 	b.open(true)
 	t.Cleanup(func() { b.close() })
-	_, err := api.StreamsOf(b.service).Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "news"})
+	_, err := api.StreamsOf(b.service).Create(t.Context(), b.callAs(rootKey), api.StreamInfo{Name: "news"})
 	must(t, err)
 	return b
 }
 
-func (b *broker) open(first bool) {
+// open starts the fabric and the server on b.db. With bootstrap it also creates the fabric and the root user.
+func (b *broker) open(bootstrap bool) {
 	t, machine := b.t, env.Real()
 	var err error
 	b.fabric, err = fabric.Open(fabric.Config{Name: "_system", DB: b.db, Env: machine, Options: fabric.Options{Number: 1},
 		CheckGrowth: func() error { return b.quotaErr }})
 	must(t, err)
-	if first {
+	if bootstrap {
 		must(t, b.fabric.Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "demo/_system", Name: "fra"}))
 	}
 	b.access, err = access.Open(access.Config{System: b.fabric, Clock: machine.Clock, Rand: machine.Rand, Home: "demo", Operations: operation.Denials(), CheapHashes: true})
 	must(t, err)
-	if first {
+	if bootstrap {
 		_, err = b.access.Bootstrap(t.Context(), access.Root{APIKey: rootKey, NoPassword: true})
 		must(t, err)
 	}
 	coordinator := partition.Start(partition.Config{Clock: machine.Clock, Rand: machine.Rand})
 	b.service = api.New(api.Config{Planet: b, Delivery: func(string, string) (*partition.Coordinator, error) { return coordinator, nil },
-		Access: b.access, Env: machine, Limits: b.limits, TenantLimits: func(string) *api.TenantLimits { return &b.tenant }})
+		Access: b.access, Env: machine, Limits: b.limits, TenantLimits: func(string) *api.TenantLimits { return &b.tenantLimits }})
 	b.close = func() {
 		b.serving.Wait()
 		b.server.Close()
@@ -94,32 +95,33 @@ func (b *broker) open(first bool) {
 	b.restart()
 }
 
-// crash continues with what is stored at this moment, as after kill -9. It needs all open connections.
-func (b *broker) crash(connections ...interface{ cut() }) {
+// crash restarts the broker from the current contents of the store, as after kill -9. The caller must pass all open connections.
+func (b *broker) crash(connections ...interface{ dropConnection() }) {
 	stored := b.db.Clone()
 	for _, c := range connections {
-		c.cut()
+		c.dropConnection()
 	}
 	b.close()
 	b.db = stored
 	b.open(false)
 }
 
-// restart forgets what the server keeps in memory.
+// restart replaces the MQTT server, discarding its in-memory state.
 func (b *broker) restart() {
 	var err error
 	b.server, err = New(Config{Service: b.service, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()})
 	must(b.t, err)
 }
 
-func (b *broker) call(key string) *api.Call {
+// callAs returns an API call that is authenticated with key.
+func (b *broker) callAs(key string) *api.Call {
 	var c api.Call
 	must(b.t, b.service.Begin(b.t.Context(), &c, &api.Envelope{Authorization: "apikey " + key}))
 	return &c
 }
 
-// key creates an API key with one right to the stream.
-func (b *broker) key(name, right string) string {
+// keyWithRight creates an API key with one permission on the stream "news".
+func (b *broker) keyWithRight(name, right string) string {
 	return b.keyWithRole(name, `{"collections":{"news":["`+right+`"]}}`)
 }
 
@@ -135,14 +137,15 @@ func (b *broker) keyWithRole(name, role string) string {
 	return key
 }
 
+// publish publishes each payload to the topic news/a through the API.
 func (b *broker) publish(payloads ...string) {
 	for _, p := range payloads {
-		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte(p)}})
+		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.callAs(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte(p)}})
 		must(b.t, err)
 	}
 }
 
-// device is a client of MQTT 5 that a test moves packet by packet.
+// device is an MQTT 5 client that a test drives packet by packet.
 type device struct {
 	t        *testing.T
 	conn     net.Conn
@@ -151,7 +154,7 @@ type device struct {
 	resumed  bool          // CONNACK said that a session is present
 }
 
-// connect continues the session of a client. An expiry of 0 leaves out the property.
+// connect starts or resumes a client's session. expiry is the Session Expiry Interval in seconds; 0 omits it.
 func (b *broker) connect(client, key string, expiry uint32) *device {
 	b.t.Helper()
 	d := b.dial(client, apiKeyUser, key, expiry)
@@ -172,7 +175,7 @@ func (b *broker) dial(client, user, password string, expiry uint32) *device {
 	server := b.server
 	b.serving.Go(func() { defer close(d.ended); server.Serve(context.Background(), remoteConn{far}) })
 	b.serving.Go(d.read)
-	b.t.Cleanup(d.cut)
+	b.t.Cleanup(d.dropConnection)
 	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Connect}, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"),
 		ClientIdentifier: client, UsernameFlag: true, Username: []byte(user), PasswordFlag: true, Password: []byte(password)}}
 	p.Properties.SessionExpiryInterval, p.Properties.SessionExpiryIntervalFlag = expiry, expiry > 0
@@ -189,7 +192,7 @@ func (d *device) read() {
 		}
 		kind := first[0] >> 4
 		if kind != packets.Connack && kind != packets.Suback && kind != packets.Unsuback {
-			if p, err := read(in, 5, initialBufferBytes); err == nil {
+			if p, err := readNewPacket(in, 5, initialBufferBytes); err == nil {
 				d.incoming <- p
 			}
 			continue
@@ -213,13 +216,13 @@ func (d *device) write(encode func(*bytes.Buffer) error) {
 	must(d.t, err)
 }
 
-// cut breaks the connection.
-func (d *device) cut() {
+// dropConnection closes the connection without DISCONNECT, and waits until the server is done with it.
+func (d *device) dropConnection() {
 	_ = d.conn.Close()
 	<-d.ended
 }
 
-// next gives nil when the server sends nothing for ten seconds of virtual time.
+// next returns the next packet, or nil after ten seconds of virtual time.
 func (d *device) next() *packets.Packet {
 	select {
 	case p := <-d.incoming:
@@ -238,7 +241,7 @@ func (d *device) expect(kind byte) *packets.Packet {
 	return p
 }
 
-func (d *device) answer(kind byte, id uint16) {
+func (d *device) sendAck(kind byte, id uint16) {
 	d.t.Helper()
 	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: kind}, PacketID: id}
 	if kind == packets.Pubrel {
@@ -247,7 +250,7 @@ func (d *device) answer(kind byte, id uint16) {
 	d.write(func(to *bytes.Buffer) error { return encode(to, p) })
 }
 
-// subscribe gives the reason code of SUBACK.
+// subscribe sends SUBSCRIBE, and returns the reason code of SUBACK.
 func (d *device) subscribe(filter string, qos byte) byte {
 	d.t.Helper()
 	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Subscribe, Qos: 1}, PacketID: 1, Filters: packets.Subscriptions{{Filter: filter, Qos: qos}}}

@@ -38,7 +38,7 @@ func (n *session) handleConnect(p *packets.Packet) packets.Code {
 	}
 	n.key, n.name = n.sessionKey(), api.SessionSubscription(&n.call, n.clientID)
 	sum := sha256.Sum256([]byte(n.key))
-	n.tag = binary.BigEndian.Uint64(sum[:])
+	n.tag = binary.BigEndian.Uint64(sum[:]) // marks the client's own messages, for the No Local option
 	if code := n.readWill(p); code != packets.CodeSuccess {
 		return code
 	}

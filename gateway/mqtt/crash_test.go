@@ -27,23 +27,23 @@ type echoMessage struct {
 	released bool
 }
 
-// run sends the unacknowledged packets and answers the server. It stops before it answers the packet with the number last, or when the server
-// is silent, and reports which.
-func (c *echoClient) run(p *peer, last int) (interrupted bool) {
+// run sends the unacknowledged packets, and answers the server until it is silent. If it receives packet number stopAt first,
+// it leaves that unanswered and returns true.
+func (c *echoClient) run(p *peer, stopAt int) (interrupted bool) {
 	for _, m := range c.outbound {
 		if m.released {
-			p.answer(packets.Pubrel, m.id)
+			p.sendAck(packets.Pubrel, m.id)
 		} else {
 			p.send(p.rawPublish(m.flags, m.id, m.text))
 		}
 	}
 	for count := 1; p.next() != "nothing"; count++ {
 		answer := c.handle(p.last)
-		if count == last {
+		if count == stopAt {
 			return true
 		}
 		if answer != 0 {
-			p.answer(answer, int(p.last.PacketID))
+			p.sendAck(answer, int(p.last.PacketID))
 		}
 	}
 	return false
@@ -77,29 +77,29 @@ func (c *echoClient) handle(p *packets.Packet) (answer byte) {
 	return 0
 }
 
-// The connection or the location ends at each packet of an exchange in turn. The same packet ids are used in every round.
+// The connection breaks, or the location crashes, after each packet of an exchange in turn. Every round reuses the same packet ids.
 func TestEveryPacketMayBeTheLast(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {
 		for _, crash := range []bool{false, true} {
-			inBubble(t, func(t *testing.T, b *broker) {
-				p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+			withBroker(t, func(t *testing.T, b *broker) {
+				p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 				p.subscribe(filter, 2)
-				for last, interrupted := 1, true; interrupted; last++ {
-					first, second, single := fmt.Sprint("news/two=a", last), fmt.Sprint("news/two=b", last), fmt.Sprint("news/one=", last)
-					c := echoClient{t: t, held: map[int]string{}, outbound: []echoMessage{{1, flagQoS2, first, false}, {2, flagQoS1, single, false}, {3, flagQoS2, second, false}}}
-					if interrupted = c.run(p, last); crash {
+				for stopAt, interrupted := 1, true; interrupted; stopAt++ {
+					first, second, atLeastOnce := fmt.Sprint("news/two=a", stopAt), fmt.Sprint("news/two=b", stopAt), fmt.Sprint("news/one=", stopAt)
+					c := echoClient{t: t, held: map[int]string{}, outbound: []echoMessage{{1, flagQoS2, first, false}, {2, flagQoS1, atLeastOnce, false}, {3, flagQoS2, second, false}}}
+					if interrupted = c.run(p, stopAt); crash {
 						b.crash(p)
 					}
-					p.cut()
-					p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+					p.dropConnection()
+					p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
 					c.run(p, 0)
-					once := slices.DeleteFunc(slices.Clone(c.got), func(text string) bool { return text == single })
-					if !slices.Equal(once, []string{first, second}) || len(once) == len(c.got) || len(c.outbound)+len(c.held) > 0 {
-						t.Fatalf("%s, crash %v at packet %d: received %v, unfinished %v and %v", filter, crash, last, c.got, c.outbound, c.held)
+					exactlyOnce := slices.DeleteFunc(slices.Clone(c.got), func(text string) bool { return text == atLeastOnce })
+					if !slices.Equal(exactlyOnce, []string{first, second}) || len(exactlyOnce) == len(c.got) || len(c.outbound)+len(c.held) > 0 {
+						t.Fatalf("%s, crash %v at packet %d: received %v, unfinished %v and %v", filter, crash, stopAt, c.got, c.outbound, c.held)
 					}
-					if !interrupted && last < 10 {
-						t.Fatalf("an exchange has only %d packets", last-1)
+					if !interrupted && stopAt < 10 {
+						t.Fatalf("an exchange has only %d packets", stopAt-1)
 					}
 				}
 			})
@@ -111,7 +111,7 @@ func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
 		b.createStream("sport")
-		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		writer, p := b.newPeer(level, "writer"), b.handshake(persistentConnect(level, "a"), "CONNACK 00")
 		writer.publish(flagQoS1|flagRetain, "news/kept=0")
 		p.subscribe("sport/#", 2)
 		p.subscribe("news/#", 2)
@@ -123,7 +123,7 @@ func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
 		writer.publish(0, "news/a=at most once")
 		p.expect("news/a=at most once")
 		b.crash(writer, p)
-		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present")
+		p = b.handshake(persistentConnect(level, "a"), "CONNACK 00 present")
 		if got := []int{p.expect("news/kept=0 q1 dup retain"), p.expect("sport/a=1 q2 dup"), p.expect("news/a=2 q1 dup")}; !slices.Equal(got, ids) {
 			t.Errorf("the packets come again with the ids %v, want %v", got, ids)
 		}
@@ -131,17 +131,17 @@ func TestUnacknowledgedPacketsSurviveACrash(t *testing.T) {
 	})
 }
 
-// A session stores packet ids ahead of its window, and after a crash it cannot tell which of them it has sent.
+// A session stores packet ids for messages beyond its send window, so after a crash it cannot tell which of them it has sent.
 func TestFirstDeliveryMayHaveDupAfterACrash(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		p := b.greet(oneAtATime("a"), "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		p := b.handshake(receiveMaxOneConnect("a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		b.publish("sent", "unsent")
 		p.expect("news/a=sent q1", "nothing")
 		b.crash(p)
-		p = b.greet(oneAtATime("a"), "CONNACK 00 present")
-		p.answer(packets.Puback, p.expect("news/a=sent q1 dup"))
+		p = b.handshake(receiveMaxOneConnect("a"), "CONNACK 00 present")
+		p.sendAck(packets.Puback, p.expect("news/a=sent q1 dup"))
 		p.expect("news/a=unsent q1 dup")
 	})
 }
@@ -149,29 +149,29 @@ func TestFirstDeliveryMayHaveDupAfterACrash(t *testing.T) {
 func TestReplacedRetainedMessageIsNotSentAgain(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
-		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		writer, p := b.newPeer(level, "writer"), b.handshake(persistentConnect(level, "a"), "CONNACK 00")
 		writer.publish(flagQoS1|flagRetain, "news/a=old")
 		p.subscribe("news/#", 1)
 		p.expect("news/a=old q1 retain")
-		p.cut()
+		p.dropConnection()
 		writer.publish(flagQoS1|flagRetain, "news/a=new")
-		b.greet(lastingHello(level, "a"), "CONNACK 00 present").expect("news/a=new q1", "nothing")
+		b.handshake(persistentConnect(level, "a"), "CONNACK 00 present").expect("news/a=new q1", "nothing")
 	})
 }
 
 func TestExpiryCountsFromTheStartAfterACrash(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		hello := func(client string) hello {
-			return hello{level: 5, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, 10)}
+	withBroker(t, func(_ *testing.T, b *broker) {
+		connectFor := func(client string) connectPacket {
+			return connectPacket{level: 5, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, 10)}
 		}
-		early, late := b.greet(hello("early"), "CONNACK 00"), b.greet(hello("late"), "CONNACK 00")
+		early, late := b.handshake(connectFor("early"), "CONNACK 00"), b.handshake(connectFor("late"), "CONNACK 00")
 		<-time.After(20 * time.Second)
 		b.crash(early, late)
 		<-time.After(9 * time.Second)
-		b.greet(hello("early"), "CONNACK 00 present")
+		b.handshake(connectFor("early"), "CONNACK 00 present")
 		<-time.After(2 * time.Second)
-		b.greet(hello("late"), "CONNACK 00")
+		b.handshake(connectFor("late"), "CONNACK 00")
 	})
 }
 
@@ -188,25 +188,25 @@ func (b *broker) installSnapshot() {
 	must(t, snapshot.Close())
 }
 
-// A snapshot renumbers the batches of streams, and leaves the sessions.
+// Installing a snapshot renumbers the batches of streams, but keeps the sessions.
 func TestSessionsSurviveASnapshot(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(t *testing.T, b *broker) {
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		b.publish("1", "2")
-		p.answer(packets.Puback, p.expect("news/a=1 q1"))
+		p.sendAck(packets.Puback, p.expect("news/a=1 q1"))
 		p.expect("news/a=2 q1")
-		p.leave()
+		p.disconnect()
 		b.publish("3")
 		b.installSnapshot()
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=2 q1 dup", "news/a=3 q1", "nothing")
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("news/a=2 q1 dup", "news/a=3 q1", "nothing")
 	})
 }
 
-// storeLegacySession stores a session as earlier versions did, and returns its name and a call of its client.
+// storeLegacySession stores a session in the format of earlier versions. It returns the subscription's name, and an API call that acts as the client.
 func (b *broker) storeLegacySession(client, stream, filter string) (string, *api.Call) {
-	c := b.call(rootKey)
+	c := b.callAs(rootKey)
 	c.OwnSubscription = api.SessionSubscription(c, client)
 	_, err := api.StreamsOf(b.service).Subscribe(b.t.Context(), c, stream, c.OwnSubscription, "", api.SubscriptionSpec{Filter: filter})
 	must(b.t, err)
@@ -215,11 +215,11 @@ func (b *broker) storeLegacySession(client, stream, filter string) (string, *api
 
 func TestSessionsOfEarlierVersionsGoOn(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		streams, consumers := api.StreamsOf(b.service), api.ConsumersOf(b.service)
 		b.createStream("sport")
 		b.publish("before")
-		_, err := streams.Subscribe(t.Context(), b.call(rootKey), "sport", "g", "", api.SubscriptionSpec{Type: "shared"})
+		_, err := streams.Subscribe(t.Context(), b.callAs(rootKey), "sport", "g", "", api.SubscriptionSpec{Type: "shared"})
 		must(t, err)
 		name, c := b.storeLegacySession("a", "news", `{"filters":{"news/a":1}}`)
 		b.storeLegacySession("a", "sport", `{"filters":{},"shared":{"$share/g/sport/#":1}}`)
@@ -231,39 +231,39 @@ func TestSessionsOfEarlierVersionsGoOn(t *testing.T) {
 		must(t, consumers.Acknowledge(t.Context(), c, "news", name, pulled.Lease, []api.Acknowledgement{{ID: pulled.Messages[1].ID}}))
 		b.crash()
 
-		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		writer, p := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
 		p.expect("news/a=1 q1", "news/a=3 q1", "nothing")
 		writer.publish(flagQoS2, "sport/a=goal")
 		p.expect("sport/a=goal q1")
-		two := b.greet(lastingHello(5, "two"), "CONNACK 00 present")
+		two := b.handshake(persistentConnect(5, "two"), "CONNACK 00 present")
 		two.expect(append(slices.Repeat([]string{"PUBREL"}, 64), "sport/a=goal q2")...)
-		b.greet(lastingHello(5, "expired"), "CONNACK 00")
-		if list, err := api.StreamsOf(b.service).Subscriptions(t.Context(), b.call(rootKey), "news"); err != nil || len(list) != 1 || list[0].Filter != "" {
+		b.handshake(persistentConnect(5, "expired"), "CONNACK 00")
+		if list, err := api.StreamsOf(b.service).Subscriptions(t.Context(), b.callAs(rootKey), "news"); err != nil || len(list) != 1 || list[0].Filter != "" {
 			t.Errorf("the stream has %+v (%v), want only the converted session", list, err)
 		}
 	})
 }
 
-// An absent session keeps its messages beyond the retention, and only those.
+// An offline session keeps its undelivered messages, and no others, beyond the stream's retention.
 func TestAbsentSessionsHoldTheirMessages(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		streams, h := api.StreamsOf(b.service), lastingHello(4, "a")
-		_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "short", Local: true, Retention: time.Hour})
+	withBroker(t, func(t *testing.T, b *broker) {
+		streams, h := api.StreamsOf(b.service), persistentConnect(4, "a")
+		_, err := streams.Create(t.Context(), b.callAs(rootKey), api.StreamInfo{Name: "short", Local: true, Retention: time.Hour})
 		must(t, err)
-		writer, p := b.newPeer(4, "writer"), b.greet(h, "CONNACK 00")
+		writer, p := b.newPeer(4, "writer"), b.handshake(h, "CONNACK 00")
 		p.subscribe("short/#", 1)
 		writer.publish(flagQoS1, "short/a=received")
-		p.answer(packets.Puback, p.expect("short/a=received q1"))
-		p.leave()
+		p.sendAck(packets.Puback, p.expect("short/a=received q1"))
+		p.disconnect()
 		writer.publish(flagQoS1, "short/a=missed")
-		writer.leave()
+		writer.disconnect()
 		<-time.After(90 * time.Minute)
-		reader, err := streams.Read(t.Context(), b.call(rootKey), "short", api.FromEarliest)
+		reader, err := streams.Read(t.Context(), b.callAs(rootKey), "short", api.FromEarliest)
 		must(t, err)
 		if m, _, err := reader.TryNext(); err != nil || string(m.Payload) != "missed" {
 			t.Errorf("the oldest message is %q (%v)", m.Payload, err)
 		}
-		b.greet(h, "CONNACK 00 present").expect("short/a=missed q1")
+		b.handshake(h, "CONNACK 00 present").expect("short/a=missed q1")
 	})
 }

@@ -40,7 +40,8 @@ func credentials(p *packets.ConnectParams, address string, local bool) api.Envel
 // certifiedConn is a connection whose client may have presented a certificate.
 type certifiedConn interface{ PeerCertificates() []*x509.Certificate }
 
-// deviceCredential returns the ticket that is the client's password, or its certificate if it has sent no password. It is nil otherwise.
+// deviceCredential returns the client's password as a ticket (a short-lived signed token), if it is one. Without a password, it
+// returns the client's certificate. Otherwise it returns nil.
 func (s *Server) deviceCredential(conn net.Conn, password []byte) *credential.Device {
 	now := time.UnixMilli(s.service.Now())
 	if len(password) > 0 {
@@ -124,14 +125,14 @@ func (n *session) watchAccess() {
 
 // checkAccess authenticates a client again, and returns the time until the next check.
 func (s *Server) checkAccess(ctx context.Context, call *api.Call, e *api.Envelope) (time.Duration, error) {
-	interval, opened := recheckInterval, call.Fabric
+	interval, previousFabric := recheckInterval, call.Fabric
 	if e.Device != nil {
 		if interval = min(interval, e.Device.Expires.Sub(time.UnixMilli(s.service.Now()))); interval <= 0 {
 			return 0, packets.ErrMaxConnectTime
 		}
 	}
 	err := api.Reauthenticate(ctx, s.service, call, *e)
-	if err == nil && call.Fabric != opened {
+	if err == nil && call.Fabric != previousFabric {
 		err = packets.ErrServerBusy // the location has reopened the fabric
 	}
 	return interval, err

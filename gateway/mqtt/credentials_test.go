@@ -19,8 +19,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// expectEnd waits for the DISCONNECT that ends a connection.
-func (d *device) expectEnd(want packets.Code) {
+// expectDisconnect waits for the DISCONNECT that ends a connection.
+func (d *device) expectDisconnect(want packets.Code) {
 	d.t.Helper()
 	if p := d.next(); p == nil || p.FixedHeader.Type != packets.Disconnect || p.ReasonCode != want.Code {
 		d.t.Fatalf("the device gets %+v, want DISCONNECT with %v", p, want)
@@ -38,7 +38,7 @@ func TestTicketExpiryEndsTheConnection(t *testing.T) {
 		a.expectSubscribe("vehicles/a/jobs", 1)
 		time.Sleep(time.Hour - 2*time.Second)
 		a.expectPublish("vehicles/a/x", packets.CodeSuccess)
-		a.expectEnd(packets.ErrMaxConnectTime)
+		a.expectDisconnect(packets.ErrMaxConnectTime)
 		root.expectTopics("vehicles/a/state")
 		v.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 
@@ -59,10 +59,11 @@ func TestTicketsEndWithTheirIssuer(t *testing.T) {
 		must(t, err)
 		a := vehicle{password: ticket}.connect(b)
 		must(t, b.access.DropKey(t.Context(), "demo", "issuer"))
-		a.expectEnd(packets.ErrNotAuthorized)
+		a.expectDisconnect(packets.ErrNotAuthorized)
 	})
 }
 
+// A session belongs to the end user (subject) that a ticket names, not to the ticket or to the client id alone.
 func TestSessionBelongsToTheSubject(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,7 +79,7 @@ func TestSessionBelongsToTheSubject(t *testing.T) {
 			}
 		}
 		a.expectPublish("vehicles/a/x", packets.CodeSuccess)
-		a.cut()
+		a.dropConnection()
 		root.expectTopics("vehicles/a/state")
 		root.expectPublish("vehicles/a/jobs", packets.CodeSuccess)
 		vehicle{password: b.ticket(`{"user":"truck","device":"a","firmware":2}`, "owner")}.connect(b).expectTopics("vehicles/a/jobs")
@@ -92,7 +93,7 @@ type signer struct {
 	key  ed25519.PrivateKey
 }
 
-// issue signs a certificate that is valid for an hour. A signer without a certificate signs its own.
+// issue signs a certificate that is valid for an hour by default. A signer without a certificate issues a self-signed one.
 func (s signer) issue(template x509.Certificate) signer {
 	s.t.Helper()
 	_, key, err := ed25519.GenerateKey(nil)
@@ -113,11 +114,11 @@ func (s signer) issue(template x509.Certificate) signer {
 	return signer{s.t, cert, key}
 }
 
-func (s signer) authority(name string) signer {
+func (s signer) issueCA(name string) signer {
 	return s.issue(x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, NotAfter: time.Now().Add(24 * time.Hour)})
 }
 
-func (s signer) vehicle(name string, units ...string) vehicle {
+func (s signer) issueVehicle(name string, units ...string) vehicle {
 	leaf := s.issue(x509.Certificate{Subject: pkix.Name{CommonName: name, OrganizationalUnit: units}})
 	return vehicle{chain: []*x509.Certificate{leaf.cert, s.cert}}
 }
@@ -135,7 +136,7 @@ func (s signer) revoke(c *x509.Certificate) []byte {
 	return list
 }
 
-// trust lets the devices of an authority sign in as vehicles.
+// trust lets devices with a certificate from ca sign in with the role "vehicle".
 func (b *broker) trust(ca signer, m credential.Mapping) *credential.Authority {
 	b.t.Helper()
 	m.Roles = []string{"vehicle"}
@@ -151,28 +152,28 @@ func TestCertificatesMapToRolesAndAttributes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, self := newFleet(t), signer{t: t}
 		b.setTopics("vehicle", "@region/@site/@user/#")
-		ca, second, foreign := self.authority("fleet"), self.authority("second"), self.authority("foreign")
+		ca, second, foreign := self.issueCA("fleet"), self.issueCA("second"), self.issueCA("foreign")
 		b.trust(ca, credential.Mapping{Attributes: map[string]string{"region": "eu"}, Fields: map[string]string{"site": "ou"}})
 		b.trust(second, credential.Mapping{Attributes: map[string]string{"region": "us"}, Fields: map[string]string{"site": "ou"}})
 		b.trust(foreign, credential.Mapping{Tenant: "nobody"})
-		a := ca.authority("intermediate").vehicle("a", "north").connect(b)
+		a := ca.issueCA("intermediate").issueVehicle("a", "north").connect(b)
 		a.expectSubscribe("eu/north/a/jobs", 1)
-		for _, namesake := range []vehicle{ca.vehicle("a", "south"), second.vehicle("a", "north")} {
+		for _, namesake := range []vehicle{ca.issueVehicle("a", "south"), second.issueVehicle("a", "north")} {
 			namesake.connect(b).expectPublish("eu/north/a/x", packets.ErrNotAuthorized)
 		}
-		ca.vehicle("b", "north", "south").connect(b).expectPublish("eu/south/b/x", packets.CodeSuccess)
-		ca.vehicle("+", "north").connect(b).expectSubscribe("eu/north/+/#", packets.ErrNotAuthorized.Code)
+		ca.issueVehicle("b", "north", "south").connect(b).expectPublish("eu/south/b/x", packets.CodeSuccess)
+		ca.issueVehicle("+", "north").connect(b).expectSubscribe("eu/north/+/#", packets.ErrNotAuthorized.Code)
 		a.expectPublish("eu/north/a/x", packets.CodeSuccess)
 
 		subject := pkix.Name{CommonName: "a", OrganizationalUnit: []string{"north"}}
-		for _, refused := range []vehicle{ca.vehicle("a"), ca.vehicle("", "north"), self.authority("fleet").vehicle("a", "north"), foreign.vehicle("a"),
-			ca.issue(x509.Certificate{Subject: subject}).vehicle("b", "north"), // signed by a device
+		for _, refused := range []vehicle{ca.issueVehicle("a"), ca.issueVehicle("", "north"), self.issueCA("fleet").issueVehicle("a", "north"), foreign.issueVehicle("a"),
+			ca.issue(x509.Certificate{Subject: subject}).issueVehicle("b", "north"), // signed by a device
 			{chain: []*x509.Certificate{ca.issue(x509.Certificate{Subject: subject, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}).cert}},
-			{chain: ca.vehicle("a", "north").chain, password: "wrong"}, {}} {
+			{chain: ca.issueVehicle("a", "north").chain, password: "wrong"}, {}} {
 			refused.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 		}
 		b.trust(second, credential.Mapping{})
-		second.vehicle("a", "north").dial(b).expectCode(packets.ErrBadUsernameOrPassword)
+		second.issueVehicle("a", "north").dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 	})
 }
 
@@ -180,28 +181,28 @@ func TestCertificatesExpireAndAreRevoked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, self := newFleet(t), signer{t: t}
-		ca := self.authority("fleet")
+		ca := self.issueCA("fleet")
 		authority := b.trust(ca, credential.Mapping{Fields: map[string]string{"device": "cn"}})
-		intermediate := ca.authority("intermediate")
-		good, stolen, below := ca.vehicle("a"), ca.vehicle("b"), intermediate.vehicle("c")
-		a, thief, c := good.connect(b), stolen.connect(b), below.connect(b)
+		intermediate := ca.issueCA("intermediate")
+		good, stolen, viaIntermediate := ca.issueVehicle("a"), ca.issueVehicle("b"), intermediate.issueVehicle("c")
+		a, thief, c := good.connect(b), stolen.connect(b), viaIntermediate.connect(b)
 		a.expectSubscribe("vehicles/a/jobs", 1)
 
 		list := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: ca.revoke(stolen.chain[0])})
 		must(t, authority.Load(ca.pem(), list, ca.revoke(intermediate.cert)))
-		thief.expectEnd(packets.ErrNotAuthorized)
-		c.expectEnd(packets.ErrNotAuthorized)
-		for _, damaged := range [][]byte{nil, list[:len(list)/2], self.authority("fleet").revoke(good.chain[0])} {
+		thief.expectDisconnect(packets.ErrNotAuthorized)
+		c.expectDisconnect(packets.ErrNotAuthorized)
+		for _, damaged := range [][]byte{nil, list[:len(list)/2], self.issueCA("fleet").revoke(good.chain[0])} {
 			if authority.Load(ca.pem(), damaged) == nil {
 				t.Errorf("the revocation list %q is accepted", damaged)
 			}
 		}
-		time.Sleep(time.Hour - 2*time.Second) // the list is overdue
+		time.Sleep(time.Hour - 2*time.Second) // the revocation list is now past its NextUpdate
 		stolen.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 		a.expectPublish("vehicles/a/x", packets.CodeSuccess)
-		a.expectEnd(packets.ErrMaxConnectTime)
+		a.expectDisconnect(packets.ErrMaxConnectTime)
 		good.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
-		if !ca.vehicle("a").connect(b).resumed {
+		if !ca.issueVehicle("a").connect(b).resumed {
 			t.Error("a renewed certificate does not resume the session")
 		}
 	})

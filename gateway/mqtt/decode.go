@@ -264,7 +264,7 @@ var propertyAllowedIn = [...]packetTypeSet{
 }
 
 // properties decodes a list of properties. Only MQTT 5 has them.
-func (d *decoder) properties(version byte, place packetTypeSet, to *packets.Properties) {
+func (d *decoder) properties(version byte, packetType packetTypeSet, to *packets.Properties) {
 	if version != 5 {
 		return
 	}
@@ -272,11 +272,11 @@ func (d *decoder) properties(version byte, place packetTypeSet, to *packets.Prop
 	var seen uint64
 	for list.hasMore() {
 		id := list.uint8()
-		if int(id) >= len(propertyAllowedIn) || propertyAllowedIn[id]&place == 0 {
+		if int(id) >= len(propertyAllowedIn) || propertyAllowedIn[id]&packetType == 0 {
 			list.fail(malformed("a property is unknown, or not allowed in this packet"))
 			break
 		}
-		repeatable := id == packets.PropUser || id == packets.PropSubscriptionIdentifier && place == inPublish
+		repeatable := id == packets.PropUser || id == packets.PropSubscriptionIdentifier && packetType == inPublish
 		list.require(repeatable || seen&(1<<id) == 0, "a property is repeated")
 		seen |= 1 << id
 		list.property(id, to)

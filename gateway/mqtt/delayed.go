@@ -2,8 +2,8 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api/mqttstore"
 
-// delay parks a message that is not due yet, by storing a copy with the session. It waits in memory only if the session's table
-// of parked messages is full.
+// delay parks a message that is not due yet: it stores a copy with the session. If the session's table of parked messages is
+// full, it keeps a reference in d.deferred instead. f is the client's reader of the message's stream.
 func (d *dispatcher) delay(f *feed, m *message) {
 	if !d.record.Parked.Add(&f.stream, &m.Message) {
 		d.deferred = append(d.deferred, mqttstore.Deferral{Ref: m.Ref, Due: m.Due})
@@ -11,11 +11,11 @@ func (d *dispatcher) delay(f *feed, m *message) {
 	d.flights.mustSave = true
 }
 
-// dispatchParked queues the parked messages that are due for sending.
+// dispatchParked moves the parked messages that are due to the queue of outgoing messages (d.flights).
 func (d *dispatcher) dispatchParked() error {
 	hasRoom := func() bool { return !d.flights.full() && d.flights.hasRoomForCopies() && !d.record.Parked.Full() }
 	for _, f := range d.feeds {
-		if due, found := d.record.Parked.Due(f.stream.ID); !found || due > d.now || !hasRoom() {
+		if due, found := d.record.Parked.NextDue(f.stream.ID); !found || due > d.now || !hasRoom() {
 			continue
 		}
 		d.flights.mustSave = true
@@ -41,7 +41,7 @@ func (s *sources) firstDue(o *flights) (due int64, found bool) {
 		}
 	}
 	for _, f := range s.feeds {
-		if at, ok := s.record.Parked.Due(f.stream.ID); ok && o.hasRoomForCopies() && (!found || at < due) {
+		if at, ok := s.record.Parked.NextDue(f.stream.ID); ok && o.hasRoomForCopies() && (!found || at < due) {
 			due, found = at, true
 		}
 	}

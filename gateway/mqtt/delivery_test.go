@@ -12,57 +12,59 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// accept expects messages with QoS 1, and acknowledges them.
-func (p *peer) accept(messages ...string) {
+// expectAndAck expects messages with QoS 1, and acknowledges them.
+func (p *peer) expectAndAck(messages ...string) {
 	p.t.Helper()
 	for _, m := range messages {
-		p.answer(packets.Puback, p.expect(m+" q1"))
+		p.sendAck(packets.Puback, p.expect(m+" q1"))
 	}
 }
 
 func (b *broker) publishByHTTP(stream string, m api.StreamMessage) {
 	b.t.Helper()
-	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), stream, []api.StreamMessage{m})
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.callAs(rootKey), stream, []api.StreamMessage{m})
 	must(b.t, err)
 }
 
+// A topic is stored in the stream that its first level names, or else in the default stream. Subscriptions keep working while
+// that stream is created and dropped.
 func TestFiltersFollowTheirTopics(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		filters := []string{"alarms/#", "#", "+/a", "$share/GROUP/alarms/#", "$share/GROUP/#"}
 		writer := b.newPeer(5, "writer")
 		var connected []*peer
 		for i, filter := range filters {
 			connected = append(connected, b.newPeer(5, fmt.Sprint("connected", i)))
 			connected[i].subscribe(strings.Replace(filter, "GROUP", "connected", 1), 1)
-			absent := b.greet(lastingHello(5, fmt.Sprint("absent", i)), "CONNACK 00")
+			absent := b.handshake(persistentConnect(5, fmt.Sprint("absent", i)), "CONNACK 00")
 			absent.subscribe(strings.Replace(filter, "GROUP", "absent", 1), 1)
-			absent.leave()
+			absent.disconnect()
 		}
 		publish := func(message string) {
 			writer.publish(flagQoS1, message)
 			for _, p := range connected {
-				p.accept(message)
+				p.expectAndAck(message)
 			}
 		}
 		resume := func(first, second string) {
 			for i, filter := range filters {
-				p := b.greet(lastingHello(5, fmt.Sprint("absent", i)), "CONNACK 00 present")
+				p := b.handshake(persistentConnect(5, fmt.Sprint("absent", i)), "CONNACK 00 present")
 				got, want := p.transcript(), first+" q1, "+second+" q1, nothing"
-				if swapped := second + " q1, " + first + " q1, nothing"; got != want && (got != swapped || filter[0] != '$') { // a group has no order
+				if swapped := second + " q1, " + first + " q1, nothing"; got != want && (got != swapped || filter[0] != '$') { // shared subscriptions guarantee no order
 					t.Fatalf("%s gets %s", filter, got)
 				}
-				p.answer(packets.Puback, int(p.last.PacketID)-1)
-				p.answer(packets.Puback, int(p.last.PacketID))
-				p.leave()
+				p.sendAck(packets.Puback, int(p.last.PacketID)-1)
+				p.sendAck(packets.Puback, int(p.last.PacketID))
+				p.disconnect()
 			}
 		}
 		publish("alarms/a=1")
 		b.createStream("alarms")
 		publish("alarms/a=2")
 		resume("alarms/a=1", "alarms/a=2")
-		synctest.Wait() // the groups store their positions in the background
-		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "alarms"))
+		synctest.Wait() // shared subscriptions store their positions in the background
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.callAs(rootKey), "alarms"))
 		publish("alarms/a=3")
 		b.createStream("alarms")
 		publish("alarms/a=4")
@@ -72,7 +74,7 @@ func TestFiltersFollowTheirTopics(t *testing.T) {
 
 func TestRetainedMessagesFollowTheirTopics(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		writer := b.newPeer(5, "writer")
 		for _, topic := range []string{"kept", "replaced", "cleared"} {
 			writer.publish(flagQoS1|flagRetain, "alarms/"+topic+"=old")
@@ -88,14 +90,15 @@ func TestRetainedMessagesFollowTheirTopics(t *testing.T) {
 	})
 }
 
-// The right to the default stream does not reach the subscribers of another one, and # does not get the messages of programs in other streams.
+// Write access to the default stream does not let a client reach the subscribers of another stream. A filter that starts with a
+// wildcard does not match messages that were published to other streams over HTTP.
 func TestStreamsKeepTheirTopicsApart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		all, news := b.newPeer(5, "all"), b.watch()
+	withBroker(t, func(_ *testing.T, b *broker) {
+		all, news := b.newPeer(5, "all"), b.newWatcher()
 		all.subscribe("+/by-program", 0)
-		outsider := b.greet(hello{level: 5, client: "outsider", key: b.keyWithRole("outsider", `{"collections":{"mqtt":["write"]}}`)}, "CONNACK 00")
-		outsider.publish(flagQoS1|flagRetain, "news/a=forged")
+		restricted := b.handshake(connectPacket{level: 5, client: "outsider", key: b.keyWithRole("outsider", `{"collections":{"mqtt":["write"]}}`)}, "CONNACK 00")
+		restricted.publish(flagQoS1|flagRetain, "news/a=forged")
 		b.publishByHTTP(DefaultStream, api.StreamMessage{Key: "news/a", Payload: []byte("forged")})
 		b.publishByHTTP("news", api.StreamMessage{Key: "by-program", Payload: []byte("1")})
 		news.expect("news/by-program=1")
@@ -105,11 +108,11 @@ func TestStreamsKeepTheirTopicsApart(t *testing.T) {
 	})
 }
 
-// The messages exceed the queue of a client that acknowledges nothing, and another client is not delayed.
+// A client that acknowledges nothing overflows its queue, and later catches up from the store. Other clients are not delayed.
 func TestSlowClientsReadFromTheStore(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		slow, fast := b.greet(hello{level: 5, client: "slow", properties: "\x21\x00\x01"}, "CONNACK 00"), b.watch()
+	withBroker(t, func(t *testing.T, b *broker) {
+		slow, fast := b.handshake(connectPacket{level: 5, client: "slow", properties: "\x21\x00\x01"}, "CONNACK 00"), b.newWatcher()
 		slow.subscribe("news/#", 1)
 		const size = 200 << 10
 		var messages []string
@@ -119,7 +122,7 @@ func TestSlowClientsReadFromTheStore(t *testing.T) {
 			fast.expect("news/a=" + payload)
 			messages = append(messages, "news/a="+payload)
 		}
-		slow.accept(messages...)
+		slow.expectAndAck(messages...)
 		b.publish("live")
 		slow.expect("news/a=live q1", "nothing")
 	})
@@ -128,27 +131,27 @@ func TestSlowClientsReadFromTheStore(t *testing.T) {
 // A filter that is added while the session has a backlog matches no message of that backlog.
 func TestNewFiltersBeginAtTheEnd(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		h := lastingHello(5, "a")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		h := persistentConnect(5, "a")
 		h.properties += "\x21\x00\x01"
-		p := b.greet(h, "CONNACK 00")
+		p := b.handshake(h, "CONNACK 00")
 		p.subscribe("news/a", 1)
-		p.leave()
+		p.disconnect()
 		backlog := make([]api.StreamMessage, 2*maxFlightsBeyondWindow)
 		for i := range backlog {
 			backlog[i] = api.StreamMessage{Key: "a", Payload: []byte("x")}
 		}
-		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", append(backlog, api.StreamMessage{Key: "b", Payload: []byte("early")}))
+		_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.callAs(rootKey), "news", append(backlog, api.StreamMessage{Key: "b", Payload: []byte("early")}))
 		must(b.t, err)
-		p = b.greet(h, "CONNACK 00 present")
+		p = b.handshake(h, "CONNACK 00 present")
 		p.expect("news/a=x q1")
 		p.subscribe("news/b", 1)
-		p.cut()
+		p.dropConnection()
 		b.publishByHTTP("news", api.StreamMessage{Key: "b", Payload: []byte("late")})
-		p = b.greet(h, "CONNACK 00 present")
-		p.answer(packets.Puback, p.expect("news/a=x q1 dup"))
+		p = b.handshake(h, "CONNACK 00 present")
+		p.sendAck(packets.Puback, p.expect("news/a=x q1 dup"))
 		for range len(backlog) - 1 {
-			p.accept("news/a=x")
+			p.expectAndAck("news/a=x")
 		}
 		p.expect("news/b=late q1", "nothing")
 	})
@@ -156,14 +159,14 @@ func TestNewFiltersBeginAtTheEnd(t *testing.T) {
 
 func TestPersistentSessionsWaitForDueMessages(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		b.publishByHTTP("news", api.StreamMessage{Key: "a", Payload: []byte("later"), Due: b.service.Now() + 5000})
 		b.publish("first")
-		p.accept("news/a=first")
-		p.leave()
-		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p.expectAndAck("news/a=first")
+		p.disconnect()
+		p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
 		p.expect("nothing", "nothing", "news/a=later q1")
 	})
 }
@@ -171,21 +174,21 @@ func TestPersistentSessionsWaitForDueMessages(t *testing.T) {
 func TestGroupsGiveUnacknowledgedMessagesToOthers(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"local", api.ScopeGlobal} {
-		inBubble(t, func(t *testing.T, b *broker) {
+		withBroker(t, func(t *testing.T, b *broker) {
 			streams := api.StreamsOf(b.service)
-			_, err := streams.Subscribe(t.Context(), b.call(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
+			_, err := streams.Subscribe(t.Context(), b.callAs(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
 			must(t, err)
-			writer, first, second := b.newPeer(5, "writer"), b.newPeer(5, "first"), b.greet(lastingHello(5, "second"), "CONNACK 00")
+			writer, first, second := b.newPeer(5, "writer"), b.newPeer(5, "first"), b.handshake(persistentConnect(5, "second"), "CONNACK 00")
 			first.subscribe("$share/g/news/#", 1)
 			writer.publish(flagQoS1, "news/a=1")
 			first.expect("news/a=1 q1")
 			second.subscribe("$share/g/news/#", 2)
 			second.expect("nothing")
-			first.cut()
-			second.accept("news/a=1")
+			first.dropConnection()
+			second.expectAndAck("news/a=1")
 			writer.publish(flagQoS2, "news/a=2")
 			second.expect("news/a=2 q2", "nothing")
-			if info, err := streams.Subscription(t.Context(), b.call(rootKey), "news", "g"); err != nil || info.Backlog != 0 {
+			if info, err := streams.Subscription(t.Context(), b.callAs(rootKey), "news", "g"); err != nil || info.Backlog != 0 {
 				t.Errorf("the %s group is %+v (%v)", scope, info, err)
 			}
 		})
@@ -195,10 +198,10 @@ func TestGroupsGiveUnacknowledgedMessagesToOthers(t *testing.T) {
 // The client sends more than the server queues, so its PINGREQ cannot be read before the limit resets.
 func TestPingsAreAnsweredUnderARateLimit(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		p := b.greet(hello{level: 4, client: "a", key: b.key("sensor", "write"), keepAlive: 3}, "CONNACK 00")
+	withBroker(t, func(t *testing.T, b *broker) {
+		p := b.handshake(connectPacket{level: 4, client: "a", key: b.keyWithRight("sensor", "write"), keepAlive: 3}, "CONNACK 00")
 		synctest.Wait() // the server still uses the limits after it has written CONNACK
-		b.tenant.RequestsPerMinute = 1
+		b.tenantLimits.RequestsPerMinute = 1
 		<-time.After(time.Second)
 		p.publish(0, "news/a=1")
 		p.publish(0, "news/a=2")

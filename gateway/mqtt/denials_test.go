@@ -12,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
+// The implicit creation of the default stream is authorized and audited as the operation createStream.
 func TestDefaultStreamIsCreatedAsAnOperation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -30,12 +31,12 @@ func TestDeniedSubscriptionIsNotResumed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		key := b.key("reader", "read")
+		key := b.keyWithRight("reader", "read")
 		d := b.connect("one", key, 3600)
 		if code := d.subscribe("news/#", 1); code != 1 {
 			t.Fatalf("code %d", code)
 		}
-		d.cut()
+		d.dropConnection()
 		b.keyWithRole("denied", `{"collections":{"news":["read"]},"operations":{"deny":["consumeBySocket"]}}`)
 		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "reader", Key: true}, "_system", []string{"denied"}))
 		b.publish("1")
@@ -48,12 +49,12 @@ func TestDeniedSubscriptionIsNotResumed(t *testing.T) {
 
 func TestRefusalThatClosesAConnectionIsLogged(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		var log strings.Builder
 		b.server.log = slog.New(slog.NewTextHandler(&log, nil))
-		key := b.key("reader", "read")
+		key := b.keyWithRight("reader", "read")
 		for range 2 {
-			p := b.greet(hello{level: 4, client: "site", key: key}, "CONNACK 00")
+			p := b.handshake(connectPacket{level: 4, client: "site", key: key}, "CONNACK 00")
 			p.send(p.rawPublish(flagQoS1, 1, "news/a=1"))
 			p.expect("closed")
 		}
@@ -66,10 +67,10 @@ func TestRefusalThatClosesAConnectionIsLogged(t *testing.T) {
 
 func TestMonitoringKeyCannotConnect(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		monitor := access.Assignment{Roles: map[string][]string{"_system": {access.RoleMonitor}}}
 		key, err := monitor.CreateKey(t.Context(), b.access, "demo", access.RootUser, "watch")
 		must(t, err)
-		b.greet(hello{level: 4, client: "site", key: key}, "CONNACK 05")
+		b.handshake(connectPacket{level: 4, client: "site", key: key}, "CONNACK 05")
 	})
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// dispatcher reads a session's sources and queues the matching messages as flights (outgoing messages, tracked until they are
-// acknowledged). It runs in each step of the sender, and does a bounded amount of work. A feed is the session's reader of one
-// stream.
+// dispatcher reads the sources of one session, and queues the matching messages as flights: outgoing messages that are tracked
+// until they are acknowledged. The sources are feeds (one cursor per stream), scans (paged reads of retained messages), shared
+// subscriptions and delayed messages. Positions in a stream are batch numbers; a batch is the messages of one transaction. The
+// dispatcher does a bounded amount of work in each iteration (step) of the sender.
 type dispatcher struct {
 	*sources
 	flights       *flights
@@ -19,7 +20,7 @@ type dispatcher struct {
 	newSharedQoS2 []*flight // new shared flights with QoS 2 of a persistent session
 }
 
-// maxDeferred limits the messages that wait in memory for their due time. Beyond it the feeds wait too.
+// maxDeferred limits the messages that wait in memory for their due time. At the limit, the feeds pause.
 const maxDeferred = 1000
 
 func (d *dispatcher) run() error {
@@ -65,17 +66,18 @@ func (d *dispatcher) mayRead(f *feed) bool {
 	return f.tail != nil && len(d.deferred) < maxDeferred && !d.behindBarrier(f)
 }
 
-// behindBarrier holds a feed back while the default stream has older messages, which can be of the same topics if the feed's stream is new.
+// behindBarrier reports whether a feed must wait until the older messages of the default stream are dispatched. If the feed's
+// stream is new, the default stream can hold earlier messages of the same topics.
 func (d *dispatcher) behindBarrier(f *feed) bool {
 	first := d.feeds[0]
 	return f != first && first.tail != nil && first.Before(&first.barrier)
 }
 
-// mayScan holds retained messages back until their feed has delivered what was published before SUBSCRIBE. A client would otherwise get the
-// newest value of a topic before older ones.
+// mayScan reports whether retained messages may be sent. They wait until their feed has delivered everything published before
+// the SUBSCRIBE. A client would otherwise get the newest value of a topic before older ones.
 func (d *dispatcher) mayScan(scan mqttstore.Scan) bool {
 	f := d.feedOf(scan.Stream)
-	return f == nil || f.tail == nil || f.reached(f.subscribedAt(scan.Filter)) && !d.behindBarrier(f)
+	return f == nil || f.tail == nil || f.hasReached(f.subscribedAt(scan.Filter)) && !d.behindBarrier(f)
 }
 
 // readLimit returns the first batch of a feed that must wait for retained messages.
@@ -90,7 +92,7 @@ func (d *dispatcher) readLimit(f *feed) uint64 {
 }
 
 func (d *dispatcher) dispatchFeed(f *feed) error {
-	// A barrier can open in the middle of a step. The scans that it held back go first, because fill forgets where they belong.
+	// A barrier can open in the middle of a step. The scans that it held back must run first, because fill deletes their start positions.
 	if slices.ContainsFunc(d.scans, func(s mqttstore.Scan) bool { return s.Stream == f.stream.ID && d.mayScan(s) }) {
 		return nil
 	}
@@ -105,7 +107,7 @@ func (d *dispatcher) dispatchFeed(f *feed) error {
 		}
 		switch one := d.match(f, m); {
 		case one == nil:
-		case d.persistent && m.Due > d.now: // as for every stored subscription
+		case d.persistent && m.Due > d.now: // due times apply only to stored subscriptions
 			d.delay(f, m)
 		default:
 			d.flights.add(one)
@@ -138,9 +140,9 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
 	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
-		return false // a leading wildcard gets what the default stream would have if this one did not exist
+		return false // from other streams, a leading wildcard matches only messages published over MQTT
 	case stream == DefaultStream && sub.primaryStream != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
-		return false // its publisher may have had no right to the topic's own stream
+		return false // the publisher may have lacked permission for the topic's own stream
 	}
 	return n.mayReceive(stream, m.topic)
 }
@@ -226,6 +228,7 @@ func (d *dispatcher) dispatchShared() {
 	}
 }
 
+// addShared queues a message of a shared subscription. If an earlier connection already had it in flight, that flight is reused.
 func (d *dispatcher) addShared(from *membership, held *mqttstore.GroupMessage) {
 	if earlier := d.flights.resumed[held.Ref]; earlier != nil {
 		if delete(d.flights.resumed, held.Ref); earlier.done {

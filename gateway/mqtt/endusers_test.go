@@ -15,7 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestProviderTokens also pins the stored form of issuers and keys. It ends before the keys are due to be fetched.
+// TestProviderTokens connects with tokens of an external identity provider, and pins the stored format of issuers and their
+// keys. It ends before the cached keys need a refresh.
 func TestProviderTokens(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -39,7 +40,7 @@ func TestProviderTokens(t *testing.T) {
 		a := v.connect(b)
 		time.Sleep(18 * time.Second)
 		a.expectPublish("vehicles/a/x", packets.CodeSuccess)
-		a.expectEnd(packets.ErrMaxConnectTime)
+		a.expectDisconnect(packets.ErrMaxConnectTime)
 		root.expectTopics("vehicles/a/state")
 		v.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 
@@ -47,7 +48,7 @@ func TestProviderTokens(t *testing.T) {
 			v.user, v.password = "bearer", password
 			a = v.connect(b)
 			must(t, api.EndUsers{Service: b.service, Call: &admin}.Revoke(t.Context(), subject))
-			a.expectEnd(packets.ErrNotAuthorized)
+			a.expectDisconnect(packets.ErrNotAuthorized)
 			v.dial(b).expectCode(packets.ErrBadUsernameOrPassword)
 		}
 		root.expectTopics()

@@ -28,33 +28,35 @@ func (b *broker) sessionOf(client string) *session {
 	return nil
 }
 
-// A client drops a message whose acknowledgement has an error code.
+// A failed commit closes the connection, because a client would drop a message whose acknowledgement has an error code.
 func TestFailedCommitsAreNotAcknowledged(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		for _, failure := range []error{api.Fail(api.DeadlineExceeded, "the commit"), api.Fail(api.Internal, "the commit"), context.DeadlineExceeded} {
 			for _, in := range []inboundPacket{{qos: 1, id: 1}, {qos: 2, id: 1}, {isPubrel: true, id: 1}} {
 				p := b.newPeer(5, "a")
 				b.sessionOf("a").publisher.sendAcks([]inboundPacket{in}, failure)
-				p.expectEnd("89")
+				p.expectDisconnect("89")
 			}
 		}
 	})
 }
 
+// A group is an MQTT shared subscription; a global one spans all locations. It stays global when it extends to a new stream
+// only at the second attempt.
 func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		streams := api.StreamsOf(b.service)
 		b.createStream(DefaultStream)
-		_, err := streams.Create(t.Context(), b.call(rootKey), api.StreamInfo{Name: "nearby", Local: true})
+		_, err := streams.Create(t.Context(), b.callAs(rootKey), api.StreamInfo{Name: "nearby", Local: true})
 		must(t, err)
-		_, err = streams.Subscribe(t.Context(), b.call(rootKey), DefaultStream, "g", "", api.SubscriptionSpec{Type: "shared", Scope: api.ScopeGlobal})
+		_, err = streams.Subscribe(t.Context(), b.callAs(rootKey), DefaultStream, "g", "", api.SubscriptionSpec{Type: "shared", Scope: api.ScopeGlobal})
 		must(t, err)
 		writer, p := b.newPeer(5, "writer"), b.newPeer(5, "a")
 		p.subscribe("$share/g/#", 1)
 		writer.publish(flagQoS1, "nearby/a=1")
-		p.accept("nearby/a=1")
+		p.expectAndAck("nearby/a=1")
 
 		lock := b.sessionOf("a").sender.lock
 		lock <- struct{}{} // the member notices the new stream only while writes are refused
@@ -65,8 +67,8 @@ func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
 		p.expect("nothing")
 		b.fabric.AllowWrites("disk")
 		<-time.After(retryInterval)
-		p.accept("alarms/a=2")
-		if info, err := streams.Subscription(t.Context(), b.call(rootKey), "alarms", "g:#"); err != nil || info.Scope != api.ScopeGlobal {
+		p.expectAndAck("alarms/a=2")
+		if info, err := streams.Subscription(t.Context(), b.callAs(rootKey), "alarms", "g:#"); err != nil || info.Scope != api.ScopeGlobal {
 			t.Errorf("the group is %+v (%v)", info, err)
 		}
 	})
@@ -75,15 +77,15 @@ func TestGlobalGroupsStayGlobalAfterAFailure(t *testing.T) {
 // A group stores its position in the background, so its stream can be dropped and created again before the commit.
 func TestLatePositionDoesNotReachARecreatedStream(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		log, err := stream.OpenLog(b.fabric, "news")
 		must(t, err)
 		late, err := log.Cursor("g").Transaction()
 		must(t, err)
-		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.call(rootKey), "news"))
+		must(t, api.StreamsOf(b.service).Drop(t.Context(), b.callAs(rootKey), "news"))
 		b.createStream("news")
 		if _, err := b.fabric.Commit(t.Context(), late); fabric.CodeOf(err) != fabric.CollectionNotFound {
-			t.Errorf("the position of the dropped stream is answered with %v", err)
+			t.Errorf("committing a position of the dropped stream returns %v", err)
 		}
 	})
 }
@@ -96,13 +98,13 @@ func TestKeepAliveHoldsBehindABlockedWrite(t *testing.T) {
 		last     string
 		delivery bool
 	}{{"\xc0\x00", false}, {subscribe, false}, {subscribe, true}} {
-		inBubble(t, func(t *testing.T, b *broker) {
+		withBroker(t, func(t *testing.T, b *broker) {
 			watcher := b.newPeer(5, "watcher")
 			watcher.subscribe("news/will", 0)
 			near, far := net.Pipe()
 			defer func() { _ = near.Close() }()
 			b.serving.Go(func() { b.server.Serve(context.Background(), remoteConn{far}) })
-			for _, request := range []string{hello{level: 4, client: "a", keepAlive: 2, will: "news/will=gone"}.raw(), subscribe} {
+			for _, request := range []string{connectPacket{level: 4, client: "a", keepAlive: 2, will: "news/will=gone"}.raw(), subscribe} {
 				_, err := io.WriteString(near, request)
 				must(t, err)
 				_, err = near.Read(make([]byte, 16))
@@ -124,20 +126,20 @@ func TestKeepAliveHoldsBehindABlockedWrite(t *testing.T) {
 // The group cannot join a new stream, so the session resumes its first filter and not its last.
 func TestFailedResumeLosesNoMessage(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(t *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		for _, filter := range []string{"news/a", "$share/g/+/c", "news/b"} {
 			p.subscribe(filter, 1)
 		}
-		p.leave()
+		p.disconnect()
 		b.createStream("alarms")
 
 		near, far := net.Pipe()
 		defer func() { _ = near.Close() }()
 		b.serving.Go(func() { b.server.Serve(context.Background(), remoteConn{far}) })
-		_, err := io.WriteString(near, lastingHello(5, "a").raw())
+		_, err := io.WriteString(near, persistentConnect(5, "a").raw())
 		must(t, err)
-		n := b.sessionOf("a") // it waits until CONNACK is read
+		n := b.sessionOf("a") // the session blocks until CONNACK is read
 		n.goroutines.Add(1)   // delays the closing of the session
 		b.fabric.RefuseWrites("disk", "the disk is full")
 		_, err = io.Copy(io.Discard, near)
@@ -148,6 +150,6 @@ func TestFailedResumeLosesNoMessage(t *testing.T) {
 		n.goroutines.Done()
 		<-n.done
 
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/b=1")
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expectAndAck("news/b=1")
 	})
 }

@@ -10,7 +10,8 @@ import (
 
 // feed reads one stream for a client's non-shared subscriptions. It takes new messages from a queue, which is filled by the
 // tail (the stream's live reader, shared by all clients), and older ones from the store. A queue that overflows is dropped and
-// its messages are read from the store, so a slow client delays no other and loses nothing.
+// its messages are read from the store, so a slow client delays no other and loses nothing. Positions count batches; a batch is
+// the messages of one transaction.
 type feed struct {
 	mqttstore.Cursor // the messages before its position are handled
 	stream           mqttstore.Stream
@@ -53,9 +54,9 @@ func (f *feed) next(limit uint64) *message {
 	return nil
 }
 
-// reached reports whether the feed has returned all its messages before a batch.
-func (f *feed) reached(batch uint64) bool {
-	return f.Next() >= batch || len(f.backlog) > 0 && f.backlog[0].Batch() >= batch
+// hasReached reports whether the feed has returned all its messages before a batch.
+func (f *feed) hasReached(batch uint64) bool {
+	return f.NextBatch() >= batch || len(f.backlog) > 0 && f.backlog[0].Batch() >= batch
 }
 
 // setStart records in Starts that a subscription begins at the end of the stream, and makes the feed read up to there.
@@ -63,7 +64,7 @@ func (f *feed) setStart(key string, end mqttstore.Position) {
 	if f.Starts == nil {
 		f.Starts = map[string]uint64{}
 	}
-	f.Starts[key] = end.Next()
+	f.Starts[key] = end.NextBatch()
 	f.readUpTo(end)
 }
 
@@ -78,7 +79,8 @@ func (f *feed) subscribedAt(filter string) uint64 {
 
 func (f *feed) finishBacklog() { f.backlog, f.Position = nil, maxPosition(f.Position, f.end) }
 
-// takeQueue makes the queue the backlog, unless the feed must first read older messages from the store. In that case it returns where they end.
+// takeQueue moves the queue to the backlog. If the feed must first read older messages from the store, it returns behind=true
+// and the position at which those messages end.
 func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
 	if len(f.backlog) > 0 || f.tail == nil {
 		return until, false
@@ -98,7 +100,7 @@ func (f *feed) takeQueue() (until mqttstore.Position, behind bool) {
 // fill fills an empty backlog with one bounded read.
 func (f *feed) fill() error {
 	if len(f.Starts) > 0 {
-		maps.DeleteFunc(f.Starts, func(_ string, start uint64) bool { return start <= f.Next() })
+		maps.DeleteFunc(f.Starts, func(_ string, start uint64) bool { return start <= f.NextBatch() })
 	}
 	until, behind := f.takeQueue()
 	if !behind {

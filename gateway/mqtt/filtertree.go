@@ -5,7 +5,7 @@ import "strings"
 // filterNode is a node in a tree of topic filters, with one level of a filter on each edge.
 type filterNode struct {
 	children map[string]*filterNode
-	feeds    map[*feed]bool // the feeds with a filter that ends at this node
+	feeds    map[*feed]bool // the clients' stream readers whose filter ends at this node
 }
 
 // set adds or removes a feed's filter below this node, and reports whether the node is now empty.

@@ -12,7 +12,7 @@ import (
 type flight struct {
 	mqttstore.Flight
 	message  *message                // nil after it is sent; a later connection loads it again
-	group    *mqttstore.GroupMessage // not nil while the message's group waits for an acknowledgement
+	group    *mqttstore.GroupMessage // set while a shared subscription waits for the acknowledgement
 	inWindow bool                    // it counts against the client's Receive Maximum
 	done     bool
 }
@@ -22,10 +22,10 @@ type flights struct {
 	window, used int // the client's Receive Maximum, and the flights that count against it
 	lastID       uint16
 	byID         map[uint16]*flight
-	list         []*flight // those with QoS 1 and 2 in order, including some that are done
+	list         []*flight // the flights with QoS 1 and 2, in order, including some that are done
 	unsent       []*flight // in order, including those with QoS 0
 	unsentBytes  int
-	copyBytes    int                       // of the message copies that the flights in byID carry; see maxCopyBytes
+	copyBytes    int                       // the size of the message copies in byID; see maxCopyBytes
 	releases     []pendingPubrel           // the PUBREL packets that are to be sent
 	resumed      map[mqttstore.Ref]*flight // shared flights of an earlier connection, whose groups may deliver them again
 
@@ -136,7 +136,7 @@ func (o *flights) pop() *flight {
 	return nil
 }
 
-// acknowledge applies PUBACK, PUBREC or PUBCOMP. It ignores a packet that no flight waits for, but releases the id of an unknown PUBREC.
+// acknowledge applies PUBACK, PUBREC or PUBCOMP. It ignores a packet that no flight waits for, except that it answers an unknown PUBREC with PUBREL.
 func (o *flights) acknowledge(a ack) {
 	f := o.byID[a.id]
 	switch {
@@ -147,11 +147,11 @@ func (o *flights) acknowledge(a ack) {
 		o.finish(f)
 	case a.kind == packets.Pubrec && f.QoS == 2:
 		o.mustSave = o.mustSave || !f.Released
-		o.release(f)
+		o.queuePubrel(f)
 	}
 }
 
-func (o *flights) release(f *flight) {
+func (o *flights) queuePubrel(f *flight) {
 	f.Released, o.changed, o.releases = true, true, append(o.releases, pendingPubrel{id: f.PacketID})
 }
 
@@ -174,7 +174,7 @@ func (o *flights) finish(f *flight) {
 // the next message with that id for a duplicate.
 func (o *flights) discard(f *flight) {
 	if f.message = nil; f.QoS == 2 && f.Sent {
-		o.release(f)
+		o.queuePubrel(f)
 	} else {
 		o.finish(f)
 	}

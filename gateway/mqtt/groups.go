@@ -22,11 +22,12 @@ type membership struct {
 // memberBuffer is how many messages of a group can wait for the client's sender.
 const memberBuffer = 64
 
-// join makes the client a member of a group in a stream. If the topics have a stream of their own, a group in the default stream is joined
-// for the messages that it may still have, and is not created.
+// join adds the client to the consumer group of a shared subscription in one stream. If the topics have a dedicated stream,
+// join does not create a group in the default stream, but joins an existing one to drain its remaining messages. isNew means
+// that the client has just sent SUBSCRIBE.
 func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew bool) error {
 	n, joined := s.session, slices.Contains(sub.Joined, stream.ID)
-	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, Like: sub.Stream,
+	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, TemplateStream: sub.Stream,
 		Create: stream.Name != DefaultStream || sub.primaryStream == DefaultStream}
 	if !isNew && !joined {
 		r.Since = sub.Since
@@ -52,7 +53,7 @@ func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.
 	return nil
 }
 
-// retryInterval is how long a client waits before it tries again to declare a global group in a stream.
+// retryInterval is the delay before another attempt to create a global group, which is a consumer group that all locations share.
 const retryInterval = 30 * time.Second
 
 // scheduleRetry makes the sender refresh its sources after retryInterval.

@@ -20,7 +20,7 @@ type hub struct {
 	mu           sync.Mutex
 	tails        map[mqttstore.Stream]*tail
 	commitQueues map[api.Envelope]*commitQueue
-	senders      map[*sender]bool // those that have a goroutine
+	senders      map[*sender]bool // the senders whose goroutine is running
 }
 
 // acquireHub returns the hub of a call's fabric, and adds a reference that releaseHub drops. The caller holds Server.mu.
@@ -100,8 +100,8 @@ func (h *hub) releaseCommitQueue(e api.Envelope) {
 	}
 }
 
-// follow adds a feed (one client's cursor) to the tail (the shared live reader) of its stream. A new tail begins at end.
-func (h *hub) follow(f *feed, end mqttstore.Position) {
+// attachToTail adds a feed (one client's cursor) to the tail (the shared live reader) of its stream. A new tail begins at end.
+func (h *hub) attachToTail(f *feed, end mqttstore.Position) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if t := h.tails[f.stream]; t != nil && t.add(f) {
@@ -114,8 +114,8 @@ func (h *hub) follow(f *feed, end mqttstore.Position) {
 	h.goroutines.Go(func() { t.run(ctx) })
 }
 
-// unfollow removes a feed without filters from its tail. The tail ends with its last feed.
-func (h *hub) unfollow(f *feed) {
+// detachFromTail removes a feed, which must have no filters left, from its tail. The tail stops when its last feed is removed.
+func (h *hub) detachFromTail(f *feed) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t := f.tail

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// storedSessions implements api.MQTTSessions. It goes through the hub, because a fabric has one store, which knows the connected clients.
+// storedSessions implements api.MQTTSessions, the administration of persistent sessions. It uses the session store of the
+// fabric's hub (the state that its connections share), because only that store knows which clients are connected.
 type storedSessions struct{ server *Server }
 
 func (m storedSessions) acquireHub(c *api.Call) *hub {

@@ -16,7 +16,7 @@ import (
 // expectSessions compares the subscriptions of a stream, each as CLIENT/CONSUMERS/BACKLOG.
 func (b *broker) expectSessions(stream, want string) {
 	b.t.Helper()
-	list, err := api.StreamsOf(b.service).Subscriptions(b.t.Context(), b.call(rootKey), stream)
+	list, err := api.StreamsOf(b.service).Subscriptions(b.t.Context(), b.callAs(rootKey), stream)
 	must(b.t, err)
 	var got []string
 	for i := range list {
@@ -29,19 +29,19 @@ func (b *broker) expectSessions(stream, want string) {
 	}
 }
 
-// leaveSession stores a session with filters, and returns its name.
-func (b *broker) leaveSession(client, key string, filters ...string) string {
+// createOfflineSession connects, subscribes to the filters and drops the connection. It returns the name of the session's subscription.
+func (b *broker) createOfflineSession(client, key string, filters ...string) string {
 	d := b.connect(client, key, 3600)
 	for _, filter := range filters {
 		d.expectSubscribe(filter, 1)
 	}
-	d.cut()
-	return api.SessionSubscription(b.call(key), client)
+	d.dropConnection()
+	return api.SessionSubscription(b.callAs(key), client)
 }
 
 func (b *broker) removeSession(stream, name, key string) {
 	b.t.Helper()
-	if found, err := api.StreamsOf(b.service).Unsubscribe(b.t.Context(), b.call(key), stream, name); !found || err != nil {
+	if found, err := api.StreamsOf(b.service).Unsubscribe(b.t.Context(), b.callAs(key), stream, name); !found || err != nil {
 		b.t.Fatalf("removing %s from %s: %v, %v", name, stream, found, err)
 	}
 }
@@ -50,28 +50,28 @@ func TestSessionsAreListedAndRemoved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		streams, owner, other := api.StreamsOf(b.service), b.key("owner", "read"), b.key("other", "read")
-		lamp, pump := b.leaveSession("lamp", owner, "news/#"), b.leaveSession("pump", rootKey, "news/#", "pumps/#")
-		member := b.leaveSession("member", rootKey, "$share/g/news/#")
+		streams, owner, other := api.StreamsOf(b.service), b.keyWithRight("owner", "read"), b.keyWithRight("other", "read")
+		lamp, pump := b.createOfflineSession("lamp", owner, "news/#"), b.createOfflineSession("pump", rootKey, "news/#", "pumps/#")
+		member := b.createOfflineSession("member", rootKey, "$share/g/news/#")
 		b.publish("1", "2")
 		b.expectSessions("news", "lamp/0/2 member/0/0 pump/0/2")
-		if _, err := streams.Unsubscribe(t.Context(), b.call(other), "news", lamp); err == nil || api.AsError(err).Code != api.Forbidden {
+		if _, err := streams.Unsubscribe(t.Context(), b.callAs(other), "news", lamp); err == nil || api.AsError(err).Code != api.Forbidden {
 			t.Errorf("another reader removes the session: %v", err)
 		}
 		d := b.connect("lamp", owner, 3600)
 		d.expect(packets.Publish)
 		d.expect(packets.Publish)
 		b.expectSessions("news", "lamp/1/2 member/0/0 pump/0/2")
-		if _, err := streams.Unsubscribe(t.Context(), b.call(rootKey), "news", lamp); err == nil || api.AsError(err).Code != api.SubscriptionInUse {
+		if _, err := streams.Unsubscribe(t.Context(), b.callAs(rootKey), "news", lamp); err == nil || api.AsError(err).Code != api.SubscriptionInUse {
 			t.Errorf("a connected session is removed: %v", err)
 		}
-		d.cut()
+		d.dropConnection()
 		b.removeSession("news", lamp, owner)
 		b.removeSession("news", pump, rootKey)
 		b.removeSession("news", member, rootKey)
 		b.expectSessions("news", "")
 		b.expectSessions(DefaultStream, "pump/0/0")
-		if found, err := streams.Unsubscribe(t.Context(), b.call(rootKey), "news", pump); found || err != nil {
+		if found, err := streams.Unsubscribe(t.Context(), b.callAs(rootKey), "news", pump); found || err != nil {
 			t.Errorf("removing it again: %v, %v", found, err)
 		}
 		if b.connect("lamp", owner, 0).resumed {
@@ -83,24 +83,25 @@ func TestSessionsAreListedAndRemoved(t *testing.T) {
 	})
 }
 
+// Sessions that do not fit into the listing of subscriptions are still counted, and their positions can be changed.
 func TestSessionsBeyondTheListAreCountedAndMoved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 1}})
 		streams, last := api.StreamsOf(b.service), ""
 		for _, client := range []string{"e", "d", "c", "b", "a"} {
-			last = b.leaveSession(client, rootKey, "news/#")
+			last = b.createOfflineSession(client, rootKey, "news/#")
 			b.publish(client)
 		}
 		b.expectSessions("news", "c/0/3 d/0/4 e/0/5")
-		if more, err := b.service.Sessions.CountUnlisted(b.call(rootKey), "news"); more != 2 || err != nil {
+		if more, err := b.service.Sessions.CountUnlisted(b.callAs(rootKey), "news"); more != 2 || err != nil {
 			t.Errorf("%d sessions are not listed (%v), want 2", more, err)
 		}
-		must(t, streams.SkipBacklog(t.Context(), b.call(rootKey), "news", last, api.FromLatest))
+		must(t, streams.SkipBacklog(t.Context(), b.callAs(rootKey), "news", last, api.FromLatest))
 		if d := b.connect("a", rootKey, 3600); !d.resumed || d.next() != nil {
 			t.Error("the session is gone, or gets a message that was skipped")
 		}
-		info, err := streams.Seek(t.Context(), b.call(rootKey), api.SeekRequest{Stream: "news", Subscription: last, After: "earliest"})
+		info, err := streams.Seek(t.Context(), b.callAs(rootKey), api.SeekRequest{Stream: "news", Subscription: last, After: "earliest"})
 		if err != nil || info.Backlog != 5 || info.Consumers != 0 {
 			t.Fatalf("after the seek the session is %+v (%v)", info, err)
 		}
@@ -110,13 +111,14 @@ func TestSessionsBeyondTheListAreCountedAndMoved(t *testing.T) {
 	})
 }
 
+// One ticket can have at most 100 stored sessions.
 func TestTicketHasFewSessions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newFleet(t)
 		ticket := b.vehicleTicket("a")
 		for i := range 100 {
-			b.connect(strconv.Itoa(i), ticket, 3600).cut()
+			b.connect(strconv.Itoa(i), ticket, 3600).dropConnection()
 		}
 		if got := b.dial("more", apiKeyUser, ticket, 3600).next(); got.ReasonCode != packets.ErrQuotaExceeded.Code {
 			t.Errorf("one more session is answered with %+v", got)
@@ -129,7 +131,7 @@ func TestUnreadableOldSessionRefusesNobody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		broken := fabric.PositionWrite{Stream: "news", Name: api.SessionSubscription(b.call(rootKey), "old"), Data: []byte{0xff}}
+		broken := fabric.PositionWrite{Stream: "news", Name: api.SessionSubscription(b.callAs(rootKey), "old"), Data: []byte{0xff}}
 		_, err := b.fabric.Commit(t.Context(), fabric.Transaction{Positions: []fabric.PositionWrite{broken}})
 		must(t, err)
 		b.connect("lamp", rootKey, 3600).expectSubscribe("news/#", 1)

@@ -12,11 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A membership is a role attribute that is looked up in a collection: here the fleets of a device. Topic permissions follow
+// changes of that collection.
 func TestMembershipsInTopicPatterns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		_, err := b.service.CreateCollection(t.Context(), b.call(rootKey), api.CollectionRequest{Name: "devices"})
+		_, err := b.service.CreateCollection(t.Context(), b.callAs(rootKey), api.CollectionRequest{Name: "devices"})
 		must(t, err)
 		assign := func(device, fleets string) {
 			w := fabric.NewWrite(fabric.Upsert, "devices", device, value.Lazy(`{"fleets":`+fleets+`}`))
@@ -36,7 +38,7 @@ func TestMembershipsInTopicPatterns(t *testing.T) {
 		a.expectTopics("fleets/north")
 		assign("a", `["south"]`)
 		a.expectCode(packets.ErrNotAuthorized)
-		a.cut()
+		a.dropConnection()
 		root.expectPublish("fleets/north", packets.CodeSuccess)
 		root.expectPublish("fleets/south", packets.CodeSuccess)
 		v.connect(b).expectTopics("fleets/south")

@@ -14,7 +14,7 @@ import (
 type message struct {
 	mqttstore.Message
 	topic      string
-	topicValid bool                // a PUBLISH can have the topic; publishers over HTTP can use any key
+	topicValid bool                // the topic is legal in a PUBLISH; publishers over HTTP can use any key
 	properties *packets.Properties // nil for none
 	expires    int64               // Unix milliseconds; math.MaxInt64 for never
 	size       int
@@ -34,7 +34,7 @@ func newMessage(stored *mqttstore.Message, topic string) *message {
 	return m
 }
 
-// qos is the highest QoS with which the message is delivered.
+// qos is the highest QoS with which the message is delivered: the publisher's QoS if it was published over MQTT, and 2 otherwise.
 func (m *message) qos() byte {
 	if m.Tag.MQTT {
 		return m.Tag.QoS

@@ -2,11 +2,13 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api/operation"
 
-// connectOperation is a connection as a whole. Any valid credential opens one; its packets are authorised one by one.
+// connectOperation describes a whole connection for authorization and metering. Any valid credential opens one; its packets are
+// authorised one by one. Class Streams means a long-lived request. Fabric and Data mean that it needs the fabric and its
+// contents.
 var connectOperation = operation.Spec{ID: "connectByMQTT", Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Streams, Regional: operation.ByHeader,
 	Fabric: true, Data: true}
 
-// identifyOperation is the part of connectOperation that any machine can do.
+// identifyOperation only authenticates the client. Unlike connectOperation, it can run on any machine of the location.
 var identifyOperation = operation.Spec{ID: connectOperation.ID, Right: operation.Authenticated, Scope: operation.OfNothing, Unmetered: true,
 	Regional: operation.ByHeader}
 

@@ -14,24 +14,25 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// With QoS 2 the message moves from the group to the session, which has to repeat it although the stream has deleted it.
+// A delayed message is parked: stored aside until it is due. With QoS 2 it then moves from the shared subscription (group) to
+// the session, which must redeliver it even after the stream has deleted it.
 func TestGroupsDeliverParkedMessagesAfterTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"local", api.ScopeGlobal} {
-		inBubble(t, func(t *testing.T, b *broker) {
+		withBroker(t, func(t *testing.T, b *broker) {
 			streams, retention := api.StreamsOf(b.service), time.Second
 			must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
-			_, err := streams.Subscribe(t.Context(), b.call(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
+			_, err := streams.Subscribe(t.Context(), b.callAs(rootKey), "news", "g", "", api.SubscriptionSpec{Type: "shared", Scope: scope})
 			must(t, err)
-			p := b.greet(lastingHello(5, "member"), "CONNACK 00")
+			p := b.handshake(persistentConnect(5, "member"), "CONNACK 00")
 			p.subscribe("$share/g/news/#", 2)
-			_, err = streams.Publish(t.Context(), b.call(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte("1"), Due: time.Now().Add(70 * time.Second).UnixMilli()}})
+			_, err = streams.Publish(t.Context(), b.callAs(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte("1"), Due: time.Now().Add(70 * time.Second).UnixMilli()}})
 			must(t, err)
 			p.expect("nothing")
 			<-time.After(70 * time.Second)
 			p.expect("news/a=1 q2")
-			p.cut()
-			b.greet(lastingHello(5, "member"), "CONNACK 00 present").expect("news/a=1 q2 dup")
+			p.dropConnection()
+			b.handshake(persistentConnect(5, "member"), "CONNACK 00 present").expect("news/a=1 q2 dup")
 		})
 	}
 }
@@ -42,7 +43,7 @@ func (b *broker) publishDelayed(delay time.Duration, payloads ...string) {
 	for i, payload := range payloads {
 		list = append(list, api.StreamMessage{Key: "a", Payload: []byte(payload), Due: time.Now().Add(delay).UnixMilli() - int64(i)})
 	}
-	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.call(rootKey), "news", list)
+	_, err := api.StreamsOf(b.service).Publish(b.t.Context(), b.callAs(rootKey), "news", list)
 	must(b.t, err)
 }
 
@@ -57,8 +58,8 @@ func (b *broker) expectParked(want bool) {
 
 func TestDelayedMessagesDoNotStopASession(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		late := make([]string, maxDeferred+1)
 		for i := range late {
@@ -66,15 +67,15 @@ func TestDelayedMessagesDoNotStopASession(t *testing.T) {
 		}
 		b.publishDelayed(time.Minute, late...)
 		b.publish("now")
-		p.accept("news/a=now")
+		p.expectAndAck("news/a=now")
 		p.expect("nothing")
 		b.crash(p)
 		b.expectSessions("news", "a/0/1001")
 		b.installSnapshot()
 		<-time.After(time.Minute)
-		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
 		for i := range late {
-			p.accept("news/a=" + late[len(late)-1-i])
+			p.expectAndAck("news/a=" + late[len(late)-1-i])
 		}
 		p.expect("nothing")
 		b.expectSessions("news", "a/1/0")
@@ -82,20 +83,20 @@ func TestDelayedMessagesDoNotStopASession(t *testing.T) {
 	})
 }
 
-// The first message is so large that the session takes no further copy until it is acknowledged.
+// The first message is so large that the session loads no other parked message until it is acknowledged.
 func TestSessionsDeliverParkedMessagesAfterTheRetention(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		retention, large := 10*time.Second, strings.Repeat("x", maxCopyBytes)
 		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		b.publishDelayed(2*time.Minute, "small", large)
 		<-time.After(2 * time.Minute)
 		p.expect("news/a="+large+" q1", "nothing")
 		b.crash(p)
-		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
-		p.answer(packets.Puback, p.expect("news/a="+large+" q1 dup"))
+		p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
+		p.sendAck(packets.Puback, p.expect("news/a="+large+" q1 dup"))
 		p.expect("news/a=small q1", "nothing")
 	})
 }
@@ -104,23 +105,27 @@ func TestParkedMessagesOfASessionAreRemoved(t *testing.T) {
 	t.Parallel()
 	for name, remove := range map[string]func(b *broker, session string){
 		"removal":     func(b *broker, session string) { b.removeSession("news", session, rootKey) },
-		"clean start": func(b *broker, _ string) { b.newPeer(5, "a").leave() },
-		"unsubscribe": func(b *broker, _ string) { d := b.connect("a", rootKey, 3600); d.unsubscribe("news/#"); d.cut() },
-		"truncation":  func(b *broker, _ string) { must(b.t, b.fabric.Truncate(b.t.Context(), "news")) },
+		"clean start": func(b *broker, _ string) { b.newPeer(5, "a").disconnect() },
+		"unsubscribe": func(b *broker, _ string) {
+			d := b.connect("a", rootKey, 3600)
+			d.unsubscribe("news/#")
+			d.dropConnection()
+		},
+		"truncation": func(b *broker, _ string) { must(b.t, b.fabric.Truncate(b.t.Context(), "news")) },
 		"seek": func(b *broker, session string) {
-			_, err := api.StreamsOf(b.service).Seek(b.t.Context(), b.call(rootKey), api.SeekRequest{Stream: "news", Subscription: session, After: "latest"})
+			_, err := api.StreamsOf(b.service).Seek(b.t.Context(), b.callAs(rootKey), api.SeekRequest{Stream: "news", Subscription: session, After: "latest"})
 			must(b.t, err)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(t *testing.T, b *broker) {
-				p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+			withBroker(t, func(t *testing.T, b *broker) {
+				p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 				p.subscribe("news/#", 1)
 				b.publishDelayed(5*time.Second, "late")
 				p.expect("nothing")
-				p.leave()
+				p.disconnect()
 				b.expectParked(true)
-				remove(b, api.SessionSubscription(b.call(rootKey), "a"))
+				remove(b, api.SessionSubscription(b.callAs(rootKey), "a"))
 				if got := b.connect("a", rootKey, 3600).next(); got != nil {
 					t.Errorf("the device gets %q", got.Payload)
 				}
@@ -130,61 +135,63 @@ func TestParkedMessagesOfASessionAreRemoved(t *testing.T) {
 	}
 }
 
+// After a reconnect, an in-flight parked message is resent once. The shared subscription does not deliver its own copy as well.
 func TestAResumedFlightStandsForTheCopyOfItsGroup(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		retention := 10 * time.Second
 		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("$share/g/news/#", 1)
 		b.publishDelayed(15*time.Second, "1")
 		<-time.After(15 * time.Second)
 		p.expect("news/a=1 q1")
-		p.cut()
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("news/a=1 q1 dup", "nothing")
+		p.dropConnection()
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("news/a=1 q1 dup", "nothing")
 	})
 }
 
 func TestASessionParksNothingBeyondTheQuota(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		b.quotaErr = errors.New("no storage")
-		p := b.greet(lastingHello(5, "a"), "CONNACK 00")
+		p := b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		p.subscribe("news/#", 1)
 		b.publishDelayed(time.Minute, "late")
 		p.expect("nothing")
 		b.expectParked(false)
 		b.crash(p)
 		<-time.After(time.Minute)
-		b.greet(lastingHello(5, "a"), "CONNACK 00 present").accept("news/a=late")
+		b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expectAndAck("news/a=late")
 	})
 }
 
-// The window of one message stays full, so the feed still has the start of the last filter when the copy is due.
+// The send window of one message stays full. So when the parked message is due, the session's reader (feed) has not yet
+// discarded the start position of the last filter.
 func TestANewFilterGetsItsParkedCopy(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		retention, h := 10*time.Second, lastingHello(5, "a")
+	withBroker(t, func(t *testing.T, b *broker) {
+		retention, h := 10*time.Second, persistentConnect(5, "a")
 		must(t, b.fabric.Streams().Alter(t.Context(), "news", fabric.StreamChange{Retention: &retention}))
 		h.properties += rawProperty(packets.PropReceiveMaximum, rawUint16(1))
-		writer, p := b.newPeer(5, "writer"), b.greet(h, "CONNACK 00")
+		writer, p := b.newPeer(5, "writer"), b.handshake(h, "CONNACK 00")
 		p.subscribe("news/b", 1)
 		for i := range 3 {
 			writer.publish(flagQoS1, fmt.Sprint("news/b=", i))
 			synctest.Wait()
 		}
 		id := p.expect("news/b=0 q1")
-		p.subscribe("news/c", optionSkipRetained) // the feed takes its queue, so the next two messages share a later read
+		p.subscribe("news/c", optionSkipRetained) // the feed drains its queue, so the next two messages share a later read
 		writer.publish(flagQoS1, "news/b=3")
 		p.subscribe("news/a", 1|optionSkipRetained)
 		b.publishDelayed(15*time.Second, "late")
 		synctest.Wait()
-		p.answer(packets.Puback, id)
-		p.accept("news/b=1")
+		p.sendAck(packets.Puback, id)
+		p.expectAndAck("news/b=1")
 		id = p.expect("news/b=2 q1")
 		<-time.After(15 * time.Second)
 		b.expectParked(true)
-		p.answer(packets.Puback, id)
-		p.accept("news/b=3", "news/a=late")
+		p.sendAck(packets.Puback, id)
+		p.expectAndAck("news/b=3", "news/a=late")
 	})
 }

@@ -86,8 +86,9 @@ func encodeUserProperties(list []packets.UserProperty) string {
 	return string(value.AppendJSON(nil, value.Array(pairs...)))
 }
 
-// setProperties is the inverse of propertiesOf. It leaves out what no packet can carry, because publishers over HTTP can store any text. It
-// reports whether the message has expired; the properties are then still fit for a delivery that has already begun.
+// setProperties is the inverse of propertiesOf. It omits values that are illegal in a packet, because publishers over HTTP can
+// store any text. It reports whether the message has expired. Even then the properties are valid, so that a delivery in
+// progress can finish.
 func setProperties(p *packets.Properties, from value.Value, now int64) (expired bool) {
 	var listed map[string]bool
 	if list, ok := from.Get(userProperties); ok {
@@ -132,7 +133,7 @@ func addUserProperties(p *packets.Properties, list string) map[string]bool {
 	return names
 }
 
-// validString reports whether a text can be a string of MQTT.
+// validString reports whether text is a legal MQTT string.
 func validString(text string) bool {
 	return len(text) <= math.MaxUint16 && utf8.ValidString(text) && !strings.Contains(text, "\x00")
 }

@@ -23,16 +23,16 @@ const (
 	afterLastPacket // the server has sent DISCONNECT, or a CONNACK that refuses
 )
 
-// protocolState is what CONNECT has negotiated about the packets of a connection, and what earlier packets imply for later ones.
+// protocolState holds the settings that CONNECT has negotiated, and the state that carries over between packets, such as topic aliases.
 type protocolState struct {
 	bridge    bool // the client is a broker that forwards messages in MQTT 3
 	anonymous bool // CONNECT had an empty client id
 	will      *will
 	inAliases inboundAliases
-	packet    packets.Packet // the last one that was read; it is too large to allocate for each message
+	packet    packets.Packet // the last packet read; reused, because it is too large to allocate for each message
 
-	// locationCtx ends when the location stops or the fabric moves. An error cannot show that, because
-	// a WebSocket also reports its deadlines as context.Canceled.
+	// locationCtx ends when the location stops or the fabric moves to another machine. A read error does not reveal these cases,
+	// because a WebSocket also reports an expired deadline as context.Canceled.
 	locationCtx context.Context
 
 	// The following fields are guarded by session.writeMu.
@@ -41,7 +41,7 @@ type protocolState struct {
 	outAliases outboundAliases
 }
 
-// negotiate takes the settings of CONNECT, which may have been refused, and returns the version of the protocol.
+// negotiate records the settings of CONNECT, even of a refused one, and returns the protocol version.
 func (s *protocolState) negotiate(p *packets.Packet) (version byte) {
 	s.bridge, s.anonymous = p.ProtocolVersion&bridgeLevel != 0, p.Connect.ClientIdentifier == ""
 	s.sendLimit, s.outAliases.limit = p.Properties.MaximumPacketSize, min(int(p.Properties.TopicAliasMaximum), maxAliases)
@@ -55,7 +55,7 @@ func (s *protocolState) encodeNext(to *bytes.Buffer, p *packets.Packet) error {
 	if s.phase == afterLastPacket || (s.phase == beforeConnack) != (kind == packets.Connack) {
 		return net.ErrClosed
 	}
-	if kind == packets.Puback && p.ReasonCode == packets.CodeSuccess.Code { // the client has accepted CONNACK, which is at least as long
+	if kind == packets.Puback && p.ReasonCode == packets.CodeSuccess.Code { // no size check: the client has accepted CONNACK, which is at least as long
 		to.Write(binary.BigEndian.AppendUint16(append(to.AvailableBuffer(), packets.Puback<<4, 2), p.PacketID))
 		return nil
 	}

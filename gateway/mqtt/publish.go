@@ -17,12 +17,12 @@ import (
 // messageOverhead is the bytes charged for each message in addition to its payload, in queue limits and in the tenant's usage.
 const messageOverhead = 256
 
-// publication converts a packet to a message of a stream.
-func (n *session) publication(p *packets.Packet) (out api.Publication, code packets.Code) {
+// toPublication converts a packet to a message of a stream.
+func (n *session) toPublication(p *packets.Packet) (out api.Publication, code packets.Code) {
 	if !validTopic(p.TopicName) || isReservedTopic(p.TopicName, n.clientID) {
 		return out, packets.ErrTopicNameInvalid
 	}
-	out.Stream, out.Key = n.split(p.TopicName)
+	out.Stream, out.Key = n.resolveStream(p.TopicName)
 	if topicOf(out.Stream, out.Key) != p.TopicName {
 		return out, packets.ErrTopicNameInvalid // as in sensors/, which would be the same as sensors
 	}
@@ -62,8 +62,8 @@ func jsonEndings(first byte) string {
 	return ""
 }
 
-// split finds the stream of a topic or filter among those that exist for the caller.
-func (n *session) split(topic string) (stream, key string) {
+// resolveStream splits a topic or filter into a stream and a key, considering the streams that exist for the caller.
+func (n *session) resolveStream(topic string) (stream, key string) {
 	return splitTopic(topic, func(name string) bool { return api.StreamsOf(n.server.service).Exists(&n.call, name) })
 }
 
@@ -86,7 +86,7 @@ func retryWhileRateLimited(ctx context.Context, clock env.Clock, try func() erro
 	}
 }
 
-// transaction has messages that are committed together with records of their sessions.
+// transaction holds messages, and the session state that must be committed atomically with them.
 type transaction struct {
 	messages []api.Publication
 	records  []mqttstore.Record
@@ -99,7 +99,7 @@ type commitQueue struct {
 	refs  int // guarded by hub.mu
 }
 
-// commit publishes messages, possibly as the request of another connection. alone reports that they had a transaction of their own.
+// commit publishes the messages of t. They may be merged into a transaction that another connection commits. alone reports that they were not merged.
 func (l *commitQueue) commit(n *session, t *transaction) (alone bool, err error) {
 	size, minSize := 0, maxQueuedBytes/n.server.service.Limits().Streams.Messages+1 // a minimum size also limits the number of messages
 	for i := range t.messages {
@@ -164,7 +164,7 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 			return err
 		}
 	}
-	if rows := s.firstPlaced(r.Call, t); rows != nil {
+	if rows := s.firstPlacedStream(r.Call, t); rows != nil { // some stream is partitioned over regions
 		return publishPlaced(ctx, rows, t)
 	}
 	return streams.PublishAll(ctx, r.Call, t.messages, t.records...)

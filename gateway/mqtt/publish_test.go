@@ -14,11 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// TestLimitsDelayMessages: a limit per time delays what a client publishes. One that lasts until the tenant does something refuses it.
+// TestLimitsDelayMessages checks that a rate limit delays a publish, while a limit that does not reset by itself, such as storage, refuses it.
 func TestLimitsDelayMessages(t *testing.T) {
 	t.Parallel()
-	limit := func(again time.Duration) error {
-		return fmt.Errorf("refused: %w", &metering.LimitError{Limit: "one", RetryAfter: again})
+	limit := func(retryAfter time.Duration) error {
+		return fmt.Errorf("refused: %w", &metering.LimitError{Limit: "one", RetryAfter: retryAfter})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		begin, tries := time.Now(), 0
@@ -35,9 +35,9 @@ func TestLimitsDelayMessages(t *testing.T) {
 		if err := retryWhileRateLimited(t.Context(), env.RealClock(), func() error { return full }); !errors.Is(err, full) {
 			t.Errorf("a full store is answered with %v", err)
 		}
-		gone, leave := context.WithCancel(t.Context())
-		leave()
-		if err := retryWhileRateLimited(gone, env.RealClock(), func() error { return limit(time.Hour) }); !errors.Is(err, packets.ErrServerBusy) {
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := retryWhileRateLimited(canceled, env.RealClock(), func() error { return limit(time.Hour) }); !errors.Is(err, packets.ErrServerBusy) {
 			t.Errorf("when the client has left: %v", err)
 		}
 	})

@@ -72,7 +72,7 @@ func (p *publisher) handlePublish(packet *packets.Packet) error {
 		in.digest = h.Sum64()
 	}
 	var code packets.Code
-	if in.message, code = p.session.publication(packet); code != packets.CodeSuccess {
+	if in.message, code = p.session.toPublication(packet); code != packets.CodeSuccess {
 		in.refusal = code
 	}
 	return p.enqueue(&in)
@@ -80,7 +80,7 @@ func (p *publisher) handlePublish(packet *packets.Packet) error {
 
 // enqueue waits for room in the queue. A client that keeps to the Receive Maximum with small messages never waits.
 func (p *publisher) enqueue(in *inboundPacket) error {
-	if err := p.await(func() bool { return len(p.queue) < maxInFlight && p.bytes < maxQueuedBytes }); err != nil {
+	if err := p.waitUntil(func() bool { return len(p.queue) < maxInFlight && p.bytes < maxQueuedBytes }); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -97,11 +97,11 @@ func (p *publisher) enqueue(in *inboundPacket) error {
 }
 
 // drain waits until all queued packets are answered.
-func (p *publisher) drain() error { return p.await(func() bool { return !p.running }) }
+func (p *publisher) drain() error { return p.waitUntil(func() bool { return !p.running }) }
 
-// await blocks the reader until a condition holds under the lock. A PINGREQ may be among the packets that the reader cannot reach during a long
-// delay, such as that of a rate limit, so the client gets a PINGRESP twice in each keep-alive period.
-func (p *publisher) await(condition func() bool) error {
+// waitUntil blocks the read loop until condition, evaluated under the lock, is true. During a long delay, such as that of a
+// rate limit, a PINGREQ may go unread, so waitUntil sends an unsolicited PINGRESP twice in each keep-alive period.
+func (p *publisher) waitUntil(condition func() bool) error {
 	n := p.session
 	interval := n.idleTimeout / 3 // idleTimeout is 1.5 keep-alive periods
 	for {
@@ -191,9 +191,9 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 		p.publish(list[len(list)/2:], false)
 	default:
 		in := messages[0]
-		_, reason := n.loggable(in, err)
+		_, reason := n.redactForLog(in, err)
 		n.server.log.Debug("a message of an MQTT client was refused", "client", n.clientID, "stream", in.message.Stream, "error", reason)
-		// A bridge of MQTT 3 announces itself by default, and a refusal would close its connection.
+		// By default an MQTT 3 bridge publishes its connection state. Drop that message silently, because a refusal would close the connection.
 		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.clientID); !in.ignored {
 			in.refusal = err
 		}
@@ -201,7 +201,7 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 	}
 }
 
-// selectMessages returns the packets whose messages are to be published, and the next value of p.unreleased, which is nil if that does not change.
+// selectMessages returns the packets whose messages must be published, and the new value of p.unreleased, or nil if it is unchanged.
 func (p *publisher) selectMessages(list []inboundPacket) (messages []*inboundPacket, changed map[uint16]uint64) {
 	ids, messages := p.unreleased, make([]*inboundPacket, 0, len(list))
 	edit := func() map[uint16]uint64 {
@@ -250,7 +250,7 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 	if storeIDs {
 		t.records = append(t.records, p.stored.UnreleasedRecord(unreleased))
 	}
-	if p.session.server.firstPlaced(&p.session.call, t) != nil {
+	if p.session.server.firstPlacedStream(&p.session.call, t) != nil { // some stream is partitioned over regions
 		return true, p.commitPlaced(t, unreleased)
 	}
 	if useSharedQueue {
@@ -259,7 +259,8 @@ func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint
 	return true, p.session.commit(t)
 }
 
-// endsConnection reports whether a refusal closes the connection, after which the client sends the packet again. MQTT 3 has no other way.
+// endsConnection reports whether a refusal closes the connection, after which the client sends the packet again. MQTT 3 has no
+// other way to refuse a message.
 func (p *publisher) endsConnection(in *inboundPacket, code packets.Code) bool {
 	if in.qos == 0 {
 		return in.isPubrel
@@ -316,14 +317,15 @@ func (p *publisher) sendAcks(list []inboundPacket, failure error) {
 	}
 }
 
-// logFatalRefusal tells the operator what MQTT 3 cannot tell the client. Such clients reconnect in a loop, so a server logs one line a second.
+// logFatalRefusal logs why a connection is closed, because MQTT 3 cannot tell the client. Such clients reconnect in a loop, so
+// a server logs at most one line a second.
 func (p *publisher) logFatalRefusal(in *inboundPacket) {
 	n, s := p.session, p.session.server
 	if in.refusal == nil || n.version >= 5 {
 		return
 	}
 	if second := s.clock.WallMs() / 1000; s.refusalLoggedAt.Swap(second) != second {
-		topic, reason := n.loggable(in, in.refusal)
+		topic, reason := n.redactForLog(in, in.refusal)
 		s.log.Warn("a refused message closes the connection of an MQTT 3 client, and blocks its later messages while it sends that one again",
 			"client", n.clientID, "topic", topic, "error", reason)
 	}

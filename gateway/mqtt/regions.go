@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A connection belongs to a fabric or to one of its regions, where its session is stored and its filters read. A connection to the
-// fabric can also publish to placed streams, whose messages are stored in regions (child fabrics that only some locations hold).
+// A region is a child fabric that only some locations hold, and a placed stream stores its messages in regions. A connection is
+// bound to one scope: the parent fabric or one region. Its session is stored there, and its subscriptions read from there. A
+// connection to the parent can also publish to placed streams.
 
 // namedRegion returns the region in a user name that begins with FABRIC.REGION and a colon.
 func namedRegion(user, fabric string) string {
@@ -50,8 +51,8 @@ func (s *Server) checkScope(c *api.Call, stream, topic string) error {
 	return api.Fail(api.WrongScope, "the stream of the topic is not placed in region %s: use a connection without a region", c.Fabric.Scope.Region)
 }
 
-// commitPlaced is commit for messages of which some go to a region. They bypass the shared commit queue, where a distant region would
-// delay other clients.
+// commitPlaced is like commit, for a transaction with messages for a region. It bypasses the shared commit queue, where a
+// distant region would delay other clients.
 func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) error {
 	if len(t.records) == 0 || slices.ContainsFunc(t.messages, func(m api.Publication) bool { return m.Tag.QoS == 2 }) {
 		return p.session.commit(t)
@@ -63,8 +64,8 @@ func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) e
 	return p.stored.SaveUnreleased(unreleased)
 }
 
-// firstPlaced returns the first stream of a transaction that is placed, or nil.
-func (s *Server) firstPlaced(c *api.Call, t *transaction) *api.PlacedRows {
+// firstPlacedStream returns the first stream of a transaction that is placed, or nil.
+func (s *Server) firstPlacedStream(c *api.Call, t *transaction) *api.PlacedRows {
 	for i := range t.messages {
 		if i > 0 && t.messages[i].Stream == t.messages[i-1].Stream {
 			continue
@@ -84,8 +85,8 @@ func publishPlaced(ctx context.Context, rows *api.PlacedRows, t *transaction) er
 	return err
 }
 
-// loggable returns a message's topic and refusal for the log. It redacts both for a placed stream, because the log may be outside the region.
-func (n *session) loggable(in *inboundPacket, refusal error) (topic, reason string) {
+// redactForLog returns a message's topic and refusal for the log. It redacts both for a placed stream, because the log may be outside the region.
+func (n *session) redactForLog(in *inboundPacket, refusal error) (topic, reason string) {
 	first, _, _ := strings.Cut(in.topic, "/")
 	parent := n.server.service.Scopes.Parent(&n.call).Fabric
 	for _, name := range []string{first, DefaultStream} {

@@ -18,19 +18,19 @@ type receiver struct {
 	got  []string
 }
 
-// run answers until the server is silent. If cutAt is a packet type, the connection breaks in place of the first answer to such a packet.
-func (r *receiver) run(d *device, cutAt byte) {
+// run answers until the server is silent. If dropAt is a packet type, it drops the connection instead of answering the first such packet.
+func (r *receiver) run(d *device, dropAt byte) {
 	for p := d.next(); p != nil; p = d.next() {
 		kind, id := p.FixedHeader.Type, p.PacketID
 		if _, known := r.held[id]; kind == packets.Publish && !known {
 			r.held[id] = string(p.Payload)
 		}
-		if kind == cutAt {
-			d.cut()
+		if kind == dropAt {
+			d.dropConnection()
 			return
 		}
 		if kind == packets.Publish && p.FixedHeader.Qos == 2 {
-			d.answer(packets.Pubrec, id)
+			d.sendAck(packets.Pubrec, id)
 			continue
 		}
 		if payload, known := r.held[id]; known {
@@ -38,9 +38,9 @@ func (r *receiver) run(d *device, cutAt byte) {
 			delete(r.held, id)
 		}
 		if kind == packets.Publish {
-			d.answer(packets.Puback, id)
+			d.sendAck(packets.Puback, id)
 		} else {
-			d.answer(packets.Pubcomp, id)
+			d.sendAck(packets.Pubcomp, id)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestBrokenDeliveriesContinue(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {
 		for _, c := range []struct {
-			cutAt   byte
+			dropAt  byte
 			restart bool
 			want    string
 		}{
@@ -65,7 +65,7 @@ func TestBrokenDeliveriesContinue(t *testing.T) {
 				b.publish("zero")
 				r.run(d, 0)
 				b.publish("one")
-				r.run(d, c.cutAt)
+				r.run(d, c.dropAt)
 				if b.publish("two", "three"); c.restart {
 					b.restart()
 				}
@@ -86,14 +86,14 @@ func TestBacklogArrivesOnceThroughBreaks(t *testing.T) {
 		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
 		d := b.connect("lamp", rootKey, 3600)
 		d.subscribe("news/#", 2)
-		d.cut()
+		d.dropConnection()
 		var want []string
 		for i := range 200 {
 			want = append(want, fmt.Sprint(i))
 		}
 		b.publish(want...)
-		for _, cutAt := range []byte{packets.Pubrel, packets.Publish, packets.Pubrel, packets.Publish, 0} {
-			r.run(b.connect("lamp", rootKey, 3600), cutAt)
+		for _, dropAt := range []byte{packets.Pubrel, packets.Publish, packets.Pubrel, packets.Publish, 0} {
+			r.run(b.connect("lamp", rootKey, 3600), dropAt)
 		}
 		if fmt.Sprint(r.got) != fmt.Sprint(want) {
 			t.Errorf("received %v", r.got)
@@ -107,13 +107,13 @@ func TestResumeWithoutExpiry(t *testing.T) {
 		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
 		d := b.connect("lamp", rootKey, 3600)
 		d.subscribe("news/#", 1)
-		d.cut()
+		d.dropConnection()
 		b.publish("one", "two")
 		d = b.connect("lamp", rootKey, 0)
 		if r.run(d, 0); !d.resumed || fmt.Sprint(r.got) != "[one two]" {
 			t.Errorf("session present %v, received %v", d.resumed, r.got)
 		}
-		if d.cut(); b.connect("lamp", rootKey, 0).resumed {
+		if d.dropConnection(); b.connect("lamp", rootKey, 0).resumed {
 			t.Error("a session without expiry has outlived its connection")
 		}
 	})
@@ -127,14 +127,14 @@ func TestSharedFiltersOutliveOthers(t *testing.T) {
 		d.subscribe("$share/group/news/#", 1)
 		d.subscribe("news/b", 1)
 		d.unsubscribe("news/b")
-		d.cut()
+		d.dropConnection()
 		b.publish("one")
 		d = b.connect("lamp", rootKey, 3600)
 		if r.run(d, 0); fmt.Sprint(r.got) != "[one]" {
 			t.Fatalf("received %v", r.got)
 		}
 		d.unsubscribe("$share/group/news/#")
-		if d.cut(); !b.connect("lamp", rootKey, 3600).resumed {
+		if d.dropConnection(); !b.connect("lamp", rootKey, 3600).resumed {
 			t.Error("a session without filters is not present")
 		}
 	})
@@ -145,8 +145,8 @@ func TestReusedPacketIDIsPublished(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
-		for _, key := range []string{rootKey, b.key("sensor", "write")} {
-			reader, err := api.StreamsOf(b.service).Read(t.Context(), b.call(rootKey), "news", api.FromLatest)
+		for _, key := range []string{rootKey, b.keyWithRight("sensor", "write")} {
+			reader, err := api.StreamsOf(b.service).Read(t.Context(), b.callAs(rootKey), "news", api.FromLatest)
 			must(t, err)
 			for i, payload := range []string{"one", "one", "two", "two"} {
 				if i == 3 {
@@ -154,7 +154,7 @@ func TestReusedPacketIDIsPublished(t *testing.T) {
 				}
 				d := b.connect("sensor", key, 60)
 				d.publish(payload)
-				d.cut()
+				d.dropConnection()
 			}
 			limits, got := b.service.Limits().Streams, ""
 			list, err := reader.Page(t.Context(), &limits, 10, 0)
@@ -172,16 +172,16 @@ func TestReusedPacketIDIsPublished(t *testing.T) {
 	})
 }
 
-// The limit of sessions is that of one credential, and expired sessions make room although their clients never return.
+// The session limit applies per credential. Expired sessions stop counting even if their clients never reconnect.
 func TestSessionsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 1, Sessions: 3}})
-		ann, bob := b.key("ann", "read"), b.key("bob", "read")
+		ann, bob := b.keyWithRight("ann", "read"), b.keyWithRight("bob", "read")
 		for i, expiry := range []uint32{60, 60, 3600} {
 			d := b.connect(fmt.Sprint("lamp", i), ann, expiry)
 			d.expectSubscribe("news/#", 1)
-			d.cut()
+			d.dropConnection()
 		}
 		b.dial("more", apiKeyUser, ann, 60).expectCode(packets.ErrQuotaExceeded)
 		b.connect("clean", ann, 0)

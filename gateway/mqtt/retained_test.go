@@ -7,9 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// The document of a retained message repeats its content in "payload" and "message". A role that hides a field also hides the
+// members that would reveal it.
 func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.newPeer(5, "writer").publish(flagQoS1|flagRetain, `news/a={"open": true, "pin": 1234}`)
 		stored, _, err := b.fabric.Get(t.Context(), "news-retained", "a")
 		must(t, err)
@@ -20,7 +22,7 @@ func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 			payload, message bool
 		}{{"a", "value.pin", false, false}, {"b", "tag", true, false}, {"c", "other", true, true}} {
 			key := b.keyWithRole(c.role, `{"fabric":["read"],"fields":{"news-retained":{"hide":["`+c.hidden+`"]}}}`)
-			shown, visible := b.call(key).Rights.Collection("news-retained").Show(doc)
+			shown, visible := b.callAs(key).Rights.Collection("news-retained").Show(doc)
 			_, payload := shown.Get("payload")
 			if _, message := shown.Get("message"); !visible || payload != c.payload || message != c.message {
 				t.Errorf("a role that hides %s sees %s", c.hidden, shown)
@@ -31,7 +33,7 @@ func TestRolesHideTheCopiesInARetainedDocument(t *testing.T) {
 
 func TestSubscribersGetAnEditedRetainedDocument(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.newPeer(5, "writer").publish(flagQoS1|flagRetain, `news/a={"n":1}`)
 		edit := fabric.NewWrite(fabric.Update, "news-retained", "a", value.Lazy(`{"value":{"n":2}}`))
 		_, err := b.fabric.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{edit}})

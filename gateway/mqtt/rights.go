@@ -2,16 +2,16 @@ package mqtt
 
 import "github.com/selvedge-db/selvedge/api"
 
-// Topic patterns are the filters in a client's roles that say which topics it may use. Package api admits such a client to
-// every stream that can hold one of its topics. The functions of this file keep it within its patterns, so every topic and
-// every filter must pass one of them.
+// Topic patterns are the filters in a client's roles that say which topics it may use. Package api only checks access to whole
+// streams, and allows every stream that can hold one of those topics. The functions in this file check the patterns themselves,
+// so every topic and filter must go through one of these functions.
 
 // authorizePublish checks that the caller of a request may publish a message.
 func authorizePublish(r *api.Request, m *api.Publication) error {
 	return r.DoNested(publishOperation, m.Stream, func() error { return m.CheckTopic(r.Call) })
 }
 
-// authorizeSubscribe runs subscribe if the client may read all that a filter matches in a stream. The filter may begin with $share.
+// authorizeSubscribe runs subscribe if the client may read every topic that a filter matches in a stream. The filter may begin with $share.
 func (n *session) authorizeSubscribe(stream, filter string, subscribe func() error) error {
 	return n.request.DoNested(subscribeOperation, stream, func() error {
 		if _, plain, _ := splitShared(filter); !n.call.Rights.MaySubscribe(stream, plain) {
@@ -21,8 +21,8 @@ func (n *session) authorizeSubscribe(stream, filter string, subscribe func() err
 	})
 }
 
-// mayReceive reports whether the client may get a message with a topic from a stream. For a filter it reports whether that holds for all
-// that the filter matches. It writes no audit entry.
+// mayReceive reports whether the client may read a topic in a stream. Given a filter, it checks every topic that the filter
+// matches. It writes no audit entry.
 func (n *session) mayReceive(stream, topic string) bool {
 	return n.call.Rights.MaySubscribe(stream, topic)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// newFleet is a broker with the role "vehicle", whose holders publish and subscribe below vehicles/@device.
+// newFleet returns a broker with the role "vehicle", whose holders may publish and subscribe below vehicles/@device.
 func newFleet(t *testing.T) *broker {
 	t.Helper()
 	b := newBroker(t, api.Limits{})
@@ -34,7 +34,7 @@ func (b *broker) setTopics(role string, patterns ...string) {
 	must(b.t, b.access.SetRole(b.t.Context(), "demo", "_system", access.Role{Name: role, Rules: value.Lazy(rules)}))
 }
 
-// ticket issues a ticket that is valid for an hour.
+// ticket issues a ticket (a signed token with roles and attributes) that is valid for an hour.
 func (b *broker) ticket(attributes string, roles ...string) string {
 	b.t.Helper()
 	scope := access.Scope{Fabric: "_system", Roles: roles, Attributes: value.Lazy(attributes)}
@@ -47,7 +47,7 @@ func (b *broker) vehicleTicket(name string) string {
 	return b.ticket(`{"device":"`+name+`"}`, "vehicle")
 }
 
-// vehicle says how a device connects. Its session is persistent, and its client id is always the same.
+// vehicle holds the connection options of a device. Its session is persistent, and its client id is always the same.
 type vehicle struct {
 	user     string
 	password string
@@ -74,7 +74,7 @@ func (v vehicle) dial(b *broker) *device {
 		server.Serve(context.Background(), vehicleConn{remoteConn{far}, v.chain})
 	})
 	b.serving.Go(d.read)
-	b.t.Cleanup(d.cut)
+	b.t.Cleanup(d.dropConnection)
 	p := &packets.Packet{ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: packets.Connect}, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"),
 		ClientIdentifier: "same", UsernameFlag: true, Username: []byte(cmp.Or(v.user, "00:1b")), PasswordFlag: v.password != "", Password: []byte(v.password),
 		WillFlag: v.will != "", WillTopic: v.will, WillPayload: []byte("off")}}
@@ -96,7 +96,7 @@ func (d *device) expectTopics(want ...string) {
 	var got []string
 	for p := d.next(); p != nil; p = d.next() {
 		if got = append(got, p.TopicName); p.FixedHeader.Qos == 1 {
-			d.answer(packets.Puback, p.PacketID)
+			d.sendAck(packets.Puback, p.PacketID)
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
@@ -118,12 +118,12 @@ func (d *device) expectSubscribe(filter string, want byte) {
 	if got := d.subscribe(filter, 1); got != want {
 		d.t.Fatalf("subscribing to %s gives %#x, want %#x", filter, got, want)
 	}
-	synctest.Wait() // so that no later message is taken for a retained one
+	synctest.Wait() // so that no later message is delivered as a retained one
 }
 
 func (b *broker) createStream(name string) {
 	b.t.Helper()
-	_, err := api.StreamsOf(b.service).Create(b.t.Context(), b.call(rootKey), api.StreamInfo{Name: name})
+	_, err := api.StreamsOf(b.service).Create(b.t.Context(), b.callAs(rootKey), api.StreamInfo{Name: name})
 	must(b.t, err)
 }
 
@@ -160,7 +160,7 @@ func TestTopicPatternsKeepDevicesApart(t *testing.T) {
 	}
 }
 
-// The names of the groups are chosen so that joining them with their filters would give the same text.
+// The names of the shared subscriptions are chosen to collide if a name and its filter were simply concatenated.
 func TestSharedGroupsKeepDevicesApart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -208,11 +208,11 @@ func TestStoredSessionFollowsNarrowerPatterns(t *testing.T) {
 			a.expect(packets.Publish)
 			b.setTopics("vehicle", "vehicles/@device/jobs")
 			a.expectCode(packets.ErrNotAuthorized)
-			a.cut()
+			a.dropConnection()
 			root.expectPublish("vehicles/a/keys", packets.CodeSuccess)
 			root.expectPublish("vehicles/a/jobs", packets.CodeSuccess)
 			if restart {
-				root.cut()
+				root.dropConnection()
 				b.restart()
 			}
 			v.connect(b).expectTopics("vehicles/a/jobs")
@@ -220,6 +220,7 @@ func TestStoredSessionFollowsNarrowerPatterns(t *testing.T) {
 	}
 }
 
+// Even the topic pattern # gives no access to streams that hold copies of other data, such as dead letters and change events.
 func TestPatternsDoNotOpenDerivedStreams(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -227,7 +228,7 @@ func TestPatternsDoNotOpenDerivedStreams(t *testing.T) {
 		streams := api.StreamsOf(b.service)
 		b.setTopics("all", "#")
 		must(t, stream.EnsureDerived(t.Context(), b.fabric, "dead", false, "news"))
-		_, err := b.service.CreateCollection(t.Context(), b.call(rootKey), api.CollectionRequest{Name: "orders", Events: true})
+		_, err := b.service.CreateCollection(t.Context(), b.callAs(rootKey), api.CollectionRequest{Name: "orders", Events: true})
 		must(t, err)
 		d := vehicle{password: b.ticket(`{}`, "all")}.connect(b)
 		d.expectPublish("dead/forged", packets.CodeSuccess) // the stream does not exist for the device, so this is a topic of the default stream
@@ -238,7 +239,7 @@ func TestPatternsDoNotOpenDerivedStreams(t *testing.T) {
 				t.Errorf("the pattern # opens %s", name)
 			}
 		}
-		dead, err := streams.Read(t.Context(), b.call(rootKey), "dead", api.FromEarliest)
+		dead, err := streams.Read(t.Context(), b.callAs(rootKey), "dead", api.FromEarliest)
 		must(t, err)
 		if m, found, _ := dead.TryNext(); found {
 			t.Errorf("the device has published %+v as a dead letter", m)

@@ -20,13 +20,13 @@ import (
 // clientAddress says where a client connects from.
 type clientAddress struct {
 	address netip.AddrPort
-	local   bool // it is a program, not a web page, on the machine that accepted the connection
+	local   bool // the client runs on the accepting machine, and is not a web page
 }
 
 func (o clientAddress) host() string { return o.address.Addr().Unmap().String() }
 
-// notLocalMarker precedes the forwarded CONNECT of a client that is not local, because the address does not show that for a web page.
-// No packet begins with this byte.
+// notLocalMarker precedes the forwarded CONNECT of a client that is not local. The address alone is not enough, because a web
+// page can connect from a loopback address. No MQTT packet begins with this byte.
 const notLocalMarker = 0
 
 // errForwarded ends a connection that another machine has served.
@@ -36,7 +36,7 @@ var errForwarded = errors.New("the connection was forwarded to another machine")
 func (n *session) readConnect() (first *packets.Packet, replay []byte, err error) {
 	routes := n.server.service.Routes
 	if routes == nil {
-		first, err = read(n.in, 0, maxConnectBytes)
+		first, err = readNewPacket(n.in, 0, maxConnectBytes)
 		return first, nil, err
 	}
 	if routes.Follower() {
@@ -49,12 +49,13 @@ func (n *session) readConnect() (first *packets.Packet, replay []byte, err error
 	if !n.peer.local {
 		in.recorded = []byte{notLocalMarker}
 	}
-	first, err = read(in, 0, maxConnectBytes)
+	first, err = readNewPacket(in, 0, maxConnectBytes)
 	return first, in.recorded, err
 }
 
-// route returns nil if this machine runs the client's fabric, which then cannot move until detach. Otherwise the owner forwards the connection
-// until it ends, and returns errForwarded. A move of the fabric calls shutDown.
+// route finds the machine of the location that runs the client's fabric. If it is this machine, route returns nil; a move of
+// the fabric then calls shutDown, and waits for detach. Otherwise the owner (the location's leader machine) proxies the
+// connection until it ends, and route returns errForwarded.
 func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()) error {
 	routes := n.server.service.Routes
 	ctx, cancel := context.WithTimeout(n.ctx, n.server.service.Limits().Deadline)
@@ -70,7 +71,7 @@ func (n *session) route(p *packets.ConnectParams, replay []byte, shutDown func()
 		lifetime, leave, err := routes.Attach(ctx, fabric)
 		if err == nil {
 			release := func() {}
-			if p.WillFlag { // a move would report the device as gone
+			if p.WillFlag { // a move would publish the will, as if the device had failed
 				release = routes.MarkBusy(fabric)
 			}
 			n.attachment = newAttachment(lifetime, func() { release(); leave() }, shutDown)
@@ -104,7 +105,7 @@ func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routi
 	return routing.Fabric{Tenant: r.Call.Tenant, Name: scope}, err
 }
 
-// syncAccess makes a follower notice the rights that the owner has just revoked.
+// syncAccess makes a follower machine catch up with the owner, and rechecks the client's permissions, which may just have been revoked.
 func (n *session) syncAccess() error {
 	routes := n.server.service.Routes
 	if !routes.Follower() {
@@ -193,7 +194,7 @@ type replayedConn struct {
 // Read implements net.Conn.
 func (c *replayedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
 
-// RemoteAddr returns the address of the client. That of a WebSocket can be another machine's.
+// RemoteAddr returns the address of the client. The underlying WebSocket may have the address of a proxying machine instead.
 func (c *replayedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.client) }
 
 // PeerCertificates implements certifiedConn.

@@ -25,13 +25,14 @@ import (
 
 var brokerFabric = routing.Fabric{Tenant: "demo", Name: "_system"}
 
-// delegate is the machine b, to which a broker forwards its clients.
+// delegate fakes machine "b" of a location with several machines. It runs the fabric in place of the leader (the owner), so the
+// broker forwards its clients there.
 type delegate struct {
 	routing.Peers
-	server              *Server
-	routes              *routing.Table
-	forwarded           atomic.Int32
-	unreachable, cutOff atomic.Bool
+	server                 *Server
+	routes                 *routing.Table
+	forwarded              atomic.Int32
+	unreachable, ownerLost atomic.Bool
 }
 
 func (d *delegate) ForwardMQTT(ctx context.Context, conn net.Conn, _ string) bool {
@@ -45,7 +46,7 @@ func (d *delegate) ForwardMQTT(ctx context.Context, conn net.Conn, _ string) boo
 }
 
 func (d *delegate) sync(context.Context) error {
-	if d.cutOff.Load() {
+	if d.ownerLost.Load() {
 		return errors.New("no owner")
 	}
 	return nil
@@ -68,13 +69,13 @@ func addDelegate(b *broker) *delegate {
 
 func TestRouteForwardsPipelinedPackets(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		d := addDelegate(b)
-		watcher, p := b.watch(), b.openPeer(4)
-		p.send(hello{level: 4, client: "a"}.raw() + rawPacket(0x30, rawText("news/a"), "early"))
+		watcher, p := b.newWatcher(), b.openPeer(4)
+		p.send(connectPacket{level: 4, client: "a"}.raw() + rawPacket(0x30, rawText("news/a"), "early"))
 		p.expect("CONNACK 00")
 		watcher.expect("news/a=early", "nothing")
-		b.greet(hello{level: 5, client: "a", key: "demo.root.wrong"}, "CONNACK 86")
+		b.handshake(connectPacket{level: 5, client: "a", key: "demo.root.wrong"}, "CONNACK 86")
 		if got := d.forwarded.Load(); got != 2 {
 			t.Errorf("%d connections were forwarded, want the 2 with a valid key", got)
 		}
@@ -84,16 +85,16 @@ func TestRouteForwardsPipelinedPackets(t *testing.T) {
 func TestRouteRefusesWithoutTheFabric(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
-		d, h := addDelegate(b), hello{level: level, client: "a"}
+		d, h := addDelegate(b), connectPacket{level: level, client: "a"}
 		unavailable := map[byte]string{4: "CONNACK 03", 5: "CONNACK 88"}[level]
 		subscriber := b.newPeer(5, "subscriber")
-		d.cutOff.Store(true)
+		d.ownerLost.Store(true)
 		subscriber.send(rawPacket(0x82, rawUint16(1), rawList(), rawText("news/#"), "\x00"))
 		subscriber.expect("DISCONNECT 8b")
-		b.greet(h, unavailable)
-		d.cutOff.Store(false)
+		b.handshake(h, unavailable)
+		d.ownerLost.Store(false)
 		d.routes.Set(brokerFabric, "c")
-		b.greet(h, unavailable)
+		b.handshake(h, unavailable)
 
 		d.unreachable.Store(true)
 		p := b.openPeer(level)
@@ -113,16 +114,17 @@ type certifiedPipe struct{ net.Conn }
 
 func (certifiedPipe) PeerCertificates() []*x509.Certificate { return []*x509.Certificate{{}} }
 
+// A forwarded connection keeps the client's address, its certificates, and whether it is local.
 func TestRouteKeepsTheOrigin(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{true, false} {
-		inBubble(t, func(t *testing.T, b *broker) {
+		withBroker(t, func(t *testing.T, b *broker) {
 			d, from := addDelegate(b), clientAddress{netip.MustParseAddrPort("127.0.0.1:1234"), local}
 			near, far := net.Pipe()
 			defer b.serving.Wait()
 			defer near.Close()
 			b.serving.Go(func() { b.server.serve(t.Context(), certifiedPipe{far}, from.address, local) })
-			_, err := near.Write([]byte(hello{level: 4, client: "a"}.raw()))
+			_, err := near.Write([]byte(connectPacket{level: 4, client: "a"}.raw()))
 			must(t, err)
 			synctest.Wait()
 			if len(d.server.sessions) != 1 {
@@ -139,16 +141,16 @@ func TestRouteKeepsTheOrigin(t *testing.T) {
 
 func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		d := addDelegate(b)
-		reader := b.greetAny(lastingHello(5, "reader"))
+		reader := b.mustHandshake(persistentConnect(5, "reader"))
 		reader.subscribe("news/#", 1)
-		reader.cut()
-		h := delayedHello("a", 600, 600)
+		reader.dropConnection()
+		h := delayedWillConnect("a", 600, 600)
 		h.willFlags = flagQoS1
-		b.greetAny(h).cut()
+		b.mustHandshake(h).dropConnection()
 		h.client = "connected"
-		connected, began := b.greetAny(h), time.Now()
+		connected, began := b.mustHandshake(h), time.Now()
 
 		must(t, b.service.Routes.Drain(t.Context(), brokerFabric, false))
 		if err := d.routes.Drain(t.Context(), brokerFabric, false); err != routing.ErrBusy {
@@ -160,7 +162,7 @@ func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 		}
 		connected.expect("DISCONNECT 8b", "closed")
 		reader = b.openPeer(5)
-		reader.send(lastingHello(5, "reader").raw())
+		reader.send(persistentConnect(5, "reader").raw())
 		synctest.Wait()
 		if len(reader.incoming) > 0 {
 			t.Error("a client is answered during the move")
@@ -173,37 +175,37 @@ func TestRouteMoveEndsConnectionsAndWills(t *testing.T) {
 // The machine that takes a fabric over has run for longer than the session's expiry.
 func TestRouteSessionSurvivesACrashedDelegate(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		h := lastingHello(5, "a")
-		b.crash(b.greetAny(h))
+	withBroker(t, func(_ *testing.T, b *broker) {
+		h := persistentConnect(5, "a")
+		b.crash(b.mustHandshake(h))
 		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
 		b.server.stores.Started -= (2 * time.Hour).Milliseconds()
 		time.Sleep(time.Second)
-		b.greet(h, "CONNACK 00 present")
+		b.handshake(h, "CONNACK 00 present")
 	})
 }
 
-// upgradable is the reply to a request that came over a pipe.
-type upgradable struct {
+// hijackableWriter is a ResponseWriter whose Hijack returns conn.
+type hijackableWriter struct {
 	http.ResponseWriter
 	conn net.Conn
 }
 
-func (u upgradable) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (u hijackableWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return u.conn, bufio.NewReadWriter(bufio.NewReader(u.conn), bufio.NewWriter(u.conn)), nil
 }
 
 func TestRouteMoveOutlastsASilentWebSocket(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})
 		near, far := net.Pipe()
 		defer near.Close()
 		hr := httptest.NewRequest(http.MethodGet, "/mqtt", nil)
 		hr.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="}}
-		b.serving.Go(func() { b.server.ServeHTTP(upgradable{httptest.NewRecorder(), far}, hr) })
+		b.serving.Go(func() { b.server.ServeHTTP(hijackableWriter{httptest.NewRecorder(), far}, hr) })
 		b.serving.Go(func() { _, _ = io.Copy(io.Discard, near) })
-		connect := hello{level: 5, client: "a", will: "news/a=off", willFlags: flagRetain}.raw()
+		connect := connectPacket{level: 5, client: "a", will: "news/a=off", willFlags: flagRetain}.raw()
 		_, err := near.Write(append([]byte{0x82, 0x80 | byte(len(connect)), 0, 0, 0, 0}, connect...)) // a binary frame with a mask of zeros
 		must(t, err)
 		synctest.Wait()
@@ -212,6 +214,6 @@ func TestRouteMoveOutlastsASilentWebSocket(t *testing.T) {
 			t.Error("the session has outlived the move")
 		}
 		b.service.Routes.Set(brokerFabric, routing.Owner)
-		b.watch().expect("news/a=off retain")
+		b.newWatcher().expect("news/a=off retain")
 	})
 }

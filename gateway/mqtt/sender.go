@@ -14,13 +14,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// sender delivers messages to a client. Each step applies the client's acknowledgements, gathers messages, stores the state of a persistent
-// session, and only then writes the packets that depend on it. Its goroutine starts with the first subscription.
+// sender delivers messages to a client. Each iteration of its loop (a step) applies the client's acknowledgements, turns new
+// messages into flights (in-flight deliveries), and stores the state of a persistent session. Only then does it write the
+// packets that depend on that state. Its goroutine starts with the first subscription.
 type sender struct {
 	session *session
 	stored  *mqttstore.Session
 	wakeup  chan struct{}
-	started bool // belongs to the goroutine that reads
+	started bool // used only by the read loop
 
 	acksMu sync.Mutex
 	acks   []ack
@@ -65,8 +66,9 @@ func (s *sender) resume() error {
 	return s.withLock(func(ctx context.Context) error {
 		n := s.session
 		for _, sub := range s.sources.subscriptions {
-			// This audits a subscription that the client has lost the right to. It stays stored, and refresh reads nothing for it.
-			stream, _ := n.split(sub.filter)
+			// This writes an audit entry if the client has lost permission for the subscription. The subscription stays stored, but refresh
+			// reads nothing for it.
+			stream, _ := n.resolveStream(sub.filter)
 			_ = n.authorizeSubscribe(stream, sub.Filter, func() error { return nil })
 		}
 		return s.sources.refresh(ctx)
@@ -183,7 +185,8 @@ func (s *sender) step() error {
 	return err
 }
 
-// claimShared moves shared messages with QoS 2 from their groups to the session, because no other client may get one that was possibly sent to this one.
+// claimShared moves the QoS 2 messages of shared subscriptions from their consumer groups to this session. Once such a message
+// may have been sent to this client, no other client may receive it.
 func (s *sender) claimShared(list []*flight) error {
 	messages := make([]*mqttstore.GroupMessage, len(list))
 	for i, f := range list {
@@ -197,7 +200,7 @@ func (s *sender) claimShared(list []*flight) error {
 	for _, f := range list {
 		s.flights.finish(f)
 	}
-	if api.AsError(err).Code == api.MessageNotHeld { // a timeout has given one to another member, or another location has its partition
+	if api.AsError(err).Code == api.MessageNotHeld { // a message timed out and went to another consumer, or another location owns its partition
 		return nil
 	}
 	return err
@@ -234,7 +237,7 @@ func (s *sender) saveIfDue() (err error) {
 	return err
 }
 
-// nextDue returns the monotonic time of the next step that no signal announces.
+// nextDue returns the monotonic time at which the next step must run even without a wakeup.
 func (s *sender) nextDue() time.Duration {
 	clock, due := s.session.server.clock, s.checkpointAt
 	if s.flights.changed {

@@ -67,7 +67,7 @@ func New(cfg Config) (*Server, error) {
 	s.buffers.New = func() any { return new(bytes.Buffer) }
 	s.service.Sessions.Register(storedSessions{s})
 	s.wills = newWillScheduler(s)
-	s.metrics.describe()
+	s.metrics.initDescriptions()
 	return s, cfg.Registry.Register(&s.metrics)
 }
 
@@ -88,7 +88,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this path takes a WebSocket that speaks MQTT", http.StatusUpgradeRequired)
 		return
 	}
-	// Origins are not checked: the credentials come in the first packet, and a page has none that it was not given.
+	// The Origin header is not checked: credentials come in the first packet, so a browser never adds them automatically.
 	socket, err := websocket.Accept(w, r, &websocket.AcceptOptions{InsecureSkipVerify: true, Subprotocols: []string{"mqtt", "mqttv3.1"}})
 	if err != nil {
 		return // Accept has answered
@@ -167,7 +167,7 @@ type metrics struct {
 	connections, messages, refusals *prometheus.Desc
 }
 
-func (m *metrics) describe() {
+func (m *metrics) initDescriptions() {
 	m.connections = prometheus.NewDesc("selvedge_mqtt_connections", "MQTT clients that are connected.", nil, nil)
 	m.messages = prometheus.NewDesc("selvedge_mqtt_messages_total", "Messages that MQTT clients published (in) and received (out).", []string{"direction"}, nil)
 	m.refusals = prometheus.NewDesc("selvedge_mqtt_refused_total", "MQTT connections, messages and subscriptions that were refused.", nil, nil)

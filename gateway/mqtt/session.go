@@ -14,27 +14,27 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// session is one connected client. Its settings are written only by the goroutine that reads.
+// session is one connected client. Only the read loop writes its settings.
 type session struct {
 	server        *Server
 	conn          net.Conn
 	peer          clientAddress
-	attachment    *attachment
+	attachment    *attachment // delays a move of the fabric to another machine; nil on a single machine
 	in            *bufio.Reader
 	version       byte
-	clientID      string // the client id
-	key           string // its key in Server.sessions
-	name          string // its name among the subscriptions of streams
-	tag           uint64 // a hash of the key, which marks the client's messages
-	expirySeconds uint32 // seconds from the disconnect until the session expires, or mqttstore.Forever
-	envelope      api.Envelope
+	clientID      string        // the client id
+	key           string        // its key in Server.sessions
+	name          string        // its name among the subscriptions of streams
+	tag           uint64        // a hash of the key, which marks the client's messages
+	expirySeconds uint32        // seconds from the disconnect until the session expires, or mqttstore.Forever
+	envelope      api.Envelope  // the client's credential and fabric
 	call          api.Call      // lasts as long as the connection
 	request       api.Request   // has pointers to envelope and call
 	connectErr    error         // why CONNECT was refused
 	idleTimeout   time.Duration // how long the client may send nothing; 0 for no limit
 	registered    bool          // it is in Server.sessions, and uses the hub
-	hub           *hub
-	publisher     *publisher // nil until the session is open, like sender
+	hub           *hub          // the state shared by all connections to the fabric
+	publisher     *publisher    // nil until the session is open, like sender
 	sender        *sender
 
 	ctx        context.Context // ends with the connection; the cause says why
@@ -113,7 +113,7 @@ func (n *session) writeAll(appendPackets func(to *bytes.Buffer) error) error {
 		return err
 	}
 	sent, err := n.conn.Write(out.Bytes())
-	n.call.Sent(n.ctx, sent, 0)
+	n.call.EndSend(n.ctx, sent, 0)
 	return err
 }
 

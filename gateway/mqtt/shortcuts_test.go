@@ -26,7 +26,7 @@ func TestShortAcksAreReadAsByTheDecoder(t *testing.T) {
 				continue
 			}
 			accepted++
-			if want, err := read(bytes.NewReader(data), 5, len(data)); err != nil || !reflect.DeepEqual(&got, want) || in.Buffered() != 0 {
+			if want, err := readNewPacket(bytes.NewReader(data), 5, len(data)); err != nil || !reflect.DeepEqual(&got, want) || in.Buffered() != 0 {
 				t.Errorf("%x: got %+v, want %+v, %v", data, got, want, err)
 			}
 		}

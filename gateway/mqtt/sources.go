@@ -18,7 +18,7 @@ type subscription struct {
 	mqttstore.Subscription
 	group, filter string          // the parts of Filter; group is empty unless it is shared
 	primaryStream string          // the stream that the filter's first level names, or else the default stream
-	streams       map[string]bool // by ID; false for those that attach has yet to try
+	streams       map[string]bool // by stream ID; false if attach has not tried the stream yet
 }
 
 func newSubscription(stored mqttstore.Subscription) *subscription {
@@ -28,7 +28,8 @@ func newSubscription(stored mqttstore.Subscription) *subscription {
 }
 
 // sources holds a client's subscriptions and their readers: a feed (a cursor) for each stream, memberships in shared groups,
-// and scans of retained messages. A filter is not bound to a stream: it follows its topics when streams are created or dropped.
+// and scans of retained messages. An active feed is attached to a tail, the stream's live reader that all clients share. A
+// filter is not bound to one stream: it covers every stream that can hold its topics, as streams are created or dropped.
 type sources struct {
 	session *session
 	store   *mqttstore.Store
@@ -40,11 +41,11 @@ type sources struct {
 	changed       bool    // the subscriptions differ from the stored ones
 	version       any     // the version of the set of streams at the last refresh
 	failure       error   // the error of a refresh; the feeds may then lack filters, so their cursors must not move any more
-	feeds         []*feed // that of the default stream is first
+	feeds         []*feed // the feed of the default stream is first
 	rounds        int     // rotates the feed that is read first
 	members       []*membership
 	scans         []mqttstore.Scan
-	deferred      []mqttstore.Deferral
+	deferred      []mqttstore.Deferral // delayed messages that wait for their due time
 
 	retryScheduled bool        // retryDue is set, or will be
 	retryDue       atomic.Bool // it is time to try postponed groups again
@@ -56,7 +57,7 @@ func (s *sources) restore(stored *mqttstore.Session) {
 		s.subscriptions = append(s.subscriptions, newSubscription(sub))
 	}
 	for _, cursor := range stored.Progress.Cursors {
-		if stream, ok := s.store.StreamOf(cursor.Stream); ok {
+		if stream, ok := s.store.StreamByID(cursor.Stream); ok {
 			s.addFeed(stream, cursor)
 		}
 	}
@@ -104,6 +105,8 @@ func (s *sources) refresh(ctx context.Context) error {
 	return s.failure
 }
 
+// attachAll attaches every subscription to its streams. If a new feed continues topics of the default stream, it sets a
+// barrier, so that the older messages there are delivered first.
 func (s *sources) attachAll(ctx context.Context) error {
 	s.version = s.store.Version()
 	before := slices.DeleteFunc(slices.Clone(s.feeds), func(f *feed) bool { return f.tail == nil })
@@ -113,7 +116,7 @@ func (s *sources) attachAll(ctx context.Context) error {
 		}
 	}
 	// While a snapshot is installed, streams can seem to be dropped. Their cursors must stay.
-	if slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.stream.Replaced() }) {
+	if slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.stream.IsStale() }) {
 		return packets.ErrServerBusy
 	}
 	s.prune()
@@ -133,8 +136,9 @@ func (s *sources) attachAll(ctx context.Context) error {
 	return nil
 }
 
-// continuesDefaultStream reports whether the default stream can have earlier messages of a feed's topics: a filter was subscribed there, or the
-// session has read nothing of the feed's stream, which may have been dropped and created again.
+// continuesDefaultStream reports whether the default stream may hold earlier messages of a feed's topics. That is so if one of
+// its filters was first subscribed in the default stream, or if the session has read nothing from the feed's stream, which may
+// have been dropped and recreated.
 func (f *feed) continuesDefaultStream() bool {
 	beginning := f.stream.Beginning()
 	return f.tail != nil &&
@@ -144,8 +148,8 @@ func (f *feed) continuesDefaultStream() bool {
 // attach makes a subscription read the streams that it covers and its client may read. A new subscription gets later messages only, and
 // fails if the client may not read its primary stream.
 func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) error {
-	n, covered, before := s.session, s.store.Covered(sub.filter), sub.streams
-	sub.primaryStream, _ = n.split(sub.filter)
+	n, covered, before := s.session, s.store.StreamsForFilter(sub.filter), sub.streams
+	sub.primaryStream, _ = n.resolveStream(sub.filter)
 	sub.streams = make(map[string]bool, len(covered))
 	for _, stream := range covered {
 		sub.streams[stream.ID] = before[stream.ID]
@@ -181,7 +185,7 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 	return nil
 }
 
-// authorize checks without an audit entry that the client may read all that a filter or topic matches in a stream.
+// authorize checks that the client may read every topic that a filter matches in a stream. It writes no audit entry.
 func (s *sources) authorize(stream, filter string) error {
 	n := s.session
 	if !n.call.Rights.AllowsOperation(subscribeOperation.ID) || !n.mayReceive(stream, filter) {
@@ -215,7 +219,7 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 	}
 	if f.tail == nil {
 		stream.Renumber(&f.Cursor, &end)
-		s.session.hub.follow(f, end)
+		s.session.hub.attachToTail(f, end)
 	}
 	if isNew {
 		f.setStart(sub.Filter, end)
@@ -232,11 +236,11 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 func (s *sources) awaitsRefresh(stream mqttstore.Stream) bool {
 	same := func(other mqttstore.Stream) bool { return other.ID == stream.ID }
 	return s.needsRefresh() && slices.ContainsFunc(s.subscriptions, func(sub *subscription) bool {
-		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.store.Covered(sub.filter), same)
+		return sub.group == "" && !sub.streams[stream.ID] && slices.ContainsFunc(s.store.StreamsForFilter(sub.filter), same)
 	})
 }
 
-// prune ends the reading of streams for subscriptions that have ended or do not cover them any more.
+// prune detaches feeds and group memberships from the subscriptions that have ended or no longer cover their streams.
 func (s *sources) prune() {
 	covered := map[string]bool{}
 	for _, sub := range s.subscriptions {
@@ -254,7 +258,7 @@ func (s *sources) prune() {
 			return true
 		})
 		if f.Dormant = len(f.subscriptions) == 0; f.Dormant && f.tail != nil {
-			s.session.hub.unfollow(f)
+			s.session.hub.detachFromTail(f)
 			f.backlog, f.end = nil, f.Position
 		}
 		return !covered[f.stream.ID]
@@ -294,7 +298,7 @@ func (s *sources) close() {
 			f.tail.setFilter(f, sub.filter, false)
 		}
 		if f.tail != nil {
-			s.session.hub.unfollow(f)
+			s.session.hub.detachFromTail(f)
 		}
 	}
 	for _, m := range s.members {

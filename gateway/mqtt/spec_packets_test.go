@@ -18,53 +18,54 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// TestSpecInvalidConnect: the connection is closed, after a CONNACK where the version has a code for the fault. Packets that follow have no effect.
+// TestSpecInvalidConnect checks that an invalid CONNECT closes the connection, after a CONNACK if the protocol version has a
+// code for the error. Later packets have no effect.
 func TestSpecInvalidConnect(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
-		watcher, form := b.watch(), peer{version: level}
+		watcher, encoder := b.newWatcher(), peer{version: level}
 		connect := func(flags byte, payload ...string) string {
-			return rawPacket(0x10, rawText("MQTT"), string([]byte{level, flags, 0, 0}), form.list(), strings.Join(payload, ""))
+			return rawPacket(0x10, rawText("MQTT"), string([]byte{level, flags, 0, 0}), encoder.rawProperties(), strings.Join(payload, ""))
 		}
-		with := func(properties ...string) string {
-			return hello{level: 5, properties: strings.Join(properties, "")}.raw()
+		connectWith := func(properties ...string) string {
+			return connectPacket{level: 5, properties: strings.Join(properties, "")}.raw()
 		}
 		willWith := func(properties ...string) string {
-			return hello{level: 5, will: "news/a=x", willProperties: strings.Join(properties, "")}.raw()
+			return connectPacket{level: 5, will: "news/a=x", willProperties: strings.Join(properties, "")}.raw()
 		}
 		id, user, expiry := rawText("a"), rawText(apiKeyUser), rawProperty32(packets.PropSessionExpiryInterval, 1)
 		const silence, skip = "", "-"
 		for _, c := range []struct{ name, raw, code3, code5 string }{
 			{"another packet first", "\xc0\x00", silence, silence},
-			{"flags in the fixed header", "\x11" + hello{level: level}.raw()[1:], silence, silence},
+			{"flags in the fixed header", "\x11" + connectPacket{level: level}.raw()[1:], silence, silence},
 			{"another protocol name", rawPacket(0x10, rawText("MQTX"), "\x04\x02\x00\x00", id), silence, silence},
-			{"an unknown level", hello{level: 6}.raw(), "01", skip},
+			{"an unknown level", connectPacket{level: 6}.raw(), "01", skip},
 			{"the name of 3.1.1 with the level of 3.1", rawPacket(0x10, rawText("MQTT"), "\x03\x02\x00\x00", id), "01", skip},
 			{"the reserved flag", connect(0x03, id), silence, "81"},
 			{"will QoS without a will", connect(0x0a, id), silence, "81"},
 			{"will retain without a will", connect(0x22, id), silence, "81"},
-			{"will QoS 3", connect(0x1e, id, form.list(), rawText("news/a"), rawText("x")), silence, "81"},
+			{"will QoS 3", connect(0x1e, id, encoder.rawProperties(), rawText("news/a"), rawText("x")), silence, "81"},
 			{"a will flag without a will", connect(0x06, id), silence, "81"},
 			{"a user flag without a name", connect(0x82, id), silence, "81"},
 			{"a name without its flag", connect(0x02, id, user), silence, "81"},
 			{"a password flag without a password", connect(0xc2, id, user), silence, "81"},
 			{"a password without its flag", connect(0x82, id, user, rawText(rootKey)), silence, "81"},
 			{"no client id", connect(0x02), silence, "81"},
-			{"a client id with U+0000", hello{level: level, client: "a\x00"}.raw(), silence, "81"},
+			{"a client id with U+0000", connectPacket{level: level, client: "a\x00"}.raw(), silence, "81"},
 			{"a user name that is not UTF-8", connect(0x82, id, rawText("\xff")), silence, "81"},
-			{"a will topic with a surrogate", hello{level: level, will: "\xed\xa0\x80=x"}.raw(), silence, "81"},
-			{"a will topic with a wildcard", hello{level: level, will: "news/#=x"}.raw(), silence, "90"},
-			{"an empty will topic", hello{level: level, will: "=x"}.raw(), silence, "90"},
-			{"an empty id with a lasting session", hello{level: level, resume: true, will: "news/a=x"}.raw(), "02", skip},
-			{"a wrong password", hello{level: level, key: "demo.root.wrong", will: "news/a=x"}.raw(), "05", "86"},
-			{"a repeated property", with(expiry, expiry), skip, "82"},
-			{"a property of PUBLISH", with("\x01\x01"), skip, "81"},
-			{"a receive maximum of 0", with("\x21\x00\x00"), skip, "82"},
-			{"a maximum packet size of 0", with("\x27\x00\x00\x00\x00"), skip, "82"},
-			{"request problem information of 2", with("\x17\x02"), skip, "82"},
-			{"request response information of 2", with("\x19\x02"), skip, "82"},
-			{"an authentication method", with("\x15" + rawText("SCRAM-SHA-1")), skip, "8c"},
-			{"authentication data alone", with("\x16" + rawText("x")), skip, "82"},
+			{"a will topic with a surrogate", connectPacket{level: level, will: "\xed\xa0\x80=x"}.raw(), silence, "81"},
+			{"a will topic with a wildcard", connectPacket{level: level, will: "news/#=x"}.raw(), silence, "90"},
+			{"an empty will topic", connectPacket{level: level, will: "=x"}.raw(), silence, "90"},
+			{"an empty id with a lasting session", connectPacket{level: level, resume: true, will: "news/a=x"}.raw(), "02", skip},
+			{"a wrong password", connectPacket{level: level, key: "demo.root.wrong", will: "news/a=x"}.raw(), "05", "86"},
+			{"a repeated property", connectWith(expiry, expiry), skip, "82"},
+			{"a property of PUBLISH", connectWith("\x01\x01"), skip, "81"},
+			{"a receive maximum of 0", connectWith("\x21\x00\x00"), skip, "82"},
+			{"a maximum packet size of 0", connectWith("\x27\x00\x00\x00\x00"), skip, "82"},
+			{"request problem information of 2", connectWith("\x17\x02"), skip, "82"},
+			{"request response information of 2", connectWith("\x19\x02"), skip, "82"},
+			{"an authentication method", connectWith("\x15" + rawText("SCRAM-SHA-1")), skip, "8c"},
+			{"authentication data alone", connectWith("\x16" + rawText("x")), skip, "82"},
 			{"a will with an alias", willWith("\x23\x00\x01"), skip, "81"},
 			{"a will with two delays", willWith("\x18\x00\x00\x00\x01", "\x18\x00\x00\x00\x01"), skip, "82"},
 		} {
@@ -89,17 +90,17 @@ func TestSpecInvalidConnect(t *testing.T) {
 func TestSpecInvalidPackets(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
-		watcher, form := b.watch(), peer{version: level}
-		one, none, filter := rawUint16(1), form.list(), rawFilter("news/a", 0)
-		with := func(properties ...string) string { return form.rawPublish(0, 0, "news/a=x", properties...) }
+		watcher, encoder := b.newWatcher(), peer{version: level}
+		one, none, filter := rawUint16(1), encoder.rawProperties(), rawFilter("news/a", 0)
+		publishWith := func(properties ...string) string { return encoder.rawPublish(0, 0, "news/a=x", properties...) }
 		subscribe := func(filters string, properties ...string) string {
-			return rawPacket(0x82, one, form.list(properties...), filters)
+			return rawPacket(0x82, one, encoder.rawProperties(properties...), filters)
 		}
 		for _, c := range []struct {
 			name, raw, code string
-			only            byte // the version, if the other has no such packet
+			onlyLevel       byte // the protocol level that the case applies to; 0 for both
 		}{
-			{"a second CONNECT", hello{level: level}.raw(), "82", 0},
+			{"a second CONNECT", connectPacket{level: level}.raw(), "82", 0},
 			{"the reserved type", "\x00\x00", "82", 0},
 			{"CONNACK", "\x20\x02\x00\x00", "82", 0},
 			{"PINGRESP", "\xd0\x00", "82", 0},
@@ -118,31 +119,31 @@ func TestSpecInvalidPackets(t *testing.T) {
 			{"PUBACK with a reason code", rawPacket(0x40, one, "\x00"), "81", 4},
 			{"DISCONNECT with a reason code", "\xe0\x01\x00", "81", 4},
 			{"PUBACK without an id", "\x40\x00", "81", 0},
-			{"QoS 3", form.rawPublish(flagQoS1|flagQoS2, 1, "news/a=x"), "81", 0},
-			{"DUP with QoS 0", form.rawPublish(flagDup, 0, "news/a=x"), "82", 0},
-			{"PUBLISH with the id 0", form.rawPublish(flagQoS1, 0, "news/a=x"), "82", 0},
+			{"QoS 3", encoder.rawPublish(flagQoS1|flagQoS2, 1, "news/a=x"), "81", 0},
+			{"DUP with QoS 0", encoder.rawPublish(flagDup, 0, "news/a=x"), "82", 0},
+			{"PUBLISH with the id 0", encoder.rawPublish(flagQoS1, 0, "news/a=x"), "82", 0},
 			{"PUBLISH without a topic", "\x30\x00", "81", 0},
-			{"an empty topic", form.rawPublish(0, 0, "=x"), "82", 0},
-			{"a topic with +", form.rawPublish(0, 0, "news/+=x"), "82", 0},
-			{"a topic with #", form.rawPublish(0, 0, "news/#=x"), "82", 0},
-			{"a topic with U+0000", form.rawPublish(0, 0, "news/\x00=x"), "81", 0},
-			{"a topic with a surrogate", form.rawPublish(0, 0, "news/\xed\xa0\x80=x"), "81", 0},
-			{"a topic with an overlong character", form.rawPublish(0, 0, "news/\xc0\xaf=x"), "81", 0},
+			{"an empty topic", encoder.rawPublish(0, 0, "=x"), "82", 0},
+			{"a topic with +", encoder.rawPublish(0, 0, "news/+=x"), "82", 0},
+			{"a topic with #", encoder.rawPublish(0, 0, "news/#=x"), "82", 0},
+			{"a topic with U+0000", encoder.rawPublish(0, 0, "news/\x00=x"), "81", 0},
+			{"a topic with a surrogate", encoder.rawPublish(0, 0, "news/\xed\xa0\x80=x"), "81", 0},
+			{"a topic with an overlong character", encoder.rawPublish(0, 0, "news/\xc0\xaf=x"), "81", 0},
 			{"no length of properties", rawPacket(0x30, rawText("news/a")), "81", 5},
 			{"properties beyond the packet", rawPacket(0x30, rawText("news/a"), "\x05\x01\x01"), "81", 5},
 			{"a property beyond its list", rawPacket(0x30, rawText("news/a"), "\x02\x02\x00\x00\x00\x01"), "81", 5},
-			{"an unknown property", with("\x7f\x00"), "81", 5},
-			{"a property of CONNECT", with("\x21\x00\x01"), "81", 5},
-			{"a repeated property", with("\x01\x01", "\x01\x01"), "82", 5},
-			{"a payload format of 2", with("\x01\x02"), "82", 5},
-			{"a content type that is not UTF-8", with("\x03" + rawText("\xff")), "81", 5},
-			{"a response topic that is not UTF-8", with("\x08" + rawText("\xff")), "81", 5},
-			{"a response topic with a wildcard", with("\x08" + rawText("a/#")), "82", 5},
-			{"a user property with U+0000", with(rawUser("a", "\x00")), "81", 5},
-			{"PUBLISH with a subscription identifier", with("\x0b\x01"), "82", 5},
-			{"the alias 0", with("\x23\x00\x00"), "94", 5},
-			{"an alias beyond the maximum", with("\x23" + rawUint16(maxAliases+1)), "94", 5},
-			{"an alias that was not set", form.rawPublish(0, 0, "=x", "\x23\x00\x01"), "82", 5},
+			{"an unknown property", publishWith("\x7f\x00"), "81", 5},
+			{"a property of CONNECT", publishWith("\x21\x00\x01"), "81", 5},
+			{"a repeated property", publishWith("\x01\x01", "\x01\x01"), "82", 5},
+			{"a payload format of 2", publishWith("\x01\x02"), "82", 5},
+			{"a content type that is not UTF-8", publishWith("\x03" + rawText("\xff")), "81", 5},
+			{"a response topic that is not UTF-8", publishWith("\x08" + rawText("\xff")), "81", 5},
+			{"a response topic with a wildcard", publishWith("\x08" + rawText("a/#")), "82", 5},
+			{"a user property with U+0000", publishWith(rawUserProperty("a", "\x00")), "81", 5},
+			{"PUBLISH with a subscription identifier", publishWith("\x0b\x01"), "82", 5},
+			{"the alias 0", publishWith("\x23\x00\x00"), "94", 5},
+			{"an alias beyond the maximum", publishWith("\x23" + rawUint16(maxAliases+1)), "94", 5},
+			{"an alias that was not set", encoder.rawPublish(0, 0, "=x", "\x23\x00\x01"), "82", 5},
 			{"PUBACK with a code of SUBACK", rawPacket(0x40, one, "\x01"), "82", 5},
 			{"PUBREC with a code of PUBREL", rawPacket(0x50, one, "\x92"), "82", 5},
 			{"PUBREL with a code of PUBACK", rawPacket(0x62, one, "\x80"), "82", 5},
@@ -165,7 +166,7 @@ func TestSpecInvalidPackets(t *testing.T) {
 			{"UNSUBSCRIBE without a filter", rawPacket(0xa2, one, none), "82", 0},
 			{"UNSUBSCRIBE that is not UTF-8", rawPacket(0xa2, one, none, rawText("\xff")), "81", 0},
 		} {
-			if c.only != 0 && c.only != level {
+			if c.onlyLevel != 0 && c.onlyLevel != level {
 				continue
 			}
 			p, want := b.newPeer(level, "bad"), "closed"
@@ -183,50 +184,50 @@ func TestSpecInvalidPackets(t *testing.T) {
 	})
 }
 
-// TestSpecValidForms: forms that are rare, but allowed.
+// TestSpecValidForms sends encodings that are rare but valid.
 func TestSpecValidForms(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		for _, level := range []byte{3, 4} {
 			old := b.newPeer(level, "0123456789abcdefghijKLM")
 			old.send("\xc0\x80\x00") // a padded length
 			old.expect("PINGRESP")
-			old.leave()
+			old.disconnect()
 		}
 		p := b.openPeer(5)
-		p.send(rawPacket(0x10, rawText("MQTT"), "\x05\x42\x00\x00", rawList(rawUser("a", "1"), rawUser("a", "1")), rawText("a"), rawText(rootKey)))
+		p.send(rawPacket(0x10, rawText("MQTT"), "\x05\x42\x00\x00", rawList(rawUserProperty("a", "1"), rawUserProperty("a", "1")), rawText("a"), rawText(rootKey)))
 		p.expect("CONNACK 00") // a password needs no name in MQTT 5
 		for _, one := range []byte(rawPacket(0x82, rawUint16(1), rawList(), rawFilter("news/#", 1))) {
 			p.send(string([]byte{one}))
 		}
 		p.expect("SUBACK 1 01")
 		writer := b.newPeer(5, "writer")
-		for _, rest := range []string{"", "\x00", "\x10\x00", "\x80" + rawList("\x1f"+rawText("no"), rawUser("a", "1"))} {
+		for _, rest := range []string{"", "\x00", "\x10\x00", "\x80" + rawList("\x1f"+rawText("no"), rawUserProperty("a", "1"))} {
 			writer.publish(flagQoS1, "news/a=x")
-			p.answer(packets.Puback, p.expect("news/a=x q1"), rest)
+			p.sendAck(packets.Puback, p.expect("news/a=x q1"), rest)
 		}
 		p.ping()
-		p.leave("\x00", rawList("\x1f"+rawText("done"), "\x11\x00\x00\x00\x00"))
+		p.disconnect("\x00", rawList("\x1f"+rawText("done"), "\x11\x00\x00\x00\x00"))
 	})
 }
 
 func TestSpecConnack(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		limits := packets.Properties{ReceiveMaximum: maxInFlight, MaximumPacketSize: uint32(b.server.maxPacketBytes()), TopicAliasMaximum: maxAliases}
 		for _, properties := range []string{"", "\x19\x01\x17\x00"} {
-			if got := b.greet(hello{level: 5, client: "a", properties: properties}, "CONNACK 00").last.Properties; !reflect.DeepEqual(got, limits) {
+			if got := b.handshake(connectPacket{level: 5, client: "a", properties: properties}, "CONNACK 00").last.Properties; !reflect.DeepEqual(got, limits) {
 				t.Errorf("CONNACK has the properties %+v", got)
 			}
 		}
-		first, second := b.greet(lastingHello(5, ""), "CONNACK 00"), b.newPeer(5, "")
+		first, second := b.handshake(persistentConnect(5, ""), "CONNACK 00"), b.newPeer(5, "")
 		id := first.last.Properties.AssignedClientID
 		if other := second.last.Properties.AssignedClientID; id == "" || other == "" || id == other {
 			t.Fatalf("the assigned ids are %q and %q", id, other)
 		}
 		first.subscribe("news/#", 1)
-		b.greet(lastingHello(5, id), "CONNACK 00 present")
-		first.expectEnd("8e")
+		b.handshake(persistentConnect(5, id), "CONNACK 00 present")
+		first.expectDisconnect("8e")
 		third, fourth := b.newPeer(4, ""), b.newPeer(4, "")
 		for _, p := range []*peer{second, third, fourth} {
 			p.ping()
@@ -237,12 +238,12 @@ func TestSpecConnack(t *testing.T) {
 func TestSpecKeepAlive(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
-		watcher := b.watch()
-		p := b.greet(hello{level: level, client: "a", keepAlive: 4, will: "news/a=off"}, "CONNACK 00")
+		watcher := b.newWatcher()
+		p := b.handshake(connectPacket{level: level, client: "a", keepAlive: 4, will: "news/a=off"}, "CONNACK 00")
 		time.Sleep(5900 * time.Millisecond)
 		p.ping()
 		time.Sleep(5900 * time.Millisecond)
-		p.expectEnd("8d")
+		p.expectDisconnect("8d")
 		watcher.expect("news/a=off")
 		watcher.ping() // it has no keep-alive
 	})
@@ -250,35 +251,35 @@ func TestSpecKeepAlive(t *testing.T) {
 
 func TestSpecMaximumPacketSize(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		limited := func(size uint32) hello {
-			h := lastingHello(5, "small")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		limited := func(size uint32) connectPacket {
+			h := persistentConnect(5, "small")
 			h.properties += rawProperty32(packets.PropMaximumPacketSize, size) + "\x21\x00\x01"
 			return h
 		}
-		b.greet(limited(5), "closed") // no CONNACK fits, and DISCONNECT may not come first
+		b.handshake(limited(5), "closed") // no CONNACK fits, and DISCONNECT may not come first
 		h := limited(20)
 		h.resume = false
-		p, writer := b.greet(h, "CONNACK 00"), b.newPeer(5, "writer")
+		p, writer := b.handshake(h, "CONNACK 00"), b.newPeer(5, "writer")
 		p.subscribe("news/#", 2)
 		writer.publish(flagQoS1, "news/a=12345678")
 		writer.publish(flagQoS2, "news/a=12345678")
 		writer.publish(flagQoS1, "news/a=1234567")
-		p.answer(packets.Puback, p.expect("news/a=1234567 q1"))
+		p.sendAck(packets.Puback, p.expect("news/a=1234567 q1"))
 		p.send("\xc1\x00")
-		p.expectEnd("81") // without its reason string
-		b.greet(lastingHello(5, "small"), "CONNACK 00 present").expect("nothing")
+		p.expectDisconnect("81") // without its reason string
+		b.handshake(persistentConnect(5, "small"), "CONNACK 00 present").expect("nothing")
 
 		const header = 4 + 8 + 2 + 1 // the fixed header, the topic, the id and the length of the properties
 		payload := strings.Repeat("x", b.server.maxPacketBytes()-header)
 		writer.send(writer.rawPublish(flagQoS1, 1, "news/a="+payload))
-		writer.expect("PUBACK 1 83") // the packet fits, but the stream takes no such message
+		writer.expect("PUBACK 1 83") // the packet fits, but the message is too large for the stream
 		writer.send(writer.rawPublish(flagQoS1, 1, "news/a=x"+payload))
-		writer.expectEnd("95")
+		writer.expectDisconnect("95")
 	})
 }
 
-// TestSpecReasonCodes: whatever error the server has, a packet gets a code that its type allows.
+// TestSpecReasonCodes checks that every error is encoded as a reason code that the packet's type allows.
 func TestSpecReasonCodes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -315,7 +316,7 @@ func TestSpecShutdown(t *testing.T) {
 		p := b.newPeer(level, "a")
 		synctest.Wait()
 		p.stop()
-		p.expectEnd("8b")
+		p.expectDisconnect("8b")
 	})
 }
 
@@ -332,7 +333,7 @@ func TestSpecWebSocket(t *testing.T) {
 	if socket.Subprotocol() != "mqtt" {
 		t.Errorf("the subprotocol is %q", socket.Subprotocol())
 	}
-	all := hello{level: 4, client: "a"}.raw() + "\xc0\x00\xc0\x00"
+	all := connectPacket{level: 4, client: "a"}.raw() + "\xc0\x00\xc0\x00"
 	for _, frame := range []string{all[:1], all[1:9], all[9 : len(all)-1], all[len(all)-1:]} {
 		must(t, socket.Write(t.Context(), websocket.MessageBinary, []byte(frame)))
 	}

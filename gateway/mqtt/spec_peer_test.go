@@ -19,12 +19,12 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// The tests of the specifications write packets byte by byte, and read them with the decoder of the library, which the server does not use.
+// The conformance tests build packets byte by byte, and read replies with the library's decoder, which the server does not use.
 
 func rawUint16(n int) string  { return string(binary.BigEndian.AppendUint16(nil, uint16(n))) }
 func rawText(s string) string { return rawUint16(len(s)) + s }
 
-// rawList puts the length before the parts, as in a list of properties.
+// rawList concatenates the parts and prefixes their length, as in a property list.
 func rawList(parts ...string) string {
 	all := strings.Join(parts, "")
 	return string(binary.AppendUvarint(nil, uint64(len(all)))) + all
@@ -39,7 +39,7 @@ func rawProperty32(id byte, n uint32) string {
 	return rawProperty(id, string(binary.BigEndian.AppendUint32(nil, n)))
 }
 
-func rawUser(name, value string) string {
+func rawUserProperty(name, value string) string {
 	return rawProperty(packets.PropUser, rawText(name)+rawText(value))
 }
 
@@ -49,25 +49,25 @@ const (
 	optionNoLocal, optionKeepRetain, optionIfNew, optionSkipRetained = 4, 8, 0x10, 0x20
 )
 
-// hello describes a CONNECT.
-type hello struct {
-	level          byte
+// connectPacket describes a CONNECT.
+type connectPacket struct {
+	level          byte // the protocol level: 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0
 	client         string
 	key            string // the default is rootKey
-	resume         bool
+	resume         bool   // clears the Clean Start flag
 	keepAlive      int
 	properties     string
 	will           string // TOPIC=PAYLOAD
-	willFlags      byte   // as those of PUBLISH
+	willFlags      byte   // QoS and retain, encoded as the flags of PUBLISH
 	willProperties string
 }
 
-// lastingHello resumes a session, and keeps it for an hour or more.
-func lastingHello(level byte, client string) hello {
-	return hello{level: level, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, 3600)}
+// persistentConnect returns a CONNECT that resumes a session, and keeps it for at least an hour.
+func persistentConnect(level byte, client string) connectPacket {
+	return connectPacket{level: level, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, 3600)}
 }
 
-func (h hello) raw() string {
+func (h connectPacket) raw() string {
 	list := func(properties string) string {
 		if h.level != 5 {
 			return ""
@@ -96,12 +96,12 @@ type peer struct {
 	version  byte
 	incoming chan *packets.Packet // closed with the connection
 	ended    chan struct{}        // closed when the server has finished with the connection
-	stop     context.CancelFunc   // stops the location, as this connection sees it
+	stop     context.CancelFunc   // simulates a server shutdown for this connection
 	last     *packets.Packet
 }
 
-// inBubble runs a test with a broker in virtual time.
-func inBubble(t *testing.T, test func(t *testing.T, b *broker)) {
+// withBroker runs a test with a broker in virtual time.
+func withBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})
@@ -114,7 +114,7 @@ func inBubble(t *testing.T, test func(t *testing.T, b *broker)) {
 func inBothVersions(t *testing.T, test func(t *testing.T, b *broker, level byte)) {
 	t.Helper()
 	for _, level := range []byte{4, 5} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { inBubble(t, func(t *testing.T, b *broker) { test(t, b, level) }) })
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) { withBroker(t, func(t *testing.T, b *broker) { test(t, b, level) }) })
 	}
 }
 
@@ -126,12 +126,12 @@ func (b *broker) openPeer(level byte) *peer {
 	server := b.server
 	b.serving.Go(func() { defer close(p.ended); defer stop(); server.Serve(ctx, remoteConn{far}) })
 	b.serving.Go(p.read)
-	b.t.Cleanup(p.cut)
+	b.t.Cleanup(p.dropConnection)
 	return p
 }
 
-// greet sends CONNECT, and expects a CONNACK that is described by want.
-func (b *broker) greet(h hello, want string) *peer {
+// handshake sends CONNECT, and expects the reply want, in the format of describePacket.
+func (b *broker) handshake(h connectPacket, want string) *peer {
 	b.t.Helper()
 	p := b.openPeer(h.level)
 	p.send(h.raw())
@@ -142,11 +142,11 @@ func (b *broker) greet(h hello, want string) *peer {
 // newPeer connects with a clean session.
 func (b *broker) newPeer(level byte, client string) *peer {
 	b.t.Helper()
-	return b.greet(hello{level: level, client: client}, "CONNACK 00")
+	return b.handshake(connectPacket{level: level, client: client}, "CONNACK 00")
 }
 
-// watch connects a client of MQTT 5 that subscribes to the stream news with QoS 0.
-func (b *broker) watch() *peer {
+// newWatcher connects an MQTT 5 client that subscribes to news/# with QoS 0.
+func (b *broker) newWatcher() *peer {
 	b.t.Helper()
 	p := b.newPeer(5, "watcher")
 	p.subscribe("news/#", optionKeepRetain)
@@ -193,7 +193,8 @@ func decodeFromServer(version, first byte, body []byte) (*packets.Packet, error)
 	return p, p.PubackDecode(body)
 }
 
-// describePacket leaves out the id of PUBLISH and PUBREL, which the server chooses, and the properties of CONNACK and DISCONNECT.
+// describePacket formats a packet for comparison, as in "news/a=1 q1 dup" or "CONNACK 00 present". It omits the server-chosen
+// id of PUBLISH and PUBREL, and the properties of CONNACK and DISCONNECT.
 func describePacket(p *packets.Packet) string {
 	h, name := &p.FixedHeader, strings.ToUpper(packets.PacketNames[p.FixedHeader.Type])
 	words := []string{name}
@@ -271,8 +272,8 @@ func (p *peer) transcript() string {
 	}
 }
 
-// expectEnd expects the end of the connection, in MQTT 5 after a DISCONNECT with a reason code.
-func (p *peer) expectEnd(code string) {
+// expectDisconnect expects the end of the connection, in MQTT 5 after a DISCONNECT with a reason code.
+func (p *peer) expectDisconnect(code string) {
 	p.t.Helper()
 	if p.version == 5 {
 		p.expect("DISCONNECT " + code)
@@ -284,22 +285,22 @@ func (p *peer) expectEnd(code string) {
 // send ignores errors, because the server may close the connection before it has read everything.
 func (p *peer) send(raw ...string) { _, _ = io.WriteString(p.conn, strings.Join(raw, "")) }
 
-// cut breaks the connection.
-func (p *peer) cut() {
+// dropConnection closes the connection without DISCONNECT, and waits until the server is done with it.
+func (p *peer) dropConnection() {
 	_ = p.conn.Close()
 	<-p.ended
 }
 
-// leave ends the connection with DISCONNECT.
-func (p *peer) leave(body ...string) {
+// disconnect ends the connection with DISCONNECT.
+func (p *peer) disconnect(body ...string) {
 	p.t.Helper()
 	p.send(rawPacket(0xe0, body...))
 	p.expect("closed")
 	<-p.ended
 }
 
-// list returns the properties of a packet in the client's version.
-func (p *peer) list(properties ...string) string {
+// rawProperties encodes a property list, or nothing for versions before MQTT 5.
+func (p *peer) rawProperties(properties ...string) string {
 	if p.version != 5 {
 		return ""
 	}
@@ -313,7 +314,7 @@ func (p *peer) rawPublish(flags byte, id int, message string, properties ...stri
 	if flags&(flagQoS1|flagQoS2) != 0 {
 		head += rawUint16(id)
 	}
-	return rawPacket(0x30|flags, head, p.list(properties...), payload)
+	return rawPacket(0x30|flags, head, p.rawProperties(properties...), payload)
 }
 
 // publish sends the message TOPIC=PAYLOAD, and completes its exchange.
@@ -325,14 +326,14 @@ func (p *peer) publish(flags byte, message string, properties ...string) {
 		p.expect("PUBACK 9")
 	case flags&flagQoS2 != 0:
 		p.expect("PUBREC 9")
-		p.answer(packets.Pubrel, 9)
+		p.sendAck(packets.Pubrel, 9)
 		p.expect("PUBCOMP 9")
 	default:
-		time.Sleep(100 * time.Millisecond) // virtual time passes when the commit is done
+		time.Sleep(100 * time.Millisecond) // virtual time advances only after the commit has finished
 	}
 }
 
-func (p *peer) answer(kind byte, id int, rest ...string) {
+func (p *peer) sendAck(kind byte, id int, rest ...string) {
 	first := kind << 4
 	if kind == packets.Pubrel {
 		first |= 2
@@ -344,7 +345,7 @@ func rawFilter(filter string, options byte) string { return rawText(filter) + st
 
 func (p *peer) subscribe(filter string, options byte, properties ...string) {
 	p.t.Helper()
-	p.send(rawPacket(0x82, rawUint16(1), p.list(properties...), rawFilter(filter, options)))
+	p.send(rawPacket(0x82, rawUint16(1), p.rawProperties(properties...), rawFilter(filter, options)))
 	p.expect(fmt.Sprintf("SUBACK 1 %02x", options&3))
 }
 

@@ -14,34 +14,34 @@ import (
 func TestSpecSessionState(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
-		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
-		p.leave()
-		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present") // a session needs no subscription
+		writer, p := b.newPeer(level, "writer"), b.handshake(persistentConnect(level, "a"), "CONNACK 00")
+		p.disconnect()
+		p = b.handshake(persistentConnect(level, "a"), "CONNACK 00 present") // a session needs no subscription
 		p.subscribe("news/#", 2)
-		p.leave()
+		p.disconnect()
 		writer.publish(flagQoS1, "news/a=1")
 		writer.publish(flagQoS2, "news/a=2")
-		b.greet(lastingHello(level, "b"), "CONNACK 00").expect("nothing")
-		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present")
+		b.handshake(persistentConnect(level, "b"), "CONNACK 00").expect("nothing")
+		p = b.handshake(persistentConnect(level, "a"), "CONNACK 00 present")
 		p.expect("news/a=1 q1", "news/a=2 q2")
 
 		clean := b.newPeer(level, "a")
-		p.expectEnd("8e")
+		p.expectDisconnect("8e")
 		writer.publish(flagQoS1, "news/a=3")
 		clean.expect("nothing")
 		clean.subscribe("news/#", 1)
-		clean.leave()
+		clean.disconnect()
 		writer.publish(flagQoS1, "news/a=4")
-		b.greet(lastingHello(level, "a"), "CONNACK 00").expect("nothing")
+		b.handshake(persistentConnect(level, "a"), "CONNACK 00").expect("nothing")
 	})
 }
 
 func TestSpecSessionExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
+	withBroker(t, func(_ *testing.T, b *broker) {
 		expiry := func(seconds uint32) string { return rawProperty32(packets.PropSessionExpiryInterval, seconds) }
-		h := hello{level: 5, client: "a", resume: true, properties: expiry(2)}
-		p := b.greet(h, "CONNACK 00")
+		h := connectPacket{level: 5, client: "a", resume: true, properties: expiry(2)}
+		p := b.handshake(h, "CONNACK 00")
 		p.subscribe("news/#", 1)
 		time.Sleep(3 * time.Second) // it does not expire while it is connected
 		for _, c := range []struct {
@@ -54,15 +54,15 @@ func TestSpecSessionExpiry(t *testing.T) {
 			{"", 3 * time.Second, "CONNACK 00"},
 			{expiry(0), 0, "CONNACK 00"},
 		} {
-			p.leave("\x00", rawList(c.disconnect))
+			p.disconnect("\x00", rawList(c.disconnect))
 			time.Sleep(c.away)
-			p = b.greet(h, c.want)
+			p = b.handshake(h, c.want)
 			p.subscribe("news/#", 1)
 		}
 	})
 }
 
-// TestSpecDeliveryQoS: a message has the lower of the two QoS, and not the DUP flag of its publisher.
+// TestSpecDeliveryQoS checks that a message is delivered with the lower of the published and the granted QoS, and without the publisher's DUP flag.
 func TestSpecDeliveryQoS(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
@@ -84,15 +84,15 @@ func TestSpecDeliveryQoS(t *testing.T) {
 func TestSpecInboundQoS(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
-		watcher, p := b.watch(), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		watcher, p := b.newWatcher(), b.handshake(persistentConnect(level, "a"), "CONNACK 00")
 		p.publish(flagQoS1, "news/a=1")
 		p.publish(flagQoS1|flagDup, "news/a=1")
 		watcher.expect("news/a=1", "news/a=1")
 
 		p.send(p.rawPublish(flagQoS2, 9, "news/a=2"))
 		p.expect("PUBREC 9")
-		p.cut()
-		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present")
+		p.dropConnection()
+		p = b.handshake(persistentConnect(level, "a"), "CONNACK 00 present")
 		p.publish(flagQoS2|flagDup, "news/a=2")
 		watcher.expect("news/a=2", "nothing")
 		p.publish(flagQoS2, "news/a=2") // the id was released
@@ -111,11 +111,11 @@ func TestSpecInboundQoS(t *testing.T) {
 	})
 }
 
-// TestSpecRedelivery: unacknowledged packets come again after a reconnect, and only then, with their ids and in their order.
+// TestSpecRedelivery checks that unacknowledged packets are resent only after a reconnect, with their original ids and order.
 func TestSpecRedelivery(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
-		writer, p := b.newPeer(level, "writer"), b.greet(lastingHello(level, "a"), "CONNACK 00")
+		writer, p := b.newPeer(level, "writer"), b.handshake(persistentConnect(level, "a"), "CONNACK 00")
 		p.subscribe("news/#", 2)
 		var ids []int
 		for i, qos := range []byte{2, 1, 1, 2} {
@@ -125,24 +125,24 @@ func TestSpecRedelivery(t *testing.T) {
 		if len(slices.Compact(slices.Sorted(slices.Values(ids)))) != len(ids) {
 			t.Fatalf("the ids are %v", ids)
 		}
-		p.answer(packets.Puback, ids[1])
-		p.answer(packets.Pubrec, ids[0])
+		p.sendAck(packets.Puback, ids[1])
+		p.sendAck(packets.Pubrec, ids[0])
 		p.expect("PUBREL")
 		time.Sleep(40 * time.Second)
 		p.ping()
-		p.cut()
+		p.dropConnection()
 
-		p = b.greet(lastingHello(level, "a"), "CONNACK 00 present")
+		p = b.handshake(persistentConnect(level, "a"), "CONNACK 00 present")
 		got := []int{p.expect("PUBREL"), p.expect("news/a=2 q1 dup"), p.expect("news/a=3 q2 dup")}
 		if want := []int{ids[0], ids[2], ids[3]}; !slices.Equal(got, want) {
 			t.Fatalf("the packets come again with the ids %v, want %v", got, want)
 		}
-		p.answer(packets.Pubcomp, ids[0])
-		p.answer(packets.Puback, ids[2])
-		p.answer(packets.Pubrec, ids[3])
-		p.answer(packets.Pubcomp, p.expect("PUBREL"))
-		p.leave()
-		b.greet(lastingHello(level, "a"), "CONNACK 00 present").expect("nothing")
+		p.sendAck(packets.Pubcomp, ids[0])
+		p.sendAck(packets.Puback, ids[2])
+		p.sendAck(packets.Pubrec, ids[3])
+		p.sendAck(packets.Pubcomp, p.expect("PUBREL"))
+		p.disconnect()
+		b.handshake(persistentConnect(level, "a"), "CONNACK 00 present").expect("nothing")
 	})
 }
 
@@ -150,18 +150,18 @@ func TestSpecRedelivery(t *testing.T) {
 func TestSpecNegativeAcknowledgements(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {
-		inBubble(t, func(_ *testing.T, b *broker) {
-			writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+		withBroker(t, func(_ *testing.T, b *broker) {
+			writer, p := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 			p.subscribe(filter, 2)
 			writer.publish(flagQoS1, "news/a=1")
-			p.answer(packets.Puback, p.expect("news/a=1 q1"), "\x80")
+			p.sendAck(packets.Puback, p.expect("news/a=1 q1"), "\x80")
 			writer.publish(flagQoS2, "news/a=2")
-			p.answer(packets.Pubrec, p.expect("news/a=2 q2"), "\x80")
+			p.sendAck(packets.Pubrec, p.expect("news/a=2 q2"), "\x80")
 			p.expect("nothing")
-			p.leave()
+			p.disconnect()
 			other := b.newPeer(5, "b")
 			other.subscribe(filter, 2)
-			b.greet(lastingHello(5, "a"), "CONNACK 00 present").expect("nothing")
+			b.handshake(persistentConnect(5, "a"), "CONNACK 00 present").expect("nothing")
 			other.ping()
 		})
 	}
@@ -183,7 +183,7 @@ func TestSpecOrder(t *testing.T) {
 			writer.expect(acks...)
 			p.expect(messages...)
 			for id := 1; id <= 30 && qos == 2; id++ {
-				writer.answer(packets.Pubrel, id)
+				writer.sendAck(packets.Pubrel, id)
 				writer.expect(fmt.Sprint("PUBCOMP ", id))
 			}
 		}
@@ -208,22 +208,22 @@ func TestSpecRetainedMessages(t *testing.T) {
 		} {
 			writer.publish(c.flags, c.message)
 			live.expect(c.message)
-			writer.leave()
+			writer.disconnect()
 			writer = b.newPeer(level, "writer")
 			late := b.newPeer(level, "late")
-			for range 2 { // a repeated subscription gets them again
+			for range 2 { // subscribing again resends the retained message
 				late.subscribe("news/+", 2)
 				late.expect(c.retained)
 			}
-			late.cut()
+			late.dropConnection()
 		}
 	})
 }
 
 func TestSpecSubscriptionOptions(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		writer, p := b.newPeer(5, "writer"), b.greet(lastingHello(5, "a"), "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "a"), "CONNACK 00")
 		writer.publish(flagQoS1|flagRetain, "news/a=1")
 		p.subscribe("news/a", optionIfNew)
 		p.expect("news/a=1 retain")
@@ -234,8 +234,8 @@ func TestSpecSubscriptionOptions(t *testing.T) {
 		p.subscribe("news/a", optionSkipRetained|optionNoLocal)
 		p.publish(flagQoS1, "news/a=own")
 		p.expect("nothing")
-		p.leave()
-		p = b.greet(lastingHello(5, "a"), "CONNACK 00 present")
+		p.disconnect()
+		p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")
 		p.publish(flagQoS1, "news/a=own")
 		writer.publish(flagQoS1|flagRetain, "news/a=4")
 		p.expect("news/a=4", "nothing")
@@ -269,24 +269,24 @@ func TestSpecSubscribeAndUnsubscribe(t *testing.T) {
 		for _, bad := range []string{"", "news/#/a", "news/a#", "news/a+", "$share//a", "$share/g", "$share/g/", "$share/+/a"} {
 			filters += rawFilter(bad, 0)
 		}
-		p.send(rawPacket(0x82, rawUint16(300), p.list(), filters, rawFilter("news/c", 1)))
+		p.send(rawPacket(0x82, rawUint16(300), p.rawProperties(), filters, rawFilter("news/c", 1)))
 		p.expect("SUBACK 300 02 00" + strings.Repeat(invalid, 8) + " 01")
 		writer.publish(flagQoS2, "news/a=begun")
 		id := p.expect("news/a=begun q2")
-		p.send(rawPacket(0xa2, rawUint16(301), p.list(), rawText("news/a"), rawText("news/+"), rawText("news/c")))
+		p.send(rawPacket(0xa2, rawUint16(301), p.rawProperties(), rawText("news/a"), rawText("news/+"), rawText("news/c")))
 		p.expect("UNSUBACK 301" + map[byte]string{5: " 00 11 00"}[level])
-		p.answer(packets.Pubrec, id)
-		p.answer(packets.Pubcomp, p.expect("PUBREL"))
+		p.sendAck(packets.Pubrec, id)
+		p.sendAck(packets.Pubcomp, p.expect("PUBREL"))
 		for _, message := range []string{"news/a=x", "news/b=x", "news/c=x"} {
 			writer.publish(flagQoS1, message)
 		}
 		p.expect("news/b=x", "nothing")
-		p.send(rawPacket(0xa2, rawUint16(302), p.list(), rawText("news/a")))
+		p.send(rawPacket(0xa2, rawUint16(302), p.rawProperties(), rawText("news/a")))
 		p.expect("UNSUBACK 302" + map[byte]string{5: " 11"}[level])
 	})
 }
 
-// TestSpecTopicsAreCompared: the server compares bytes, and keeps them.
+// TestSpecTopicsAreCompared checks that topics are matched byte for byte, and delivered without normalization.
 func TestSpecTopicsAreCompared(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
@@ -304,8 +304,8 @@ func TestSpecTopicsAreCompared(t *testing.T) {
 
 func TestSpecReceiveMaximum(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		writer, p := b.newPeer(5, "writer"), b.greet(hello{level: 5, client: "a", properties: "\x21\x00\x02"}, "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		writer, p := b.newPeer(5, "writer"), b.handshake(connectPacket{level: 5, client: "a", properties: "\x21\x00\x02"}, "CONNACK 00")
 		p.subscribe("news/#", 2)
 		for i, flags := range []byte{flagQoS2, flagQoS1, flagQoS1, flagQoS1} {
 			writer.publish(flags, fmt.Sprint("news/a=", i))
@@ -313,13 +313,13 @@ func TestSpecReceiveMaximum(t *testing.T) {
 		first, second := p.expect("news/a=0 q2"), p.expect("news/a=1 q1")
 		p.ping()
 		p.subscribe("other", 0)
-		p.answer(packets.Pubrec, first)
+		p.sendAck(packets.Pubrec, first)
 		p.expect("PUBREL", "nothing")
-		p.answer(packets.Pubcomp, first)
+		p.sendAck(packets.Pubcomp, first)
 		p.expect("news/a=2 q1", "nothing")
-		p.answer(packets.Puback, second)
+		p.sendAck(packets.Puback, second)
 		p.expect("news/a=3 q1")
-		p.cut()
+		p.dropConnection()
 
 		var burst, acks []string
 		for id := 1; id <= maxInFlight; id++ {
@@ -328,31 +328,31 @@ func TestSpecReceiveMaximum(t *testing.T) {
 		writer.send(burst...)
 		writer.expect(acks...)
 		writer.send(writer.rawPublish(flagQoS2, maxInFlight+1, "news/b=x"))
-		writer.expectEnd("93")
+		writer.expectDisconnect("93")
 	})
 }
 
 func TestSpecSharedSubscriptions(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		const filter = "$share/group/news/#"
-		writer, first := b.newPeer(5, "writer"), b.greet(lastingHello(5, "first"), "CONNACK 00")
+		writer, first := b.newPeer(5, "writer"), b.handshake(persistentConnect(5, "first"), "CONNACK 00")
 		writer.publish(flagQoS1|flagRetain, "news/a=retained")
 		first.subscribe(filter, 2)
 		writer.publish(flagQoS2, "news/a=begun")
 		id := first.expect("news/a=begun q2")
 		second := b.newPeer(5, "second")
 		second.subscribe(filter, 1)
-		first.cut()
+		first.dropConnection()
 		second.expect("nothing") // a delivery with QoS 2 stays with its member
 		writer.publish(flagQoS2, "news/a=lower")
-		second.answer(packets.Puback, second.expect("news/a=lower q1"))
-		first = b.greet(lastingHello(5, "first"), "CONNACK 00 present")
+		second.sendAck(packets.Puback, second.expect("news/a=lower q1"))
+		first = b.handshake(persistentConnect(5, "first"), "CONNACK 00 present")
 		if again := first.expect("news/a=begun q2 dup"); again != id {
 			t.Errorf("the message comes again with the id %d, want %d", again, id)
 		}
-		first.answer(packets.Pubrec, id)
-		first.answer(packets.Pubcomp, first.expect("PUBREL"))
+		first.sendAck(packets.Pubrec, id)
+		first.sendAck(packets.Pubcomp, first.expect("PUBREL"))
 
 		for range 10 {
 			writer.publish(0, "news/a=shared")
@@ -362,7 +362,7 @@ func TestSpecSharedSubscriptions(t *testing.T) {
 			t.Errorf("the members get %s", got)
 		}
 
-		second.leave()
+		second.disconnect()
 		writer.publish(flagQoS2, "news/a=abandoned")
 		first.expect("news/a=abandoned q2")
 		second = b.newPeer(5, "second")

@@ -14,29 +14,29 @@ import (
 func TestSpecWill(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(t *testing.T, b *broker, level byte) {
-		watcher := b.watch()
+		watcher := b.newWatcher()
 		const published, discarded = "news/a=off, nothing", "nothing"
 		for _, c := range []struct {
-			name string
-			only byte
-			end  func(p *peer)
-			want string
+			name      string
+			onlyLevel byte
+			end       func(p *peer)
+			want      string
 		}{
-			{"a broken connection", 0, (*peer).cut, published},
+			{"a broken connection", 0, (*peer).dropConnection, published},
 			{"a protocol error", 0, func(p *peer) { p.send("\xe1\x00") }, published},
-			{"a takeover", 0, func(*peer) { b.newPeer(level, "a").cut() }, published},
+			{"a takeover", 0, func(*peer) { b.newPeer(level, "a").dropConnection() }, published},
 			{"a shutdown", 0, func(p *peer) { p.stop() }, published},
-			{"DISCONNECT", 0, func(p *peer) { p.leave() }, discarded},
-			{"DISCONNECT with the code 0", 5, func(p *peer) { p.leave("\x00") }, discarded},
-			{"DISCONNECT with will, short", 5, func(p *peer) { p.leave("\x04") }, published},
-			{"DISCONNECT with will", 5, func(p *peer) { p.leave("\x04\x00") }, published},
-			{"DISCONNECT with an error", 5, func(p *peer) { p.leave("\x80") }, published},
+			{"DISCONNECT", 0, func(p *peer) { p.disconnect() }, discarded},
+			{"DISCONNECT with the code 0", 5, func(p *peer) { p.disconnect("\x00") }, discarded},
+			{"DISCONNECT with will, short", 5, func(p *peer) { p.disconnect("\x04") }, published},
+			{"DISCONNECT with will", 5, func(p *peer) { p.disconnect("\x04\x00") }, published},
+			{"DISCONNECT with an error", 5, func(p *peer) { p.disconnect("\x80") }, published},
 			{"an invalid DISCONNECT", 5, func(p *peer) { p.send(rawPacket(0xe0, "\x00", rawList("\x11\x00\x00\x00\x01"))) }, published},
 		} {
-			if c.only != 0 && c.only != level {
+			if c.onlyLevel != 0 && c.onlyLevel != level {
 				continue
 			}
-			c.end(b.greet(hello{level: level, client: "a", will: "news/a=off"}, "CONNACK 00"))
+			c.end(b.handshake(connectPacket{level: level, client: "a", will: "news/a=off"}, "CONNACK 00"))
 			if got := watcher.transcript(); got != c.want {
 				t.Errorf("after %s: %s, want %s", c.name, got, c.want)
 			}
@@ -49,26 +49,26 @@ func TestSpecWillQoSAndRetain(t *testing.T) {
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {
 		p := b.newPeer(5, "reader")
 		p.subscribe("news/#", 2)
-		leave := func(will string, flags byte) {
-			b.greet(hello{level: level, client: "a", will: will, willFlags: flags}, "CONNACK 00").cut()
+		triggerWill := func(will string, flags byte) {
+			b.handshake(connectPacket{level: level, client: "a", will: will, willFlags: flags}, "CONNACK 00").dropConnection()
 		}
-		leave("news/a=0", 0)
-		leave("news/b=1", flagQoS1|flagRetain)
-		leave("news/c=2", flagQoS2|flagRetain)
-		leave("news/c=", flagRetain)
+		triggerWill("news/a=0", 0)
+		triggerWill("news/b=1", flagQoS1|flagRetain)
+		triggerWill("news/c=2", flagQoS2|flagRetain)
+		triggerWill("news/c=", flagRetain)
 		p.expect("news/a=0", "news/b=1 q1", "news/c=2 q2", "news/c=")
-		b.watch().expect("news/b=1 retain", "nothing")
+		b.newWatcher().expect("news/b=1 retain", "nothing")
 	})
 }
 
-// delayedHello has a will that waits, in a session that lasts for some seconds after the connection.
-func delayedHello(client string, delay, session uint32) hello {
-	return hello{level: 5, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, session),
+// delayedWillConnect returns a CONNECT with the given Will Delay Interval and Session Expiry Interval, in seconds.
+func delayedWillConnect(client string, delay, session uint32) connectPacket {
+	return connectPacket{level: 5, client: client, resume: true, properties: rawProperty32(packets.PropSessionExpiryInterval, session),
 		will: "news/" + client + "=off", willProperties: rawProperty32(packets.PropWillDelayInterval, delay)}
 }
 
-// greetAny accepts a CONNACK with or without a session.
-func (b *broker) greetAny(h hello) *peer {
+// mustHandshake sends CONNECT, and expects success whether or not a session is present.
+func (b *broker) mustHandshake(h connectPacket) *peer {
 	b.t.Helper()
 	p := b.openPeer(h.level)
 	if p.send(h.raw()); p.next() == "closed" || p.last.ReasonCode != 0 {
@@ -79,8 +79,8 @@ func (b *broker) greetAny(h hello) *peer {
 
 func TestSpecWillDelay(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		watcher := b.watch()
+	withBroker(t, func(t *testing.T, b *broker) {
+		watcher := b.newWatcher()
 		const never = -1
 		for _, c := range []struct {
 			name           string
@@ -88,24 +88,31 @@ func TestSpecWillDelay(t *testing.T) {
 			end            func(p *peer)
 			seconds        time.Duration
 		}{
-			{"the delay passes", 3, 100, (*peer).cut, 3},
-			{"DISCONNECT asks for the will", 3, 100, func(p *peer) { p.leave("\x04") }, 3},
-			{"the session ends first", 100, 3, (*peer).cut, 3},
-			{"the session ends with the connection", 100, 0, (*peer).cut, 0},
-			{"DISCONNECT shortens the session", 100, 100, func(p *peer) { p.leave("\x04", rawList("\x11\x00\x00\x00\x01")) }, 1},
-			{"the client returns", 3, 100, func(p *peer) { p.cut(); time.Sleep(time.Second); b.greetAny(lastingHello(5, "a")).leave() }, never},
-			{"the client returns with a clean start", 3, 100, func(p *peer) { p.cut(); b.newPeer(5, "a").leave() }, 0},
-			{"the client takes over with a clean start", 3, 100, func(*peer) { b.newPeer(5, "a").leave() }, 0},
-			{"the client takes over", 3, 100, func(*peer) { b.greetAny(lastingHello(5, "a")).leave() }, never},
-			{"a return is refused", 3, 100, func(p *peer) { p.cut(); b.greet(hello{level: 5, client: "a", will: "#=x"}, "CONNACK 90") }, 3},
+			{"the delay passes", 3, 100, (*peer).dropConnection, 3},
+			{"DISCONNECT asks for the will", 3, 100, func(p *peer) { p.disconnect("\x04") }, 3},
+			{"the session ends first", 100, 3, (*peer).dropConnection, 3},
+			{"the session ends with the connection", 100, 0, (*peer).dropConnection, 0},
+			{"DISCONNECT shortens the session", 100, 100, func(p *peer) { p.disconnect("\x04", rawList("\x11\x00\x00\x00\x01")) }, 1},
+			{"the client returns", 3, 100, func(p *peer) {
+				p.dropConnection()
+				time.Sleep(time.Second)
+				b.mustHandshake(persistentConnect(5, "a")).disconnect()
+			}, never},
+			{"the client returns with a clean start", 3, 100, func(p *peer) { p.dropConnection(); b.newPeer(5, "a").disconnect() }, 0},
+			{"the client takes over with a clean start", 3, 100, func(*peer) { b.newPeer(5, "a").disconnect() }, 0},
+			{"the client takes over", 3, 100, func(*peer) { b.mustHandshake(persistentConnect(5, "a")).disconnect() }, never},
+			{"a return is refused", 3, 100, func(p *peer) {
+				p.dropConnection()
+				b.handshake(connectPacket{level: 5, client: "a", will: "#=x"}, "CONNACK 90")
+			}, 3},
 			{"another user has the same id", 3, 100, func(p *peer) {
-				p.cut()
-				b.greet(hello{level: 5, client: "a", key: b.key("other", "write")}, "CONNACK 00")
+				p.dropConnection()
+				b.handshake(connectPacket{level: 5, client: "a", key: b.keyWithRight("other", "write")}, "CONNACK 00")
 			}, 3},
 			{"the location stops", 100, 100, func(p *peer) { p.stop() }, 0},
-			{"the location stops during the delay", 100, 100, func(p *peer) { p.cut(); b.server.wills.close() }, 0},
+			{"the location stops during the delay", 100, 100, func(p *peer) { p.dropConnection(); b.server.wills.close() }, 0},
 		} {
-			p := b.greetAny(delayedHello("a", c.delay, c.session))
+			p := b.mustHandshake(delayedWillConnect("a", c.delay, c.session))
 			start, got := time.Now(), time.Duration(never)
 			c.end(p)
 			select {
@@ -122,24 +129,24 @@ func TestSpecWillDelay(t *testing.T) {
 
 func TestSpecWillExpiryCountsFromPublication(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		watcher, h := b.watch(), delayedHello("a", 3, 100)
+	withBroker(t, func(_ *testing.T, b *broker) {
+		watcher, h := b.newWatcher(), delayedWillConnect("a", 3, 100)
 		h.willProperties += rawExpiry(2)
-		p := b.greetAny(h)
+		p := b.mustHandshake(h)
 		time.Sleep(3 * time.Second)
-		p.cut()
+		p.dropConnection()
 		watcher.expect("nothing", "news/a=off expiry:2")
 	})
 }
 
 func TestDelayedWillsAreBounded(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		all, watcher := b.server.wills, b.watch()
+	withBroker(t, func(t *testing.T, b *broker) {
+		all, watcher := b.server.wills, b.newWatcher()
 		all.maxBytes = willOverhead * 3 / 2
 		for range 2 {
-			b.greetAny(delayedHello("waits", 3, 100)).cut()
-			b.greetAny(delayedHello("early", 3, 100)).cut()
+			b.mustHandshake(delayedWillConnect("waits", 3, 100)).dropConnection()
+			b.mustHandshake(delayedWillConnect("early", 3, 100)).dropConnection()
 			watcher.expect("news/early=off", "nothing", "news/waits=off")
 			if synctest.Wait(); len(all.delayed)+len(all.bytes) > 0 {
 				t.Fatalf("left in memory: %v, %v", all.delayed, all.bytes)
@@ -150,52 +157,52 @@ func TestDelayedWillsAreBounded(t *testing.T) {
 
 func TestWillNeedsTheRightToPublish(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
-		watcher, reader := b.watch(), b.key("reader", "read")
+	withBroker(t, func(t *testing.T, b *broker) {
+		watcher, reader := b.newWatcher(), b.keyWithRight("reader", "read")
 		for _, key := range []string{b.ticket(`{}`, "reader"), b.keyWithRole("patterns", `{"topics":{"news/b":["publish"]}}`)} {
-			b.greet(hello{level: 4, client: "a", key: key, will: "news/a=off"}, "CONNACK 05")
-			b.greet(hello{level: 5, client: "a", key: key, will: "news/a=off"}, "CONNACK 87")
+			b.handshake(connectPacket{level: 4, client: "a", key: key, will: "news/a=off"}, "CONNACK 05")
+			b.handshake(connectPacket{level: 5, client: "a", key: key, will: "news/a=off"}, "CONNACK 87")
 		}
 		for _, level := range []byte{4, 5} {
-			b.greet(hello{level: level, client: "a", key: reader, will: "news/a=off"}, "CONNACK 00").cut()
+			b.handshake(connectPacket{level: level, client: "a", key: reader, will: "news/a=off"}, "CONNACK 00").dropConnection()
 		}
-		h := delayedHello("a", 1, 100)
-		h.key = b.key("writer", "write")
-		b.greetAny(h).cut()
+		h := delayedWillConnect("a", 1, 100)
+		h.key = b.keyWithRight("writer", "write")
+		b.mustHandshake(h).dropConnection()
 		must(t, b.access.SetRoles(t.Context(), access.Holder{Tenant: "demo", Name: "writer", Key: true}, "_system", []string{"reader"}))
 		watcher.expect("nothing")
 	})
 }
 
-// Two servers on one fabric stand for two locations that have replicated everything.
+// A will is dropped if its client has since connected at another location. Two servers on one fabric stand for two fully replicated locations.
 func TestWillIsDroppedAfterAMove(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(t *testing.T, b *broker) {
+	withBroker(t, func(t *testing.T, b *broker) {
 		must(t, b.fabric.AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "syd", Address: "syd:1"}))
-		watcher, here, other := b.watch(), b.server, b.key("other", "write")
+		watcher, here, other := b.newWatcher(), b.server, b.keyWithRight("other", "write")
 		b.restart()
 		there := b.server
 		t.Cleanup(func() { b.server = there; here.Close() })
-		at := func(s *Server, h hello) *peer {
+		connectAt := func(s *Server, h connectPacket) *peer {
 			b.server = s
-			defer time.Sleep(100 * time.Millisecond) // the record is written
-			return b.greetAny(h)
+			defer time.Sleep(100 * time.Millisecond) // lets the server record the connection
+			return b.mustHandshake(h)
 		}
-		with := func(will string) hello { return hello{level: 4, client: "a", will: "news/a=" + will} }
+		withWill := func(will string) connectPacket { return connectPacket{level: 4, client: "a", will: "news/a=" + will} }
 
-		first, second := at(here, with("first")), at(there, with("second"))
-		first.cut()
-		second.cut()
+		first, second := connectAt(here, withWill("first")), connectAt(there, withWill("second"))
+		first.dropConnection()
+		second.dropConnection()
 		watcher.expect("news/a=second", "nothing")
 
-		third := at(here, with("third")) // the record of an older connection drops nothing, nor does that of another user or id
-		at(there, hello{level: 4, client: "a", key: other})
-		at(there, hello{level: 4, client: "b"})
-		third.cut()
+		third := connectAt(here, withWill("third")) // neither an older connection nor one of another user or client id cancels this will
+		connectAt(there, connectPacket{level: 4, client: "a", key: other})
+		connectAt(there, connectPacket{level: 4, client: "b"})
+		third.dropConnection()
 		watcher.expect("news/a=third")
 
-		at(here, delayedHello("a", 1, 100)).cut()
-		at(there, hello{level: 4, client: "a"}).leave()
+		connectAt(here, delayedWillConnect("a", 1, 100)).dropConnection()
+		connectAt(there, connectPacket{level: 4, client: "a"}).disconnect()
 		watcher.expect("nothing")
 	})
 }
@@ -204,12 +211,12 @@ func TestWillIsDroppedAfterAMove(t *testing.T) {
 func TestBridge(t *testing.T) {
 	t.Parallel()
 	for _, level := range []byte{3 | bridgeLevel, 4 | bridgeLevel} {
-		inBubble(t, func(_ *testing.T, b *broker) {
+		withBroker(t, func(_ *testing.T, b *broker) {
 			const state = "$SYS/broker/connection/site.up/state"
-			watcher, operator := b.watch(), b.newPeer(5, "operator")
+			watcher, operator := b.newWatcher(), b.newPeer(5, "operator")
 			operator.subscribe("$SYS/broker/connection/+/state", 0)
-			h := hello{level: level, client: "site.up", resume: true, keepAlive: 60, will: state + "=0", willFlags: flagQoS1 | flagRetain}
-			site := b.greet(h, "CONNACK 00")
+			h := connectPacket{level: level, client: "site.up", resume: true, keepAlive: 60, will: state + "=0", willFlags: flagQoS1 | flagRetain}
+			site := b.handshake(h, "CONNACK 00")
 			site.publish(flagQoS1|flagRetain, state+"=1")
 			operator.expect(state + "=1")
 			site.send(rawPacket(0xa2, rawUint16(2), rawText("news/out/#")))
@@ -222,15 +229,15 @@ func TestBridge(t *testing.T) {
 
 			operator.send(operator.rawPublish(flagQoS1, 1, state+"=forged"))
 			operator.expect("PUBACK 1 90")
-			site.cut()
+			site.dropConnection()
 			operator.expect(state + "=0")
 
-			h.key = b.key("site", "write") // it has no right to the stream mqtt
-			site = b.greet(h, "CONNACK 00")
+			h.key = b.keyWithRight("site", "write") // it has no right to the stream mqtt
+			site = b.handshake(h, "CONNACK 00")
 			site.publish(flagQoS1|flagRetain, state+"=1")
 			site.publish(flagQoS1, "news/out/a=up")
 			watcher.expect("news/both/b=down retain", "news/out/a=up")
-			site.cut()
+			site.dropConnection()
 			operator.expect("nothing")
 		})
 	}

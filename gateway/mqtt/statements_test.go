@@ -32,7 +32,7 @@ func declaredTests(t *testing.T) (names []string) {
 	return names
 }
 
-// differencesInGuide returns the statements that a column of the guide's table of differences names.
+// differencesInGuide returns the ids of the specification's statements in one column of the MQTT guide's table of differences.
 func differencesInGuide(t *testing.T, column int) (ids []string) {
 	t.Helper()
 	_, section, _ := strings.Cut(readText(t, "../../docs/guides/mqtt.md"), "\n## Differences from the specifications\n")

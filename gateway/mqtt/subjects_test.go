@@ -18,7 +18,7 @@ func TestAuditLogNamesTheDevice(t *testing.T) {
 		for _, attributes := range []string{`{"user":"truck","device":"a"}`, `{"user":7,"device":"b"}`} {
 			vehicle{password: b.ticket(attributes, "vehicle")}.connect(b).expectPublish("vehicles/c/x", packets.ErrNotAuthorized)
 		}
-		entries, err := b.service.AuditLog(t.Context(), b.call(rootKey), api.AuditQuery{Limit: 100})
+		entries, err := b.service.AuditLog(t.Context(), b.callAs(rootKey), api.AuditQuery{Limit: 100})
 		must(t, err)
 		var got []string
 		for _, e := range entries {
@@ -39,7 +39,7 @@ func TestIntegerUserKeepsItsSession(t *testing.T) {
 		b := newFleet(t)
 		d := vehicle{password: b.ticket(`{"user":7,"device":"a"}`, "vehicle")}.connect(b)
 		d.expectSubscribe("vehicles/a/jobs", 1)
-		d.cut()
+		d.dropConnection()
 		if (vehicle{password: b.ticket(`{"user":8,"device":"a"}`, "vehicle")}).connect(b).resumed {
 			t.Error("another user gets the session")
 		}
@@ -62,6 +62,7 @@ func TestTicketInheritsAttributesInPatterns(t *testing.T) {
 	})
 }
 
+// A device that has only topic patterns can create at most 10 shared subscriptions, but can join existing ones.
 func TestPatternsAllowFewGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

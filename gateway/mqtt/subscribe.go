@@ -60,7 +60,7 @@ func (s *sender) commitSubscriptions(answer *packets.Packet) error {
 	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
 		return err
 	}
-	s.applyAcks() // a group would otherwise deliver again what the client acknowledged before it left
+	s.applyAcks() // a shared subscription would otherwise redeliver messages that the client has acknowledged
 	s.sources.prune()
 	if err := s.saveIfDue(); err != nil {
 		return err
@@ -69,7 +69,8 @@ func (s *sender) commitSubscriptions(answer *packets.Packet) error {
 	return s.session.write(answer)
 }
 
-// subscribe adds a subscription, or replaces the options of one with the same filter.
+// subscribe adds a subscription, or replaces the options of one with the same filter. Its primary stream is the one that the
+// filter's first level names, or else the default stream.
 func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) error {
 	n := s.session
 	_, filter, ok := splitShared(request.Filter)
@@ -81,7 +82,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	case isNew && len(s.subscriptions) >= maxFilters:
 		return packets.ErrQuotaExceeded
 	}
-	primaryStream, _ := n.split(filter)
+	primaryStream, _ := n.resolveStream(filter)
 	if err := n.server.checkScope(&n.call, primaryStream, filter); err != nil {
 		return err
 	}
@@ -118,7 +119,8 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 	return nil
 }
 
-// reattach checks that an existing subscription reads its primary stream, so that SUBACK grants nothing that the client does not get.
+// reattach handles a repeated SUBSCRIBE. It checks that the subscription can still read its primary stream, so that SUBACK
+// never confirms a subscription that delivers nothing.
 func (s *sources) reattach(ctx context.Context, sub *subscription) error {
 	var err error
 	if _, exists := s.store.Stream(sub.primaryStream); exists || s.session.envelope.Region == "" { // a region need not have the default stream
@@ -130,7 +132,7 @@ func (s *sources) reattach(ctx context.Context, sub *subscription) error {
 	return s.attach(ctx, sub, true)
 }
 
-// scanRetained begins to send the retained messages of a subscription.
+// scanRetained schedules a scan of retained messages for each feed (stream cursor) of a subscription.
 func (s *sources) scanRetained(ctx context.Context, sub *subscription, isNew bool) error {
 	s.scans = slices.DeleteFunc(s.scans, func(scan mqttstore.Scan) bool { return scan.Filter == sub.Filter && scan.After == "" })
 	for _, f := range s.feeds {
@@ -138,7 +140,7 @@ func (s *sources) scanRetained(ctx context.Context, sub *subscription, isNew boo
 			continue
 		}
 		if !isNew {
-			f.takeQueue() // the position of an idle feed can be far behind its tail
+			f.takeQueue() // advances an idle feed, whose position can be far behind the end of the stream
 			end, err := f.stream.End(ctx)
 			if errors.Is(err, mqttstore.ErrGone) {
 				continue

@@ -7,24 +7,25 @@ import (
 	"testing"
 )
 
-// TestNobodyJoinsAnEndedTail: a reader that joins a tail hears of its end, whenever that is.
+// A tail reads a stream once on behalf of all sessions' readers (feeds). A reader that is added while the tail fails must
+// either be rejected or be notified of the failure.
 func TestNobodyJoinsAnEndedTail(t *testing.T) {
 	t.Parallel()
 	for range 500 {
-		of := &tail{}
-		var joined, told atomic.Int64
+		streamTail := &tail{}
+		var added, notified atomic.Int64
 		var work sync.WaitGroup
 		for range 4 {
 			work.Go(func() {
-				if of.add(&feed{fail: func(error) { told.Add(1) }}) {
-					joined.Add(1)
+				if streamTail.add(&feed{fail: func(error) { notified.Add(1) }}) {
+					added.Add(1)
 				}
 			})
 		}
-		work.Go(func() { of.fail(io.EOF) })
+		work.Go(func() { streamTail.fail(io.EOF) })
 		work.Wait()
-		if joined.Load() != told.Load() {
-			t.Fatalf("%d readers have joined, %d hear of the end", joined.Load(), told.Load())
+		if added.Load() != notified.Load() {
+			t.Fatalf("%d readers were added, but %d were notified of the failure", added.Load(), notified.Load())
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package mqtt
 
-// Tally is a snapshot of a server's counters since its start. A follower sends it to the owner of its location. It omits
-// connections, because those of a follower pass through the owner, which counts them.
+// Tally is a snapshot of a server's counters since its start. In a location of several machines, each follower sends it to the
+// leader. It omits connections, because they all pass through the leader, which counts them.
 type Tally struct{ Received, Sent, Refused int64 }
 
 // Tally reads the counters.

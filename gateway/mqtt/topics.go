@@ -15,7 +15,7 @@ const (
 	maxTopicLevels = 128
 )
 
-// validTopic reports whether a message can have the topic.
+// validTopic reports whether a topic is legal in a PUBLISH.
 func validTopic(topic string) bool {
 	return isWellFormedTopic(topic) && !strings.ContainsAny(topic, "+#")
 }

@@ -11,7 +11,7 @@ func TestFilters(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		filter string
-		covers string // topics, and after a bar those that it does not cover
+		covers string // "MATCHING TOPICS | OTHER TOPICS"
 	}{
 		{"a", "a | b a/b /a"},
 		{"#", "a a/b /a | $SYS $SYS/a"},
@@ -37,41 +37,42 @@ func TestFilters(t *testing.T) {
 	}
 	for _, bad := range []string{"", "a/#/b", "a#", "a/b+", "+a", "a\x00", "\xff", strings.Repeat("a/", maxTopicLevels), strings.Repeat("a", maxTopicBytes+1)} {
 		if validFilter(bad) {
-			t.Errorf("%q is taken as a filter", bad)
+			t.Errorf("%q is accepted as a filter", bad)
 		}
 	}
 	for _, bad := range []string{"", "a/+", "#", "a\x00"} {
 		if validTopic(bad) {
-			t.Errorf("%q is taken as a topic", bad)
+			t.Errorf("%q is accepted as a topic", bad)
 		}
 	}
 }
 
-// TestTopicsAreKeys holds a filter to what it means, level by level, and topics to the messages that they become.
+// TestTopicsAreKeys compares filter matching with a reference implementation, and checks that a topic survives the round trip
+// through a stream name and a message key.
 func TestTopicsAreKeys(t *testing.T) {
 	t.Parallel()
 	level := rapid.SampledFrom([]string{"", "a", "b", "orders", "mqtt", "$x"})
 	wild := rapid.SampledFrom([]string{"", "a", "b", "orders", "+", "#"})
-	has := func(stream string) bool { return stream == "orders" }
+	streamExists := func(stream string) bool { return stream == "orders" }
 	rapid.Check(t, func(t *rapid.T) {
 		topic := strings.Join(rapid.SliceOfN(level, 1, 4).Draw(t, "topic"), "/")
 		filter := strings.Join(rapid.SliceOfN(wild, 1, 4).Draw(t, "filter"), "/")
 		if validFilter(filter) && topic != "" {
-			if got := matches(filter, topic); got != covers(strings.Split(filter, "/"), strings.Split(topic, "/")) {
+			if got := matches(filter, topic); got != referenceMatch(strings.Split(filter, "/"), strings.Split(topic, "/")) {
 				t.Errorf("%q covers %q: %v", filter, topic, got)
 			}
 			if matches(filter, topic) && !strings.HasPrefix(topic, literalPrefix(filter)) {
 				t.Errorf("%q covers %q, which does not begin with %q", filter, topic, literalPrefix(filter))
 			}
 		}
-		if stream, key := splitTopic(topic, has); topic != "" && topic != "orders/" && topicOf(stream, key) != topic {
+		if stream, key := splitTopic(topic, streamExists); topic != "" && topic != "orders/" && topicOf(stream, key) != topic {
 			t.Errorf("%q is the message %q of %s, which has the topic %q", topic, key, stream, topicOf(stream, key))
 		}
 	})
 }
 
-// covers is the specification, word for word.
-func covers(filter, topic []string) bool {
+// referenceMatch implements the matching rules of the MQTT specification literally.
+func referenceMatch(filter, topic []string) bool {
 	if strings.HasPrefix(topic[0], "$") && (filter[0] == "+" || filter[0] == "#") {
 		return false
 	}
@@ -89,13 +90,14 @@ func covers(filter, topic []string) bool {
 	return len(filter) == len(topic)
 }
 
-// TestTailsFindWhoWants holds the tree of filters to each filter by itself, while filters come and go.
+// TestTailsFindWhoWants adds and removes filters in the trie of a tail (the shared reader of a stream), and compares a lookup
+// with matching each filter separately.
 func TestTailsFindWhoWants(t *testing.T) {
 	t.Parallel()
 	name := rapid.SampledFrom([]string{"", "a", "b", "$x"})
 	wild := rapid.SampledFrom([]string{"", "a", "b", "+", "#"})
 	rapid.Check(t, func(t *rapid.T) {
-		of := &tail{}
+		streamTail := &tail{}
 		readers := map[string]*feed{}
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
 			filter := strings.Join(rapid.SliceOfN(wild, 1, 3).Draw(t, "filter"), "/")
@@ -103,29 +105,29 @@ func TestTailsFindWhoWants(t *testing.T) {
 				continue
 			}
 			if r := readers[filter]; r != nil {
-				of.setFilter(r, filter, false)
+				streamTail.setFilter(r, filter, false)
 				delete(readers, filter)
 				continue
 			}
 			readers[filter] = &feed{}
-			of.setFilter(readers[filter], filter, true)
+			streamTail.setFilter(readers[filter], filter, true)
 		}
 		topic := strings.Join(rapid.SliceOfN(name, 1, 3).Draw(t, "topic"), "/")
 		if topic == "" {
 			return
 		}
 		found := map[*feed]bool{}
-		of.filters.visit(topic, true, true, func(r *feed) { found[r] = true })
+		streamTail.filters.visit(topic, true, true, func(r *feed) { found[r] = true })
 		for filter, r := range readers {
 			if found[r] != matches(filter, topic) {
 				t.Errorf("%q for %q is found: %v", filter, topic, found[r])
 			}
 		}
 		for filter, r := range readers {
-			of.setFilter(r, filter, false)
+			streamTail.setFilter(r, filter, false)
 		}
-		if len(of.filters.children) > 0 {
-			t.Errorf("left in the tree: %v", of.filters.children)
+		if len(streamTail.filters.children) > 0 {
+			t.Errorf("left in the tree: %v", streamTail.filters.children)
 		}
 	})
 }

@@ -26,7 +26,7 @@ type will struct {
 	message     api.Publication
 	request     api.Request
 	envelope    api.Envelope
-	attachment  *attachment
+	attachment  *attachment // makes a move of the fabric to another machine wait for the will
 
 	endDelay context.CancelCauseFunc // drops the will, unless the cause is errSessionEnded
 	done     chan struct{}           // closed when a delayed will is published or dropped
@@ -36,7 +36,7 @@ type will struct {
 const (
 	maxDelayedWillBytes = 64 << 20 // for each tenant
 	willOverhead        = 4 << 10
-	maxWillWait         = time.Hour // for a location that is unavailable
+	maxWillWait         = time.Hour // how long a will is retried while a location is unavailable
 )
 
 // errSessionEnded, as the cause of endDelay, publishes a delayed will at once.
@@ -61,8 +61,9 @@ func newWillScheduler(s *Server) *willScheduler {
 		delayed: map[string]*will{}, bytes: map[string]int{}}
 }
 
-// readWill keeps the will of CONNECT. A client with a ticket, a certificate or topic patterns is refused if it may not publish its will, because
-// it could not be told later. Other clients rely on connecting with any will, so theirs is checked only when it is due.
+// readWill stores the will of CONNECT. A client with a device credential, or with roles that restrict its topics, is refused
+// now if it may not publish its will, because it cannot be told later. Other clients expect to connect with any will, so their
+// permission is checked only when the will is due.
 func (n *session) readWill(p *packets.Packet) packets.Code {
 	c := &p.Connect
 	if !c.WillFlag {
@@ -70,7 +71,7 @@ func (n *session) readWill(p *packets.Packet) packets.Code {
 	}
 	w := &will{packet: packets.Packet{TopicName: c.WillTopic, Payload: c.WillPayload, Properties: c.WillProperties}, size: p.FixedHeader.Remaining + willOverhead}
 	w.packet.FixedHeader = packets.FixedHeader{Type: packets.Publish, Qos: c.WillQos, Retain: c.WillRetain}
-	message, code := n.publication(&w.packet)
+	message, code := n.toPublication(&w.packet)
 	if code != packets.CodeSuccess {
 		return code
 	}
@@ -123,7 +124,7 @@ func (n *session) releaseWill() {
 	w.key, w.client, w.request, w.envelope, w.attachment = n.key, n.clientID, n.request, n.envelope, n.attachment
 	w.request.Envelope, w.request.Call = &w.envelope, n.copyCall()
 	var code packets.Code
-	if w.message, code = n.publication(&w.packet); code != packets.CodeSuccess {
+	if w.message, code = n.toPublication(&w.packet); code != packets.CodeSuccess {
 		n.server.wills.logFailure(w, code)
 		return
 	}

@@ -21,32 +21,32 @@ func TestWillWaitsAfterTimeoutOfWebSocket(t *testing.T) {
 	socket, _, err := websocket.Dial(t.Context(), web.URL, nil)
 	must(t, err)
 	defer func() { _ = socket.CloseNow() }()
-	h, conn := delayedHello("a", 3600, 3600), websocket.NetConn(t.Context(), socket, websocket.MessageBinary)
+	h, conn := delayedWillConnect("a", 3600, 3600), websocket.NetConn(t.Context(), socket, websocket.MessageBinary)
 	h.keepAlive = 1
 	_, err = io.WriteString(conn, h.raw())
 	must(t, err)
 	_, _ = io.Copy(io.Discard, conn) // the server ends the connection with or without a close frame
 	<-ended
-	all := b.server.wills
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if len(all.delayed) != 1 {
-		t.Errorf("%d wills wait for their delay, want 1", len(all.delayed))
+	wills := b.server.wills
+	wills.mu.Lock()
+	defer wills.mu.Unlock()
+	if len(wills.delayed) != 1 {
+		t.Errorf("%d wills wait for their delay, want 1", len(wills.delayed))
 	}
 }
 
 func TestWillWaitsWhileWritesAreRefused(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		watcher := b.watch()
+	withBroker(t, func(_ *testing.T, b *broker) {
+		watcher := b.newWatcher()
 		for _, c := range []struct {
 			outage time.Duration
 			want   []string
 		}{{12 * time.Second, []string{"news/a=off", "nothing"}}, {maxWillWait + 2*time.Minute, []string{"nothing"}}} {
-			p := b.greet(hello{level: 4, client: "a", will: "news/a=off"}, "CONNACK 00")
+			p := b.handshake(connectPacket{level: 4, client: "a", will: "news/a=off"}, "CONNACK 00")
 			synctest.Wait()
 			b.fabric.RefuseWrites("disk", "the disk is full")
-			p.cut()
+			p.dropConnection()
 			time.Sleep(c.outage)
 			b.fabric.AllowWrites("disk")
 			time.Sleep(time.Minute)
@@ -57,9 +57,9 @@ func TestWillWaitsWhileWritesAreRefused(t *testing.T) {
 
 func TestCleanStartPublishesTheWillFirst(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		watcher := b.watch()
-		b.greetAny(delayedHello("a", 100, 100)).cut()
+	withBroker(t, func(_ *testing.T, b *broker) {
+		watcher := b.newWatcher()
+		b.mustHandshake(delayedWillConnect("a", 100, 100)).dropConnection()
 		b.newPeer(5, "a").publish(flagQoS1, "news/a=on")
 		time.Sleep(101 * time.Second)
 		watcher.expect("news/a=off", "news/a=on", "nothing")
@@ -68,10 +68,10 @@ func TestCleanStartPublishesTheWillFirst(t *testing.T) {
 
 func TestRefusedWillIsAuditedWhenDue(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(_ *testing.T, b *broker) {
-		p := b.greet(hello{level: 4, client: "a", key: b.key("reader", "read"), will: "news/a=off"}, "CONNACK 00")
+	withBroker(t, func(_ *testing.T, b *broker) {
+		p := b.handshake(connectPacket{level: 4, client: "a", key: b.keyWithRight("reader", "read"), will: "news/a=off"}, "CONNACK 00")
 		b.expectAudit()
-		p.cut()
+		p.dropConnection()
 		b.expectAudit("publishMessages 403 reader _system news")
 	})
 }

@@ -35,13 +35,13 @@ func violation(reason string) packets.Code {
 	return packets.Code{Code: packets.ErrProtocolViolation.Code, Reason: reason}
 }
 
-// read reads one packet of at most limit bytes. If the packet is refused, it is returned as far as it was decoded; after errTooLarge its body is
+// readNewPacket reads one packet of at most limit bytes. If the packet is refused, it is returned as far as it was decoded; after errTooLarge its body is
 // unread.
-func read(in reader, version byte, limit int) (*packets.Packet, error) {
+func readNewPacket(in reader, version byte, limit int) (*packets.Packet, error) {
 	return readInto(new(packets.Packet), in, version, limit)
 }
 
-// readInto is read without the allocation of the result. p must be empty.
+// readInto is like readNewPacket, but decodes into p, which must be empty.
 func readInto(p *packets.Packet, in reader, version byte, limit int) (*packets.Packet, error) {
 	first, err := in.ReadByte()
 	if err != nil {

@@ -2,7 +2,8 @@ package openapi
 
 const applicationBody = `{definition: {...}, secrets?: {...}, allowDestructive?: boolean, token?: string}`
 
-// applicationOperations declare everything in a fabric at once.
+// applicationOperations manage a fabric declaratively. A definition is one JSON value that describes all its objects, and an
+// apply makes the fabric match the definition.
 var applicationOperations = []Operation{
 	{Method: "GET", Path: "/application", ID: "getApplication", Summary: "Shows the last apply, and the drift since: what applying its definition again would change. appliedAt is in Unix milliseconds.",
 		Replies: `200 {...Ok, result: {version: string, appliedAt: integer, user: string, state: string, drift: [ApplicationChange], unmanaged: [ApplicationObject], migrations: [{name: string, done: boolean, batches: integer}]}}`},

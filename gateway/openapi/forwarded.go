@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/operation"
 )
 
-// Forwardable reports whether a location that is still copying the fabric can forward the operation to another one. It cannot when the
-// operation keeps a connection open (Alone), or uses state that each location has for itself.
+// Forwardable reports whether a location that is still copying the fabric can forward the operation to another location. Only
+// operations on the fabric's contents (Data) are forwarded, and not those that keep a connection open (Alone) or use
+// per-location state.
 func (o *Operation) Forwardable() bool {
 	if !o.Data || o.Alone {
 		return false

@@ -2,7 +2,9 @@ package openapi
 
 import "github.com/selvedge-db/selvedge/api/operation"
 
-// Needs describes the required right, for the reference documentation. "One's own" means a resource of the caller, such as its API key.
+// Needs describes the permission (Right) that the operation requires, for the reference documentation. Scope says what the
+// permission is checked on: OfOwn is a resource of the caller, such as its API key, and OfContent is whatever the request
+// touches. The right Planet is that of the installation's administrator.
 func (o *Operation) Needs() string {
 	switch {
 	case o.Right == operation.Public:

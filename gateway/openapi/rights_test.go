@@ -38,7 +38,7 @@ func TestRights(t *testing.T) {
 			t.Errorf("%s %s does not name the resource of its right", o.Method, o.Path)
 		}
 		if o.FineGrainedAccess && !slices.Contains(partial, o.Scope) {
-			t.Errorf("%s: a part of a %s", o.ID, o.Scope)
+			t.Errorf("%s: FineGrainedAccess is not valid for the scope %s", o.ID, o.Scope)
 		}
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Item is the outcome of one item of a bulk request.
+// Item is the outcome of one item of a bulk request. The functions in this file split such a request into one Part per region
+// (a child database that only some locations hold), and merge the replies in the original order.
 type Item struct {
 	Text []byte // its element of the reply
 	Err  *errcode.Error
@@ -47,7 +48,7 @@ func split(r Request, items []value.Value, locate Locator) (parts []Part, outcom
 	return parts, outcomes
 }
 
-// splitAll is split for a request that fails as a whole if an item has no region.
+// splitAll is like split, but fails the whole request if an item has no region.
 func splitAll(r Request, items []value.Value, locate Locator) ([]Part, error) {
 	parts, outcomes := split(r, items, locate)
 	if i := slices.IndexFunc(outcomes, func(item Item) bool { return item.Err != nil }); i >= 0 {
@@ -57,7 +58,8 @@ func splitAll(r Request, items []value.Value, locate Locator) ([]Part, error) {
 	return parts, nil
 }
 
-// merge puts the items of a part's reply at their positions. If the part failed as a whole, all get the error that merge returns.
+// merge puts the items of a part's reply at their original positions. If the whole part failed, merge assigns its error to each
+// of its items, and returns it.
 func (p *Part) merge(outcomes []Item) *errcode.Error {
 	elements, ok := p.elements()
 	if !ok || len(elements) != len(p.positions) {
@@ -96,7 +98,7 @@ func (c *Collection) WriteEach(ctx context.Context, r Request, items []value.Val
 	return outcomes, nil
 }
 
-// WriteAtomically writes all items or none, so they must be of one region.
+// WriteAtomically writes all items or none. They must all belong to one region.
 func (c *Collection) WriteAtomically(ctx context.Context, r Request, items []value.Value, locate Locator) ([]Item, error) {
 	parts, err := splitAll(r.withParameter("silent", ""), items, locate)
 	if len(parts) == 0 {
@@ -115,7 +117,7 @@ func (c *Collection) WriteAtomically(ctx context.Context, r Request, items []val
 	return outcomes, nil
 }
 
-// WriteByRegion writes items with one transaction in each region, for requests whose replies cannot fail single items.
+// WriteByRegion writes items with one transaction per region. It is for operations whose replies have no per-item errors.
 func (c *Collection) WriteByRegion(ctx context.Context, r Request, items []value.Value, locate Locator) ([]Part, error) {
 	parts, err := splitAll(r, items, locate)
 	if err != nil {
@@ -157,7 +159,7 @@ func (c *Collection) ReadEach(ctx context.Context, r Request, keys []value.Value
 	return outcomes, nil
 }
 
-// ReadFound is ReadEach for a request whose reply leaves out the keys without a row. A key without a region fails it,
+// ReadFound is like ReadEach, for an operation whose reply omits missing keys. A key that names no region fails the request,
 // because the row may exist under a key with a region prefix.
 func (c *Collection) ReadFound(ctx context.Context, r Request, keys []value.Value, locate Locator) ([]Item, error) {
 	parts, err := splitAll(r, keys, locate)

@@ -19,7 +19,8 @@ const (
 // Rows visits rows as JSON text, which is valid during the visit only. It stops at the first error and returns it.
 type Rows func(ctx context.Context, visit func(row []byte) error) error
 
-// Listing is a range of a collection's rows. Keys begin with their region, so it reads the regions one after another.
+// Listing is a range of the rows of a collection that is partitioned over regions. Keys begin with the name of their region, so
+// reading the regions one after another gives key order.
 type Listing struct {
 	Collection    *Collection
 	Request       Request // fetches a page, given the parameters limit and after
@@ -29,7 +30,7 @@ type Listing struct {
 	Snapshots     map[string]Rows // of the regions that this machine reads itself; the others are fetched in pages
 }
 
-// Check refuses a listing that would fail half-way, when an error can no longer be sent.
+// Check detects in advance that a listing would fail partway through, because no error can be sent once the reply has begun.
 func (l *Listing) Check(ctx context.Context) error {
 	if name := l.FirstWithoutSnapshot(); name != "" && l.Keyless && (l.Limit < 0 || l.Offset+l.Limit > maxKeylessRows) {
 		return errcode.Fail(errcode.WrongScope, "only the first %d points or messages can be fetched from region %s", maxKeylessRows, name).

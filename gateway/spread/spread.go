@@ -20,7 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Request is what can differ between a client's request and its parts.
+// Request holds the fields in which the request to a region can differ from the client's request.
 type Request struct {
 	Method string
 	Path   string // after the fabric's _api; empty for the client's own path
@@ -117,7 +117,7 @@ type Collection struct {
 	Regions []string // all that can hold its rows
 	// Send runs the parts concurrently and sets their outcomes.
 	Send func(ctx context.Context, parts []Part)
-	// Admit fails if the policy of a region keeps its rows away from this location. The region enforces that; asking first
+	// Admit fails if a region's policy forbids this location to handle its rows. The region enforces that itself; checking first
 	// keeps a request from taking effect in only some regions.
 	Admit func(region string) error
 }
@@ -223,7 +223,7 @@ func combinedError(parts []Part) error {
 		}
 		e.WithHelp("Repeat the request for the regions that failed. With the same `Idempotency-Key`, no row is written twice.")
 		e.Message += fmt.Sprintf("; the request failed in %s, and took effect in %s", strings.Join(failed, ", "), strings.Join(done, ", "))
-		e.InDoubt, e.RetryAfter = true, 0 // a client must not repeat it as one without effect
+		e.InDoubt, e.RetryAfter = true, 0 // the client must not assume that it had no effect, and retry it
 	}
 	return e
 }

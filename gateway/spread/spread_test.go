@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// mockRegions answers each part with the body or the error that answer returns.
+// mockRegions returns a collection that is partitioned over three regions. answer supplies the reply to each Part, the sub-request for one region.
 func mockRegions(answer func(p *Part) ([]byte, *errcode.Error)) *Collection {
 	return &Collection{Regions: []string{"eu", "eu-west", "us"}, Admit: func(string) error { return nil }, Send: func(_ context.Context, parts []Part) {
 		for i := range parts {
@@ -26,7 +26,7 @@ func mockRegions(answer func(p *Part) ([]byte, *errcode.Error)) *Collection {
 	}}
 }
 
-func byPrefix(item value.Value) (string, error) {
+func regionOfKey(item value.Value) (string, error) {
 	name, _, _ := strings.Cut(item.Str(), ":")
 	return name, nil
 }
@@ -41,19 +41,19 @@ func TestFailedRegion(t *testing.T) {
 			}
 			return p.Request.Body, nil
 		})
-		items, err := c.WriteEach(t.Context(), Request{}, keys, byPrefix)
+		items, err := c.WriteEach(t.Context(), Request{}, keys, regionOfKey)
 		if err != nil || items[0].Err != nil || items[1].Err.Code != code || string(items[2].Text) != `"eu:c"` {
 			t.Errorf("%s: %s, %v", code, AppendItems(nil, items), err)
 		}
-		if _, err := c.ReadEach(t.Context(), Request{}, keys, byPrefix); err == nil {
+		if _, err := c.ReadEach(t.Context(), Request{}, keys, regionOfKey); err == nil {
 			t.Errorf("%s: a read has left out a region", code)
 		}
-		_, err = c.WriteByRegion(t.Context(), Request{}, keys, byPrefix)
+		_, err = c.WriteByRegion(t.Context(), Request{}, keys, regionOfKey)
 		if e := errcode.From(err); !e.InDoubt || e.Status != 503 || !strings.Contains(e.Message, "failed in us, and took effect in eu") {
 			t.Errorf("%s: a partial write gives %+v", code, e)
 		}
 		if (&Listing{Collection: c, Limit: -1}).Check(t.Context()) == nil {
-			t.Errorf("%s: an export begins", code)
+			t.Errorf("%s: an export starts although a region fails", code)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func BenchmarkSplitAndMerge(b *testing.B) {
 	keys := slices.Repeat(value.Lazy(`["eu:a","us:b"]`).Items(), 500)
 	c := mockRegions(func(p *Part) ([]byte, *errcode.Error) { return p.Request.Body, nil })
 	for b.Loop() {
-		if _, err := c.WriteEach(b.Context(), Request{}, keys, byPrefix); err != nil {
+		if _, err := c.WriteEach(b.Context(), Request{}, keys, regionOfKey); err != nil {
 			b.Fatal(err)
 		}
 	}

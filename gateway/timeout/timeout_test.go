@@ -12,7 +12,7 @@ import (
 
 func TestEndsLikeStandardContext(t *testing.T) {
 	t.Parallel()
-	gone := errors.New("the client is gone")
+	errClientGone := errors.New("the client is gone")
 	uses := map[string]func(context.Context){
 		"unused":  func(context.Context) {},
 		"polled":  func(c context.Context) { _ = c.Err() },
@@ -34,7 +34,7 @@ func TestEndsLikeStandardContext(t *testing.T) {
 					cancel()
 					cancelWant()
 				case "parent":
-					cancelParent(gone)
+					cancelParent(errClientGone)
 				}
 				if end == "time" || end == "cancel, then time" {
 					time.Sleep(time.Second)

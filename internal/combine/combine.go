@@ -25,8 +25,8 @@ type call[T any] struct {
 var errAborted = errors.New("a shared operation was aborted")
 
 // Do queues an item and returns the result of the operation that included it; alone reports that it was the only item. The
-// caller at the head of the queue runs its own run function for all. That gets the head's item, and the following ones in order
-// of arrival while their total size is within limit.
+// caller at the head of the queue calls its own run function on behalf of the others. That call receives the queued items in
+// order of arrival, up to a total size of limit, and always at least one.
 func (q *Queue[T]) Do(item T, size, limit int, run func([]T) error) (alone bool, err error) {
 	own := &call[T]{item: item, size: size, wakeup: make(chan struct{})}
 	q.mu.Lock()

@@ -1,5 +1,5 @@
-// Package deadline has a deadline that long work can suspend. A request that truncates a large collection uses it: its waits stay
-// bounded, and its work takes as long as the collection requires.
+// Package deadline provides a context deadline that long-running work can suspend. For example, a request that truncates a
+// large collection keeps a time limit on its waits, while the truncation itself may take as long as it needs.
 package deadline
 
 import (
@@ -55,7 +55,7 @@ func (s *suspendable) remaining(parentErr error) time.Duration {
 	return 0
 }
 
-// Suspend stops the deadline of a context that comes from After. Calling resume begins its whole timeout again. Other contexts are not affected.
+// Suspend pauses the deadline of a context created by After. Calling resume restarts the full timeout. Other contexts are not affected.
 func Suspend(ctx context.Context) (resume func()) {
 	s, ok := ctx.Value(key{}).(*suspendable)
 	if !ok {

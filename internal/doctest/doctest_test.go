@@ -12,8 +12,8 @@ func TestWithOutput(t *testing.T) {
 	if got := WithOutput(page); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	noted := "```sh\nls\npwd\n```\n<!-- prints\n1: b c\n2: /\n2: x\n-->\nrest\n"
-	if got, want := WithOutput(noted), "```sh\nls\n#> b c\npwd\n#> /\n#> x\n```\nrest\n"; got != want {
+	withComment := "```sh\nls\npwd\n```\n<!-- prints\n1: b c\n2: /\n2: x\n-->\nrest\n"
+	if got, want := WithOutput(withComment), "```sh\nls\n#> b c\npwd\n#> /\n#> x\n```\nrest\n"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if got := WithOutput(page); strings.Count(got, "\n") != strings.Count(page, "\n") {

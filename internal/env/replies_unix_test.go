@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestReplies reads from a silent pipe, then more than a pipe holds, and then its end.
+// TestReplies checks the reader of a pipe: a timeout while it is empty, more data than its buffer holds, and EOF.
 func TestReplies(t *testing.T) {
 	t.Parallel()
 	from, to, err := os.Pipe()
@@ -37,6 +37,6 @@ func TestReplies(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	if _, err := r.Read(make([]byte, 1)); err == nil {
-		t.Error("a closed pipe is read")
+		t.Error("a read after Close succeeded")
 	}
 }

@@ -53,7 +53,7 @@ func (d *Decoder) Unmarshal(text []byte, out any) error {
 	return json.Unmarshal(text, out)
 }
 
-// UnmarshalItems is json.Unmarshal for the array that json.Marshal makes of the items.
+// UnmarshalItems is like json.Unmarshal on a JSON array of the items.
 func (d *Decoder) UnmarshalItems(items []View, out any) error {
 	if v, p := d.target(out); p != nil && p.kind == reflect.Slice && !p.direct {
 		v.Set(reflect.MakeSlice(v.Type(), len(items), len(items)))

@@ -30,7 +30,7 @@ type tree struct{ K []tree }
 const usualRow = `{"_key":"größer \"als\" <x>","a":-7,"b":true,"f":1.5e3,"u":9,"k":[{"a":1},{"b":2}],"m":{"x":["y"],"z":[],"n":null},` +
 	`"r":{"<":[1,null]},"p":null,"t":"2026-01-02T03:04:05Z","x":{"a":[true,false,null,-0.5,"",{}]},"skipped":1,"other":[{"\n":0}]}`
 
-// targets has supported types, and one for each reason to use encoding/json.
+// targets returns decoding targets: the supported types, and one for each reason to fall back to encoding/json.
 func targets() []any {
 	return []any{new(row), new(*row), new([]row), new(any), new([]any), new(map[string]any), new([]map[string]string), new(json.RawMessage),
 		new([]json.RawMessage), new(string), new(uint64), new(float64), new([]byte), new(json.Number), new(netip.Addr), new(tree), new(map[int]int),

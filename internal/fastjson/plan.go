@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// plan says how to decode a type.
+// plan is the cached description of how to decode one Go type.
 type plan struct {
 	kind    reflect.Kind
 	direct  bool  // decoded without reflection; see scanner.decodeDirect

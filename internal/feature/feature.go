@@ -1,8 +1,8 @@
 // Package feature is the table of feature levels.
 //
-// Each location announces Current to its peers. A level includes all lower
-// ones, so the lowest level among the members (locations) of a fabric says what the fabric
-// may use. That level is 0 while a member has not been heard since the start.
+// Feature levels make rolling upgrades safe, like a cluster version. Each location announces Current to its peers. A level
+// includes all lower ones, so the lowest level among the members (locations) of a fabric decides which features the fabric may
+// use. That level is 0 until every member has been heard from since this location started.
 //
 // A feature that an older version would get wrong is guarded twice: Require
 // refuses to declare it while such a version is a member, and the anchor (the
@@ -51,7 +51,7 @@ const (
 	Generators = 15
 	// PackedSessions reads packed session tokens.
 	PackedSessions = 16
-	// Handover passes the state of a pipeline to the next incarnation of its location, which joins under a new number.
+	// Handover passes the state of a pipeline on when its location rejoins the fabric under a new replica id (incarnation).
 	Handover = 17
 	// ChunkRecords answers a repeated bulk request from the idempotency records that each cover a chunk of its items.
 	ChunkRecords = 18
@@ -61,7 +61,7 @@ const (
 	Topics = 20
 	// Webhooks signs requests, lets them have their own idempotency key, and keeps the key of a request that is queued again.
 	Webhooks = 21
-	// Cells reads log entries and snapshots with the cells of state tables, and version 2 of the pipeline language.
+	// Cells reads log entries and snapshots with the key-value pairs (cells) of state tables, and version 2 of the pipeline language.
 	Cells = 22
 	// Applications runs actions and the newer options of functions, trusts token issuers, and enforces revocations, limits of end users
 	// and the membership lookups of roles.

@@ -31,7 +31,7 @@ func TestRequire(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		level  uint32
-		lowest []uint32 // at each poll; the last one stays
+		lowest []uint32 // the members' lowest level at each poll, 0 if unknown; the last value repeats
 		want   string
 	}{
 		{"all have it", feature.Streams, []uint32{feature.Streams}, "<nil>"},

@@ -4,7 +4,7 @@ import (
 	"go/ast"
 )
 
-// skipsAuthorisation reports whether a name is that of a function of api which trusts its caller.
+// skipsAuthorisation reports whether name is a function of package api that trusts its caller and checks no permissions.
 func skipsAuthorisation(name string) bool {
 	switch name {
 	case "Begin", "Access", "Planet", "EndUserRegistry", "LoadRights", "RunAs", "RunTx", "Tx", "ForRunners", "RunnerEnv", "CallEnv",

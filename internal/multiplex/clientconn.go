@@ -72,7 +72,7 @@ func newClientConn(stream io.ReadWriteCloser, clock env.Clock) *clientConn {
 // run returns when the connection has ended and all its calls have their results.
 func (c *clientConn) run() {
 	go func() {
-		_ = c.out.run(c.stream, c.busy) // closing makes the read fail too
+		_ = c.out.run(c.stream, c.hasConcurrentCalls) // closing makes the read fail too
 		_ = c.stream.Close()
 	}()
 	var err error
@@ -90,7 +90,7 @@ func (c *clientConn) run() {
 	}
 }
 
-func (c *clientConn) busy() bool {
+func (c *clientConn) hasConcurrentCalls() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.pending) > 1

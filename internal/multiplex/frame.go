@@ -18,9 +18,9 @@ const (
 	// MediaType marks a request or reply whose body consists of frames, for clients that cannot upgrade a connection.
 	MediaType = "application/vnd.selvedge.multiplex.1"
 
-	maxParts        = 256 // that run at once on a connection
+	maxParts        = 256 // the parts that may run at once on a connection
 	maxRequestBytes = 32 << 10
-	chunkBytes      = 32 << 10 // of a long reply, between which other replies get their turn
+	chunkBytes      = 32 << 10 // a long reply is split into chunks of this size, so that other replies can interleave
 	maxReplyBytes   = chunkBytes + math.MaxUint16
 	maxPostBytes    = 256 << 10
 	prefixBytes     = 9 // length, id and kind

@@ -21,12 +21,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// rig is a client and a server that are joined by pipes.
+// rig is a test fixture: a client and a server that are connected by pipes. A "part" is one request that is multiplexed over their connection.
 type rig struct {
 	server   *Server
 	pool     *Pool
 	endpoint *Endpoint
-	release  chan struct{} // ends the parts for /document/slow
+	release  chan struct{} // closing it unblocks the requests for /document/slow
 	waiting  atomic.Int64
 	dials    atomic.Int64
 	proxy    http.HandlerFunc // answers in place of the server, unless nil
@@ -94,12 +94,13 @@ func withRig(t *testing.T, proxy http.HandlerFunc, test func(*testing.T, *rig)) 
 		defer front.Close()
 		defer r.server.Shutdown(t.Context())
 		defer r.pool.CloseIdle()
-		r.overlap()
+		r.triggerDial()
 		test(t, r)
 	})
 }
 
-func (r *rig) overlap() {
+// triggerDial simulates enough concurrent calls for the pool to open a multiplexed connection.
+func (r *rig) triggerDial() {
 	for range minOverlaps + 1 {
 		r.endpoint = r.pool.Enter("http://localhost", "f")
 		defer r.endpoint.Leave()
@@ -121,7 +122,7 @@ func (r *rig) expect(t *testing.T, target string, want error) string {
 	return string(reply.Body)
 }
 
-func pass(d time.Duration) {
+func advanceTime(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
@@ -157,6 +158,7 @@ func TestEachPartHasItsOwnReply(t *testing.T) {
 	})
 }
 
+// A part inherits the host, credentials and path prefix of the request that opened the connection, and can reach only the allowed routes.
 func TestPartsStayWithinTheOpeningRequest(t *testing.T) {
 	t.Parallel()
 	withRig(t, nil, func(t *testing.T, r *rig) {
@@ -182,8 +184,8 @@ func TestCancellationEndsOnePart(t *testing.T) {
 		}
 		r.expect(t, "/cursor", ErrNotRun) // the connection was silent
 		close(r.release)
-		pass(2 * redialDelay)
-		r.overlap()
+		advanceTime(2 * redialDelay)
+		r.triggerDial()
 		r.expect(t, "/cursor", nil)
 	})
 }
@@ -205,7 +207,7 @@ func TestShutdownDrains(t *testing.T) {
 			go r.expect(t, "/document/slow", want)
 			synctest.Wait()
 			r.server.Drain()
-			pass(time.Second)
+			advanceTime(time.Second)
 			if r.expect(t, "/cursor", ErrNotRun); want == nil {
 				close(r.release)
 			}
@@ -252,8 +254,8 @@ func TestIdleConnectionsEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pass(2 * idleInterval)
-		for range 2 * minOverlaps { // lone calls open no connection
+		advanceTime(2 * idleInterval)
+		for range 2 * minOverlaps { // calls that do not overlap open no connection
 			r.pool.Enter("http://localhost", "f").Leave()
 		}
 		synctest.Wait()
@@ -274,19 +276,19 @@ func TestFallback(t *testing.T) {
 	for _, proxy := range []http.HandlerFunc{http.NotFound, swallow} {
 		withRig(t, proxy, func(t *testing.T, r *rig) {
 			r.expect(t, "/cursor", ErrNotRun)
-			pass(time.Minute)
-			if r.overlap(); r.dials.Load() != 1 {
+			advanceTime(time.Minute)
+			if r.triggerDial(); r.dials.Load() != 1 {
 				t.Errorf("%d attempts within a minute", r.dials.Load())
 			}
 			r.proxy = nil
-			pass(declinedRedialDelay)
-			r.overlap()
+			advanceTime(declinedRedialDelay)
+			r.triggerDial()
 			r.expect(t, "/cursor", nil)
 		})
 	}
 }
 
-// FuzzFrames checks that parsing loses nothing, and that the server ends each part of an accepted body once.
+// FuzzFrames checks that parsing round-trips, and that the server answers each part of an accepted body exactly once.
 func FuzzFrames(f *testing.F) {
 	const sample = "\x00\x00\x00\x14\x00\x00\x00\x00\x01" + "\x01\x00\x04POST\x02\x00\x07/cursor\x00{}"
 	if got := appendFrame(nil, frame{0, kindRequest, []byte("{}")}, &Fields{Method: "POST", Target: "/cursor"}); string(got) != sample {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// part is one request at the server, and its http.ResponseWriter. It is not reused, because a proxy may still read the
-// request after the handler has returned.
+// part is one multiplexed request at the server, and its http.ResponseWriter. It is not reused, because a proxy may still read
+// the request after the handler has returned.
 type part struct {
 	conn    *serverConn
 	id      uint32

@@ -99,7 +99,7 @@ func (p *Pool) CloseIdle() {
 // Leave ends the call that Enter has counted.
 func (e *Endpoint) Leave() { e.active.Add(-1) }
 
-// Do sends a request as a part, and fills in the reply. It returns ErrNotRun rather than wait for a connection or for room in it.
+// Do sends a request over the multiplexed connection, and fills in the reply. It returns ErrNotRun if there is no connection yet, or if it is full.
 func (e *Endpoint) Do(ctx context.Context, r *Request, reply *Reply) error {
 	conn := e.conn.Load()
 	if conn == nil {
@@ -122,6 +122,7 @@ func (e *Endpoint) close() {
 	}
 }
 
+// countOverlap counts a call that overlaps another. After minOverlaps of them, it opens the connection in the background.
 func (e *Endpoint) countOverlap() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// The bytes that may wait to be written. Chunks stop earlier, so that a long reply leaves room for short ones.
+// These limit the bytes that wait to be written. The limit for chunks is lower, so that a long reply leaves room for short ones.
 const (
 	maxQueuedBytes      = 256 << 10
 	maxQueuedChunkBytes = 128 << 10
@@ -25,7 +25,7 @@ type sender struct {
 
 func newSender() *sender { return &sender{wake: make(chan struct{}, 1)} }
 
-// send queues a frame, and waits while the queue is full. After false the frame will not be written.
+// send queues a frame, and waits while the queue is full. If it returns false, the frame will not be written.
 func (s *sender) send(ctx context.Context, f frame, fields *Fields) bool {
 	for {
 		sent, room := s.trySend(f, fields)

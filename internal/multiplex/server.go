@@ -85,7 +85,7 @@ func (s *Server) serveUpgrade(w http.ResponseWriter, r *http.Request, c *serverC
 	go func() {
 		defer cancel()
 		if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+Protocol+"\r\n\r\n"); err == nil {
-			_ = c.out.run(conn, c.busy) // the client has gone
+			_ = c.out.run(conn, c.hasRunningParts) // the client has gone
 		}
 	}()
 	go func() {
@@ -123,7 +123,7 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, c *serverConn
 		<-c.drained
 		c.out.close()
 	}()
-	_ = c.out.run(out, c.busy) // the client has gone
+	_ = c.out.run(out, c.hasRunningParts) // the client has gone
 	c.abort()
 	<-c.drained
 	return nil

@@ -86,7 +86,7 @@ func (c *serverConn) finish(p *part) {
 	}
 }
 
-func (c *serverConn) busy() bool {
+func (c *serverConn) hasRunningParts() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.running) > 0

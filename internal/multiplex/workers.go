@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// workerPool reuses goroutines, because growing a new stack costs about as much as a read by key. A part never waits for a worker.
+// workerPool reuses goroutines, because growing a new stack costs about as much as a point read. A part (one multiplexed
+// request) never waits for a worker.
 type workerPool struct {
 	mu     sync.Mutex
 	idle   []chan *part // the most recently used is last

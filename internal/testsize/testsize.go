@@ -2,7 +2,7 @@
 //
 // `make test` and `make ci` set TEST_SIZE=short. `make test-full` and a plain `go test` do not. A test has the same assertions at both sizes.
 //
-// The flag -short does not serve here, because rapid then runs too few cases for the coverage counters of its tests.
+// The flag -short is unsuitable, because the library rapid then runs too few cases to satisfy the tests' coverage counters.
 package testsize
 
 import "os"

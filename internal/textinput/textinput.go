@@ -1,4 +1,4 @@
-// Package textinput turns the bytes of text that users bring, in files, pipes and request bodies, into UTF-8.
+// Package textinput converts user-supplied text from files, pipes and request bodies to UTF-8.
 //
 // Guarantees: a byte order mark at the beginning is removed, and a text whose mark says UTF-16 is converted. An input is
 // read once and in order, so that a pipe serves as well as a file.

@@ -8,6 +8,7 @@ import (
 	"testing/iotest"
 )
 
+// Input is converted to UTF-8, and a leading byte order mark is removed.
 func TestTextIsUTF8WithoutMark(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 100_000) + "y"

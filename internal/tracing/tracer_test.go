@@ -30,7 +30,7 @@ func TestOffAllocatesNothing(t *testing.T) {
 func TestSamplingIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		want := func(what string, least, most int, start func() *tracing.Span) {
+		expectSpans := func(what string, minSpans, maxSpans int, start func() *tracing.Span) {
 			t.Helper()
 			n := 0
 			for range 1000 {
@@ -38,8 +38,8 @@ func TestSamplingIsBounded(t *testing.T) {
 					n++
 				}
 			}
-			if n < least || n > most {
-				t.Errorf("%s: %d spans, want %d to %d", what, n, least, most)
+			if n < minSpans || n > maxSpans {
+				t.Errorf("%s: %d spans, want %d to %d", what, n, minSpans, maxSpans)
 			}
 		}
 		e := env.Env{Clock: env.RealClock(), Rand: env.Seeded(1)}
@@ -48,15 +48,15 @@ func TestSamplingIsBounded(t *testing.T) {
 			return func() *tracing.Span { return tracer.Request(t.Context(), header, "read") }
 		}
 		for range 2 {
-			want("declined by the client", 0, 0, request(parent.Traceparent()[:53]+"00"))
-			want("asked for by the client", 5, 5, request(parent.Traceparent()))
-			want("sampled by the location", 5, 5, request("malformed"))
-			want("messages", 50, 50, func() *tracing.Span { return tracer.Message(parent, "process", "in") })
+			expectSpans("declined by the client", 0, 0, request(parent.Traceparent()[:53]+"00"))
+			expectSpans("asked for by the client", 5, 5, request(parent.Traceparent()))
+			expectSpans("sampled by the location", 5, 5, request("malformed"))
+			expectSpans("messages", 50, 50, func() *tracing.Span { return tracer.Message(parent, "process", "in") })
 			time.Sleep(time.Hour) // unused budget does not accumulate
 		}
 		outer := tracing.NewContext(t.Context(), request("")())
-		want("parts of one request", 128, 128, func() *tracing.Span { return tracer.Request(outer, "", "part") })
+		expectSpans("parts of one request", 128, 128, func() *tracing.Span { return tracer.Request(outer, "", "part") })
 		tracer = tracing.New(new(tracingtest.Backend), e, 0.1, 1000)
-		want("a tenth", 70, 130, request(""))
+		expectSpans("a tenth", 70, 130, request(""))
 	})
 }

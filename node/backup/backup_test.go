@@ -20,6 +20,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
+// The wrapper that records batches for the backup log passes the kv.DB conformance suite.
 func TestRecorderKeepsTheContract(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(*testing.T) kv.DB {
@@ -29,20 +30,21 @@ func TestRecorderKeepsTheContract(t *testing.T) {
 	})
 }
 
+// Point-in-time restore reproduces the store at any time that the backup covers, and refuses earlier and later times.
 func TestEveryMomentIsRestored(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		kvtest.Put(w, w.cfg.DB, "older", "a secret text", "\xffmachine", "1")
-		early := w.now()
-		w.pass(time.Second)
+		early := w.captureState()
+		w.advanceTime(time.Second)
 		w.cfg.SnapshotInterval = 23 * time.Second
 		w.start()
 		kvtest.Put(w, w.shipper.DB(), "newer", "a secret text", "\xffmachine", "2")
 		moments := append(w.write(20, 9, 0), w.write(60, 9, 999*time.Millisecond)...)
-		w.pass(time.Minute)
-		idle := w.now()
-		w.pass(5 * time.Second)
-		w.wantCovered(append(moments, idle)...)
+		w.advanceTime(time.Minute)
+		idle := w.captureState()
+		w.advanceTime(5 * time.Second)
+		w.wantRestorable(append(moments, idle)...)
 		w.wantState(Point{}, idle.state)
 		w.wantRefused(&early.at, ErrNotCovered)
 		w.wantRefused(new(time.Now().Add(time.Second)), ErrNotCovered)
@@ -59,22 +61,22 @@ func TestEveryMomentIsRestored(t *testing.T) {
 	})
 }
 
-// unsteadyDB lets other writers overtake, and fails on demand.
-type unsteadyDB struct {
+// flakyDB yields before each write, so that concurrent writers interleave, and fails on demand.
+type flakyDB struct {
 	kv.DB
-	full, deposed atomic.Bool
+	full, failSync atomic.Bool // full makes Apply fail; failSync lets it succeed and fails the sync
 }
 
 type failedPending struct{}
 
 func (failedPending) Wait() error { return kv.ErrSync }
 
-func (db *unsteadyDB) Apply(b kv.Batch) (kv.Pending, error) {
+func (db *flakyDB) Apply(b kv.Batch) (kv.Pending, error) {
 	if runtime.Gosched(); db.full.Load() {
 		return nil, kv.ErrFull
 	}
 	pending, err := db.DB.Apply(b)
-	if db.deposed.Load() {
+	if db.failSync.Load() {
 		pending = failedPending{}
 	}
 	return pending, err
@@ -82,10 +84,10 @@ func (db *unsteadyDB) Apply(b kv.Batch) (kv.Pending, error) {
 
 func TestConcurrentWritersAndSnapshots(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
-		w.cfg.DB = &unsteadyDB{DB: w.cfg.DB}
+	withHarness(t, func(w *harness) {
+		w.cfg.DB = &flakyDB{DB: w.cfg.DB}
 		w.start()
-		var moments []moment
+		var moments []stateAtTime
 		for range 30 {
 			var writers sync.WaitGroup
 			for i := range 20 {
@@ -95,33 +97,33 @@ func TestConcurrentWritersAndSnapshots(t *testing.T) {
 				}
 			}
 			writers.Wait()
-			moments = append(moments, w.now())
-			w.pass(5 * time.Second)
+			moments = append(moments, w.captureState())
+			w.advanceTime(5 * time.Second)
 		}
-		w.wantCovered(moments...)
+		w.wantRestorable(moments...)
 	})
 }
 
 func TestOnlyDurableBatchesAreShipped(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
-		db := &unsteadyDB{DB: w.cfg.DB}
+	withHarness(t, func(w *harness) {
+		db := &flakyDB{DB: w.cfg.DB}
 		w.cfg.DB = db
 		w.start()
 		db.full.Store(true)
 		if _, err := w.shipper.DB().Apply(w.randomBatch(8)); !errors.Is(err, kv.ErrFull) {
 			w.Fatal(err)
 		}
-		full := w.now()
-		w.pass(time.Minute)
+		full := w.captureState()
+		w.advanceTime(time.Minute)
 		db.full.Store(false)
 		durable := w.write(1, 8, time.Second)[0]
-		db.deposed.Store(true)
+		db.failSync.Store(true)
 		_, err := w.shipper.DB().Apply(w.randomBatch(8))
 		w.must(err)
-		lost := w.now()
-		w.pass(time.Minute)
-		w.wantCovered(full)
+		lost := w.captureState()
+		w.advanceTime(time.Minute)
+		w.wantRestorable(full)
 		w.wantState(Point{}, durable.state)
 		w.wantRefused(&lost.at, ErrNotCovered)
 	})
@@ -132,7 +134,7 @@ func TestOutageOfAnHour(t *testing.T) {
 	for name, valueBytes := range map[string]int{"within the buffer": 100, "beyond the buffer": 100_000} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inWorld(t, func(w *world) {
+			withHarness(t, func(w *harness) {
 				w.start()
 				w.bucket.down.Store(new(""))
 				moments := w.write(20, valueBytes, 3*time.Minute)
@@ -140,10 +142,10 @@ func TestOutageOfAnHour(t *testing.T) {
 					w.Errorf("lag %v, buffered %d", w.shipper.Lag(), w.shipper.Buffered())
 				}
 				w.bucket.down.Store(nil)
-				w.pass(2 * time.Minute)
-				w.wantCovered(moments[0], moments[8], w.write(1, 8, 5*time.Second)[0])
+				w.advanceTime(2 * time.Minute)
+				w.wantRestorable(moments[0], moments[8], w.write(1, 8, 5*time.Second)[0])
 				if name == "within the buffer" {
-					w.wantCovered(moments[19])
+					w.wantRestorable(moments[19])
 				} else {
 					w.wantRefused(&moments[10].at, ErrNotCovered)
 				}
@@ -157,7 +159,7 @@ func TestOutageOfAnHour(t *testing.T) {
 
 func TestCrashAndStop(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.start()
 		shipped, unshipped := w.write(1, 8, 5*time.Second)[0], w.write(1, 8, time.Second)[0]
 		w.crash()
@@ -169,10 +171,10 @@ func TestCrashAndStop(t *testing.T) {
 			w.Errorf("plan %+v, error %v", p, err)
 		}
 		w.bucket.down.Store(nil)
-		w.pass(2 * time.Minute)
+		w.advanceTime(2 * time.Minute)
 		last := w.write(1, 8, 0)[0]
 		w.stop()
-		w.wantCovered(shipped, last)
+		w.wantRestorable(shipped, last)
 		w.wantRefused(&unshipped.at, ErrNotCovered)
 		w.wantDamage(0)
 	})
@@ -180,7 +182,7 @@ func TestCrashAndStop(t *testing.T) {
 
 func TestSnapshotsShareChunks(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		for i := range 600 {
 			kvtest.Put(w, w.cfg.DB, fmt.Sprintf("doc-%04d", i), strings.Repeat("x", 10_000))
 		}
@@ -192,19 +194,19 @@ func TestSnapshotsShareChunks(t *testing.T) {
 		if added := len(w.objects(chunkFolder)) - before; before < 5 || added > 2 {
 			w.Errorf("%d chunks, then %d more", before, added)
 		}
-		w.wantState(Point{}, w.now().state)
+		w.wantState(Point{}, w.captureState().state)
 	})
 }
 
 func TestRetention(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		foreign := chunkFolder + "fra/notes.txt"
 		w.must(w.bucket.Put(w.Context(), foreign, []byte("x")))
 		w.cfg.LogInterval = time.Hour
 		w.start()
 		moments := w.write(20, 8, 12*time.Hour)
-		w.wantCovered(moments[16:]...)
+		w.wantRestorable(moments[16:]...)
 		w.wantRefused(&moments[13].at, ErrNotCovered)
 		if chunks, segments := len(w.objects(chunkFolder)), len(w.objects(logFolder)); chunks > 5 || segments > 80 || len(w.objects(foreign)) != 1 {
 			w.Errorf("%d chunks, %d segments, %v", chunks, segments, w.objects(foreign))
@@ -212,14 +214,14 @@ func TestRetention(t *testing.T) {
 		w.crash()
 		w.clock.aheadMs.Store((1000 * time.Hour).Milliseconds())
 		w.start()
-		w.wantCovered(moments[16:]...)
+		w.wantRestorable(moments[16:]...)
 		w.wantDamage(0)
 	})
 }
 
 func TestDamageIsRefusedAndRepaired(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		kvtest.Put(w, w.cfg.DB, "a", "1")
 		w.start()
 		w.flipBit(w.objects(chunkFolder)[0].Name)
@@ -236,14 +238,14 @@ func TestDamageIsRefusedAndRepaired(t *testing.T) {
 		w.must(w.bucket.Delete(w.Context(), log[5].Name))
 		w.wantRefused(nil, ErrNotCovered)
 		w.wantRefused(&moments[9].at, ErrNotCovered)
-		w.wantCovered(moments[0])
+		w.wantRestorable(moments[0])
 		w.wantDamage(1)
 	})
 }
 
 func TestKeyRotation(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.start()
 		before := w.write(1, 8, 5*time.Second)[0]
 		w.crash()
@@ -251,20 +253,20 @@ func TestKeyRotation(t *testing.T) {
 		w.useKeys(key)
 		w.start()
 		after := w.write(1, 8, 5*time.Second)[0]
-		w.wantCovered(after)
+		w.wantRestorable(after)
 		w.wantRefused(&before.at, encrypted.ErrKey)
 		w.useKeys(key + "," + testKey)
-		w.wantCovered(before, after)
+		w.wantRestorable(before, after)
 	})
 }
 
 func TestClockThatIsSetBack(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.start()
 		w.write(2, 8, time.Minute)
 		w.clock.aheadMs.Store(-60_000)
-		w.pass(10 * time.Second)
+		w.advanceTime(10 * time.Second)
 		m := w.write(1, 8, 5*time.Second)[0]
 		ranges, err := w.cfg.Repository.Ranges(w.Context())
 		w.must(err)
@@ -275,10 +277,10 @@ func TestClockThatIsSetBack(t *testing.T) {
 	})
 }
 
-// The sample must never be written anew: later versions have to read it.
+// Never regenerate testdata/version1.json: later versions must be able to read it as it is.
 func TestFormatVersion1(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		sample, err := os.ReadFile("testdata/version1.json")
 		w.must(err)
 		w.must(json.Unmarshal(sample, &w.bucket.data))

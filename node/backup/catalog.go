@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// segmentID is the place of a segment in the log.
+// segmentID identifies a segment, one uploaded object of the backup's write log.
 type segmentID struct {
 	generation uint64
 	number     int64
@@ -19,7 +19,7 @@ func (id segmentID) generationName() string { return fmt.Sprintf("%016x", id.gen
 
 type segmentEntry struct {
 	Object
-	untilMs int64 // this segment and those before it have all batches before that time
+	untilMs int64 // this segment and its predecessors contain all batches before this time
 }
 
 // snapshotEntry is a starting point ("start") from which a restore can replay the log: a snapshot, or a link to the end of an
@@ -27,7 +27,7 @@ type segmentEntry struct {
 type snapshotEntry struct {
 	Object
 	serial int64     // orders snapshots even if a clock was set back
-	next   segmentID // has the first batch after the snapshot
+	next   segmentID // the segment with the first batch after the snapshot
 	timeMs int64
 	// parent is set if the object is a link. The state is then the one at the end of the parent's log.
 	parent *snapshotEntry
@@ -115,7 +115,7 @@ type Range struct {
 	Generation string    `json:"generation"`
 }
 
-// FormatTime prints a time as a restore takes it.
+// FormatTime formats a time in the form that a restore accepts.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
 func (r Range) String() string {
@@ -144,7 +144,7 @@ func (c *catalog) coverage() string {
 	return "it covers " + strings.Join(texts, ", ")
 }
 
-// Ranges lists what can be restored, by the names of the objects alone.
+// Ranges lists the restorable time ranges, using only the names of the objects.
 func (r *Repository) Ranges(ctx context.Context) ([]Range, error) {
 	c, err := r.catalog(ctx)
 	if err != nil {

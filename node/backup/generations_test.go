@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-func (w *world) wantAmbiguous(at Point) {
+// wantAmbiguous checks that a restore fails and asks for --generation. A generation is one unbroken backup log with its
+// snapshots; several can cover the same time.
+func (w *harness) wantAmbiguous(at Point) {
 	w.Helper()
 	if _, err := w.restore(at); err == nil || !strings.Contains(err.Error(), "--generation") {
 		w.Errorf("at %v: %v", at.Time, err)
@@ -19,7 +21,7 @@ func (w *world) wantAmbiguous(at Point) {
 
 func TestRetentionKeepsOverlappingHistories(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.cfg.LogInterval, w.cfg.SnapshotInterval = time.Hour, 1000*time.Hour
 		w.start()
 		first := w.write(1, 8, 90*time.Minute)[0]
@@ -29,7 +31,7 @@ func TestRetentionKeepsOverlappingHistories(t *testing.T) {
 		w.start()
 		w.write(1, 8, 100*time.Hour)
 		w.crash()
-		w.pass(2 * time.Hour)
+		w.advanceTime(2 * time.Hour)
 		w.wantState(Point{Generation: ranges[0].Generation}, first.state)
 		w.wantAmbiguous(Point{})
 		w.wantDamage(0)
@@ -38,10 +40,10 @@ func TestRetentionKeepsOverlappingHistories(t *testing.T) {
 
 func TestRetentionWithAClockThatIsBehind(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.cfg.LogInterval = time.Hour
 		w.start()
-		w.pass(60 * time.Hour)
+		w.advanceTime(60 * time.Hour)
 		w.crash()
 		w.clock.aheadMs.Store(-(1000 * time.Hour).Milliseconds())
 		w.start()
@@ -49,8 +51,8 @@ func TestRetentionWithAClockThatIsBehind(t *testing.T) {
 		w.crash()
 		w.clock.aheadMs.Store(0)
 		w.start()
-		w.wantCovered(behind)
-		w.pass(100 * time.Hour)
+		w.wantRestorable(behind)
+		w.advanceTime(100 * time.Hour)
 		if ranges, err := w.cfg.Repository.Ranges(w.Context()); err != nil || len(ranges) != 1 || len(w.objects(logFolder)) > 80 {
 			w.Errorf("ranges %v, error %v, %d segments", ranges, err, len(w.objects(logFolder)))
 		}
@@ -59,7 +61,7 @@ func TestRetentionWithAClockThatIsBehind(t *testing.T) {
 
 func TestNewestStateAfterAFutureDatedSegment(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.start()
 		w.clock.aheadMs.Store((1000 * time.Hour).Milliseconds())
 		w.write(1, 8, 5*time.Second)
@@ -70,14 +72,14 @@ func TestNewestStateAfterAFutureDatedSegment(t *testing.T) {
 
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
-		db := &unsteadyDB{DB: w.cfg.DB}
+	withHarness(t, func(w *harness) {
+		db := &flakyDB{DB: w.cfg.DB}
 		w.cfg.DB = db
 		db.full.Store(true)
 		w.start()
-		w.wantState(Point{}, w.now().state)
+		w.wantState(Point{}, w.captureState().state)
 		db.full.Store(false)
-		db.deposed.Store(true)
+		db.failSync.Store(true)
 		_, err := w.shipper.DB().Apply(w.randomBatch(8))
 		w.must(err)
 		db.full.Store(true)
@@ -89,11 +91,11 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 
 func TestLagGrowsAcrossRestarts(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.bucket.down.Store(new(chunkFolder))
 		for range 10 {
 			w.start()
-			w.pass(time.Minute)
+			w.advanceTime(time.Minute)
 			w.crash()
 		}
 		if lag := w.shipper.Lag(); lag < 10*time.Minute {

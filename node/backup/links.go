@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// Handoff is the end of a generation whose log has all writes of the store.
+// Handoff records where a generation (an unbroken sequence of log segments) ended with all of the store's writes uploaded. It
+// lets the next Shipper continue the backup from there.
 type Handoff struct {
 	Version    int       `json:"version"`
 	Generation uint64    `json:"generation"`
@@ -18,7 +19,8 @@ type Handoff struct {
 
 const handoffVersion = 1
 
-// Close refuses further writes and ships the last ones, after Run has returned. The Handoff is nil if the log lacks any.
+// Close refuses further writes and uploads the remaining ones. Call it after Run has returned. The Handoff is nil if any write
+// is missing from the log.
 func (s *Shipper) Close(ctx context.Context) (*Handoff, error) {
 	r := s.recorder
 	r.applying.Lock()
@@ -127,7 +129,7 @@ func (c *catalog) restoreChain(s snapshotEntry, wantMs int64) (snapshot snapshot
 	return snapshot, append(append(log, s.Object), own...)
 }
 
-// lastSuccessor follows the links from a start, up to their end or a fork.
+// lastSuccessor follows the chain of links from a starting point until it ends or forks.
 func (c *catalog) lastSuccessor(s snapshotEntry) snapshotEntry {
 	successors := map[string][]snapshotEntry{}
 	for _, next := range c.starts {

@@ -12,16 +12,18 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-func (w *world) links() []Object {
+// links returns the link objects in the bucket. A link records that one generation (an unbroken backup log) continues another
+// after a clean stop, so that a restore can span both.
+func (w *harness) links() []Object {
 	return slices.DeleteFunc(w.objects(logFolder), func(o Object) bool { return !strings.Contains(o.Name, "after") })
 }
 
 func TestCleanStopsLeaveNoGap(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.start()
 		w.bucket.down.Store(new(chunkFolder))
-		var moments []moment
+		var moments []stateAtTime
 		for _, downtimeMs := range []int{3, 0, 1} {
 			moments = append(moments, w.write(3, 8, 2*time.Second)...)
 			kvtest.Commit(w, w.shipper.DB(), w.randomBatch(8)) // in the millisecond of the stop
@@ -30,17 +32,17 @@ func TestCleanStopsLeaveNoGap(t *testing.T) {
 				w.Fatalf("a write after the stop: %v", err)
 			}
 			for range downtimeMs {
-				moments = append(moments, w.now())
+				moments = append(moments, w.captureState())
 			}
 			w.resume(h)
 		}
 		for range 2 { // without a new snapshot, then with it
 			moments = append(moments, w.write(1, 8, 5*time.Second)...)
-			w.wantCovered(moments...)
-			w.wantState(Point{}, w.now().state)
+			w.wantRestorable(moments...)
+			w.wantState(Point{}, w.captureState().state)
 			w.wantDamage(0)
 			w.bucket.down.Store(nil)
-			w.pass(2 * time.Minute)
+			w.advanceTime(2 * time.Minute)
 		}
 		if ranges, _ := w.cfg.Repository.Ranges(w.Context()); len(ranges) != 4 || ranges[3].From.Sub(ranges[2].To) != time.Millisecond {
 			w.Errorf("ranges %v", ranges)
@@ -51,24 +53,25 @@ func TestCleanStopsLeaveNoGap(t *testing.T) {
 	})
 }
 
+// If the new log cannot be shown to continue the old one, a restore to a time between them is refused.
 func TestGapStaysWithoutAnUnbrokenLog(t *testing.T) {
 	t.Parallel()
-	for name, stop := range map[string]func(*world) *Handoff{
-		"overflow": func(w *world) *Handoff {
+	for name, stop := range map[string]func(*harness) *Handoff{
+		"overflow": func(w *harness) *Handoff {
 			w.crash()
 			w.write(1, 2<<20, 0)
 			return w.stop()
 		},
-		"lost segment": func(w *world) *Handoff {
+		"lost segment": func(w *harness) *Handoff {
 			h, log := w.stop(), w.objects(logFolder)
 			w.must(w.bucket.Delete(w.Context(), log[len(log)-2].Name))
 			return h
 		},
-		"encryption": func(w *world) *Handoff {
+		"encryption": func(w *harness) *Handoff {
 			w.cfg.Store.Encrypted = true
 			return w.stop()
 		},
-		"stale copy": func(w *world) *Handoff {
+		"stale copy": func(w *harness) *Handoff {
 			h := w.stop()
 			w.resume(h)
 			w.write(1, 8, 5*time.Second)
@@ -79,14 +82,14 @@ func TestGapStaysWithoutAnUnbrokenLog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inWorld(t, func(w *world) {
+			withHarness(t, func(w *harness) {
 				w.start()
 				w.write(2, 8, 5*time.Second)
 				h := stop(w)
-				down := w.now()
-				w.pass(time.Second)
+				down := w.captureState()
+				w.advanceTime(time.Second)
 				w.resume(h)
-				w.wantCovered(w.write(1, 8, 5*time.Second)...)
+				w.wantRestorable(w.write(1, 8, 5*time.Second)...)
 				w.wantRefused(&down.at, ErrNotCovered)
 			})
 		})
@@ -95,7 +98,7 @@ func TestGapStaysWithoutAnUnbrokenLog(t *testing.T) {
 
 func TestRetentionFollowsLinks(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		w.cfg.LogInterval = time.Hour
 		w.start()
 		w.bucket.down.Store(new(chunkFolder))
@@ -103,20 +106,20 @@ func TestRetentionFollowsLinks(t *testing.T) {
 		w.resume(w.stop())
 		moments := w.write(6, 8, 10*time.Hour)
 		w.bucket.down.Store(nil)
-		w.pass(time.Hour)
-		w.wantCovered(moments[2:]...)
+		w.advanceTime(time.Hour)
+		w.wantRestorable(moments[2:]...)
 		w.wantDamage(0)
-		w.pass(100 * time.Hour)
+		w.advanceTime(100 * time.Hour)
 		if w.wantDamage(0); len(w.links()) > 0 || len(w.objects(logFolder)) > 80 {
 			w.Errorf("links %v, %d segments", w.links(), len(w.objects(logFolder)))
 		}
 	})
 }
 
-// Later versions have to read a link of this name.
+// The object name of a link is part of the stored format: later versions must be able to read it.
 func TestFormatOfLinks(t *testing.T) {
 	t.Parallel()
-	inWorld(t, func(w *world) {
+	withHarness(t, func(w *harness) {
 		for name, content := range map[string][]byte{
 			"snapshots/fra/0000000000-000000000000000a-0-10":    []byte("{}"),
 			"log/fra/000000000000000a-000000000000-20":          appendBatch(nil, 20, []byte("\x01\x01a\x011")),
@@ -126,6 +129,6 @@ func TestFormatOfLinks(t *testing.T) {
 			_, err := w.cfg.Repository.writeVerified(w.Context(), name, content)
 			w.must(err)
 		}
-		w.wantCovered(moment{time.UnixMilli(20), ""}, moment{time.UnixMilli(21), "a=1 "}, moment{time.UnixMilli(31), "a=1 b=2 "})
+		w.wantRestorable(stateAtTime{time.UnixMilli(20), ""}, stateAtTime{time.UnixMilli(21), "a=1 "}, stateAtTime{time.UnixMilli(31), "a=1 b=2 "})
 	})
 }

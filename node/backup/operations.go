@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	opVoid byte = iota // fills a batch that the store has refused
+	opVoid byte = iota // overwrites a batch that the store refused, so that replay skips it
 	opSet
 	opDelete
 	opDeleteRange

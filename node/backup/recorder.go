@@ -14,17 +14,17 @@ import (
 const (
 	// segmentBytes is the size at which a segment is shipped before its interval ends.
 	segmentBytes = 2 << 20
-	// maxBatchBytes keeps a segment within what the compression and one upload take.
+	// maxBatchBytes keeps a segment within the size limits of the compressor and of a single upload.
 	maxBatchBytes = 1 << 30
 	// clockToleranceMs is how far the clock may go back within a generation.
 	clockToleranceMs = 250
 )
 
-// generation is an unbroken run of batches.
+// generation is an unbroken sequence of the store's write batches, which the continuous backup uploads as numbered log segments.
 type generation struct {
 	id         uint64
-	snapshotMs atomic.Int64 // of its last complete snapshot, 0 without one
-	shippedMs  atomic.Int64 // the time that its uploaded segments reach
+	snapshotMs atomic.Int64 // the time of its last complete snapshot, or 0
+	shippedMs  atomic.Int64 // the time up to which its segments are uploaded
 }
 
 // openSegment collects batches.
@@ -58,12 +58,12 @@ type recorder struct {
 	mu       sync.Mutex
 	open     *openSegment // nil between generations
 
-	// latest has, for each stripe and under its lock, the last applied batch that had it as its lowest stripe.
-	// When these batches are durable, all applied batches are.
+	// latest holds the last applied batch of each stripe, guarded by that stripe's lock. A batch is filed under the lowest stripe
+	// that it writes. When these batches are durable, all applied batches are.
 	latest [len(stripeLocks{})]kv.Pending
 	// bypassed means that writers use the store directly, so latest is empty.
 	bypassed bool
-	// closed refuses writes, which the log would lack. It changes under applying.
+	// closed makes Apply refuse writes, because they would be missing from the log. It is guarded by applying.
 	closed bool
 }
 
@@ -152,7 +152,7 @@ var (
 	errClockBack  = errors.New("the clock was set back")
 )
 
-// advance moves the open segment to the present, and reports whether it takes batches. The caller holds mu.
+// advance extends the open segment to the current time, and reports whether it still accepts batches. The caller holds mu.
 func (r *recorder) advance() bool {
 	s := r.open
 	if s == nil || s.endReason != nil {
@@ -167,7 +167,7 @@ func (r *recorder) advance() bool {
 	return s.endReason == nil
 }
 
-// append records a batch and returns its place. The segment is nil if no generation takes it.
+// append records a batch and returns its segment and index. The segment is nil if the batch was not recorded.
 func (r *recorder) append(b *recordedBatch) (_ *openSegment, index int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -210,7 +210,7 @@ func (r *recorder) barrier() error {
 	return pending.Wait()
 }
 
-// isFullWithoutLoss reports whether a full disk has refused a batch, and lost none.
+// isFullWithoutLoss reports whether err means that a full disk refused a batch without losing any earlier one.
 func isFullWithoutLoss(err error) bool {
 	return errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrSync)
 }
@@ -287,8 +287,8 @@ type position struct {
 	timeMs     int64
 }
 
-// position takes a snapshot of the store, and waits until it is durable. Between generations the snapshot gets a new generation without a log.
-func (r *recorder) position() (*position, error) {
+// capturePosition takes a snapshot of the store, and waits until it is durable. Between generations the snapshot gets a new generation without a log.
+func (r *recorder) capturePosition() (*position, error) {
 	r.applying.Lock()
 	r.mu.Lock()
 	p := &position{state: r.Snapshot(), generation: &generation{id: r.env.Rand.Uint64()}, timeMs: r.env.Clock.WallMs()}

@@ -50,7 +50,7 @@ var (
 	ErrNotCovered = errors.New("the backup does not cover")
 )
 
-// Bucket is a folder in an object store. Its calls end by themselves when the store does not answer.
+// Bucket is a folder in an object store. Its calls time out when the store does not answer.
 type Bucket interface {
 	// Put does not retain data after it has succeeded.
 	Put(ctx context.Context, name string, data []byte) error
@@ -86,7 +86,7 @@ const (
 
 func (r *Repository) prefix(folder string) string { return folder + r.Location + "/" }
 
-// chunkName is keyed, so that it does not confirm a guess of the content.
+// chunkName names a chunk by a keyed hash of its content, so that the name cannot be used to confirm a guess of the content.
 func (r *Repository) chunkName(content []byte) string {
 	secret, _ := r.Keys.Derive(r.Keys.Names()[0], nil, "selvedge backup chunk name")
 	mac := hmac.New(sha256.New, secret)

@@ -12,11 +12,11 @@ import (
 
 const endOfTime = math.MaxInt64
 
-// Point selects a state.
+// Point selects the point in time to restore.
 type Point struct {
 	// Time selects the state with all writes before it. Nil selects the newest state that can be restored.
 	Time *time.Time
-	// Generation is needed only where the ranges of two generations overlap.
+	// Generation names an unbroken sequence of log segments. It is needed only where the time ranges of two generations overlap.
 	Generation string
 }
 
@@ -24,7 +24,7 @@ type Point struct {
 type Plan struct {
 	Time  time.Time
 	Store StoreInfo
-	// LaterLog is the end of a log that seems newer than the state that the zero Point selects. It is zero if there is none.
+	// LaterLog is the end time of another log that appears newer than the state selected by the zero Point. It is zero if there is none.
 	LaterLog time.Time
 
 	repository *Repository

@@ -31,8 +31,9 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
 }
 
-// planExpiry returns the snapshots that stay, and the names of the manifests (with the links) and segments that no time after the cutoff needs.
-// Generations can overlap, so each one that reaches the cutoff keeps its own base: the snapshot onto which its log is replayed.
+// planExpiry returns the snapshots to keep, and the names of the manifests, links and segments that no restore after the cutoff
+// needs. Generations (unbroken sequences of log segments) can overlap, so each one that reaches the cutoff keeps its own base:
+// the snapshot onto which its log is replayed.
 func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
 	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
 	needsBase := map[uint64]bool{}

@@ -21,7 +21,7 @@ type Config struct {
 	Store StoreInfo
 	Env   env.Env
 	Log   *slog.Logger
-	// CheckSnapshot is called when all of a state is read. An error discards the snapshot.
+	// CheckSnapshot is called after a snapshot has been read completely. An error discards the snapshot.
 	CheckSnapshot func(state kv.Reader) error
 	// OnSnapshot receives the time of each complete snapshot.
 	OnSnapshot func(timeMs int64)
@@ -42,7 +42,7 @@ type Config struct {
 type Shipper struct {
 	cfg          Config
 	recorder     *recorder
-	snapshotLock chan struct{} // has an element while a snapshot or the retention runs
+	snapshotLock chan struct{} // a semaphore, held during a snapshot or pruning
 	snapshotDue  chan struct{}
 	queued       chan struct{}
 	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start of the gap
@@ -210,7 +210,8 @@ func (s *Shipper) uploadLoop(ctx context.Context) {
 	}
 }
 
-// snapshotLoop takes a new state for each attempt, because holding one through an outage would keep deleted data on disk.
+// snapshotLoop uploads the scheduled snapshots and prunes expired backups. Each attempt takes a new store snapshot, because
+// holding one through an outage would keep deleted data on disk.
 func (s *Shipper) snapshotLoop(ctx context.Context) {
 	retry, clock := backoff.Policy{Min: time.Second, Max: time.Minute}, s.cfg.Env.Clock
 	for failures, wait := 0, s.cfg.SnapshotInterval; s.await(ctx, s.snapshotDue, wait); {
@@ -257,7 +258,7 @@ func (s *Shipper) Snapshot(ctx context.Context, to *Repository) error {
 const progressInterval = 30 * time.Second
 
 func (s *Shipper) snapshot(ctx context.Context, to *Repository, rereadAll bool) error {
-	p, err := s.recorder.position()
+	p, err := s.recorder.capturePosition()
 	if err != nil {
 		return err
 	}

@@ -75,21 +75,21 @@ type settableClock struct {
 
 func (c *settableClock) WallMs() int64 { return c.Clock.WallMs() + c.aheadMs.Load() }
 
-// world is a store with its shipper, in virtual time.
-type world struct {
+// harness runs a store and the Shipper that backs it up to a fake bucket, in virtual time.
+type harness struct {
 	*testing.T
 	cfg        Config
 	bucket     *fakeBucket
 	clock      *settableClock
 	random     env.Rand
 	shipper    *Shipper
-	crash      func()
-	gapStartMs atomic.Int64
+	crash      func()       // stops the shipper without closing it
+	gapStartMs atomic.Int64 // keeps Config.GapStartMs across restarts
 }
 
-func inWorld(t *testing.T, test func(w *world)) {
+func withHarness(t *testing.T, test func(w *harness)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, bucket: &fakeBucket{data: map[string][]byte{}, modified: map[string]time.Time{}}, clock: &settableClock{Clock: env.RealClock()}, random: env.Seeded(1)}
+		w := &harness{T: t, bucket: &fakeBucket{data: map[string][]byte{}, modified: map[string]time.Time{}}, clock: &settableClock{Clock: env.RealClock()}, random: env.Seeded(1)}
 		w.cfg = Config{DB: memory.New(memory.Options{}), Env: env.Env{Clock: w.clock, Rand: env.Seeded(2)}, Log: slog.New(slog.DiscardHandler), OnSnapshot: func(int64) {},
 			LogInterval: 5 * time.Second, SnapshotInterval: 24 * time.Hour, Retention: 48 * time.Hour, BufferBytes: 1 << 20}
 		w.cfg.CheckSnapshot = func(kv.Reader) error { return nil }
@@ -99,29 +99,31 @@ func inWorld(t *testing.T, test func(w *world)) {
 	})
 }
 
-func (w *world) must(err error) {
+func (w *harness) must(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w *world) useKeys(text string) {
+func (w *harness) useKeys(text string) {
 	keys, err := encrypted.ParseKeys(text)
 	w.must(err)
 	w.cfg.Repository = &Repository{Bucket: w.bucket, Location: "fra", Keys: keys}
 }
 
-func (w *world) stop() *Handoff {
+// stop shuts the shipper down cleanly, and returns the Handoff with which the next one can continue its log.
+func (w *harness) stop() *Handoff {
 	w.crash()
 	h, err := w.shipper.Close(w.Context())
 	w.must(err)
 	return h
 }
 
-func (w *world) start() { w.resume(nil) }
+func (w *harness) start() { w.resume(nil) }
 
-func (w *world) resume(from *Handoff) {
+// resume starts a new shipper, which continues the previous log if from is not nil.
+func (w *harness) resume(from *Handoff) {
 	ctx, cancel := context.WithCancel(w.Context())
 	w.cfg.GapStartMs = w.gapStartMs.Load()
 	shipper := NewShipper(w.cfg)
@@ -136,26 +138,26 @@ func (w *world) resume(from *Handoff) {
 		running.Wait()
 	}
 	w.Cleanup(w.crash)
-	w.pass(time.Second)
+	w.advanceTime(time.Second)
 }
 
-func (w *world) pass(d time.Duration) {
+func (w *harness) advanceTime(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// moment is a time with the contents of the store.
-type moment struct {
+// stateAtTime is a dump of the store and the time at which it was taken.
+type stateAtTime struct {
 	at    time.Time
 	state string
 }
 
-func (w *world) now() moment {
-	w.pass(time.Millisecond)
-	return moment{time.UnixMilli(w.clock.WallMs()), kvtest.Dump(w, w.cfg.DB, nil, []byte{machinePrefix})}
+func (w *harness) captureState() stateAtTime {
+	w.advanceTime(time.Millisecond)
+	return stateAtTime{time.UnixMilli(w.clock.WallMs()), kvtest.Dump(w, w.cfg.DB, nil, []byte{machinePrefix})}
 }
 
-func (w *world) randomBatch(valueBytes int) kv.Batch {
+func (w *harness) randomBatch(valueBytes int) kv.Batch {
 	key := func() []byte { return fmt.Appendf(nil, "key-%02d", env.Below(w.random, 30)) }
 	b := w.shipper.DB().NewBatch()
 	if b.Delete(key()); env.Below(w.random, 8) == 0 {
@@ -165,20 +167,20 @@ func (w *world) randomBatch(valueBytes int) kv.Batch {
 	return b
 }
 
-// write applies batches with a pause after each, and returns the moments right after them.
-func (w *world) write(batches, valueBytes int, pause time.Duration) (moments []moment) {
+// write commits random batches with a pause after each, and returns the state right after each commit.
+func (w *harness) write(batches, valueBytes int, pause time.Duration) (moments []stateAtTime) {
 	for range batches {
 		before := time.Now()
 		if kvtest.Commit(w, w.shipper.DB(), w.randomBatch(valueBytes)); time.Since(before) > 0 {
-			w.Fatal("a write has waited")
+			w.Fatal("the backup blocked a write")
 		}
-		moments = append(moments, w.now())
-		w.pass(pause)
+		moments = append(moments, w.captureState())
+		w.advanceTime(pause)
 	}
 	return moments
 }
 
-func (w *world) restore(at Point) (string, error) {
+func (w *harness) restore(at Point) (string, error) {
 	p, err := w.cfg.Repository.Plan(w.Context(), at)
 	if err != nil {
 		return "", err
@@ -188,40 +190,42 @@ func (w *world) restore(at Point) (string, error) {
 	return kvtest.Dump(w, db, nil, nil), err
 }
 
-func (w *world) wantState(at Point, want string) {
+func (w *harness) wantState(at Point, want string) {
 	w.Helper()
 	if got, err := w.restore(at); err != nil || got != want {
 		w.Fatalf("at %v: error %v, state %.60q, want %.60q", at.Time, err, got, want)
 	}
 }
 
-func (w *world) wantCovered(moments ...moment) {
+// wantRestorable checks that a restore to each of the times yields the state recorded for it.
+func (w *harness) wantRestorable(moments ...stateAtTime) {
 	w.Helper()
 	for _, m := range moments {
 		w.wantState(Point{Time: &m.at}, m.state)
 	}
 }
 
-func (w *world) wantRefused(at *time.Time, mark error) {
+func (w *harness) wantRefused(at *time.Time, wantErr error) {
 	w.Helper()
-	if _, err := w.restore(Point{Time: at}); !errors.Is(err, mark) {
-		w.Fatalf("at %v: got %v, want %v", at, err, mark)
+	if _, err := w.restore(Point{Time: at}); !errors.Is(err, wantErr) {
+		w.Fatalf("at %v: got %v, want %v", at, err, wantErr)
 	}
 }
 
-func (w *world) wantDamage(count int) {
+// wantDamage checks that Verify reports count problems.
+func (w *harness) wantDamage(count int) {
 	w.Helper()
 	if report, err := w.cfg.Repository.Verify(w.Context(), func(int64, int64) {}); err != nil || len(report.Damage) != count {
 		w.Fatalf("verify: %v, %q; want %d findings", err, report.Damage, count)
 	}
 }
 
-func (w *world) objects(prefix string) []Object {
+func (w *harness) objects(prefix string) []Object {
 	objects, err := w.bucket.List(w.Context(), prefix)
 	w.must(err)
 	return objects
 }
 
-func (w *world) flipBit(name string) {
+func (w *harness) flipBit(name string) {
 	w.must(w.bucket.call(w.Context(), name, func() { w.bucket.data[name][headerBytes] ^= 1 }))
 }

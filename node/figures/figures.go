@@ -46,14 +46,14 @@ var Spans = []Span{{"minutes", 0, 60}, {"hour", 0, 360}, {"day", 1, 720}, {"mont
 // rings describes one ring buffer for each resolution: the milliseconds of a step, and the number of steps kept.
 var rings = []struct{ step, slots int64 }{{Interval.Milliseconds(), 360}, {2 * time.Minute.Milliseconds(), 720}, {time.Hour.Milliseconds(), 744}}
 
-// row holds the figures of one step. The zero row is empty.
+// row holds the metric values of one step. The zero row is empty.
 type row struct {
 	at      int64 // Unix milliseconds at which the step begins
 	samples int64 // number of samples in the step
 	values  []float32
 }
 
-// Recorder stores figures under a key prefix. It is safe for concurrent use.
+// Recorder stores a metric history under a key prefix. It is safe for concurrent use.
 type Recorder struct {
 	db      kv.DB
 	prefix  []byte
@@ -87,8 +87,7 @@ func Open(db kv.DB, prefix []byte, list []Figure) (*Recorder, error) {
 	return r, r.rewrite()
 }
 
-// columns returns each figure's index in the stored rows, or -1 if it is new. same reports
-// whether the stored order is the current one.
+// columns returns each metric's index in the stored rows, or -1 if it is new. same reports whether the stored order is the current one.
 func (r *Recorder) columns() (storedColumns []int, same bool, err error) {
 	text, found, err := r.db.Get(r.prefix)
 	if err != nil {
@@ -97,7 +96,7 @@ func (r *Recorder) columns() (storedColumns []int, same bool, err error) {
 	var old []string
 	if found {
 		if err := json.Unmarshal(text, &old); err != nil {
-			return nil, false, fmt.Errorf("names of the figures kept: %w: %w", kv.ErrCorrupt, err)
+			return nil, false, fmt.Errorf("stored metric names: %w: %w", kv.ErrCorrupt, err)
 		}
 	}
 	for _, f := range r.figures {
@@ -113,7 +112,7 @@ func (r *Recorder) names() (out []string) {
 	return out
 }
 
-// rewrite stores all rows in the current order of figures.
+// rewrite stores all rows in the current order of metrics.
 func (r *Recorder) rewrite() error {
 	names, err := json.Marshal(r.names())
 	if err != nil {
@@ -252,8 +251,7 @@ func (o *row) encode() []byte {
 	return out
 }
 
-// Read returns the start time of each step in a span, and a column per figure with NaN for
-// unknown values.
+// Read returns the start time of each step in a span, and a column per metric with NaN for unknown values.
 func (r *Recorder) Read(span Span, now int64) (at []int64, columns [][]float64) {
 	ring := rings[span.ring]
 	last := now - now%ring.step

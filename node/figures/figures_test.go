@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-var list = []figures.Figure{{Name: "writes"}, {Name: "lag", Max: true}}
+// testMetrics has one figure (metric) that is downsampled by its mean, and one by its maximum.
+var testMetrics = []figures.Figure{{Name: "writes"}, {Name: "lag", Max: true}}
 
-const start = int64(1_800_000_000_000) // begins an hour
+const startMs = int64(1_800_000_000_000) // on an hour boundary
 
 func open(t *testing.T, db kv.DB, list []figures.Figure) *figures.Recorder {
 	t.Helper()
@@ -25,8 +26,8 @@ func open(t *testing.T, db kv.DB, list []figures.Figure) *figures.Recorder {
 	return r
 }
 
-// last gives the newest value of each figure in a span.
-func last(r *figures.Recorder, span int, now int64) (out []float64) {
+// latestValues returns the newest value of each metric in the time range figures.Spans[span].
+func latestValues(r *figures.Recorder, span int, now int64) (out []float64) {
 	_, columns := r.Read(figures.Spans[span], now)
 	for _, c := range columns {
 		out = append(out, c[len(c)-1])
@@ -34,25 +35,26 @@ func last(r *figures.Recorder, span int, now int64) (out []float64) {
 	return out
 }
 
+// Samples are aggregated into the coarser steps of the longer time ranges.
 func TestStepsAreSummedUp(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
-	r := open(t, db, list)
-	step, now := figures.Interval.Milliseconds(), start
+	r := open(t, db, testMetrics)
+	step, now := figures.Interval.Milliseconds(), startMs
 	for i := range int64(13) { // two minutes and ten seconds
-		now = start + i*step
+		now = startMs + i*step
 		if err := r.Add(now, []float64{float64(i), float64(20 - i)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, r := range []*figures.Recorder{r, open(t, db, list)} { // after a restart too
-		if got := last(r, 0, now); got[0] != 12 || got[1] != 8 {
+	for _, r := range []*figures.Recorder{r, open(t, db, testMetrics)} { // after a restart too
+		if got := latestValues(r, 0, now); got[0] != 12 || got[1] != 8 {
 			t.Errorf("the last ten seconds are %v", got)
 		}
-		if got := last(r, 2, start+step); got[0] != 5.5 || got[1] != 20 {
+		if got := latestValues(r, 2, startMs+step); got[0] != 5.5 || got[1] != 20 {
 			t.Errorf("the first two minutes are %v: want the mean of 0 to 11 and the largest of 20 to 9", got)
 		}
-		if got := last(r, 3, now); got[0] != 6 || got[1] != 20 {
+		if got := latestValues(r, 3, now); got[0] != 6 || got[1] != 20 {
 			t.Errorf("the hour is %v", got)
 		}
 	}
@@ -60,9 +62,9 @@ func TestStepsAreSummedUp(t *testing.T) {
 
 func TestSpans(t *testing.T) {
 	t.Parallel()
-	r := open(t, memory.New(memory.Options{}), list)
-	now := start + 40*24*time.Hour.Milliseconds()
-	for _, at := range []int64{start, now} { // the first is older than a month, and in the place of others
+	r := open(t, memory.New(memory.Options{}), testMetrics)
+	now := startMs + 40*24*time.Hour.Milliseconds()
+	for _, at := range []int64{startMs, now} { // the first is over a month old, so its ring buffer slots now stand for later times
 		if err := r.Add(at, []float64{1, math.NaN()}); err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +80,7 @@ func TestSpans(t *testing.T) {
 				known++
 			}
 			if !math.IsNaN(columns[1][i]) {
-				t.Errorf("%s: a value nobody gave: %v", span.Name, columns[1][i])
+				t.Errorf("%s: a value that was never recorded: %v", span.Name, columns[1][i])
 			}
 		}
 		if known != 1 {
@@ -87,34 +89,35 @@ func TestSpans(t *testing.T) {
 	}
 }
 
+// Reopening with a different list of metrics keeps the history of those that remain.
 func TestOtherFigures(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
-	if err := open(t, db, list).Add(start, []float64{1, 2}); err != nil {
+	if err := open(t, db, testMetrics).Add(startMs, []float64{1, 2}); err != nil {
 		t.Fatal(err)
 	}
 	r := open(t, db, []figures.Figure{{Name: "new"}, {Name: "lag", Max: true}})
-	if got := last(r, 0, start); !math.IsNaN(got[0]) || got[1] != 2 {
+	if got := latestValues(r, 0, startMs); !math.IsNaN(got[0]) || got[1] != 2 {
 		t.Errorf("got %v, want a gap and 2", got)
 	}
-	if err := r.Add(start+figures.Interval.Milliseconds(), []float64{3, 4}); err != nil {
+	if err := r.Add(startMs+figures.Interval.Milliseconds(), []float64{3, 4}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// What Append keeps is what a recorder would have kept.
+// Append stores the same data as Recorder.Add.
 func TestAppendIsAddWithoutARecorder(t *testing.T) {
 	t.Parallel()
 	db, other := memory.New(memory.Options{}), memory.New(memory.Options{})
 	list := []figures.Figure{{Name: "writes", Sum: true}, {Name: "lag", Max: true}, {Name: "load"}}
 	r := open(t, db, list)
-	for i := range int64(400) { // goes around the ring of an hour
-		now, values := start+i*figures.Interval.Milliseconds(), []float64{float64(i), float64(i % 7), float64(i % 5)}
+	for i := range int64(400) { // wraps around the one-hour ring buffer
+		now, values := startMs+i*figures.Interval.Milliseconds(), []float64{float64(i), float64(i % 7), float64(i % 5)}
 		if err := errors.Join(r.Add(now, values), figures.Append(other, []byte("f"), list, now, values)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	now := start + 400*figures.Interval.Milliseconds()
+	now := startMs + 400*figures.Interval.Milliseconds()
 	for _, span := range figures.Spans {
 		_, want := r.Read(span, now)
 		if _, got := open(t, other, list).Read(span, now); fmt.Sprint(got) != fmt.Sprint(want) {

@@ -28,9 +28,9 @@ const (
 
 // Handler passes records to another handler, and drops repetitions.
 type Handler struct {
-	next    slog.Handler
-	scope   string // the attributes and groups that were added
-	history *history
+	next      slog.Handler
+	keyPrefix string // the attributes and groups that were added
+	history   *history
 }
 
 // New returns a Handler that wraps next.
@@ -45,7 +45,7 @@ func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 
 // WithAttrs implements slog.Handler.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	scope := h.scope
+	scope := h.keyPrefix
 	for _, a := range attrs {
 		scope += attrKey(a)
 	}
@@ -54,7 +54,7 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 // WithGroup implements slog.Handler.
 func (h *Handler) WithGroup(name string) slog.Handler {
-	return &Handler{h.next.WithGroup(name), h.scope + name + "\x01", h.history}
+	return &Handler{h.next.WithGroup(name), h.keyPrefix + name + "\x01", h.history}
 }
 
 // Handle implements slog.Handler.
@@ -63,7 +63,7 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 		return h.next.Handle(ctx, r)
 	}
 	var key strings.Builder
-	fmt.Fprintf(&key, "%s%d\x00%s\x00", h.scope, r.Level, r.Message)
+	fmt.Fprintf(&key, "%s%d\x00%s\x00", h.keyPrefix, r.Level, r.Message)
 	r.Attrs(func(a slog.Attr) bool {
 		key.WriteString(attrKey(a))
 		return true
@@ -98,10 +98,10 @@ type history struct {
 
 // recurrence is the state of a recurring record.
 type recurrence struct {
-	last    time.Time     // its latest occurrence
-	next    time.Time     // when it may be written again
-	pause   time.Duration // between the last two times that it was written, or the first interval
-	dropped int           // equal records dropped since it was last written
+	last     time.Time     // its latest occurrence
+	next     time.Time     // when it may be written again
+	interval time.Duration // the current suppression interval
+	dropped  int           // equal records dropped since it was last written
 }
 
 // admit reports whether to write a record, and how many equal ones were dropped since it was last written.
@@ -117,15 +117,15 @@ func (s *history) admit(key string, now time.Time) (write bool, dropped int) {
 	elapsed := now.Sub(e.last)
 	e.last = now
 	switch {
-	case elapsed > max(e.pause, minInterval): // the record had stopped recurring
-		e.pause = minInterval
+	case elapsed > max(e.interval, minInterval): // the record had stopped recurring
+		e.interval = minInterval
 	case now.Before(e.next):
 		e.dropped++
 		return false, 0
 	default:
-		e.pause = min(e.pause*growth, maxInterval)
+		e.interval = min(e.interval*growth, maxInterval)
 	}
-	e.next = now.Add(e.pause)
+	e.next = now.Add(e.interval)
 	dropped, e.dropped = e.dropped, 0
 	return true, dropped
 }
@@ -136,7 +136,7 @@ func (s *history) evict(now time.Time) {
 		return
 	}
 	for key, e := range s.recurrences {
-		if now.Sub(e.last) > e.pause {
+		if now.Sub(e.last) > e.interval {
 			delete(s.recurrences, key)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestRepeats writes one failure ten times a second for two hours, beside others.
+// TestRepeats checks that a failure logged ten times a second for two hours is written at growing intervals, and that different
+// records are not suppressed.
 func TestRepeats(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -30,7 +31,7 @@ func TestRepeats(t *testing.T) {
 		log(slog.LevelWarn, "store", slog.Any("error", fmt.Errorf("write %06d.sst: no space left", i)))
 		now = now.Add(100 * time.Millisecond)
 	}
-	// At 0 s, 10 s, 70 s, 430 s, 2590 s and 6190 s.
+	// The failure is written at 0 s, 10 s, 70 s, 430 s, 2590 s and 6190 s.
 	if lines() != 6 || !strings.Contains(out.String(), " repeated=99\n") || !strings.Contains(out.String(), " repeated=35999\n") {
 		t.Errorf("two hours of one failure:\n%s", &out)
 	}
@@ -51,7 +52,7 @@ func TestRepeats(t *testing.T) {
 	now = now.Add(minInterval)
 	log(slog.LevelError, "store", slog.Any("error", errors.New("another failure")))
 	if lines() != 2 || strings.Count(out.String(), "repeated=1\n") != 1 {
-		t.Errorf("a failure that is back after it had ended:\n%s", &out)
+		t.Errorf("a failure that recurs after a long pause:\n%s", &out)
 	}
 	for i := range 3 * maxRecurrences {
 		log(slog.LevelError, "other", slog.Int("n", i))

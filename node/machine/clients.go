@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clientRouter brings requests and MQTT connections to the machine that can answer them.
+// clientRouter routes requests and MQTT connections to the machine that can answer them, by default the location's Raft leader
+// (the owner). It decides from a view, an immutable snapshot of this machine's state.
 type clientRouter struct {
 	cfg       *Config
 	state     *state
@@ -122,7 +123,7 @@ func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) 
 	}
 }
 
-// serveMQTT returns when the connection has ended. A client that finds no owner is disconnected, and connects again.
+// serveMQTT serves or proxies an MQTT connection until it ends. If there is no owner, the client is disconnected and must reconnect.
 func (c *clientRouter) serveMQTT(conn net.Conn) {
 	ctx := c.peers.ctx
 	c.state.retryUntilRouted(ctx, func(v *view) bool {

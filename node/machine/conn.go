@@ -72,8 +72,8 @@ func acceptAll(ctx context.Context, clock env.Clock, l net.Listener, handle func
 	}
 }
 
-// splice copies between a client and a stream until the stream ends, and closes both. The stream stays readable after
-// the client's end, because closing it with unread data would discard what the client sent last.
+// splice copies between a client and a stream until the stream ends, and closes both. When the client finishes first, the
+// stream is only half-closed, because closing it with unread data would discard what the client sent last.
 func splice(client net.Conn, to *stream) {
 	defer context.AfterFunc(to.lifetime, func() { _ = client.Close() })()
 	var upstream sync.WaitGroup
@@ -86,7 +86,7 @@ func splice(client net.Conn, to *stream) {
 	upstream.Wait()
 }
 
-// copyAll uses a small buffer, because a machine may pass on many idle devices.
+// copyAll uses a small buffer, because a machine may proxy many idle device connections.
 func copyAll(to io.Writer, from io.Reader) {
 	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 4<<10))
 }

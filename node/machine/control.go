@@ -11,19 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// The requests between machines. All but copyPath are answered with a report.
+// The paths of the control requests between the machines of a location. All but copyPath are answered with the machine's status report.
 const (
 	reportPath = "/report"
 	joinPath   = "/join"  // a joinRequest, to the leader
 	drainPath  = "/drain" // true drains the machine, and false ends that
-	endPath    = "/end"   // the text of an error in Config.Final
+	stopPath   = "/end"   // stops the machine; the body is the text of an error in Config.Final
 	copyPath   = "/copy"
 	purgePath  = "/purge" // a PurgeRequest
 )
 
 type joinRequest struct {
 	Member replicated.Member `json:"member"`
-	Group  uint64            `json:"group"` // of the data that the machine has; 0 for none
+	Group  uint64            `json:"group"` // the Raft group to which the machine's data belongs; 0 for none
 }
 
 func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)) http.Handler {
@@ -35,7 +35,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 		s.update(func(v *view) { v.drained = drained })
 		return nil
 	}))
-	mux.Handle(endPath, controlCall(s, func(_ context.Context, text string) error {
+	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {
 		s.update(func(v *view) { v.stopping = true })
 		for _, final := range cfg.Final {
 			if final.Error() == text {

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// FollowerConfig holds the resources for the services of a follower.
+// FollowerConfig holds the resources for the services of a follower: any machine of a location other than its Raft leader, the owner.
 type FollowerConfig struct {
 	Machine *Machine
 	Store   *pebble.DB
@@ -32,7 +32,7 @@ type Follower interface {
 	Close(context.Context) error
 }
 
-// silenceTimeout is how long a follower and its owner may hear nothing of each other before the owner takes its fabrics back.
+// silenceTimeout is how long the connection between a follower and the owner may be silent before the owner takes its delegated fabrics back.
 func (c *Config) silenceTimeout() time.Duration { return 3 * c.Timeout }
 
 // follow runs the services of a follower whenever another machine owns the location. Without them the machine proxies all clients to the owner.
@@ -63,14 +63,14 @@ func (l *lifecycle) followOwner(ctx context.Context, owner *peer, f FollowerConf
 		return err
 	}
 	l.state.update(func(v *view) { v.follower = follower })
-	l.awaitEnd(ctx, owner, follower, f.Owner)
+	l.awaitFollowerStop(ctx, owner, follower, f.Owner)
 	l.state.update(func(v *view) { v.follower, v.followerClosing = nil, true })
 	defer l.state.update(func(v *view) { v.followerClosing = false })
 	return follower.Close(context.WithoutCancel(ctx))
 }
 
-// awaitEnd returns when the follower must take no more requests.
-func (l *lifecycle) awaitEnd(ctx context.Context, owner *peer, follower Follower, conn *rpc.Conn) {
+// awaitFollowerStop returns when the follower must take no more requests.
+func (l *lifecycle) awaitFollowerStop(ctx context.Context, owner *peer, follower Follower, conn *rpc.Conn) {
 	for {
 		v := l.state.load()
 		if leader := l.peers.owner(v); v.owning || leader != nil && leader != owner {

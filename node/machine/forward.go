@@ -18,7 +18,8 @@ const (
 	viaOwnerHeader = "Selvedge-Machine-Via-Owner"
 )
 
-// maxHops breaks a forwarding loop between machines that disagree on where a request belongs. A handover or a move adds hops.
+// maxHops breaks a forwarding loop between machines that disagree on where a request belongs. A change of leader (owner), or a
+// fabric's move between machines, adds hops.
 const maxHops = 10
 
 // ForwardHTTP implements routing.Peers. The request of a client is forwarded only after the gateway has returned, so that

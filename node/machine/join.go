@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// foundingDelay is the minimum wait before a machine founds a group. If it has only lost its disk, its old group polls it in that time.
+// foundingDelay is the minimum wait before a machine bootstraps a new Raft group. If the machine has merely lost its disk, its
+// old group polls it within that time.
 const foundingDelay = 4 * pollInterval
 
 // enrol creates the identity of a new machine, by founding or joining a Raft group.
@@ -70,7 +71,7 @@ func (l *lifecycle) knownAddresses(ctx context.Context) []string {
 	return l.callers
 }
 
-// findLeader asks the machines at some addresses, and those that they know.
+// findLeader returns the report of the Raft leader. It queries the machines at the given addresses, and then the members that they list.
 func (l *lifecycle) findLeader(ctx context.Context, addresses []string) (*report, error) {
 	addresses = slices.Clone(addresses)
 	failure := errors.New("no majority of the machines answers")
@@ -100,7 +101,7 @@ func (l *lifecycle) join(ctx context.Context, addresses []string, request joinRe
 	return l.peers.callAt(ctx, leader.Self, joinPath, request)
 }
 
-// copyIfBehind returns when the log can continue from the store.
+// copyIfBehind copies the store from another machine, if necessary, until the Raft log can be replayed onto it.
 func (l *lifecycle) copyIfBehind(s *stores) error {
 	defer l.state.update(func(v *view) { v.copying = false })
 	for attempt := 0; ; attempt++ {
@@ -143,7 +144,7 @@ func (l *lifecycle) copyFromAny(s *stores) error {
 const progressInterval = 5 * time.Second
 
 func (l *lifecycle) copyFrom(p *peer, s *stores) error {
-	body, err := p.open(s.ctx, copyPath, nil)
+	body, err := p.sendControl(s.ctx, copyPath, nil)
 	if err != nil {
 		return err
 	}

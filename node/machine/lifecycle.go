@@ -15,13 +15,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// lifecycle takes a machine from opening its stores to following or owning, and back after a failure.
+// lifecycle is the main loop of a machine. It opens the stores, runs as a follower or as the owner (the Raft leader, which
+// serves the location), and starts over after a failure.
 type lifecycle struct {
 	machine *Machine
 	cfg     *Config
 	state   *state
 	peers   *peers
-	callers []string // machines that have asked for an earlier member of this name
+	callers []string // addresses of machines that tried to reach an earlier member with this machine's name
 }
 
 // fatalError ends the machine.
@@ -29,8 +30,8 @@ type fatalError struct{ error }
 
 func (e fatalError) Unwrap() error { return e.error }
 
-// run returns nil when the context ends, or the error that only an operator can repair. While it recovers from any
-// other, the machine still passes its clients on.
+// run returns nil when the context ends, or an error that only an operator can fix. It recovers from other errors, and the
+// machine keeps proxying its clients meanwhile.
 func (l *lifecycle) run(ctx context.Context) error {
 	for failures := 0; ; failures++ {
 		began := l.cfg.Env.Clock.Monotonic()
@@ -63,7 +64,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 	}
 }
 
-// replaceDamaged sets a damaged store aside as soon as the other machines work without this one. If they cannot, it returns the damage.
+// replaceDamaged moves a damaged store aside as soon as another machine can replace it. If no other machine is known, it returns damage.
 func (l *lifecycle) replaceDamaged(ctx context.Context, damage error) error {
 	l.cfg.Log.Error("this machine's copy is damaged: check its disk", "error", damage.Error())
 	l.state.update(func(v *view) { v.activity = "its copy is damaged" })
@@ -161,7 +162,7 @@ func (l *lifecycle) runReplica(s *stores) error {
 	work.Go(func() { l.follow(ctx, s) })
 	work.Go(func() { l.cfg.Host.Maintain(ctx, s.data) })
 	work.Go(func() {
-		(&upkeep{cfg: l.cfg, state: l.state, peers: l.peers, members: l.machine.members, stores: s, replica: replica}).run(ctx)
+		(&maintenance{cfg: l.cfg, state: l.state, peers: l.peers, members: l.machine.members, stores: s, replica: replica}).run(ctx)
 	})
 	for v := l.state.load(); replica.Err() == nil; v = l.state.load() {
 		if !replica.IsLeader() || v.stopping {

@@ -17,8 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Machines talk over TLS with the location's identity in the mesh. A connection begins with a hello, which names what it
-// carries, and an answer, which is empty or a refusal.
+// streamKind identifies the protocol of a connection between machines. Connections use TLS with the location's mesh identity.
+// The dialler first sends a hello with the kind, and the reply is either empty or the reason for a refusal.
 
 type streamKind string
 
@@ -28,7 +28,7 @@ const (
 	httpStream    streamKind = "http"
 	mqttStream    streamKind = "mqtt"
 	meshStream    streamKind = "mesh"
-	// followStream carries the calls between a follower and the owner. A version that changes them names another kind.
+	// followStream carries the RPCs between a follower and the owner (the Raft leader). A version that changes them must use a new kind.
 	followStream       streamKind = "follow/1"
 	delegateMQTTStream streamKind = "delegate-mqtt"
 )
@@ -181,7 +181,7 @@ func (l *link) noteCaller(h *hello) {
 	}
 }
 
-// writeMessage sends JSON after its length, so that the reader takes nothing of what follows.
+// writeMessage sends length-prefixed JSON, so that the reader consumes nothing beyond the message.
 func writeMessage(to io.Writer, message any) error {
 	data, err := json.Marshal(message)
 	if err == nil {

@@ -71,7 +71,7 @@ type About struct {
 	Mesh    []string `json:"mesh"`  // addresses at which other locations may reach it
 }
 
-// Listeners are the ports of a machine, which it closes.
+// Listeners are the ports of a machine. The machine closes them when it stops.
 type Listeners struct {
 	Machines, Mesh net.Listener
 	Clients        []net.Listener
@@ -103,7 +103,7 @@ type Ownership struct {
 	Machine *Machine
 	Store   *replicated.Owner
 	Mesh    env.Net // to and from other locations
-	// ClockChecked says that this machine's clock has lately agreed with the trusted one of the previous owner.
+	// ClockChecked is true if this machine's clock recently agreed with the trusted clock of the previous owner.
 	ClockChecked bool
 	// Takeover means that the location was already running: Start has returned on this machine, or on another that answers.
 	Takeover bool
@@ -201,7 +201,7 @@ func (m *Machine) Failed() <-chan error { return m.failed }
 // Members manages the machines of the location.
 func (m *Machine) Members() *Membership { return m.members }
 
-// handoverTimeout is how long a machine that stops waits for the transfer of the leadership, and then for the requests that it has passed on.
+// handoverTimeout is how long a stopping machine waits for the leadership transfer, and then again for its proxied requests.
 func (c *Config) handoverTimeout() time.Duration { return max(2*time.Second, c.silenceTimeout()) }
 
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
@@ -213,7 +213,7 @@ func (m *Machine) Close(ctx context.Context) error {
 		}
 		drain, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
 		defer cancel()
-		// This machine may not have heard of its successor yet. If it does not soon, a refusal is better than a broken connection.
+		// This machine may not know the new leader yet. Hold requests briefly, and then refuse them, which is better than breaking their connections.
 		holding, stopHolding := context.WithTimeout(drain, m.cfg.handoverTimeout()/2)
 		defer stopHolding()
 		context.AfterFunc(holding, func() { m.state.update(func(v *view) { v.refusing = true }) })

@@ -12,10 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// MaxMachines bounds a location. Each machine gets every write, so more of them only cost.
+// MaxMachines limits the machines of a location. Each machine receives every write, so more would only add cost.
 const MaxMachines = 7
 
-// Refusal is an error that repeating the request does not change. Its text says what to do.
+// Refusal is a permanent error: retrying does not help. Its text says what to do.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
@@ -47,7 +47,7 @@ func findMember(members []replicated.Member, matches func(replicated.Member) boo
 	return replicated.Member{}, false
 }
 
-// Membership lists and changes the machines of a location. Changes work only at the owner.
+// Membership lists and changes the machines of a location, which form a Raft group. Changes work only at its leader, the owner.
 type Membership struct {
 	cfg      *Config
 	state    *state
@@ -131,7 +131,7 @@ func (ms *Membership) changeAsLeader(do func(*replicated.Replica) error) error {
 	return err
 }
 
-// admit adds a machine without a vote, in place of a dead member of the same name. For a member it updates the address.
+// admit adds a machine as a learner, replacing any dead member of the same name. For an existing member it updates the address.
 func (ms *Membership) admit(ctx context.Context, request joinRequest) error {
 	return ms.changeAsLeader(func(replica *replicated.Replica) error {
 		members, name := replica.Members(), nameOf(request.Member.ID)
@@ -243,7 +243,7 @@ func (ms *Membership) Drain(ctx context.Context, name string) error {
 	})
 }
 
-// Remove takes a machine other than the owner out of the location. It keeps its data, and passes clients on until it is stopped.
+// Remove takes a machine other than the owner out of the location. The removed machine keeps its data, and proxies clients until it is stopped.
 func (ms *Membership) Remove(ctx context.Context, name string) error {
 	return ms.changeMember(ctx, name, func(replica *replicated.Replica, m replicated.Member, others []*report) error {
 		if m.ID == ms.state.load().self.ID {

@@ -7,13 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// meshRouter brings the connections of other locations to the owner. Their TLS ends there.
+// meshRouter routes connections from other locations to the owner (this location's Raft leader), which terminates their TLS.
 type meshRouter struct {
 	state *state
 	peers *peers
 }
 
-// route takes a connection of this machine's port.
+// route handles a connection that was accepted on this machine's mesh port.
 func (r meshRouter) route(ctx context.Context, conn net.Conn) {
 	if !r.state.retryUntilRouted(ctx, func(v *view) bool {
 		return v.mesh.offer(ctx, conn) || r.peers.owner(v).proxyConn(ctx, meshStream, conn)
@@ -35,8 +35,8 @@ func (r meshRouter) deliver(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// meshNet is the network of one owner. An owner that was deposed, for example while its process was paused, sends nothing on it:
-// other locations would take its answers for current, and the new owner for a second copy of the location.
+// meshNet is the fenced network of one owner. An owner that was deposed, for example while its process was paused, cannot send
+// on it. Otherwise other locations would trust its stale answers, and mistake the new owner for a clone of the location.
 type meshNet struct {
 	cfg   *Config
 	state *state

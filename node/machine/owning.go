@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// runAsOwner runs the location until this machine is deposed or hands it over. It returns only errors that end the machine.
+// runAsOwner serves the location while this machine is the Raft leader (the owner), until it is deposed or transfers
+// leadership. It returns only fatal errors.
 func (l *lifecycle) runAsOwner(ctx context.Context, replica *replicated.Replica) error {
 	l.state.update(func(v *view) { v.owning = true })
 	defer l.state.update(func(v *view) { v.owning = false })
@@ -41,7 +42,7 @@ func (l *lifecycle) runAsOwner(ctx context.Context, replica *replicated.Replica)
 	return nil
 }
 
-// runLocation returns nil if it has stopped the location for a handover.
+// runLocation starts the location and serves it until it stops. It returns nil if the location was stopped for a handover.
 func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Replica) error {
 	ctx, stepDown := context.WithCancel(owner.Context())
 	var watcher sync.WaitGroup
@@ -95,7 +96,7 @@ func (l *lifecycle) matchFinalError(err error) error {
 func (l *lifecycle) stopOtherMachines(ctx context.Context, final error) {
 	var calls sync.WaitGroup
 	for _, p := range l.peers.all() {
-		calls.Go(func() { _, _ = p.call(ctx, endPath, final.Error()) })
+		calls.Go(func() { _, _ = p.call(ctx, stopPath, final.Error()) })
 	}
 	calls.Wait()
 }

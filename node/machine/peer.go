@@ -98,8 +98,8 @@ func (p *peer) proxyConn(ctx context.Context, kind streamKind, client net.Conn) 
 	return err == nil
 }
 
-// open sends a request of control.go and returns the body of the reply.
-func (p *peer) open(ctx context.Context, path string, request any) (io.ReadCloser, error) {
+// sendControl sends a control request (control.go) and returns the body of the reply.
+func (p *peer) sendControl(ctx context.Context, path string, request any) (io.ReadCloser, error) {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
@@ -128,11 +128,11 @@ const (
 	pollTimeout = 2 * time.Second
 )
 
-// call sends a request of control.go, and returns the report that follows it.
+// call sends a control request, and returns the status report with which the peer answers.
 func (p *peer) call(ctx context.Context, path string, request any) (*report, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	body, err := p.open(ctx, path, request)
+	body, err := p.sendControl(ctx, path, request)
 	if err != nil {
 		return nil, err
 	}

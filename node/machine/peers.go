@@ -14,7 +14,7 @@ import (
 
 const pollInterval = 250 * time.Millisecond
 
-// peers polls the other members.
+// peers polls the other machines of the location for their status reports.
 type peers struct {
 	ctx        context.Context
 	cfg        *Config
@@ -85,12 +85,12 @@ func (ps *peers) all() []*peer {
 	return slices.Collect(maps.Values(ps.byID))
 }
 
-// owner returns the other machine to which clients go, or nil.
+// owner returns the peer that leads the location, to which clients are proxied. It returns nil if no other machine is known to lead.
 func (ps *peers) owner(v *view) *peer {
 	if v.replica != nil && !v.removed {
 		return ps.get(v.replica.Leader().ID)
 	}
-	p, _ := ps.leader()
+	p, _ := ps.reportedLeader()
 	return p
 }
 
@@ -114,8 +114,8 @@ func (ps *peers) nextHop(v *view, name string) *peer {
 	return ps.owner(v)
 }
 
-// leader returns the peer that says that it leads, or nil. A deposed one may say so for a moment.
-func (ps *peers) leader() (leader *peer, leaderReport *report) {
+// reportedLeader returns the peer whose last report claims leadership, or nil. A deposed leader may briefly still claim it.
+func (ps *peers) reportedLeader() (leader *peer, leaderReport *report) {
 	for _, p := range ps.all() {
 		if r := p.current.Load(); r != nil && r.Leader && (leaderReport == nil || r.Index > leaderReport.Index) {
 			leader, leaderReport = p, r
@@ -161,7 +161,7 @@ func (ps *peers) compareClock(wallMs int64) {
 	}
 }
 
-// clockChecked reports whether the wall clock here agrees with a recent reading of the last owner's, plus the time since.
+// clockChecked reports whether the local wall clock agrees with a recent reading of the last owner's clock, advanced by the time since that reading.
 func (ps *peers) clockChecked() bool {
 	check, clock := ps.clockCheck.Load(), ps.cfg.Env.Clock
 	if check == nil {

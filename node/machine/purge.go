@@ -16,7 +16,7 @@ import (
 // PurgeRequest asks each machine to remove deleted data from its files.
 type PurgeRequest struct {
 	Ranges []pebble.Range `json:"ranges"`
-	// Index is an entry of the shared log. Neither it nor a later one holds the data.
+	// Index is a Raft log index. No entry at or after it contains the deleted data.
 	Index uint64 `json:"index"`
 
 	// The fields below are for Host.PurgeFiles.
@@ -73,7 +73,8 @@ func (ps *peers) awaitIndex(ctx context.Context, id string, index uint64) error 
 	}
 }
 
-// purgeAt has no timeout, because a compaction can take long. Polling ends the call if the machine hangs.
+// purgeAt runs the purge on one machine. It has no timeout, because a compaction can take long. If the machine hangs, its
+// poller closes the connection.
 func (ps *peers) purgeAt(ctx context.Context, id string, r PurgeRequest) error {
 	if id == ps.state.load().self.ID {
 		return ps.state.purge(ctx, r)
@@ -82,14 +83,14 @@ func (ps *peers) purgeAt(ctx context.Context, id string, r PurgeRequest) error {
 	if p == nil {
 		return errors.New("it is no longer a member")
 	}
-	reply, err := p.open(ctx, purgePath, r)
+	reply, err := p.sendControl(ctx, purgePath, r)
 	if err != nil {
 		return err
 	}
 	return reply.Close()
 }
 
-// purge does this machine's part.
+// purge purges this machine's own files and Raft log.
 func (s *state) purge(ctx context.Context, r PurgeRequest) error {
 	v, cfg := s.load(), s.cfg
 	if v.replica == nil || v.stores == nil {

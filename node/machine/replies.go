@@ -13,7 +13,7 @@ import (
 func writeInDoubt(w http.ResponseWriter) {
 	e := errcode.Fail(errcode.ShuttingDown, "the machine that ran the fabric has gone, and the outcome of the request is unknown")
 	e.InDoubt = true
-	writeError(w, e.WithHelp("Repeat the request; a write with the same `Idempotency-Key`."))
+	writeError(w, e.WithHelp("Repeat the request. For a write, use the same `Idempotency-Key`."))
 }
 
 // fence fails once another machine may have taken over.
@@ -27,7 +27,7 @@ type fencedReply struct {
 	begun bool
 	err   error
 
-	// The gateway has written nothing, and wants this request sent to a machine.
+	// forward is set if the gateway has written no reply, and wants this request forwarded to machine.
 	forward *http.Request
 	machine string
 }

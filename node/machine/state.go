@@ -9,10 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// view is the state of this machine at one moment. It never changes.
+// view is an immutable snapshot of this machine's state. The machines of a location form a Raft group, whose leader, the owner, serves the location.
 type view struct {
 	self     replicated.Member
-	group    uint64              // 0 until the machine has founded or joined one
+	group    uint64              // the ID of the Raft group; 0 until the machine has founded or joined one
 	stores   *stores             // nil while they are closed
 	replica  *replicated.Replica // nil unless the machine takes part in the log
 	activity string              // why the machine has no replica, as a status text
@@ -27,10 +27,10 @@ type view struct {
 	followerClosing bool
 
 	started  bool // Start has returned
-	badClock bool // it has disagreed with the last trusted clock of an owner
+	badClock bool // the local clock disagreed with the last trusted clock of an owner
 	drained  bool
 	stopping bool
-	refusing bool // it stops, and no longer holds requests
+	refusing bool // the machine is stopping, and refuses requests instead of waiting for an owner
 	lowDisk  bool
 	damaged  bool // DamagedFolder exists
 	removed  bool // the leader does not list this machine

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// LogFolder is the part of the data folder that has the shared log and this machine's identity.
+	// LogFolder is the subfolder of the data folder that holds the Raft log (the "shared log") and this machine's identity.
 	LogFolder = "machine"
 	// DamagedFolder has the files that were set aside, until an operator deletes them.
 	DamagedFolder = "damaged"
@@ -25,7 +25,7 @@ const (
 	identityKey  = "i"
 )
 
-// identity says who this machine is. It is stored with the log, and so lost with it.
+// identity is this machine's membership in the Raft group. It is stored with the log, so losing the log loses it too.
 type identity struct {
 	ID      string              `json:"id"`
 	Group   uint64              `json:"group"`

@@ -16,8 +16,8 @@ const (
 	maxRetainedBytes = 4 << 30
 )
 
-// upkeep is the periodic maintenance of a replica: it tracks membership, promotes learners, checks the disk and trims the log.
-type upkeep struct {
+// maintenance is the periodic maintenance of a replica: it tracks membership, promotes learners, checks the disk and trims the log.
+type maintenance struct {
 	cfg     *Config
 	state   *state
 	peers   *peers
@@ -26,20 +26,20 @@ type upkeep struct {
 	replica *replicated.Replica
 }
 
-func (u *upkeep) run(ctx context.Context) {
+func (u *maintenance) run(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = env.Sleep(ctx, u.cfg.Env.Clock, pollInterval) {
 		err := errors.Join(u.checkDamaged(), u.syncMembers(ctx), u.members.promoteLearners(ctx, u.replica), u.replica.Trim(u.retention(u.checkDisk())))
 		if err != nil && u.replica.Err() == nil {
-			u.cfg.Log.Debug("upkeep of the machine is incomplete", "error", err)
+			u.cfg.Log.Debug("maintenance of the machine is incomplete", "error", err)
 		}
 	}
 }
 
-// syncMembers updates this machine's list of members. It prefers the leader's list to that of the local log, which ends early
-// on a machine that was removed or has moved.
-func (u *upkeep) syncMembers(ctx context.Context) error {
+// syncMembers updates this machine's list of members. It prefers the leader's list, because the local log stops advancing on a
+// machine that was removed or has changed its address.
+func (u *maintenance) syncMembers(ctx context.Context) error {
 	v := u.state.load()
-	_, leader := u.peers.leader()
+	_, leader := u.peers.reportedLeader()
 	if u.replica.IsLeader() {
 		leader = u.state.report()
 	}
@@ -63,7 +63,7 @@ func (u *upkeep) syncMembers(ctx context.Context) error {
 }
 
 // pollNewLeader learns of a leader that has joined or moved while this machine was away.
-func (u *upkeep) pollNewLeader() {
+func (u *maintenance) pollNewLeader() {
 	leader := u.replica.Leader()
 	if p := u.peers.get(leader.ID); leader.ID != "" && (p == nil || p.member.Address != leader.Address) {
 		u.peers.set([]replicated.Member{leader})
@@ -71,7 +71,7 @@ func (u *upkeep) pollNewLeader() {
 }
 
 // checkDamaged keeps view.damaged set until an operator deletes DamagedFolder, because the repair itself ends too soon to trigger an alert.
-func (u *upkeep) checkDamaged() error {
+func (u *maintenance) checkDamaged() error {
 	damaged, err := disk.Exists(u.cfg.FS, u.cfg.FS.PathJoin(u.cfg.Data, DamagedFolder))
 	if err == nil && damaged != u.state.load().damaged {
 		u.state.update(func(v *view) { v.damaged = damaged })
@@ -80,7 +80,7 @@ func (u *upkeep) checkDamaged() error {
 }
 
 // checkDisk updates view.lowDisk, and returns the capacity of the disk.
-func (u *upkeep) checkDisk() int64 {
+func (u *maintenance) checkDisk() int64 {
 	usage, err := u.cfg.FS.GetDiskUsage(u.cfg.Data)
 	if err != nil {
 		return math.MaxInt64
@@ -91,7 +91,7 @@ func (u *upkeep) checkDisk() int64 {
 	return int64(usage.TotalBytes)
 }
 
-func (u *upkeep) retention(diskBytes int64) replicated.Retention {
+func (u *maintenance) retention(diskBytes int64) replicated.Retention {
 	keep := replicated.Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
 	for _, p := range u.peers.all() {
 		var index uint64

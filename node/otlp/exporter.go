@@ -18,7 +18,7 @@ type exporter struct {
 	transport *http.Transport
 	log       *slog.Logger
 
-	outcome string // of the last request
+	outcome string // describes the result of the last request, for the log
 	failing bool
 }
 

@@ -16,13 +16,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Request is a call of a method in a region.
+// Request is a call of a method in a region, a geo-partition that only some locations (its members) store.
 type Request struct {
 	Tenant, Fabric, Region string
 	Method                 string
 	From                   string        // the calling location
 	At                     string        `json:",omitempty"` // the location that must answer; empty for any member
-	System, Parent         clock.Vector  `json:",omitempty"` // what the caller has seen of the system fabric and of the region's parent fabric
+	System, Parent         clock.Vector  `json:",omitempty"` // the caller's version vectors of the system fabric and of the region's parent fabric
 	Timeout                time.Duration `json:",omitempty"`
 	Body                   []byte        `json:"-"`
 }
@@ -62,7 +62,7 @@ func EncodeReply(body []byte, err error) []byte {
 	}
 	e := errcode.From(err)
 	var envelope struct{ ErrorHelp string }
-	_ = json.Unmarshal(e.AppendJSON(nil), &envelope) // the error is of use without its help
+	_ = json.Unmarshal(e.AppendJSON(nil), &envelope) // the error is still useful without its help text
 	r.Failure = &failure{*e, json.RawMessage(e.Present.String()), json.RawMessage(e.Function.String()), envelope.ErrorHelp}
 	return encode(r, nil)
 }

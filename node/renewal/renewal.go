@@ -53,7 +53,7 @@ func New(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
 // Source describes a certificate that is loaded from files.
 type Source struct {
-	Of    string   // its audience: clients or locations
+	Of    string   // such as "clients" or "locations"
 	Key   string   // the configuration key
 	Files []string // the first one has the certificate
 	// Take installs the contents of the files, or returns why it cannot.
@@ -94,11 +94,11 @@ func (k *Keeper) Fixed(audience string, expires time.Time) {
 	k.all = append(k.all, &activeCertificate{Source: Source{Of: audience}, expires: expires})
 }
 
-// Pair keeps a certificate and key for clients, and returns the TLS configuration that serves them.
-// key is the configuration key for messages; certificate and private are the names of the two files.
-func (k *Keeper) Pair(key, certificate, private string) (*tls.Config, error) {
+// Pair watches a certificate and private key for client connections, and returns the TLS configuration that serves them.
+// configKey names the setting in messages.
+func (k *Keeper) Pair(configKey, certFile, keyFile string) (*tls.Config, error) {
 	var current atomic.Pointer[tls.Certificate]
-	err := k.Keep(Source{Of: "clients", Key: key, Files: []string{certificate, private}, Take: func(files [][]byte) error {
+	err := k.Keep(Source{Of: "clients", Key: configKey, Files: []string{certFile, keyFile}, Take: func(files [][]byte) error {
 		pair, err := tls.X509KeyPair(files[0], files[1])
 		if err == nil {
 			current.Store(&pair)

@@ -35,7 +35,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// The table is as its reader needs it.
+// The embedded city table is valid and sorted by descending population, as the lookups require.
 func TestTable(t *testing.T) {
 	t.Parallel()
 	c := Load()

@@ -54,12 +54,12 @@ type Choice struct {
 	Chosen []int
 	Weight float64 // weight of the covered points
 
-	total      float64
-	taken      []bool  // by set
-	coverCount []int32 // by point: the number of chosen sets that cover it
-	setXOR     []int32 // by point: the XOR of those sets' indexes, which identifies a sole one
-	uncovered  Set     // uncovered points
-	sole       Set     // points that exactly one chosen set covers
+	total       float64
+	taken       []bool  // by set
+	coverCount  []int32 // by point: the number of chosen sets that cover it
+	setXOR      []int32 // by point: the XOR of those sets' indexes, which identifies a sole one
+	uncovered   Set     // uncovered points
+	coveredOnce Set     // points that exactly one chosen set covers
 }
 
 // maxSweeps bounds the local search, which usually converges after a few.
@@ -90,7 +90,7 @@ func Choose(p Problem, step func(chosen int, weight float64) error) (*Choice, er
 
 func newChoice(p Problem) *Choice {
 	c := &Choice{Problem: p, taken: make([]bool, len(p.Sets)), coverCount: make([]int32, len(p.Weights)), setXOR: make([]int32, len(p.Weights)),
-		uncovered: NewSet(len(p.Weights)), sole: NewSet(len(p.Weights))}
+		uncovered: NewSet(len(p.Weights)), coveredOnce: NewSet(len(p.Weights))}
 	for point, weight := range p.Weights {
 		c.uncovered.Add(point)
 		c.total += weight
@@ -107,10 +107,10 @@ func (c *Choice) add(set int) {
 		switch c.coverCount[point] {
 		case 1:
 			c.uncovered.remove(point)
-			c.sole.Add(point)
+			c.coveredOnce.Add(point)
 			c.Weight += c.Weights[point]
 		case 2:
-			c.sole.remove(point)
+			c.coveredOnce.remove(point)
 		}
 	})
 }
@@ -125,11 +125,11 @@ func (c *Choice) drop(at int) {
 		c.setXOR[point] ^= int32(set)
 		switch c.coverCount[point] {
 		case 0:
-			c.sole.remove(point)
+			c.coveredOnce.remove(point)
 			c.uncovered.Add(point)
 			c.Weight -= c.Weights[point]
 		case 1:
-			c.sole.Add(point)
+			c.coveredOnce.Add(point)
 		}
 	})
 }
@@ -192,8 +192,8 @@ func (c *Choice) fillGreedily(step func(int, float64) error) error {
 	return nil
 }
 
-// Next returns the set that would add most and its gain, or -1 if none adds anything.
-func (c *Choice) Next() (set int, gain float64) {
+// BestAddition returns the set that would add most and its gain, or -1 if none adds anything.
+func (c *Choice) BestAddition() (set int, gain float64) {
 	set, gain = -1, c.epsilon()
 	for other := range c.Sets {
 		if otherGain := c.gain(other); otherGain > gain {
@@ -206,10 +206,10 @@ func (c *Choice) Next() (set int, gain float64) {
 	return set, gain
 }
 
-// Sole returns the points that no other chosen set covers.
-func (c *Choice) Sole(set int) Set {
+// UniquePoints returns the points that no other chosen set covers.
+func (c *Choice) UniquePoints(set int) Set {
 	out := NewSet(len(c.Weights))
-	c.eachPoint(c.Sets[set], c.sole, out.Add)
+	c.eachPoint(c.Sets[set], c.coveredOnce, out.Add)
 	return out
 }
 
@@ -239,7 +239,7 @@ func (c *Choice) improveBySwaps() (improved bool) {
 		gain := c.gain(set)
 		clear(shared)
 		for i, word := range c.Sets[set] {
-			for word &= c.sole[i]; word != 0; word &= word - 1 {
+			for word &= c.coveredOnce[i]; word != 0; word &= word - 1 {
 				point := i<<6 + bits.TrailingZeros64(word)
 				shared[at[c.setXOR[point]]] += c.Weights[point]
 			}
@@ -265,7 +265,7 @@ func (c *Choice) soleWeights(at []int) []float64 {
 		at[set] = index
 	}
 	soleWeights := make([]float64, len(c.Chosen))
-	c.eachPoint(c.sole, nil, func(point int) { soleWeights[at[c.setXOR[point]]] += c.Weights[point] })
+	c.eachPoint(c.coveredOnce, nil, func(point int) { soleWeights[at[c.setXOR[point]]] += c.Weights[point] })
 	return soleWeights
 }
 

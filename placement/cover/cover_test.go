@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-func goOn(int, float64) error { return nil }
+func ignoreProgress(int, float64) error { return nil }
 
-// small makes a problem with few sets, as discs on a line or at random.
-func small(r *rand.Rand) Problem {
+// randomProblem returns a small weighted maximum coverage problem. Its sets are either intervals on a line or random subsets.
+func randomProblem(r *rand.Rand) Problem {
 	points, sets := 1+r.IntN(90), 1+r.IntN(10)
 	p := Problem{Budget: 1 + r.IntN(5)}
 	for range points {
 		p.Weights = append(p.Weights, float64(r.IntN(20)))
 	}
-	discs := r.IntN(2) == 0
+	useIntervals := r.IntN(2) == 0
 	for range sets {
 		set := NewSet(points)
 		center, reach := r.IntN(points), r.IntN(points/3+1)
 		for point := range points {
-			if discs && max(point-center, center-point) <= reach || !discs && r.IntN(4) == 0 {
+			if useIntervals && max(point-center, center-point) <= reach || !useIntervals && r.IntN(4) == 0 {
 				set.Add(point)
 			}
 		}
@@ -34,8 +34,8 @@ func small(r *rand.Rand) Problem {
 	return p
 }
 
-// weigh counts what sets hold by itself.
-func weigh(p Problem, chosen []int) (weight float64) {
+// coveredWeight sums the weights of the points in the chosen sets, independently of the solver.
+func coveredWeight(p Problem, chosen []int) (weight float64) {
 	for point, w := range p.Weights {
 		if slices.ContainsFunc(chosen, func(set int) bool { return p.Sets[set].Has(point) }) {
 			weight += w
@@ -44,8 +44,8 @@ func weigh(p Problem, chosen []int) (weight float64) {
 	return weight
 }
 
-// best tries all choices.
-func best(p Problem) (weight float64) {
+// optimalWeight finds the highest weight that can be covered, by brute force.
+func optimalWeight(p Problem) (weight float64) {
 	for choice := range 1 << len(p.Sets) {
 		var chosen []int
 		for set := range p.Sets {
@@ -54,28 +54,28 @@ func best(p Problem) (weight float64) {
 			}
 		}
 		if len(chosen) <= p.Budget && !slices.ContainsFunc(p.Keep, func(set int) bool { return !slices.Contains(chosen, set) }) {
-			weight = max(weight, weigh(p, chosen))
+			weight = max(weight, coveredWeight(p, chosen))
 		}
 	}
 	return weight
 }
 
-// TestAgainstAllChoices compares with the best of all choices.
+// TestAgainstAllChoices compares the result of Choose with the brute-force optimum.
 func TestAgainstAllChoices(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	const problems = 3000
 	missed := 0
 	for n := range problems {
-		p := small(r)
-		c, err := Choose(p, goOn)
+		p := randomProblem(r)
+		c, err := Choose(p, ignoreProgress)
 		if err != nil {
 			t.Fatal(err)
 		}
-		have, want := weigh(p, c.Chosen), best(p)
+		have, want := coveredWeight(p, c.Chosen), optimalWeight(p)
 		switch {
 		case math.Abs(have-c.Weight) > 1e-9:
-			t.Fatalf("problem %d: says %v, and it is %v", n, c.Weight, have)
+			t.Fatalf("problem %d: reported weight %v, actual weight %v", n, c.Weight, have)
 		case len(c.Chosen) > p.Budget || !slices.Equal(c.Chosen[:len(p.Keep)], p.Keep):
 			t.Fatalf("problem %d: chose %v of at most %d, with %v to keep", n, c.Chosen, p.Budget, p.Keep)
 		case have > want || have < 0.8*want:
@@ -83,7 +83,7 @@ func TestAgainstAllChoices(t *testing.T) {
 		case have < want:
 			missed++
 		}
-		checkEnd(t, c)
+		checkLocalOptimum(t, c)
 	}
 	t.Logf("%d of %d were not the best", missed, problems)
 	if missed > problems/50 {
@@ -91,12 +91,13 @@ func TestAgainstAllChoices(t *testing.T) {
 	}
 }
 
-// checkEnd finds a set that would add something, one that adds nothing, and an exchange that adds.
-func checkEnd(t *testing.T, c *Choice) {
+// checkLocalOptimum fails if adding a set within the budget or swapping one would cover more weight, or if a chosen set is
+// redundant. It also checks Next and Sole.
+func checkLocalOptimum(t *testing.T, c *Choice) {
 	t.Helper()
-	next, gain := c.Next()
+	next, gain := c.BestAddition()
 	for set := range c.Sets {
-		more := weigh(c.Problem, append(slices.Clone(c.Chosen), set)) - c.Weight
+		more := coveredWeight(c.Problem, append(slices.Clone(c.Chosen), set)) - c.Weight
 		if more > gain || set == next && more != gain {
 			t.Fatalf("set %d would add %v; Next says that %d adds %v", set, more, next, gain)
 		}
@@ -106,25 +107,25 @@ func checkEnd(t *testing.T, c *Choice) {
 	}
 	for at := len(c.Keep); at < len(c.Chosen); at++ {
 		rest := slices.Delete(slices.Clone(c.Chosen), at, at+1)
-		without, alone := weigh(c.Problem, rest), 0.0
-		sole := c.Sole(c.Chosen[at])
+		without, alone := coveredWeight(c.Problem, rest), 0.0
+		sole := c.UniquePoints(c.Chosen[at])
 		for point, w := range c.Weights {
 			if sole.Has(point) {
 				alone += w
 			}
 		}
 		if without == c.Weight || alone != c.Weight-without {
-			t.Fatalf("without set %d there is %v of %v, and it holds %v alone", c.Chosen[at], without, c.Weight, alone)
+			t.Fatalf("without set %d the covered weight is %v of %v, and only that set covers %v", c.Chosen[at], without, c.Weight, alone)
 		}
 		for set := range c.Sets {
-			if weigh(c.Problem, append(rest, set)) > c.Weight {
+			if coveredWeight(c.Problem, append(rest, set)) > c.Weight {
 				t.Fatalf("set %d in place of %d adds weight", set, c.Chosen[at])
 			}
 		}
 	}
 }
 
-// A greedy choice begins with the middle set here, and then lacks one end.
+// The greedy step picks the middle set first, which leaves one outer point uncovered. The swap step must correct that.
 func TestExchangeMendsGreed(t *testing.T) {
 	t.Parallel()
 	p := Problem{Weights: []float64{2, 3, 3, 2}, Budget: 2}
@@ -135,7 +136,7 @@ func TestExchangeMendsGreed(t *testing.T) {
 		}
 		p.Sets = append(p.Sets, set)
 	}
-	c, err := Choose(p, goOn)
+	c, err := Choose(p, ignoreProgress)
 	if err != nil || c.Weight != 10 {
 		t.Errorf("%v: weight %v, want 10 (%v)", c.Chosen, c.Weight, err)
 	}
@@ -149,7 +150,7 @@ func TestStop(t *testing.T) {
 	if _, err := Choose(Problem{Weights: []float64{1}, Sets: []Set{set}, Budget: 1}, func(int, float64) error { return stop }); !errors.Is(err, stop) {
 		t.Error(err)
 	}
-	if c, err := Choose(Problem{Budget: 3}, goOn); err != nil || len(c.Chosen) > 0 {
-		t.Errorf("of nothing: %v, %v", c, err)
+	if c, err := Choose(Problem{Budget: 3}, ignoreProgress); err != nil || len(c.Chosen) > 0 {
+		t.Errorf("empty problem: %v, %v", c, err)
 	}
 }

@@ -110,7 +110,7 @@ func (a *Accumulator) replacesSelected(v value.Value, order string) bool {
 	return value.Compare(v, a.selected) > 0
 }
 
-// Merge adds what an accumulator of the same kind has taken from later rows.
+// Merge adds the state of another accumulator of the same kind, whose rows come after those of a.
 func (a *Accumulator) Merge(later *Accumulator) {
 	switch {
 	case a.Kind.hasSum():

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// randomNumber returns a number of one of the first n families, and its exact value.
+// randomNumber returns a number and its exact value. It draws from the first n of these families: small integers, decimals,
+// int64, uint64, tiny floats and huge floats.
 func randomNumber(r *rand.Rand, n int) (value.Value, *big.Rat) {
 	var f float64
 	switch r.IntN(n) {
@@ -34,7 +35,7 @@ func randomNumber(r *rand.Rand, n int) (value.Value, *big.Rat) {
 	return value.Float(f), new(big.Rat).SetFloat64(f)
 }
 
-func reencoded(t *testing.T, a *Accumulator) *Accumulator {
+func roundTrip(t *testing.T, a *Accumulator) *Accumulator {
 	t.Helper()
 	out := &Accumulator{Kind: a.Kind}
 	if rest, err := out.Decode(append(a.Append([]byte{1}), 2)[1:]); err != nil || len(rest) != 1 {
@@ -66,8 +67,8 @@ func TestSumsAndVariancesAreExact(t *testing.T) {
 			sum.Add(&sum, term.Mul(term, x))
 			squares.Add(&squares, term.Mul(term, x))
 		}
-		all := reencoded(t, &halves[0])
-		all.Merge(reencoded(t, &halves[1]))
+		all := roundTrip(t, &halves[0])
+		all.Merge(roundTrip(t, &halves[1]))
 		want := rounded(&sum)
 		if sum.IsInt() && (sum.Num().IsInt64() || sum.Num().IsUint64()) {
 			want = sum.Num().String()
@@ -92,13 +93,13 @@ func TestResultsAndStoredForms(t *testing.T) {
 		Min: {"0.5", "0606302e3500"}, Max: {"3", "06023300"}, First: {"3", "0602330261"}, Last: {"1", "0602310263"},
 	} {
 		a, later := Accumulator{Kind: kind}, Accumulator{Kind: kind}
-		if empty := reencoded(t, &a).Result(); empty.IsNull() == (kind == Count) {
-			t.Errorf("kind %d of nothing is %s", kind, empty)
+		if empty := roundTrip(t, &a).Result(); empty.IsNull() == (kind == Count) {
+			t.Errorf("kind %d without input is %s", kind, empty)
 		}
 		a.AddOrdered(value.Int(1), []byte("c"))
 		later.AddOrdered(value.Float(0.5), []byte("b"))
 		later.AddOrdered(value.Int(3), []byte("a"))
-		a.Merge(reencoded(t, &later))
+		a.Merge(roundTrip(t, &later))
 		if got := [2]string{a.Result().String(), hex.EncodeToString(a.Append(nil))}; got != want {
 			t.Errorf("kind %d: got %v, want %v", kind, got, want)
 		}
@@ -109,6 +110,7 @@ func TestResultsAndStoredForms(t *testing.T) {
 	}
 }
 
+// cellMap is an in-memory ordered key-value store to back a Multiset.
 type cellMap map[string][]byte
 
 func (m cellMap) Get(key []byte) ([]byte, bool) { v, ok := m[string(key)]; return v, ok }
@@ -116,14 +118,14 @@ func (m cellMap) Put(key, v []byte)             { m[string(key)] = v }
 func (m cellMap) Delete(key []byte)             { delete(m, string(key)) }
 
 func (m cellMap) Scan(from, to []byte, visit func(key, v []byte) bool) {
-	slices.All(slices.Sorted(maps.Keys(m)))(m.within(from, to, visit))
+	slices.All(slices.Sorted(maps.Keys(m)))(m.rangeVisitor(from, to, visit))
 }
 
 func (m cellMap) ScanReverse(from, to []byte, visit func(key, v []byte) bool) {
-	slices.Backward(slices.Sorted(maps.Keys(m)))(m.within(from, to, visit))
+	slices.Backward(slices.Sorted(maps.Keys(m)))(m.rangeVisitor(from, to, visit))
 }
 
-func (m cellMap) within(from, to []byte, visit func(key, v []byte) bool) func(int, string) bool {
+func (m cellMap) rangeVisitor(from, to []byte, visit func(key, v []byte) bool) func(int, string) bool {
 	return func(_ int, key string) bool {
 		return key < string(from) || key >= string(to) || visit([]byte(key), m[key])
 	}
@@ -155,7 +157,7 @@ func TestMultisetFollowsASlidingWindow(t *testing.T) {
 			want = []value.Value{value.Null()}
 		}
 		if !value.Equal(least, want[0]) || !value.Equal(greatest, want[len(want)-1]) {
-			t.Fatalf("%v reach from %s to %s", want, least, greatest)
+			t.Fatalf("values %v: got minimum %s and maximum %s", want, least, greatest)
 		}
 	}
 }
@@ -172,7 +174,7 @@ func FuzzDecode(f *testing.F) {
 		if _, err := a.Decode(data); err != nil || !a.Kind.Invertible() {
 			return
 		}
-		if got := reencoded(t, &a).Result(); !value.Equal(got, a.Result()) {
+		if got := roundTrip(t, &a).Result(); !value.Equal(got, a.Result()) {
 			t.Errorf("%s became %s", a.Result(), got)
 		}
 	})

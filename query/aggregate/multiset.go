@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cells is what a Multiset needs of a state table.
+// Cells is the ordered key-value table in which a Multiset is stored. A cell is one entry.
 type Cells interface {
 	Get(key []byte) (value []byte, found bool)
 	Put(key, value []byte)

@@ -1,7 +1,7 @@
 package ast
 
-// Transform is Rewrite from the root down. Where replace returns an expression, that takes the place of the node, and nothing below it is
-// visited. Where replace returns nil, Transform goes deeper.
+// Transform is a top-down Rewrite. If replace returns an expression, it replaces the node, and the node's children are not
+// visited. If replace returns nil, Transform descends into them.
 func Transform(e Expr, replace func(Expr) Expr) Expr {
 	if to := replace(e); to != nil {
 		return to

@@ -293,7 +293,7 @@ func (c *checker) alignTimes(op ast.Op, l, r ast.Expr) (ast.Expr, ast.Expr) {
 		if shape := c.shapeOf(l); !shape.IsNull() {
 			return l, c.toTimeForm(r, shape, op)
 		}
-		return c.toTimeForm(l, c.shapeOf(r), op.Turned()), r
+		return c.toTimeForm(l, c.shapeOf(r), op.Turned()), r // Turned mirrors the operator: < becomes >
 	case ast.OpIn, ast.OpNotIn:
 		if shape := c.shapeOf(l); !shape.IsNull() {
 			return l, c.toTimeForm(r, listOf(shape), ast.OpEqual)

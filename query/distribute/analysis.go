@@ -14,17 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// analysis records where a query touches placed collections, those whose rows are stored in regions.
+// analysis records where a query touches placed (geo-partitioned) collections. Their rows are stored in regions, partitions
+// that only some locations (the members) hold. The coordinator is the location that received the query.
 type analysis struct {
 	Config
 	constants
 	rowOf          map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
 	position       map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
 	policies       map[string]region.Policy
-	names          map[string]bool // of variables
+	names          map[string]bool // the variable names in use
 	nextVariableID int             // the next ID
 	err            error           // the first refusal
-	cutErr         error           // why the query cannot be cut, although it may run unchanged in its Home
+	cutErr         error           // why the query cannot be split, although it may run unchanged in a single region
 }
 
 func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }
@@ -41,12 +42,12 @@ func newAnalysis(checked *check.Checked, cfg Config) *analysis {
 	for _, r := range cfg.Regions {
 		a.policies[r.Name] = r.Outside
 	}
-	a.index(checked.Query.Body.Ops...)
+	a.indexVariables(checked.Query.Body.Ops...)
 	return a
 }
 
-// index records what variables stand for. It must run again over operations that were rewritten.
-func (a *analysis) index(ops ...ast.Operation) {
+// indexVariables records what variables stand for. It must run again over operations that were rewritten.
+func (a *analysis) indexVariables(ops ...ast.Operation) {
 	ast.WalkBlock(&ast.Block{Ops: ops}, func(o ast.Operation) bool {
 		a.steps++
 		switch o := o.(type) {

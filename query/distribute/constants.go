@@ -67,7 +67,7 @@ func (k *constants) constant(e ast.Expr) (value.Value, bool) {
 	return value.Null(), false
 }
 
-// member resolves a member of a constant or of a written-out object. It returns nil for other objects.
+// member resolves a member of a constant or of an object literal. It returns nil for other objects.
 func (k *constants) member(object ast.Expr, name string) ast.Expr {
 	switch of := k.resolve(object).(type) {
 	case *ast.Literal:
@@ -87,7 +87,7 @@ func (k *constants) member(object ast.Expr, name string) ast.Expr {
 	return nil
 }
 
-// computeKey evaluates the functions with which queries put keys together.
+// computeKey constant-folds the functions that queries use to build keys.
 func (k *constants) computeKey(x *ast.Call) ast.Expr {
 	if x.Name != "CONCAT" && x.Name != "LOWER" && x.Name != "TO_STRING" {
 		return x
@@ -103,7 +103,7 @@ func (k *constants) computeKey(x *ast.Call) ast.Expr {
 	return literal(fn.Call(&fn.Context{}, x.Name, args))
 }
 
-// items returns the elements of a constant or written-out array.
+// items returns the elements of a constant or of an array literal.
 func (k *constants) items(e ast.Expr) (items []ast.Expr, ok bool) {
 	switch list := k.resolve(e).(type) {
 	case *ast.Array:

@@ -10,7 +10,8 @@ import (
 // maxParts bounds the cursors that one query opens in a region.
 const maxParts = 32
 
-// cutter splits ("cuts") a normalized query into regional parts and the final part that combines their rows.
+// cutter splits ("cuts") a normalized query into regional parts and the final part that combines their rows. A regional part
+// runs in each region (geo-partition) of the placed, that is partitioned, collections that it reads.
 type cutter struct {
 	*analysis
 	parts         []*Part
@@ -29,7 +30,7 @@ func (c *cutter) cutBlock(b *ast.Block, fullCount bool) *ast.Block {
 		if let, ok := o.(*ast.Let); ok && !h.inLoop {
 			h.define(let)
 		} else {
-			c.index(o)
+			c.indexVariables(o)
 			ops = append(ops, o)
 		}
 	}
@@ -79,7 +80,7 @@ type hoister struct {
 }
 
 func (h *hoister) define(let *ast.Let) ast.Expr {
-	h.index(let)
+	h.indexVariables(let)
 	h.lets = append(h.lets, let)
 	h.loopInvariant.Add(let.Var)
 	if uses(let).Within(h.portable) && h.sameEverywhere(let) {

@@ -52,9 +52,9 @@ const regionHeaderHint = "name one region in the header " + region.Header
 
 // Query is a query that reads or writes placed collections.
 type Query struct {
-	// Home is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
-	Home   string
-	Writes bool // a query that writes always has a Home
+	// SingleRegion is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
+	SingleRegion string
+	Writes       bool // a query that writes always has a SingleRegion
 	// ReadsLocal means that the query reads a local collection or a global materialized query. Only a final part waits for the latter to catch up.
 	ReadsLocal bool
 
@@ -70,7 +70,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 		return nil, a.checkStepLimit()
 	}
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
-	a.index(q.body.Ops...)
+	a.indexVariables(q.body.Ops...)
 	q.ReadsLocal = slices.ContainsFunc(checked.Reads, isUnreplicated)
 	touched := regionsTouched(q.body, a)
 	if err := cmp.Or(a.checkStepLimit(), a.err); err != nil {
@@ -83,7 +83,7 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	}
 	switch {
 	case len(touched) == 1 && (q.Writes || q.mayRunIn(touched[0])):
-		q.Home = touched[0]
+		q.SingleRegion = touched[0]
 	case q.Writes:
 		return nil, refuse("a query that writes runs in exactly one region, and this one may concern %s: "+
 			"give the key or the placing field as a constant or a parameter, or %s", cmp.Or(strings.Join(touched, ", "), "none"), regionHeaderHint)
@@ -125,7 +125,7 @@ func (q *Query) Cut() (*Plan, error) {
 		return nil, err
 	}
 	c := &cutter{analysis: q.analysis, loopInvariant: ast.Set{}, portable: ast.Set{}}
-	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.Home }); i >= 0 {
+	if i := slices.IndexFunc(c.Regions, func(r region.Region) bool { return r.Name == q.SingleRegion }); i >= 0 {
 		c.Regions, c.Confined = c.Regions[i:i+1], true
 	}
 	uniqueNames(q.body, c.analysis)

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// walk describes which regions a graph traversal or a path search reads.
+// walk describes which regions (geo-partitions) a graph traversal or a path search reads. A placed collection is partitioned by
+// region, and a global one is stored at all locations.
 type walk struct {
 	placed *rows.Collection // a placed edge collection, or the placed collection of a constant start vertex; nil if there is none
 	// followable means that all edges that lead on from a vertex are global or in one region. The executor then notices when the walk

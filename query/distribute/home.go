@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// footprint collects the regions that a query may touch. A reference that is followed at run time adds none, because the executor
-// refuses one that leaves the region.
+// footprint collects the regions (geo-partitions) that a query may touch. A reference that is followed at run time adds none,
+// because the executor refuses one that leaves the region.
 type footprint struct {
 	*analysis
 	regions map[string]bool
@@ -86,7 +86,7 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 		if !insert && f.addKey(p, target) || f.addKey(p, key) || f.addPlacingField(p, target) {
 			return
 		}
-		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 {
+		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 { // rows are placed in the writing location's own region
 			f.regions[p.Here[i]] = true
 			return
 		}
@@ -94,7 +94,8 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 	})
 }
 
-// fieldOf returns a field of a document that is written. Looking into MERGE is a guess, which the write itself checks.
+// fieldOf returns the expression for a field of a document that is written. For a MERGE call the result is a guess, which the
+// write verifies when it runs.
 func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 	if merge, ok := f.resolve(doc).(*ast.Call); ok && merge.Name == "MERGE" {
 		for _, arg := range slices.Backward(merge.Args) {
@@ -119,7 +120,7 @@ func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
 	return err == nil
 }
 
-// addPlacingField is addKey for the placing field of a document.
+// addPlacingField is addKey for the placing field (the partition key) of a document.
 func (f footprint) addPlacingField(p *region.Placement, doc ast.Expr) bool {
 	if p.Field() == "" || p.By == region.KeyField {
 		return false

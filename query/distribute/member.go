@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn"
 )
 
-// lastCollect returns the block that ends with the COLLECT of a regional part, or nil.
+// lastCollect returns the final COLLECT of a regional part (the subquery that one geo-partition runs) and its block, or nil.
 func lastCollect(b *ast.Block) (*ast.Block, *ast.Collect) {
 	if len(b.Ops) < 2 {
 		return nil, nil
@@ -64,7 +64,7 @@ func CheckPublic(checked *check.Checked, public []string) error {
 	return nil
 }
 
-// publicFields tracks which values of a query follow from public fields.
+// publicFields tracks which values of a query are derived only from public fields.
 type publicFields struct {
 	declared []string
 	paths    map[*ast.Variable]string // "collection" for a row, "collection.field" for a part of one

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// normalizer rewrites a query so that each scan of a placed collection is a FOR, each FILTER has one conjunct, and each INTO an expression.
+// normalizer rewrites a query so that each scan of a placed (geo-partitioned) collection is a FOR, each FILTER has one
+// conjunct, and each INTO has an expression.
 type normalizer struct {
 	*analysis
 	loops map[ast.Expr]bool // the expressions that FOR ... IN iterates over
@@ -114,7 +115,8 @@ func (n normalizer) expandSearch(c *ast.Call) ast.Expr {
 	return subquery(append(ops, returning(result))...)
 }
 
-// unsupported records that a search cannot be merged across regions. A confined query needs no merge if its region can run all of it.
+// unsupported records that a search cannot be merged across regions. For a query that is confined to one region, this is an
+// error only if the query has to be split.
 func (n normalizer) unsupported(c *ast.Call) ast.Expr {
 	const needs = "needs a constant limit of at least 1, and a constant name of its own for a distance"
 	if n.Confined {

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// locator is a field whose value determines the region of its row: the key, the _id or the placing field.
+// locator is a field whose value determines the region (geo-partition) of its row: the key, the _id or the placing field, which is the partition key.
 type locator struct {
 	row      *ast.Variable // a loop's row in the same region; nil for a document with a constant key
 	field    string
@@ -45,7 +45,8 @@ func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 	return l, l.field == placingField(c) && (a.Hides == nil || !a.Hides(c.Name, l.field))
 }
 
-// placingField returns the field that tells the region of every row, or "". After concurrent creations with different placements, only keys do.
+// placingField returns the field that determines the region of every row, or "". If the collection was created concurrently
+// with different placements, only keys determine it.
 func placingField(c *rows.Collection) string {
 	if len(c.Placement.Concurrent) > 0 {
 		return ""

@@ -9,21 +9,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pushdown builds one regional part.
+// pushdown builds one regional part: the subquery that each region (geo-partition) runs on its rows of the placed, that is
+// partitioned, collections. The final part runs at the coordinator and combines their results.
 type pushdown struct {
 	*cutter
 	part     Part
 	ops      []ast.Operation // the operations that run in the regions
 	driver   int             // the index in ops of the loop that gives each region its own rows
 	regional ast.Set         // the variables that ops declare
-	order    []ast.SortKey   // of the rows after ops
+	order    []ast.SortKey   // the order of the rows that ops produce
 	row      *ast.Variable   // a row of the part, in the final part
 	columns  []ast.Expr
-	columnAt map[string]int // by text
+	columnAt map[string]int // indexes into columns, by expression text
 }
 
-// cutLoop moves as many operations as it can into a regional part, and returns what the final part does instead. ops[first] is the first
-// one that reads a placed collection. Reads that cannot move stay in the result, for which Cut then refuses the query.
+// cutLoop pushes as many operations as it can down into a regional part, and returns the operations of the final part.
+// ops[first] is the first one that reads a placed collection. Reads that cannot be pushed down stay in the result, and make Cut
+// refuse the query.
 func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Operation {
 	p := &pushdown{cutter: c, regional: ast.Set{}, row: c.newVariable("row"), columnAt: map[string]int{}}
 	for _, o := range ops[:first] {
@@ -147,7 +149,7 @@ func (p *pushdown) readsPlaced(e ast.Expr) bool {
 	return false
 }
 
-// groupsWithinRegion reports whether an operation is a COLLECT of which no group has rows in two regions.
+// groupsWithinRegion reports whether an operation is a COLLECT whose groups never span regions.
 func (p *pushdown) groupsWithinRegion(o ast.Operation) bool {
 	collect, ok := o.(*ast.Collect)
 	return ok && slices.ContainsFunc(collect.Groups, func(g ast.Group) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// addRequests writes the part for each region that can have rows for it.
+// addRequests generates the subquery for each region (geo-partition) that can contribute rows, and prunes the other regions.
 func (p *pushdown) addRequests() {
 	for _, r := range p.Regions {
 		f := conditionFolder{analysis: p.analysis, region: r.Name}
@@ -30,7 +30,7 @@ func (p *pushdown) addRequests() {
 	}
 }
 
-// startsElsewhere reports whether the first loop is a walk that has no rows in a region.
+// startsElsewhere reports whether the driving loop is a graph traversal that produces no rows in the named region.
 func (p *pushdown) startsElsewhere(name string) bool {
 	w := walkOf(p.ops[p.driver], p.analysis)
 	if w.start != "" {
@@ -45,7 +45,8 @@ func (f conditionFolder) lacksCollection(o ast.Operation) bool {
 	return ok && f.rowOf[loop.Var] != nil && !f.rowOf[loop.Var].Placement.Includes(f.region)
 }
 
-// narrowLists takes the items that lead to no row of the region out of loops such as FOR key IN @keys.
+// narrowLists removes, from loops such as FOR key IN @keys, the items that cannot match a row of the region. empty is true if a
+// list has no items left.
 func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bool) {
 	ops = slices.Clone(p.ops)
 	for i, o := range ops {
@@ -123,7 +124,7 @@ func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
 	return append(lets, ops...)
 }
 
-// render writes operations as a query. It undoes what the checker added, because the member checks the text again.
+// render prints operations as query text. It undoes the checker's rewrites, because the receiving location checks the text again.
 func render(name string, ops []ast.Operation, bind map[string]value.Value) Request {
 	used := map[string]value.Value{}
 	body := ast.RewriteBlock(&ast.Block{Ops: ops}, func(e ast.Expr) ast.Expr {
@@ -139,7 +140,7 @@ func render(name string, ops []ast.Operation, bind map[string]value.Value) Reque
 		case *ast.Param:
 			used[x.Name] = bind[x.Name]
 		case *ast.Literal:
-			if k := x.Value.Kind(); k == value.KindArray || k == value.KindObject { // the length of a text is limited
+			if k := x.Value.Kind(); k == value.KindArray || k == value.KindObject { // sent as a bind parameter, because query text has a length limit
 				param := "value" + strconv.Itoa(len(used))
 				for _, taken := bind[param]; taken; _, taken = bind[param] {
 					param += "x"

@@ -55,8 +55,8 @@ func (t *task) scanMatchingKeys(c *rows.Collection, field value.Path, matches fu
 	return out, err
 }
 
-// byDistance yields documents by distance from a full scan. It replaces the nearest-neighbour search while the index is being built.
-type byDistance struct {
+// distanceScan yields documents by distance from a full scan. It replaces the nearest-neighbour search while the index is being built.
+type distanceScan struct {
 	x     *index
 	found []keyDistance
 }
@@ -67,8 +67,8 @@ type keyDistance struct {
 }
 
 // byDistance scans the collection of a geo index (p) for the documents that meet the conditions q.
-func (t *task) byDistance(p *places, x *index, q asked) (*byDistance, error) {
-	m := &byDistance{x: x}
+func (t *task) byDistance(p *places, x *index, q asked) (*distanceScan, error) {
+	m := &distanceScan{x: x}
 	err := t.eachDocument(p.collection, func(doc *rows.Row) bool {
 		shape, err := geo.FromFields(p.index.GeoJSON, p.extract.Extract(doc.Text, nil)...)
 		if err != nil {
@@ -85,7 +85,7 @@ func (t *task) byDistance(p *places, x *index, q asked) (*byDistance, error) {
 	return m, err
 }
 
-func (m *byDistance) next() (key, entry []byte, err error) {
+func (m *distanceScan) next() (key, entry []byte, err error) {
 	if len(m.found) == 0 {
 		return nil, nil, nil
 	}
@@ -94,4 +94,4 @@ func (m *byDistance) next() (key, entry []byte, err error) {
 	return []byte(d.key), nil, nil
 }
 
-func (m *byDistance) close() error { return nil }
+func (m *distanceScan) close() error { return nil }

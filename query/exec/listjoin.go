@@ -56,7 +56,8 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 	return h.matches
 }
 
-// build hashes the array. If an error stops the work, the task records that error.
+// build hashes the array, and charges the table to the query's memory limit. If the limit or a cancellation stops the work, the
+// task records the error.
 func (h *listTable) build() {
 	h.first, h.next = map[string]int32{}, make([]int32, len(h.items))
 	for i, item := range slices.Backward(h.items) {

@@ -61,7 +61,7 @@ func (r *remoteRows) next() (_ *block, err error) {
 		r.opened = true
 	}
 	if len(r.items) == 0 {
-		r.t.idle(func() { r.items, err = r.t.Remote.Next(*r.t.ctx.Load(), r.s.part) })
+		r.t.idle(func() { r.items, err = r.t.Remote.Next(*r.t.ctx.Load(), r.s.part) }) // releases the processor while waiting for the regions
 		r.t.fail(err)
 	}
 	if err := r.t.check(); err != nil {
@@ -80,39 +80,39 @@ func (r *remoteRows) reset() {
 	r.drawing.reset()
 }
 
-// checkKeyRegion refuses to follow a reference into another region, where the document would seem to be missing.
-// here is the region in which the query runs, or empty outside regions.
-func checkKeyRegion(here string, c *rows.Collection, key string) error {
-	if here == "" || c.Placement == nil {
+// checkKeyRegion refuses to follow a reference into another region, where the document would seem to be missing. localRegion is
+// the region in which the query runs, or empty outside regions.
+func checkKeyRegion(localRegion string, c *rows.Collection, key string) error {
+	if localRegion == "" || c.Placement == nil {
 		return nil
 	}
-	if there, err := c.Placement.RegionOfKey(key); err == nil && there != here {
-		return crossRegionError(here, c)
+	if there, err := c.Placement.RegionOfKey(key); err == nil && there != localRegion {
+		return crossRegionError(localRegion, c)
 	}
 	return nil
 }
 
 // checkEdgeRegion refuses to look for edges of a vertex that the placement puts into another region. direction is 'o' for outbound, 'i' for inbound.
-func checkEdgeRegion(here string, c *rows.Collection, direction byte, vertex string) error {
-	if here == "" || c.Placement == nil {
+func checkEdgeRegion(localRegion string, c *rows.Collection, direction byte, vertex string) error {
+	if localRegion == "" || c.Placement == nil {
 		return nil
 	}
 	if field := c.Placement.Field(); direction == 'o' && field == "_from" || direction == 'i' && field == "_to" {
-		if there, err := c.Placement.RegionOfValue(value.String(vertex)); err == nil && there != here {
-			return crossRegionError(here, c)
+		if there, err := c.Placement.RegionOfValue(value.String(vertex)); err == nil && there != localRegion {
+			return crossRegionError(localRegion, c)
 		}
 	}
 	return nil
 }
 
-func crossRegionError(here string, c *rows.Collection) error {
-	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to rows of " + c.Name +
+func crossRegionError(localRegion string, c *rows.Collection) error {
+	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + localRegion + " to rows of " + c.Name +
 		" in another region, and regions cannot be joined: return the reference, and read its target with a second query"}
 }
 
 // unknownAtMember is the error for an unknown collection in a query that another location has forwarded here.
 // The name may be that of a local (unreplicated) collection of that location.
-func unknownAtMember(here string) error {
-	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + here + " to a collection that is unknown there, " +
+func unknownAtMember(localRegion string) error {
+	return &Error{Number: NumberWrongScope, Code: "wrong-scope", Text: "the query follows a reference from region " + localRegion + " to a collection that is unknown there, " +
 		"or local: write its name in the query, as in DOCUMENT(cache, key), or send the query to a member"}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Pool holds cleared runs: allocating one would be a large part of the cost of a lookup.
+// Pool recycles Runs, the executor's per-query state. Allocating one would be a large part of the cost of a point lookup.
 type Pool struct{ runs sync.Pool }
 
 // take returns a cleared run. A nil pool allocates it.
@@ -57,7 +57,7 @@ func (b *documentBuffer) add(doc *rows.Row) value.Value {
 	return value.LazyObject(b.text[at:])
 }
 
-// reset wipes the text, so that no copy of a document waits in the pool.
+// reset wipes the text, so that no document data remains in the pool.
 func (b *documentBuffer) reset() {
 	clear(b.text)
 	b.text = b.text[:0]

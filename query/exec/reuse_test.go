@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// An erased document must not stay in the pool.
+// Recycling a Run wipes its buffer, so that a document that is later erased does not survive in the pool.
 func TestRecycledRunKeepsNoDocument(t *testing.T) {
 	t.Parallel()
 	text := []byte(`{"name":"canary"}`)

@@ -23,6 +23,7 @@ func (s *scope) wordAccess(n *plan.Index, a plan.Access) (access, error) {
 	return &wordAccess{collection: n.Collection, index: a.Index, query: evals[0], limit: evals[1]}, nil
 }
 
+// repeats reports whether the access can yield a document more than once.
 func (a *wordAccess) repeats() bool { return false }
 
 func (a *wordAccess) open(x *index, row []value.Value) (finder, error) {
@@ -31,7 +32,7 @@ func (a *wordAccess) open(x *index, row []value.Value) (finder, error) {
 		limit = max(0, int(a.limit(&x.t.env, row).Float64()))
 	}
 	list, err := x.t.words(a.collection, a.index, a.query(&x.t.env, row).Str(), limit)
-	x.held += x.t.grown - before // released with the row
+	x.held += x.t.grown - before // the memory charged for the keys is released with the row
 	x.t.grown = before
 	return &keys{list: list}, err
 }

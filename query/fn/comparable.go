@@ -43,7 +43,8 @@ func sameType(a, b value.Value) bool {
 	return true
 }
 
-// sameItemType compares each element with the first one that is not null, which keeps the work linear.
+// sameItemType reports whether all arguments are arrays or null, with elements of one type. Comparing each element only with
+// the first non-null one keeps the work linear.
 func sameItemType(arrays []value.Value) bool {
 	first := value.Null()
 	for _, array := range arrays {

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// dateCases lists expressions, each with its expected JSON result and warning code (0 for none).
 var dateCases = []semantic{
 	// Dates.
 	{`DATE_TIMESTAMP("2014-05-07 14:19:09.522Z")`, `1399472349522`, 0},
@@ -62,7 +63,7 @@ var dateCases = []semantic{
 	{`DATE_COMPARE("2001-01-01", "2001-02-01", "days", "years")`, `null`, fn.WarnArgumentType},
 	{`DATE_COMPARE("1984-02-29", "2023-02-28", "months", "days")`, `false`, 0},
 
-	// Time zones: Berlin goes ahead at 2024-03-31T01:00Z and back at 2024-10-27T01:00Z.
+	// Time zones: Berlin's daylight saving time starts at 2024-03-31T01:00Z and ends at 2024-10-27T01:00Z.
 	{`[DATE_DAY("2024-06-30T22:30Z", "Europe/Berlin"), DATE_HOUR("2024-06-30T22:30Z", "Europe/Berlin"), DATE_HOUR("2024-06-30T22:30Z", null)]`, `[1, 0, 22]`, 0},
 	{`[DATE_MINUTE(0, "Asia/Kolkata"), DATE_YEAR(0, "America/Lima"), DATE_ISOWEEKYEAR("2024-12-29T23:30Z", "Europe/Berlin").week]`, `[30, 1969, 1]`, 0},
 	{`DATE_DAYS_IN_MONTH("2024-01-31T23:30Z", "Europe/Berlin")`, `29`, 0},

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// exact reports whether a double is small enough to identify one integer.
+// exact reports whether f is in the range where doubles represent every integer.
 func exact(f float64) bool { return f < exactWhole && f > -exactWhole }
 
 // Numeric converts like TO_NUMBER, but keeps all digits of integers.

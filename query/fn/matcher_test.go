@@ -31,6 +31,7 @@ func TestMatcherResumesAfterAnyMatch(t *testing.T) {
 	}
 }
 
+// Functions that find many matches count only their result against the query's memory limit.
 func TestManyMatchesAreChargedOnlyForTheResult(t *testing.T) {
 	t.Parallel()
 	const n = 7000

@@ -25,23 +25,27 @@ const (
 	MergePrefix   = "merge "
 )
 
-// portable is an accumulator whose state can be sent to another location. Its implementations here include extreme (MIN, MAX),
+// serializableAccumulator is an accumulator whose state can be sent to another location. Its implementations here include extreme (MIN, MAX),
 // edge (FIRST, LAST), adder (sums, averages) and spread (variances).
-type portable interface {
+type serializableAccumulator interface {
 	Accumulator
 	state() value.Value
 	mergeState(value.Value)
 }
 
-type partialPhase struct{ portable }
+type partialPhase struct{ serializableAccumulator }
 
-func (p partialPhase) Merge(o Accumulator) { p.portable.Merge(o.(partialPhase).portable) }
+func (p partialPhase) Merge(o Accumulator) {
+	p.serializableAccumulator.Merge(o.(partialPhase).serializableAccumulator)
+}
 func (p partialPhase) Result() value.Value { return p.state() }
 
-type mergePhase struct{ portable }
+type mergePhase struct{ serializableAccumulator }
 
 func (m mergePhase) Add(state value.Value) { m.mergeState(state) }
-func (m mergePhase) Merge(o Accumulator)   { m.portable.Merge(o.(mergePhase).portable) }
+func (m mergePhase) Merge(o Accumulator) {
+	m.serializableAccumulator.Merge(o.(mergePhase).serializableAccumulator)
+}
 
 // lookupPhase finds a phase of an aggregate. Aggregates that need all rows, such as MEDIAN, have none.
 func lookupPhase(name string) (*Aggregate, bool) {
@@ -53,13 +57,13 @@ func lookupPhase(name string) (*Aggregate, bool) {
 	if whole.Name == "COUNT_DISTINCT" && partial { // regions may share values, so their counts do not add up
 		whole = declared.aggregates["UNIQUE"]
 	}
-	if _, ok := whole.New().(portable); !ok {
+	if _, ok := whole.New().(serializableAccumulator); !ok {
 		return nil, false
 	}
 	phase := *whole
-	phase.Name, phase.New = name, func() Accumulator { return mergePhase{whole.New().(portable)} }
+	phase.Name, phase.New = name, func() Accumulator { return mergePhase{whole.New().(serializableAccumulator)} }
 	if partial {
-		phase.New = func() Accumulator { return partialPhase{whole.New().(portable)} }
+		phase.New = func() Accumulator { return partialPhase{whole.New().(serializableAccumulator)} }
 	}
 	return &phase, true
 }

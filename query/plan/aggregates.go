@@ -7,12 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// countGroups counts the rows of groups whose INTO is read only for its length.
+// countGroups replaces the INTO of a COLLECT by a count if only the length of each group is read. That requires an INTO
+// expression that can neither warn nor fail.
 func (w rewriter) countGroups(p *Plan) bool {
 	changed := false
 	for i, n := range slices.Backward(p.nodes) {
 		c, ok := n.(*Collect)
-		if !ok || c.Into == nil || !silent(c.IntoExpr) {
+		if !ok || c.Into == nil || !neverWarnsOrFails(c.IntoExpr) {
 			continue
 		}
 		above, group := p.nodes[i+1:], c.Into
@@ -44,7 +45,7 @@ func (w rewriter) minMaxIndex(p *Plan) bool {
 	return w.extremesOfCollect(p) || changed
 }
 
-// filteredScan finds a scan that runs once, with the filters right above it: the nodes from first up to end.
+// filteredScan finds a collection scan that runs once, and the filters directly above it. They are p.nodes[first:end].
 func (w rewriter) filteredScan(p *Plan) (first, end int, ok bool) {
 	first = slices.IndexFunc(p.nodes, isLoop)
 	if first < 0 || !p.filtersNothing(first) {
@@ -118,7 +119,7 @@ func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Pla
 	w.replace(p.nodes, map[*ast.Variable]ast.Expr{of: ref(doc)})
 	field := attributes(ref(doc), path)
 	notNull := &ast.Binary{Pos: arg.At(), Op: ast.OpGreater, L: field, R: literal(value.Null())}
-	if w.mutant != "min-of-null" {
+	if w.mutant != "min-of-null" { // a mutant is a bug that a test injects on purpose
 		p.add(&Filter{Cond: notNull})
 	}
 	p.add(&Sort{Keys: []SortKey{{Expr: field, Desc: function == "MAX"}}})
@@ -133,8 +134,8 @@ func (w rewriter) extremeLookup(loop []Node, function string, arg ast.Expr) *Pla
 // servedByIndex reports whether an index gives the order of a plan and replaces all its filters other than except. With further
 // filters the search for the first row could fetch every document, which costs more than a scan.
 func (w rewriter) servedByIndex(trial *Plan, except ast.Expr) bool {
-	w.run("use-indexes", trial)
-	w.run("use-index-for-sort", trial)
+	w.applyRule("use-indexes", trial)
+	w.applyRule("use-index-for-sort", trial)
 	return !slices.ContainsFunc(trial.nodes, func(n Node) bool {
 		switch n := n.(type) {
 		case *Sort:

@@ -77,7 +77,7 @@ func (d *dataflow) rewriteAll(list []Node, f func(ast.Expr) ast.Expr) {
 	}
 }
 
-// onlyCounted tells whether an array is read, and only for its length.
+// onlyCounted reports whether the array v is read, but only for its length.
 func (d *dataflow) onlyCounted(list []Node, v *ast.Variable) bool {
 	counted, other := false, false
 	d.visit(list, func(e ast.Expr) bool {
@@ -240,7 +240,7 @@ func (d *dataflow) steadyPlan(p *Plan) bool {
 	return true
 }
 
-// reads gives the variables that a node needs from below it.
+// reads returns the variables that a node needs from its input, excluding those that it declares itself.
 func (d *dataflow) reads(n Node) varSet {
 	out := varSet{}
 	eachExpr(n, func(e ast.Expr) { d.addReads(out, e) })
@@ -281,7 +281,7 @@ func (d *dataflow) addReads(out varSet, e ast.Expr) {
 	}
 }
 
-// planReads gives the variables that a plan within another one needs from outside.
+// planReads returns the free variables of a nested plan.
 func (d *dataflow) planReads(p *Plan) varSet {
 	out, declared := varSet{}, varSet{}
 	for _, n := range p.nodes {

@@ -34,8 +34,8 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 		}
 		for at, f := range w.filtersAbove(p, i) {
 			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
-			// An earlier filter may be there to prevent the warnings of this one.
-			if key != nil && (at == 0 || silent(f.Cond)) {
+			// An earlier filter may guard against this one's warnings, so this one must be first or unable to warn.
+			if key != nil && (at == 0 || neverWarnsOrFails(f.Cond)) {
 				list.Key, list.Probe, changed = key, probe, true
 				p.drop(f)
 				break
@@ -75,7 +75,7 @@ func (w rewriter) pushFilters(p *Plan) bool {
 			continue
 		}
 		filters := w.filtersAbove(p, i)
-		if len(filters) == 0 || w.over() {
+		if len(filters) == 0 || w.isCancelled() {
 			continue
 		}
 		sub, pushed := w.exclusiveSubquery(list.In), false
@@ -86,7 +86,7 @@ func (w rewriter) pushFilters(p *Plan) bool {
 			}
 		}
 		if pushed {
-			w.run("move-filters-up", sub)
+			w.applyRule("move-filters-up", sub)
 			w.pushFilters(sub)
 		}
 	}
@@ -96,7 +96,7 @@ func (w rewriter) pushFilters(p *Plan) bool {
 // exclusiveSubquery returns the plan of the subquery that e names, if it has no effects and no other reader.
 func (w rewriter) exclusiveSubquery(e ast.Expr) (found *Plan) {
 	r, ok := e.(*ast.Ref)
-	if !ok || w.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" {
+	if !ok || w.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" { // a mutant is a bug that a test injects on purpose
 		return nil
 	}
 	eachPlan(w.whole, w.inline, func(p *Plan) {
@@ -121,7 +121,7 @@ func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
 	cond = rewrite(substitute(cond, map[*ast.Variable]ast.Expr{row: returned}), selectMember)
 	size := 0
 	ast.Walk(cond, func(ast.Expr) bool { size++; return size <= longestDefinition })
-	if size > longestDefinition || !silent(cond) {
+	if size > longestDefinition || !neverWarnsOrFails(cond) {
 		return false
 	}
 	sub.insert(at, &Filter{Cond: cond})

@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Assumption is a condition on parameters alone, with the outcome that a plan was made for. It holds no bound value, so
-// callers can share the plan.
+// Assumption is a condition that depends only on bind parameters, together with the outcome for which a plan was specialized.
+// It holds no bound value, so callers can share the plan.
 type Assumption struct {
 	Cond  ast.Expr
 	Holds bool
@@ -71,8 +71,8 @@ func callNeverWarns(e *ast.Call) bool {
 	return false
 }
 
-// silent reports whether an expression can neither warn nor fail, so that it may be computed for more or fewer rows.
-func silent(e ast.Expr) bool {
+// neverWarnsOrFails reports whether an expression can neither warn nor fail, so that it may be computed for more or fewer rows.
+func neverWarnsOrFails(e ast.Expr) bool {
 	ok := true
 	ast.Walk(e, func(x ast.Expr) bool {
 		switch x := x.(type) {
@@ -118,7 +118,7 @@ func (s specializer) foldParameters(p *Plan) bool {
 type specializer struct {
 	bind   map[string]value.Value
 	whole  *Plan                      // the outermost plan, which collects the assumptions
-	mutant string                     // as in rewriter
+	mutant string                     // a bug that a test injects on purpose; empty otherwise
 	known  map[*ast.Variable]ast.Expr // the expressions that define variables
 }
 
@@ -164,7 +164,7 @@ func (s specializer) simplifyLogical(e *ast.Binary) ast.Expr {
 	switch v, ok := literalOf(right); {
 	case ok && (truth(v) != decisive || s.mutant == "parameter-never-decides"):
 		return left
-	case ok && silent(left):
+	case ok && neverWarnsOrFails(left):
 		return right
 	}
 	return &ast.Binary{Pos: e.Pos, Op: e.Op, L: left, R: right}

@@ -1,12 +1,12 @@
 package plan
 
-// rewriter has the rules that turn one form of a query into another. They see neither schema nor statistics: to learn what
-// becomes of a plan, they run other rules on it.
+// rewriter implements the optimizer's logical rewrite rules. They see neither schema nor statistics: to learn how a candidate
+// plan would be executed, they run other rules on it.
 type rewriter struct {
 	*dataflow
-	mutant string                     // a bug that a test injects on purpose; empty otherwise
-	run    func(rule string, p *Plan) // does nothing if the rule is off
-	over   func() bool                // reports whether planning was cancelled
+	mutant      string                     // a bug that a test injects on purpose; empty otherwise
+	applyRule   func(rule string, p *Plan) // does nothing if the rule is off
+	isCancelled func() bool                // reports whether planning was cancelled
 }
 
 // rewriting adapts a method of rewriter to the signature of an optimizer rule.
@@ -19,6 +19,6 @@ func rewriting(method func(rewriter, *Plan) bool) func(*builder, *Plan) bool {
 				}
 			}
 		}
-		return method(rewriter{dataflow: &b.dataflow, mutant: b.Mutant, run: run, over: b.over}, p)
+		return method(rewriter{dataflow: &b.dataflow, mutant: b.Mutant, applyRule: run, isCancelled: b.over}, p)
 	}
 }

@@ -1,6 +1,6 @@
 package plan
 
-// Data table: like rulePlans. Every parameter is 1.
+// Data table: like rulePlans, the plan of each query with and without one optimizer rule. Every bind parameter is 1.
 var shortcutPlans = []struct{ rule, query, with, without string }{
 	{"fold-parameters", "FOR x IN d FILTER @x == null || x.s == @x RETURN x", `
 			FOR x IN d  /* index skiplist s: s == @x */

@@ -161,8 +161,8 @@ func (b *Bound) Holds(doc value.Value) bool {
 	return b.evaluateAndRelease(t)
 }
 
-// HoldsOf is Holds for a stored document, whose key is separate from its text. It does not retain key.
-func (b *Bound) HoldsOf(text []byte, collection string, key []byte) bool {
+// HoldsStored is Holds for a stored document, whose key is separate from its text. It does not retain key.
+func (b *Bound) HoldsStored(text []byte, collection string, key []byte) bool {
 	t := b.acquireEvaluation()
 	t.row = b.condition.extract.Extract(text, t.row)
 	for i, path := range b.condition.fields {
@@ -198,7 +198,7 @@ func validateCondition(text string, e ast.Expr) (err error) {
 			refuse(x, "a condition is about one document, not about a collection", "name fields of d only")
 		case *ast.Literal:
 			if x.Value.IsNull() {
-				refuse(x, "nothing equals null in a condition, as what is missing never matches", `write HAS(d, "name") to ask whether a field is there`)
+				refuse(x, "nothing equals null in a condition, because a missing value never matches", `write HAS(d, "name") to ask whether a field is there`)
 			}
 		case *ast.Attribute:
 			if r, ok := x.Of.(*ast.Ref); ok && r.Name == documentVariable && x.Name == "_rev" {
@@ -208,7 +208,7 @@ func validateCondition(text string, e ast.Expr) (err error) {
 			f, ok := fn.Lookup(x.Name) // package check reports unknown ones
 			switch {
 			case x.Name == "IS_NULL":
-				refuse(x, "IS_NULL() is never true in a condition, as what is missing never matches", `write NOT HAS(d, "name")`)
+				refuse(x, "IS_NULL() is never true in a condition, because a missing value never matches", `write NOT HAS(d, "name")`)
 			case strings.HasPrefix(x.Name, "CURRENT_USER"):
 				refuse(x, x.Name+"() is not known here", "write @user, or @name for another attribute of the caller")
 			case ok && (!f.Deterministic || f.Reads || x.Name == "CALL" || x.Name == "APPLY"):

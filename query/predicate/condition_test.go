@@ -8,10 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// What is missing matches nothing, whatever stands around it.
+// A comparison with a missing or null value never matches, even under NOT or inside another expression.
 func TestConditionsHoldOnlyWhenTrue(t *testing.T) {
 	t.Parallel()
-	for _, of := range []struct{ text, holds, fails string }{
+	for _, tc := range []struct{ text, holds, fails string }{
 		{"d.owner == @user", `{"owner":"ada"}`, `{"owner":"bob"} {"owner":null} {}`},
 		{"d.owner != @user", `{"owner":"bob"}`, `{"owner":"ada"} {"owner":null} {}`},
 		{"NOT (d.owner == @user)", `{"owner":"bob"}`, `{"owner":"ada"} {}`},
@@ -40,28 +40,29 @@ func TestConditionsHoldOnlyWhenTrue(t *testing.T) {
 		{"d.place.city == @home.city", `{"place":{"city":"Bern"}}`, `{"place":{}} {"place":"Bern"} {}`},
 		{"d._key == @user OR d._id == 'people/eve'", `{"_key":"ada","_id":"people/ada"} {"_key":"eve","_id":"people/eve"}`, `{"_key":"bob","_id":"people/bob"}`},
 	} {
-		c, err := predicate.NewCondition(of.text)
+		c, err := predicate.NewCondition(tc.text)
 		if err != nil {
-			t.Errorf("%s: %v", of.text, err)
+			t.Errorf("%s: %v", tc.text, err)
 			continue
 		}
 		b, ok := c.Bind(parsed(t, `{"user":"ada","home":{"city":"Bern"}}`))
 		if !ok {
-			t.Fatalf("%s cannot be bound", of.text)
+			t.Fatalf("%s cannot be bound", tc.text)
 		}
-		for text, want := range map[string]bool{of.holds: true, of.fails: false} {
+		for text, want := range map[string]bool{tc.holds: true, tc.fails: false} {
 			for _, doc := range strings.Split(text, " {") {
 				v := parsed(t, "{"+strings.TrimPrefix(doc, "{"))
 				key, _ := v.Get("_key")
 				stored := value.AppendJSON(nil, v.Without("_key").Without("_id"))
-				if b.Holds(v) != want || b.HoldsOf(stored, "people", []byte(key.Str())) != want {
-					t.Errorf("%s of %s: want %v both ways", of.text, v, want)
+				if b.Holds(v) != want || b.HoldsStored(stored, "people", []byte(key.Str())) != want {
+					t.Errorf("%s of %s: want %v both as a value and as stored JSON", tc.text, v, want)
 				}
 			}
 		}
 	}
 }
 
+// Bind fails if a caller attribute that the condition uses, here @user, is missing or null.
 func TestConditionsWithoutTheirAttributes(t *testing.T) {
 	t.Parallel()
 	c, err := predicate.NewCondition("d.public OR d.owner == @user")
@@ -70,7 +71,7 @@ func TestConditionsWithoutTheirAttributes(t *testing.T) {
 	}
 	for _, attributes := range []string{`{}`, `{"user":null}`, `null`} {
 		if _, ok := c.Bind(parsed(t, attributes)); ok {
-			t.Errorf("it is bound with %s", attributes)
+			t.Errorf("Bind succeeded with the attributes %s", attributes)
 		}
 	}
 }
@@ -97,8 +98,8 @@ func BenchmarkCondition(b *testing.B) {
 	doc := []byte(`{"amount":12.5,"created":"2025-01-01T00:00:00Z","items":[{"n":1,"sku":"abc"},{"n":2,"sku":"def"}],"owner":"ada","status":"open"}`)
 	b.ReportAllocs()
 	for b.Loop() {
-		if !bound.HoldsOf(doc, "orders", nil) {
-			b.Fatal("it does not hold")
+		if !bound.HoldsStored(doc, "orders", nil) {
+			b.Fatal("the condition does not match")
 		}
 	}
 }

@@ -157,7 +157,7 @@ func resolve(text string, e ast.Expr, names []string) (ast.Expr, []*ast.Variable
 	for i := range names {
 		let, ok := ops[i].(*ast.Let)
 		if !ok {
-			return nil, nil, fmt.Errorf("%T stands where a field was put", ops[i])
+			return nil, nil, fmt.Errorf("internal error: got %T in place of a field's LET", ops[i])
 		}
 		vars[i] = let.Var
 	}

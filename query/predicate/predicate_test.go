@@ -21,7 +21,7 @@ func parsed(t testing.TB, text string) value.Value {
 
 func TestPredicatesOfDocuments(t *testing.T) {
 	t.Parallel()
-	for _, of := range []struct{ text, fields, holds, broken string }{
+	for _, tc := range []struct{ text, fields, holds, broken string }{
 		{"end > start", "[end start]", `{"start":1,"end":2} {"start":1} {"end":null,"start":1} {}`, `{"start":1,"end":1} {"start":"a","end":1}`},
 		{"price >= 0 AND currency IN ['EUR','USD']", "[price currency]", `{"price":1,"currency":"EUR"} {"price":3} {"currency":"USD"}`,
 			`{"price":-1} {"price":1,"currency":"XYZ"} {"currency":"XYZ"}`},
@@ -31,21 +31,21 @@ func TestPredicatesOfDocuments(t *testing.T) {
 		{"seats[0] != seats[-1]", "[seats]", `{"seats":[1,2]}`, `{"seats":[1]}`},
 		{"LIKE(code, 'A%') && `first name` != ''", "[code first name]", `{"code":"AB","first name":"x"}`, `{"code":"B"} {"code":"A","first name":""}`},
 	} {
-		p, err := predicate.Compile(of.text)
+		p, err := predicate.Compile(tc.text)
 		if err != nil {
-			t.Errorf("%s: %v", of.text, err)
+			t.Errorf("%s: %v", tc.text, err)
 			continue
 		}
-		if got := fmt.Sprint(p.Fields()); strings.ReplaceAll(got, "`", "") != of.fields {
-			t.Errorf("%s names %s, want %s", of.text, got, of.fields)
+		if got := fmt.Sprint(p.Fields()); strings.ReplaceAll(got, "`", "") != tc.fields {
+			t.Errorf("%s names %s, want %s", tc.text, got, tc.fields)
 		}
 		var all sync.WaitGroup
-		for text, want := range map[string]bool{of.holds: true, of.broken: false} {
+		for text, want := range map[string]bool{tc.holds: true, tc.broken: false} {
 			for _, doc := range strings.Split(text, " {") {
 				doc = "{" + strings.TrimPrefix(doc, "{")
 				all.Go(func() {
 					if p.Holds(parsed(t, doc)) != want {
-						t.Errorf("%s of %s: want %v", of.text, doc, want)
+						t.Errorf("%s of %s: want %v", tc.text, doc, want)
 					}
 				})
 			}
@@ -54,6 +54,7 @@ func TestPredicatesOfDocuments(t *testing.T) {
 	}
 }
 
+// Compile rejects malformed predicates, and those that depend on anything but the fields of one document.
 func TestPredicatesThatDependOnMore(t *testing.T) {
 	t.Parallel()
 	for text, why := range map[string]string{
@@ -65,11 +66,11 @@ func TestPredicatesThatDependOnMore(t *testing.T) {
 			t.Errorf("%q: %v, want %q", text, err, why)
 		}
 	}
-	greedy, err := predicate.Compile("LENGTH(REPEAT(a, 100000000)) > 0")
+	memoryHog, err := predicate.Compile("LENGTH(REPEAT(a, 100000000)) > 0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if greedy.Holds(parsed(t, `{"a":"xxxxxxxxxx"}`)) || !greedy.Holds(parsed(t, `{}`)) {
+	if memoryHog.Holds(parsed(t, `{"a":"xxxxxxxxxx"}`)) || !memoryHog.Holds(parsed(t, `{}`)) {
 		t.Error("a predicate that takes too much memory holds")
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/query/predicate"
 )
 
-func holds(t *testing.T, text, attributes, doc string) bool {
+// evalCondition binds a condition to the caller's attributes and evaluates it on doc. The parsed and the stored form of doc must agree.
+func evalCondition(t *testing.T, text, attributes, doc string) bool {
 	t.Helper()
 	c, err := predicate.NewCondition(text)
 	if err != nil {
@@ -18,7 +19,7 @@ func holds(t *testing.T, text, attributes, doc string) bool {
 		t.Fatalf("%s cannot be bound to %s", text, attributes)
 	}
 	got := b.Holds(parsed(t, doc))
-	if stored := b.HoldsOf([]byte(doc), "c", nil); stored != got {
+	if stored := b.HoldsStored([]byte(doc), "c", nil); stored != got {
 		t.Errorf("%s of %s: %v as a value, %v as stored text", text, doc, got, stored)
 	}
 	return got
@@ -44,7 +45,7 @@ func TestComparisonsOfDifferentTypesNeverHold(t *testing.T) {
 		for _, field := range values {
 			for _, attribute := range values {
 				doc, attributes := `{"v":`+field+`}`, `{"v":`+attribute+`}`
-				plain, negated := holds(t, form, attributes, doc), holds(t, "NOT ("+form+")", attributes, doc)
+				plain, negated := evalCondition(t, form, attributes, doc), evalCondition(t, "NOT ("+form+")", attributes, doc)
 				if field == attribute && plain == negated || field != attribute && (plain || negated) {
 					t.Errorf("%s with d.v = %s and @v = %s: %v, negated %v", form, field, attribute, plain, negated)
 				}
@@ -82,7 +83,7 @@ func TestTypesInConditions(t *testing.T) {
 		{"(@no ? true : d.owner == @user)", `{"owner":"bob"}`, false},
 		{"@yes OR d.owner == @user", `{"owner":"bob"}`, true},
 	} {
-		if got := holds(t, c.text, attributes, c.doc); got != c.want {
+		if got := evalCondition(t, c.text, attributes, c.doc); got != c.want {
 			t.Errorf("%s of %s: %v, want %v", c.text, c.doc, got, c.want)
 		}
 	}

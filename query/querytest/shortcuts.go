@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// shortcuts makes queries of the forms that the planner has shortcuts for, and queries that narrowly miss them.
+// shortcuts generates random queries in the forms that the planner has special optimizations for, and queries that narrowly miss those forms.
 type shortcuts struct {
 	*source
 	g *generator // binds the constants

@@ -24,13 +24,14 @@ func Default() Shape { return Shape{Mesh: 32, Near: 4, Directions: 8, Far: 8, Ch
 // MaxMembers is the largest number of members with planned links.
 const MaxMembers = 4096
 
-// Plan holds the links between the members of a fabric and a tree for each log. It is immutable.
+// Plan is the replication topology of a fabric: the links between its members, and a relay tree for each member's log. A
+// clock.Origin identifies both a member and its log. A Plan is immutable.
 type Plan struct {
 	members []member.Member // sorted by origin
 	origins []clock.Origin  // parallel to members
 	delays  []int32         // n x n, in microseconds
 	links   [][]uint16      // neighbours of each member, sorted; nil for the complete graph
-	feeders []uint16        // n x n: the feeder by log and location
+	feeders []uint16        // n x n: each location's parent in the tree of each log
 }
 
 // New computes the plan for members that are sorted by origin. Above MaxMembers it is the
@@ -174,8 +175,8 @@ func (p *Plan) Feeders(log, at clock.Origin) []clock.Origin {
 	return p.byCost(found)
 }
 
-// Through reports whether a log passes a relay on its way to a location.
-func (p *Plan) Through(log, to, relay clock.Origin) bool {
+// RoutesThrough reports whether a log passes a relay on its way to a location.
+func (p *Plan) RoutesThrough(log, to, relay clock.Origin) bool {
 	l, ok := p.find(log)
 	t, otherOK := p.find(to)
 	r, relayOK := p.find(relay)

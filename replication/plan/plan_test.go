@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// crowd places members around the known cities, as planets have them.
-func crowd(rng *rand.Rand, n int) []member.Member {
+// randomMembers returns n members that are scattered around the known cities, as in real deployments.
+func randomMembers(rng *rand.Rand, n int) []member.Member {
 	places, err := mesh.FirstPlaces(mesh.MaxDefaultPlaces)
 	if err != nil {
 		panic(err)
@@ -41,7 +41,7 @@ func TestTreesReachAll(t *testing.T) {
 	for seed := range int64(100) {
 		rng := rand.New(rand.NewSource(seed))
 		shape := shapes()[seed%5]
-		members := crowd(rng, 1+rng.Intn(70))
+		members := randomMembers(rng, 1+rng.Intn(70))
 		p := New(members, shape)
 		if p.Complete() != (len(members) <= max(shape.Mesh, 2)) {
 			t.Fatalf("seed %d: complete is %v with %d members and %+v", seed, p.Complete(), len(members), shape)
@@ -55,7 +55,8 @@ func TestTreesReachAll(t *testing.T) {
 	}
 }
 
-// checkTree follows a log from every member up to its origin.
+// checkTree checks the relay tree of one log: from every member, the chain of feeders (parents in the tree) must lead to the
+// log's origin over existing links.
 func checkTree(t *testing.T, seed int64, p *Plan, members []member.Member, log clock.Origin, shape Shape) {
 	t.Helper()
 	children := 0
@@ -76,7 +77,7 @@ func checkTree(t *testing.T, seed int64, p *Plan, members []member.Member, log c
 		at := m.Origin
 		for steps := 0; at != log; steps++ {
 			if at = p.Feeder(log, at); at == 0 || steps > len(members) {
-				t.Fatalf("seed %d: the log of %s never comes to %s", seed, log, m.Origin)
+				t.Fatalf("seed %d: the log of %s never reaches %s", seed, log, m.Origin)
 			}
 		}
 		all := p.Feeders(log, m.Origin)
@@ -91,13 +92,13 @@ func checkTree(t *testing.T, seed int64, p *Plan, members []member.Member, log c
 			}
 		}
 	}
-	if !p.Complete() && children > max(shape.Children, 1) && children > parts(p, members, log) {
+	if !p.Complete() && children > max(shape.Children, 1) && children > countComponents(p, members, log) {
 		t.Fatalf("seed %d: %s sends its log to %d members", seed, log, children)
 	}
 }
 
-// parts counts the parts into which the graph falls without one member.
-func parts(p *Plan, members []member.Member, without clock.Origin) int {
+// countComponents counts the connected components of the link graph after one member is removed.
+func countComponents(p *Plan, members []member.Member, without clock.Origin) int {
 	seen := map[clock.Origin]bool{without: true}
 	n := 0
 	for _, m := range members {
@@ -121,14 +122,14 @@ func parts(p *Plan, members []member.Member, without clock.Origin) int {
 	return n
 }
 
-// TestLoad holds a large planet to the figures of its contract: four copies at
-// an origin, and no location relays more than twice the mean.
+// TestLoad checks the guaranteed bounds with 300 locations: an origin sends at most four copies of its log, and no location
+// relays more than twice the mean.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(3) {
-		members := crowd(rand.New(rand.NewSource(seed)), 300)
+		members := randomMembers(rand.New(rand.NewSource(seed)), 300)
 		p := New(members, Default())
-		copies, degree, most := map[clock.Origin]int{}, 0, 0
+		copies, degree, maxCopies := map[clock.Origin]int{}, 0, 0
 		var worst, sum float64
 		for _, log := range members {
 			own := 0
@@ -143,8 +144,8 @@ func TestLoad(t *testing.T) {
 				}
 				l, _ := p.find(log.Origin)
 				at, _ := p.find(m.Origin)
-				way, _ := p.delayTo(l, at, -1)
-				extra := float64(way-p.delay(l, at)) / 1000
+				pathDelay, _ := p.delayTo(l, at, -1)
+				extra := float64(pathDelay-p.delay(l, at)) / 1000
 				sum += extra
 				worst = max(worst, extra)
 			}
@@ -154,38 +155,38 @@ func TestLoad(t *testing.T) {
 			degree += len(p.Links(log.Origin))
 		}
 		for _, n := range copies {
-			most = max(most, n)
+			maxCopies = max(maxCopies, n)
 		}
 		mean := float64(len(members) - 1)
 		t.Logf("seed %d: %.1f links each, busiest %.2f of the mean, detours %.1f ms on average, %.1f at most",
-			seed, float64(degree)/300, float64(most)/mean, sum/300/299, worst)
-		if float64(most) > 2*mean {
-			t.Errorf("seed %d: one location sends %d copies, %.0f are the mean", seed, most, mean)
+			seed, float64(degree)/300, float64(maxCopies)/mean, sum/300/299, worst)
+		if float64(maxCopies) > 2*mean {
+			t.Errorf("seed %d: one location sends %d copies, %.0f are the mean", seed, maxCopies, mean)
 		}
 	}
 }
 
-// TestLinksStay lets one more location join: the links of others mostly stay.
+// TestLinksStay checks that few of the existing links change when a location joins.
 func TestLinksStay(t *testing.T) {
 	t.Parallel()
-	members := crowd(rand.New(rand.NewSource(5)), 201)
+	members := randomMembers(rand.New(rand.NewSource(5)), 201)
 	before, after := New(members[:200], Default()), New(members, Default())
-	links, gone := 0, 0
+	links, removed := 0, 0
 	for _, m := range members[:200] {
 		for _, o := range before.Links(m.Origin) {
 			links++
 			if !after.Linked(m.Origin, o) {
-				gone++
+				removed++
 			}
 		}
 	}
-	if gone > links/10 {
-		t.Errorf("%d of %d links went when one location joined", gone, links)
+	if removed > links/10 {
+		t.Errorf("%d of %d links were removed when one location joined", removed, links)
 	}
 }
 
 func BenchmarkPlanOf300(b *testing.B) {
-	members := crowd(rand.New(rand.NewSource(1)), 300)
+	members := randomMembers(rand.New(rand.NewSource(1)), 300)
 	for b.Loop() {
 		New(members, Default())
 	}

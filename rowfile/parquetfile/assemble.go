@@ -103,11 +103,11 @@ func (r *Reader) appendValue(f *field, rep byte) error {
 	if r.document, err = f.scalar.append(r.document, raw); err != nil {
 		// The value counts as written. Otherwise a dictionary with one long,
 		// invalid value could take unbounded time.
-		r.document, r.written = append(r.document, "null"...), r.written+int64(len(raw))
+		r.document, r.outputBytes = append(r.document, "null"...), r.outputBytes+int64(len(raw))
 		if r.rowErr == nil {
-			r.rowErr = c.wrap(err)
+			r.rowErr = c.wrapError(err)
 		}
-		return r.limits.Check(r.written)
+		return r.limits.Check(r.outputBytes)
 	}
 	return nil
 }

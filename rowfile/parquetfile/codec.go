@@ -15,7 +15,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-var errPageSize = errors.New("it has not the size that it declares")
+var errPageSize = errors.New("its size differs from the declared size")
 
 // decompressor decompresses pages, never beyond the size that they declare.
 type decompressor struct{ zstd *zstd.Decoder }

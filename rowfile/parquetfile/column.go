@@ -21,10 +21,10 @@ type column struct {
 	maxRep, maxDef byte
 	hasNonFinite   bool // a warning about NaN or an infinity has been given
 
-	codec       format.CompressionCodec
-	offset, end int64 // the pages of the row group that are not read yet
-	unread      int64 // entries in those pages
-	dictionary  values
+	codec         format.CompressionCodec
+	offset, end   int64 // the pages of the row group that are not read yet
+	unreadEntries int64 // entries in those pages
+	dictionary    values
 	// The memory that the dictionary and the page have reserved.
 	dictionaryBytes, pageBytes int64
 
@@ -32,7 +32,7 @@ type column struct {
 	entry, count int // index of the next entry in the page, and the number of its entries
 	values       values
 	indexes      []int32 // into the dictionary; nil if the page has values
-	next         int     // position in values or indexes
+	nextValue    int     // position in values or indexes
 }
 
 // startChunk moves to the column's part of a row group.
@@ -51,7 +51,7 @@ func (c *column) startChunk(chunk columnChunk) error {
 	if c.offset < 0 || pages.Size < 0 || pages.Size > c.reader.size-c.offset || pages.Values < 0 {
 		return corruptionf("the pages lie outside the file")
 	}
-	c.codec, c.end, c.unread = pages.Codec, c.offset+pages.Size, pages.Values
+	c.codec, c.end, c.unreadEntries = pages.Codec, c.offset+pages.Size, pages.Values
 	c.releasePage()
 	c.reader.memory -= c.dictionaryBytes
 	c.dictionary, c.dictionaryBytes = values{}, 0
@@ -61,7 +61,7 @@ func (c *column) startChunk(chunk columnChunk) error {
 func (c *column) releasePage() {
 	c.reader.memory -= c.pageBytes
 	c.reps, c.defs, c.values, c.indexes = nil, nil, values{}, nil
-	c.pageBytes, c.entry, c.count, c.next = 0, 0, 0, 0
+	c.pageBytes, c.entry, c.count, c.nextValue = 0, 0, 0, 0
 }
 
 // reserve is called before memory is allocated for the current page.
@@ -79,24 +79,24 @@ func (c *column) reserve(bytes int64) error {
 	}
 	r.memory += bytes
 	c.pageBytes += bytes
-	r.decoded += bytes
-	return r.limits.Check(r.decoded)
+	r.decodedBytes += bytes
+	return r.limits.Check(r.decodedBytes)
 }
 
 // hasNext reports whether the row group has another entry, and loads its page.
 func (c *column) hasNext() (bool, error) {
 	for c.entry == c.count {
-		if c.unread == 0 {
+		if c.unreadEntries == 0 {
 			return false, nil
 		}
 		if err := c.readPage(); err != nil {
-			return false, c.wrap(err)
+			return false, c.wrapError(err)
 		}
 	}
 	return true, nil
 }
 
-func (c *column) wrap(err error) error { return fmt.Errorf("column %q: %w", c.path, err) }
+func (c *column) wrapError(err error) error { return fmt.Errorf("column %q: %w", c.path, err) }
 
 // levels returns the levels of the next entry, which has to exist.
 func (c *column) levels() (rep, def byte, err error) {
@@ -104,7 +104,7 @@ func (c *column) levels() (rep, def byte, err error) {
 		if more, err := c.hasNext(); err != nil {
 			return 0, 0, err
 		} else if !more {
-			return 0, 0, c.wrap(corruptionf("it has fewer rows than it declares"))
+			return 0, 0, c.wrapError(corruptionf("it has fewer rows than it declares"))
 		}
 	}
 	if c.maxRep > 0 {
@@ -124,18 +124,18 @@ func (c *column) take(rep, def byte) ([]byte, error) {
 		return nil, err
 	}
 	if nextRep != rep || nextDef != def {
-		return nil, c.wrap(corruptionf("the nesting of its values does not fit the other columns"))
+		return nil, c.wrapError(corruptionf("the nesting of its values does not fit the other columns"))
 	}
 	if c.entry++; def < c.maxDef {
 		return nil, nil
 	}
-	c.next++
+	c.nextValue++
 	if c.indexes == nil {
-		return c.values.at(c.next - 1), nil
+		return c.values.at(c.nextValue - 1), nil
 	}
-	index := int(c.indexes[c.next-1])
+	index := int(c.indexes[c.nextValue-1])
 	if index < 0 || index >= c.dictionary.count {
-		return nil, c.wrap(corruptionf("a value is not in the dictionary"))
+		return nil, c.wrapError(corruptionf("a value is not in the dictionary"))
 	}
 	return c.dictionary.at(index), nil
 }
@@ -252,7 +252,7 @@ func (c *column) readPageV2(h format.DataPageHeaderV2, page []byte, size int) (e
 }
 
 func (c *column) decodePage(count int, reps, defs []byte, encoding format.Encoding, data []byte) (err error) {
-	if count < 0 || int64(count) > c.unread {
+	if count < 0 || int64(count) > c.unreadEntries {
 		return corruptionf("a page declares %d values, more than its column has", count)
 	}
 	if c.reps, err = c.decodeLevels(reps, c.maxRep, count); err != nil {
@@ -274,6 +274,6 @@ func (c *column) decodePage(count int, reps, defs []byte, encoding format.Encodi
 	default:
 		c.values, err = c.decodeValues(encoding, data, present)
 	}
-	c.count, c.unread = count, c.unread-int64(count)
+	c.count, c.unreadEntries = count, c.unreadEntries-int64(count)
 	return err
 }

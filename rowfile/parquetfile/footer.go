@@ -47,6 +47,7 @@ type columnChunk struct {
 	Pages pageRange `thrift:"3,optional"`
 }
 
+// pageRange is the part of Parquet's ColumnMetaData that locates the pages of a column chunk. Data and Dictionary are file offsets.
 type pageRange struct {
 	Type       format.Type             `thrift:"1,required"`
 	Codec      format.CompressionCodec `thrift:"4,required"`

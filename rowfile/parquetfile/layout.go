@@ -39,11 +39,11 @@ const (
 
 // memberStats summarises the values that the documents have under one name.
 type memberStats struct {
-	name               string
-	kind               columnKind
-	present, nulls     int64
-	wideInteger        bool // a double would round one of the integers
-	nonCanonicalNumber bool // a double would write one of the numbers differently
+	name                  string
+	kind                  columnKind
+	present, nulls        int64
+	hasWideInteger        bool // a double would round one of the integers
+	hasNonCanonicalNumber bool // a double would write one of the numbers differently
 }
 
 func (s *memberStats) add(v value.Value) {
@@ -68,15 +68,16 @@ func (s *memberStats) add(v value.Value) {
 	default:
 		s.kind = kindJSON
 	}
-	if s.kind == kindDouble && s.wideInteger {
+	if s.kind == kindDouble && s.hasWideInteger {
 		s.kind = kindJSON
 	}
 }
 
+// addNumber updates the flags for a number, and returns the narrowest kind of column that preserves its value.
 func (s *memberStats) addNumber(v value.Value) columnKind {
 	digits := v.Digits()
 	if n, err := strconv.ParseInt(digits, 10, 64); err == nil && digits != "-0" {
-		s.wideInteger = s.wideInteger || n >= 1<<53 || n <= -1<<53
+		s.hasWideInteger = s.hasWideInteger || n >= 1<<53 || n <= -1<<53
 		return kindInteger
 	}
 	if isShortest(v) {
@@ -90,7 +91,7 @@ func (s *memberStats) addNumber(v value.Value) columnKind {
 	if len(significant) > 17 || math.IsInf(f, 0) || f < 1e-300 && significant != "" || f >= 1<<53 && !strings.ContainsAny(digits, ".eE") {
 		return kindJSON
 	}
-	s.nonCanonicalNumber = true
+	s.hasNonCanonicalNumber = true
 	return kindDouble
 }
 

@@ -15,7 +15,7 @@ import (
 // maxWarnings limits the warnings about a file with thousands of columns.
 const maxWarnings = 20
 
-// Limits bound what a file can cost.
+// Limits bounds the memory and work that reading a file may take.
 type Limits struct {
 	// Memory is how many bytes the current pages of all columns may take, below 4 GiB.
 	Memory int64
@@ -50,13 +50,13 @@ type Reader struct {
 	groups       []rowGroup // the row groups that are not started yet
 	decompressor decompressor
 
-	row, remainingRows int64 // the number of the current row, and the rows after it in its group
-	memory             int64 // reserved by the columns
-	footerBytes        int64 // reserved for the metadata
-	decoded, written   int64 // bytes of all pages, and of all documents
-	document           []byte
-	rowErr             error // why the current row has no document
-	err                error // the error that ended the reading
+	row, remainingRows        int64 // the number of the current row, and the rows after it in its group
+	memory                    int64 // reserved by the columns
+	footerBytes               int64 // reserved for the metadata
+	decodedBytes, outputBytes int64 // bytes of all pages, and of all documents
+	document                  []byte
+	rowErr                    error // why the current row has no document
+	err                       error // the error that ended the reading
 }
 
 // Open reads the metadata. warn receives warnings about values that JSON has no
@@ -94,6 +94,7 @@ func recoverCorruption(err *error) {
 	}
 }
 
+// applyLayout parses the metadata that Writer stores, which says how to restore the exported documents, and flags the columns that it names.
 func (r *Reader) applyLayout(text string) error {
 	if len(text) > maxLayoutBytes {
 		return corruptionf("its metadata %s has %d bytes", layoutKey, len(text))
@@ -183,14 +184,14 @@ func (r *Reader) readRow() (err error) {
 	if r.document = append(r.document, '}'); rest != nil && r.rowErr == nil {
 		r.document, r.rowErr = mergeRest(r.document, rest)
 	}
-	r.written += int64(len(r.document))
-	return r.limits.Check(r.written)
+	r.outputBytes += int64(len(r.document))
+	return r.limits.Check(r.outputBytes)
 }
 
 func (r *Reader) nextGroup() error {
 	for _, c := range r.root.columns {
-		if c.entry < c.count || c.unread > 0 {
-			return c.wrap(corruptionf("it has more rows than it declares"))
+		if c.entry < c.count || c.unreadEntries > 0 {
+			return c.wrapError(corruptionf("it has more rows than it declares"))
 		}
 	}
 	if len(r.groups) == 0 {
@@ -203,7 +204,7 @@ func (r *Reader) nextGroup() error {
 	}
 	for i, c := range r.root.columns {
 		if err := c.startChunk(group.Chunks[i]); err != nil {
-			return c.wrap(err)
+			return c.wrapError(err)
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ type field struct {
 	children   []*field
 	columns    []*column // the columns of all leaves under this field
 	scalar     scalarConverter
-	// These flags are set for the columns in layout.Absent and layout.Rest.
+	// These flags come from an export's layout: NULL means that the document lacks the member; the column holds the members that fit no other column.
 	nullIsAbsent, isRest bool
 }
 

@@ -104,7 +104,7 @@ func (w *Writer) Close() error {
 }
 
 func (w *Writer) writeRows() error {
-	t := w.table()
+	t := w.buildTable()
 	metadata, err := json.Marshal(t.layout)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (w *Writer) writeRows() error {
 		if err != nil {
 			return fmt.Errorf("can't read the temporary file: %w", err)
 		}
-		t.fill(rows[0], value.Lazy(line[:len(line)-1]))
+		t.fillRow(rows[0], value.Lazy(line[:len(line)-1]))
 		if _, err := out.WriteRows(rows); err != nil {
 			return err
 		}
@@ -146,7 +146,8 @@ type tableColumn struct {
 	nullIsAbsent bool
 }
 
-func (w *Writer) table() *table {
+// buildTable derives the schema and the layout from the statistics of all documents.
+func (w *Writer) buildTable() *table {
 	t := &table{columns: map[string]tableColumn{}}
 	group, needsRest := parquet.Group{}, w.hasRest || len(w.members) == 0
 	for _, s := range w.members {
@@ -154,7 +155,7 @@ func (w *Writer) table() *table {
 		if c.nullIsAbsent {
 			t.layout.Absent = append(t.layout.Absent, s.name)
 		}
-		needsRest = needsRest || c.nullIsAbsent && s.nulls > 0 || s.kind == kindDouble && s.nonCanonicalNumber
+		needsRest = needsRest || c.nullIsAbsent && s.nulls > 0 || s.kind == kindDouble && s.hasNonCanonicalNumber
 		t.columns[s.name], group[s.name] = c, parquet.Optional(nodeOf(s.kind))
 	}
 	slices.Sort(t.layout.Absent)
@@ -190,7 +191,7 @@ func nodeOf(kind columnKind) parquet.Node {
 	return parquet.String()
 }
 
-func (t *table) fill(row parquet.Row, document value.Value) {
+func (t *table) fillRow(row parquet.Row, document value.Value) {
 	for i := range row {
 		row[i] = parquet.NullValue().Level(0, 0, i)
 	}

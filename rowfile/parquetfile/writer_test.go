@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// roundTrip writes documents, and fails unless they are read as identical ones.
+// roundTrip writes documents to Parquet, checks that they are read back unchanged, and returns the file.
 func roundTrip(t rapid.TB, dir string, groupBytes int, documents []string) []byte {
 	t.Helper()
 	must := func(err error) {
@@ -117,6 +117,7 @@ func TestMembersOfOneTypeAreNativeColumns(t *testing.T) {
 	}
 }
 
+// The _rest column holds what the typed columns cannot represent exactly. If another program has edited a typed column, that value wins.
 func TestChangedColumnWinsOverTheRest(t *testing.T) {
 	t.Parallel()
 	got, err := mergeRest([]byte(`{"a":2.5,"b":1.5,"c":3}`), []byte(`{"a":1.50,"b":1.50,"c":null,"d":null}`))

@@ -166,7 +166,7 @@ func fillPattern(pattern, digits string) string {
 	return digits + string(out)
 }
 
-// dateCell reads a number of days. Spreadsheets keep times to the millisecond.
+// dateCell converts a spreadsheet serial number, in days, to a date, time or duration. Spreadsheets keep times to the millisecond.
 func (w *Workbook) dateCell(days float64, format numberFormat) (Cell, bool) {
 	const day = 24 * 60 * 60 * 1000
 	if math.Abs(days) > 1e7 {

@@ -16,7 +16,7 @@ const (
 	maxDepth     = 64
 )
 
-// scanner reads the XML of a part. It adds the limits that encoding/xml lacks.
+// scanner reads the XML of a part, which is one file in the workbook's zip archive. It adds the limits that encoding/xml lacks.
 type scanner struct {
 	part    string
 	decoder *xml.Decoder
@@ -135,14 +135,14 @@ func attribute(e xml.StartElement, name string) string {
 	return ""
 }
 
-var escapes = regexp.MustCompile(`(?:_x[0-9A-Fa-f]{4}_)+`)
+var escapePattern = regexp.MustCompile(`(?:_x[0-9A-Fa-f]{4}_)+`)
 
 // unescape restores the characters that XML can't hold, which a workbook writes as _x000D_.
 func unescape(text string) string {
 	if !strings.Contains(text, "_x") {
 		return text
 	}
-	return escapes.ReplaceAllStringFunc(text, func(run string) string {
+	return escapePattern.ReplaceAllStringFunc(text, func(run string) string {
 		var units []uint16
 		for ; run != ""; run = run[len("_x0000_"):] {
 			unit, _ := strconv.ParseUint(run[2:6], 16, 16)

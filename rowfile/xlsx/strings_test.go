@@ -38,6 +38,6 @@ func TestSharedStringsAskForDiskSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.add([]byte("on the disk")); !errors.Is(err, full) {
-		t.Errorf("beyond the memory: %v", err)
+		t.Errorf("spilling to a full disk: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) 
 		}
 		for _, e := range events {
 			switch {
-			case e.entry.lost || l.Beyond(e.entry):
+			case e.entry.lost || l.Beyond(e.entry): // the commit was lost, or discarded by an eviction
 			case e.op.Kind == crdt.OpRaise:
 				bids = append(bids, e)
 			case e.op.Kind == crdt.OpSeal && (seal.IsZero() || e.entry.Stamp.Less(seal)):
@@ -32,6 +32,6 @@ func (l *Ledger) CheckAuctionResult(site, collection, key string, amount int64) 
 	}
 	l.Reads++
 	if seal.IsZero() || amount != highest {
-		l.Fail(Finality, site, "says that %d has won %s/%s for good; it is %d, by %s, sealed by %s", amount, collection, key, highest, winner, seal)
+		l.Fail(Finality, site, "reports %d as the final bid for %s/%s; want %d, bid at %s, sealed at %s", amount, collection, key, highest, winner, seal)
 	}
 }

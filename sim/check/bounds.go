@@ -22,8 +22,8 @@ type succession struct {
 	from, to clock.Origin
 }
 
-// DeclareBound makes the ledger check that a counter field never falls below minimum, and that no location spends escrow that it does
-// not hold.
+// DeclareBound makes the ledger, the simulator's record of all commits, check that a counter field never falls below minimum,
+// and that no location spends escrow that it does not hold.
 func DeclareBound(l *Ledger, collection, field string, minimum int64) {
 	l.bounds = append(l.bounds, lowerBound{collection, field, minimum})
 }
@@ -93,13 +93,13 @@ func checkBounds(l *Ledger, site string, h *holding, e *Entry) {
 			if b.collection != c.Collection || hasDiscardedEntries(l, h.vector) {
 				continue
 			}
-			sum, rights := CounterState(l, c.Collection, c.Generation, c.Key, b.field, h.vector)
+			sum, escrow := CounterState(l, c.Collection, c.Generation, c.Key, b.field, h.vector)
 			if sum < b.minimum {
 				l.Fail(Bounds, site, "%s.%s of %s is %d after %s", b.collection, b.field, c.Key, sum, e.Stamp)
 			}
-			for o, n := range rights {
+			for o, n := range escrow {
 				if n < 0 {
-					l.Fail(Bounds, site, "location %s has %d rights to lower %s.%s of %s after %s", o, n, b.collection, b.field, c.Key, e.Stamp)
+					l.Fail(Bounds, site, "location %s has a negative escrow of %d for %s.%s of %s after %s", o, n, b.collection, b.field, c.Key, e.Stamp)
 				}
 			}
 		}

@@ -14,7 +14,7 @@ func (l *Ledger) CheckStaleness(site string, age int64) {
 		log := l.logs[o]
 		for i := len(log) - 1; i >= 0; i-- {
 			e := log[i]
-			if !e.Acked || e.ackedAt > l.Now-age || l.Beyond(e) {
+			if !e.Acked || e.ackedAt > l.Now-age || l.Beyond(e) { // Beyond: an eviction discarded the entry
 				continue
 			}
 			if !v.Covers(e.Stamp) {
@@ -26,7 +26,7 @@ func (l *Ledger) CheckStaleness(site string, age int64) {
 	}
 }
 
-// CheckOnAllMembers checks a location's assertion that every member has v on disk.
+// CheckOnAllMembers checks a location's assertion that every member has all commits of the version vector v on disk.
 func (l *Ledger) CheckOnAllMembers(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
 
 // CheckCopies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled
@@ -40,6 +40,6 @@ func (l *Ledger) CheckCopies(site string, written clock.Row, copies int) {
 		}
 	}
 	if len(holders) < copies {
-		l.Fail(Durability, site, "says that %s-%s is at %d locations, it is at %d", written.Time, written.Origin, copies, len(holders))
+		l.Fail(Durability, site, "reports %s-%s as durable at %d locations, but only %d have it", written.Time, written.Origin, copies, len(holders))
 	}
 }

@@ -18,7 +18,7 @@ type StreamBatch struct {
 // StreamContents compares a location's stream at vector v with the published messages, in any order of batches. No message may be lost,
 // duplicated or invented, and each producer's messages must be in order. Messages stamped at or before keptSince (Unix milliseconds) may
 // be gone, and a truncation removes those with earlier stamps.
-func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, shown []StreamBatch) {
+func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, actual []StreamBatch) {
 	coll := collection{"", name, generation}
 	var truncatedAt clock.Stamp
 	for _, e := range l.trunc[coll] {
@@ -33,10 +33,10 @@ func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vec
 		}
 	}
 	last := map[string]string{}
-	for _, a := range shown {
+	for _, a := range actual {
 		published, exists := want[a.Stamp]
 		if delete(want, a.Stamp); !exists || !slices.Equal(published, a.Messages) {
-			l.Fail(Delivery, site, "the stream %s shows %q of %s, published and not shown yet are %q", name, a.Messages, a.Stamp, published)
+			l.Fail(Delivery, site, "the stream %s has the messages %q at stamp %s, want %q", name, a.Messages, a.Stamp, published)
 			return
 		}
 		for _, m := range a.Messages {
@@ -65,7 +65,7 @@ type KeyedMessage struct {
 
 // CompactedContents compares a location's compacted stream at vector v with the published messages. The last message of each key, by stamp, must
 // match.
-func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.Vector, shown []KeyedMessage) {
+func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.Vector, actual []KeyedMessage) {
 	coll := collection{"", name, generation}
 	var published []KeyedMessage
 	for _, e := range l.published[coll] {
@@ -76,7 +76,7 @@ func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.
 			}
 		}
 	}
-	want, got := latestPayloads(published), latestPayloads(shown)
+	want, got := latestPayloads(published), latestPayloads(actual)
 	for _, m := range published {
 		if got[m.Key] != want[m.Key] {
 			l.Fail(Delivery, site, "the stream %s shows %q as the last message of %s, want %q", name, got[m.Key], m.Key, want[m.Key])

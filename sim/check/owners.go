@@ -47,8 +47,9 @@ func assignedValue(c *codec.Change, field string) string {
 	return out
 }
 
-// checkExclusive checks a new entry. Two locations may have created a collection concurrently, each as the owner of
-// everything, so the rule binds only entries that have seen every declaration.
+// checkExclusive checks that a new log entry causally follows (has seen) the previous write of each resource that it writes.
+// Two locations may have created a collection concurrently, each as the owner of everything, so the rule applies only to
+// entries that have seen every declaration.
 func (l *Ledger) checkExclusive(site string, e *Entry) {
 	for i := range e.Changes {
 		c := &e.Changes[i]

@@ -17,7 +17,7 @@ type Link struct {
 	HideChild       bool // a concurrent removal of the parent (in To) hides the child; otherwise the child keeps the parent visible
 }
 
-// linkedDocument is a document as its own operations define it.
+// linkedDocument is the state of a document according to its own operations, before references hide or retain it.
 type linkedDocument struct {
 	text            string
 	exists          bool // ignoring references
@@ -36,7 +36,7 @@ func (l *Ledger) CheckReferences(site string, links []Link, shown map[string]str
 		}
 		for _, parent := range parentsOf(links, id, doc, false) {
 			if _, exists := shown[parent]; !exists {
-				l.Fail(References, site, "shows %s %s, and not %s", id, shown[id], parent)
+				l.Fail(References, site, "returns %s %s, but not its parent %s", id, shown[id], parent)
 				return
 			}
 		}

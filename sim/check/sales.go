@@ -19,6 +19,7 @@ type Sales struct {
 	lateInRows uint64 // the late sales that rows include
 }
 
+// saleGroup identifies a result row. At is the origin of the sales or "all", and Since is the start of the window.
 type saleGroup struct {
 	At, Shop string
 	Since    int64
@@ -32,7 +33,7 @@ func NewSales(window int64, perOrigin bool, lateShop string) *Sales {
 	return &Sales{window: window, perOrigin: perOrigin, lateShop: lateShop, wantRows: map[saleGroup]saleSum{}, rows: map[saleGroup]saleSum{}}
 }
 
-// AddSale records a sale.
+// AddSale records a sale, given as JSON, with its commit time in Unix milliseconds.
 func (s *Sales) AddSale(at int64, text string) {
 	var m struct {
 		At, Shop      string

@@ -17,11 +17,11 @@ type Registers struct {
 
 // Access is one read or write of a document that holds a number. Zero means an absent document.
 type Access struct {
-	registers  *Registers
-	site       string
-	write      bool
-	value      int64
-	began, end int64 // end is 0 until the reply
+	registers            *Registers
+	site                 string
+	write                bool
+	value                int64
+	callTime, returnTime int64 // returnTime is 0 until the reply
 }
 
 // Read records the start of a read.
@@ -39,7 +39,7 @@ func (r *Registers) begin(document string, a *Access) *Access {
 		r.documents = map[string][]*Access{}
 	}
 	r.clock++
-	a.registers, a.began = r, r.clock
+	a.registers, a.callTime = r, r.clock
 	if !r.forgotten[document] {
 		r.documents[document] = append(r.documents[document], a)
 	}
@@ -49,7 +49,7 @@ func (r *Registers) begin(document string, a *Access) *Access {
 // Complete records the reply to an operation. A read calls CompleteRead instead.
 func (a *Access) Complete() {
 	a.registers.clock++
-	a.end = a.registers.clock
+	a.returnTime = a.registers.clock
 }
 
 // CompleteRead records the reply to a read.
@@ -83,12 +83,12 @@ func (r *Registers) Check(report *Report) (checked uint64) {
 		var history []porcupine.Operation
 		for _, a := range r.documents[document] {
 			switch {
-			case a.write && a.end == 0: // it may happen at any time, or never
-				history = append(history, porcupine.Operation{Input: a.value, Call: a.began, Output: a.value, Return: math.MaxInt64})
+			case a.write && a.returnTime == 0: // it may happen at any time, or never
+				history = append(history, porcupine.Operation{Input: a.value, Call: a.callTime, Output: a.value, Return: math.MaxInt64})
 			case a.write:
-				history = append(history, porcupine.Operation{Input: a.value, Call: a.began, Output: a.value, Return: a.end})
-			case a.end != 0:
-				history = append(history, porcupine.Operation{Input: int64(0), Call: a.began, Output: a.value, Return: a.end})
+				history = append(history, porcupine.Operation{Input: a.value, Call: a.callTime, Output: a.value, Return: a.returnTime})
+			case a.returnTime != 0:
+				history = append(history, porcupine.Operation{Input: int64(0), Call: a.callTime, Output: a.value, Return: a.returnTime})
 			}
 		}
 		checked += uint64(len(history))

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// TestRegisters judges histories of one document.
+// TestRegisters runs the linearizability checker on valid and invalid histories of one document.
 func TestRegisters(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

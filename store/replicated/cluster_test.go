@@ -18,30 +18,31 @@ const (
 	tick        = 50 * time.Millisecond
 )
 
-type layout struct {
+type clusterConfig struct {
 	size             int
-	timeout, latency time.Duration
+	timeout, latency time.Duration // Raft's timeout, and the one-way network delay
 }
 
-var threeMachines = layout{3, 300 * time.Millisecond, time.Millisecond}
+var threeMachines = clusterConfig{3, 300 * time.Millisecond, time.Millisecond}
 
-// cluster is a group of machines in virtual time.
+// cluster is a Raft group of simulated machines in virtual time. Its owner is the leader once it has claimed the replicated
+// store, and so may write to it.
 type cluster struct {
-	layout
-	t        *testing.T
-	ctx      context.Context
-	began    time.Time
-	machines []*machine
-	work     sync.WaitGroup
-	history  history
-	onStep   atomic.Pointer[func(*machine)] // called before each sync of an open store
+	clusterConfig
+	t          *testing.T
+	ctx        context.Context
+	began      time.Time
+	machines   []*machine
+	work       sync.WaitGroup
+	history    history
+	beforeSync atomic.Pointer[func(*machine)] // called before each sync of an open store
 }
 
-// simulate runs a scenario on a group whose first machine owns the store. A goroutine that is left over fails the test.
-func simulate(t *testing.T, l layout, scenario func(c *cluster)) {
+// simulate runs a scenario on a cluster whose first machine owns the store. A leaked goroutine fails the test.
+func simulate(t *testing.T, l clusterConfig, scenario func(c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		c := &cluster{layout: l, t: t, ctx: ctx, began: time.Now()}
+		c := &cluster{clusterConfig: l, t: t, ctx: ctx, began: time.Now()}
 		defer func() {
 			cancel()
 			for _, m := range c.machines {
@@ -57,7 +58,7 @@ func simulate(t *testing.T, l layout, scenario func(c *cluster)) {
 		}
 		for _, m := range c.machines {
 			c.await("a start", func() bool { return m.running.Load() != nil })
-			must(t, c.owner().replica.Add(ctx, m.member))
+			must(t, c.awaitOwner().replica.Add(ctx, m.member))
 		}
 		c.converge(c.machines...)
 		scenario(c)
@@ -82,13 +83,13 @@ func (c *cluster) await(what string, done func() bool) {
 				c.t.Log(m.number, p.replica.raft.Stats())
 			}
 		}
-		c.t.Fatalf("waited in vain for %s", what)
+		c.t.Fatalf("timed out waiting for %s", what)
 	}
 }
 
-func (c *cluster) owner() *writer { return c.ownerAmong(c.machines...) }
+func (c *cluster) awaitOwner() *writer { return c.awaitOwnerAmong(c.machines...) }
 
-func (c *cluster) ownerAmong(machines ...*machine) (w *writer) {
+func (c *cluster) awaitOwnerAmong(machines ...*machine) (w *writer) {
 	c.t.Helper()
 	c.await("an owner", func() bool {
 		for i := 0; w == nil && i < len(machines); i++ {
@@ -99,9 +100,10 @@ func (c *cluster) ownerAmong(machines ...*machine) (w *writer) {
 	return w
 }
 
+// heal clears the injected faults, which also restarts killed machines.
 func (c *cluster) heal() {
 	for _, m := range c.machines {
-		for _, fault := range []*atomic.Bool{&m.off, &m.full, &m.slow, &m.hangs, &m.appliesLate, &m.storeBlocks} {
+		for _, fault := range []*atomic.Bool{&m.poweredOff, &m.diskFull, &m.syncsSlowly, &m.syncHangs, &m.appliesLate, &m.storeBlocks} {
 			fault.Store(false)
 		}
 		for i := range m.cutOff {
@@ -110,19 +112,19 @@ func (c *cluster) heal() {
 	}
 }
 
-// converge writes once more, and returns when the machines are at the same position after that.
+// converge performs one more write, and waits until the machines have applied the log up to the same position.
 func (c *cluster) converge(machines ...*machine) {
 	c.t.Helper()
-	c.await("a write", func() bool { return c.ownerAmong(machines...).write(0) == nil })
+	c.await("a write", func() bool { return c.awaitOwnerAmong(machines...).write(0) == nil })
 	c.await("equal positions", func() bool {
 		positions := map[Position]int{}
 		var p Position
 		for _, m := range machines {
-			if m.running.Load().use(func(store *pebble.DB) (err error) {
+			if m.running.Load().withStore(func(store *pebble.DB) (err error) {
 				if p, err = PositionOf(store); err != nil {
 					return err
 				}
-				return c.history.sample(store)
+				return c.history.compareDigest(store)
 			}) == nil {
 				positions[p]++
 			}
@@ -131,14 +133,14 @@ func (c *cluster) converge(machines ...*machine) {
 	})
 }
 
-// violations runs all checkers on what the machines converge to.
+// violations waits for the machines to converge, and returns what the checkers find in the history and the final state.
 func (c *cluster) violations(machines ...*machine) error {
 	c.t.Helper()
 	c.converge(machines...)
 	var stored map[string]string
 	c.await("the final read", func() bool {
-		w := c.ownerAmong(machines...)
-		return w.read(w.owner.Confirm) == nil && w.use(func(*pebble.DB) (err error) {
+		w := c.awaitOwnerAmong(machines...)
+		return w.read(w.owner.Confirm) == nil && w.withStore(func(*pebble.DB) (err error) {
 			stored, err = storedWrites(w.owner)
 			return err
 		}) == nil
@@ -146,8 +148,8 @@ func (c *cluster) violations(machines ...*machine) error {
 	return c.history.check(stored)
 }
 
-// verify ends all faults, and demands that the group recovers and has kept its guarantees.
-func (c *cluster) verify() {
+// healAndVerify clears all faults, and fails the test unless the cluster recovers without violations.
+func (c *cluster) healAndVerify() {
 	c.t.Helper()
 	c.heal()
 	must(c.t, c.violations(c.machines...))

@@ -10,8 +10,9 @@ import (
 
 var errDelegateClosed = fmt.Errorf("%w: this machine has returned the delegation", kv.ErrClosed)
 
-// Delegate is the handle through which a follower with a Grant reads and writes the store. It ends with its context, with Close, when a batch that it
-// has sent fails, and before any batch of a successor is applied. Its reads and writes then fail as those of an Owner do.
+// Delegate is the handle through which a raft follower reads and writes the store, after the leader (Owner) has delegated some
+// keys to it with a Grant. It becomes invalid when its context ends, on Close, when a batch that it has sent fails, and before
+// any batch of a successor is applied. Its reads and writes then fail as those of a deposed Owner do.
 type Delegate struct {
 	guardedStore
 	replica *Replica

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// delegateWriter continues the owner's sequence at another machine.
+// delegateWriter continues the owner's sequence of writes on another machine. A Delegate is a follower that writes through the
+// owner (the leader) under a Grant. Revoking the grant appends a fence record to the log, which ends the delegate.
 type delegateWriter struct {
 	writer
 	db *Delegate
@@ -20,16 +21,16 @@ type delegateWriter struct {
 
 func (w *writer) delegate(ctx context.Context, p *process, g *Grant) *delegateWriter {
 	db := p.replica.Delegate(ctx, g.Token(), func(_ context.Context, batch []byte) (Commit, error) {
-		return w.ask(p, func() (Commit, error) { return g.Apply(w.owner, batch) })
+		return w.callFrom(p, func() (Commit, error) { return g.Apply(w.owner, batch) })
 	})
-	d := &delegateWriter{writer{process: p, apply: db.Apply, turn: newSemaphore()}, db}
+	d := &delegateWriter{writer{process: p, apply: db.Apply, writeLock: newSemaphore()}, db}
 	d.sequence = d.storedSequence(&db.guardedStore)
 	return d
 }
 
-// storedSequence ends the writer if it cannot read.
+// storedSequence returns the last sequence number in store. If the read fails, it ends the store with that error.
 func (p *process) storedSequence(store *guardedStore) (sequence int) {
-	if err := p.use(func(*pebble.DB) (err error) {
+	if err := p.withStore(func(*pebble.DB) (err error) {
 		sequence, err = sequenceIn(store)
 		return err
 	}); err != nil {
@@ -38,21 +39,21 @@ func (p *process) storedSequence(store *guardedStore) (sequence int) {
 	return sequence
 }
 
-// checkView demands that the last batch that a delegate can read is the last that it knows of.
+// checkView records a violation if an active delegate can read a batch that was written after its own last one.
 func (d *delegateWriter) checkView() {
 	if stored := d.storedSequence(&d.db.guardedStore); d.db.Err() == nil && stored != d.sequence {
 		d.cluster.history.sawSuccessor.Store(true)
 	}
 }
 
-// lendTo lets a machine write for a moment, and revokes that without telling it.
-func (w *writer) lendTo(m *machine) error {
+// delegateBriefly lets m write as a delegate for a moment, and then revokes the grant without notifying m.
+func (w *writer) delegateBriefly(m *machine) error {
 	c, p := w.cluster, m.running.Load()
 	if p == nil {
 		return kv.ErrClosed
 	}
-	w.turn.acquire()
-	defer w.turn.release()
+	w.writeLock.acquire()
+	defer w.writeLock.release()
 	g := w.owner.Grant()
 	c.work.Go(func() {
 		d := w.delegate(p.ctx, p, g)
@@ -69,8 +70,9 @@ func (w *writer) lendTo(m *machine) error {
 	return err
 }
 
+// earlyDelegate starts a delegate on a follower that lags. If mutated, the delegate does not wait for the owner's earlier writes.
 func earlyDelegate(c *cluster, mutated bool) error {
-	w, p := c.owner(), c.machines[1].running.Load()
+	w, p := c.awaitOwner(), c.machines[1].running.Load()
 	p.isolate()
 	must(c.t, w.write(0))
 	g := w.owner.Grant()
@@ -86,9 +88,9 @@ func earlyDelegate(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// unrevokedGrant writes at a delegate that has not yet got its fence.
+// unrevokedGrant writes at a delegate that has not yet received its fence. If mutated, the owner still honours the revoked grant.
 func unrevokedGrant(c *cluster, mutated bool) error {
-	w, p := c.owner(), c.machines[1].running.Load()
+	w, p := c.awaitOwner(), c.machines[1].running.Load()
 	g := w.owner.Grant()
 	d := w.delegate(c.ctx, p, g)
 	w.cutOff[p.number].Store(true)
@@ -102,8 +104,9 @@ func unrevokedGrant(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
+// ignoredFence reads at a delegate after its revocation. If mutated, the fence names another grant, so the delegate stays active.
 func ignoredFence(c *cluster, mutated bool) error {
-	w := c.owner()
+	w := c.awaitOwner()
 	g := w.owner.Grant()
 	d := w.delegate(c.ctx, c.machines[1].running.Load(), g)
 	if mutated {
@@ -118,7 +121,7 @@ func ignoredFence(c *cluster, mutated bool) error {
 func TestDelegateEnds(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w, m := c.owner(), c.machines[1]
+		w, m := c.awaitOwner(), c.machines[1]
 		begin := func(g *Grant) *Delegate { return m.running.Load().replica.Delegate(c.ctx, g.Token(), nil) }
 		wantEnded := func(d *Delegate, cause ...error) {
 			c.t.Helper()
@@ -132,7 +135,7 @@ func TestDelegateEnds(t *testing.T) {
 		wantEnded(begin(kept), errTokenUsed)
 		must(c.t, d.Err())
 
-		must(c.t, m.trim()) // the restart skips the fence, although no batch follows it
+		must(c.t, m.trim()) // so the fence is not replayed after the restart, even though no batch follows it
 		m.killAndWait()
 		wantEnded(d)
 		c.heal()
@@ -159,7 +162,7 @@ func (s slowStore) Apply(b kv.Batch) (kv.Pending, error) {
 func TestRevokeWaitsForBatches(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		owner := c.owner().owner
+		owner := c.awaitOwner().owner
 		g := owner.Grant()
 		_, err := g.Apply(owner, []byte(sampleBatch[:14]))
 		wantError(c.t, err, errMalformedBatch)
@@ -172,12 +175,12 @@ func TestRevokeWaitsForBatches(t *testing.T) {
 
 func TestSampleFence(t *testing.T) {
 	t.Parallel()
-	const sample = "\x01\x03" + number + "\x02" + number + "\x04" + "\x00\x00\x00\x00" + number + "\x05"
+	const sample = "\x01\x03" + uint64Padding + "\x02" + uint64Padding + "\x04" + "\x00\x00\x00\x00" + uint64Padding + "\x05"
 	wantText(t, string(record{leaseRecord, 2, 4, 0, encodeFence(5)}.encode()), sample)
 	m := newStateMachine(t)
 	m.Apply(&raft.Log{Index: 3, Data: []byte(sample)})
 	wantError(t, m.fences.register(nil, Token{Epoch: 2, Number: 5, LastIndex: 2}, 2), ErrRevoked)
-	wantText(t, kvtest.Dump(t, m.store, nil, nil), "") // as on a machine that knows no fences
+	wantText(t, kvtest.Dump(t, m.store, nil, nil), "") // the store is unchanged, as on an older version without fences
 }
 
 type delegateSinceClaim struct {
@@ -190,7 +193,7 @@ func (d delegateSinceClaim) Metrics() kv.Metrics { return d.owner.Metrics() }
 func TestDelegateConforms(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(t *testing.T) kv.DB {
-		owner := claim(t, soleMember(t))
+		owner := startOwner(t, soleMember(t))
 		g := owner.Grant()
 		d := owner.replica.Delegate(owner.ctx, g.Token(), func(_ context.Context, batch []byte) (Commit, error) { return g.Apply(owner, batch) })
 		return delegateSinceClaim{d, sinceClaim{owner, owner.Metrics().Batches}}

@@ -22,17 +22,17 @@ func newDisk() *vfs.MemFS {
 	return fs
 }
 
-// mount returns the machine's disk with its faults. Nothing reaches it once the process is killed.
+// mount returns the machine's disk with fault injection. Once the process is killed, its disk operations fail.
 func (p *process) mount() disk.FS {
 	fs := disk.NewFault(walFaults{p.disk, p})
 	fs.Plan(func(_ int64, op disk.Op) error {
-		if step := p.cluster.onStep.Load(); step != nil && op.Kind == "sync" && p.opened.Load() && p.ctx.Err() == nil {
+		if step := p.cluster.beforeSync.Load(); step != nil && op.Kind == "sync" && p.opened.Load() && p.ctx.Err() == nil {
 			(*step)(p.machine)
 		}
 		switch {
 		case p.killed.Load():
 			return syscall.EIO
-		case p.full.Load() && op.Kind != "remove":
+		case p.diskFull.Load() && op.Kind != "remove":
 			return syscall.ENOSPC
 		}
 		return nil
@@ -55,7 +55,7 @@ func (w walFaults) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error
 }
 
 func (w walFaults) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if err := w.Remove(from); err != nil { // a sync in memory copies the whole file, however little is new
+	if err := w.Remove(from); err != nil { // avoids reuse, because an in-memory sync copies the whole file however little has changed
 		return nil, err
 	}
 	return w.Create(to, c)
@@ -70,15 +70,15 @@ func (f walFile) SyncData() error { return f.Sync() }
 
 func (f walFile) Sync() error {
 	p := f.process
-	// Pebble holds a mutex during the syncs outside its flush loop, and a goroutine that waits for one stops virtual time.
-	if (p.slow.Load() || p.hangs.Load()) && bytes.Contains(debug.Stack(), []byte("flushLoop")) {
-		for pause(p.ctx, 3*tick) && p.hangs.Load() {
+	// Delay only the syncs in Pebble's flush loop. It holds a mutex during the others, and a goroutine that waits for a mutex stops virtual time.
+	if (p.syncsSlowly.Load() || p.syncHangs.Load()) && bytes.Contains(debug.Stack(), []byte("flushLoop")) {
+		for pause(p.ctx, 3*tick) && p.syncHangs.Load() {
 		}
 	}
 	switch {
 	case p.killed.Load():
 		return syscall.EIO
-	case p.lies.Load():
+	case p.skipsSyncs.Load():
 		return nil
 	}
 	return f.File.Sync()

@@ -15,7 +15,7 @@ import (
 
 var faults = []struct {
 	name   string
-	strike func(*machine)
+	inject func(*machine)
 }{
 	{"kill", (*machine).kill},
 	{"kill all", func(m *machine) {
@@ -26,12 +26,12 @@ var faults = []struct {
 	{"pause", (*machine).freeze},
 	{"partition", (*machine).isolate},
 	{"one-way partition", func(m *machine) { m.cutOff[(m.number+1)%m.cluster.size].Store(true) }},
-	{"slow disk", func(m *machine) { m.slow.Store(true) }},
+	{"slow disk", func(m *machine) { m.syncsSlowly.Store(true) }},
 	{"slow store", func(m *machine) { m.appliesLate.Store(true) }},
-	{"full disk", func(m *machine) { m.full.Store(true) }},
+	{"full disk", func(m *machine) { m.diskFull.Store(true) }},
 }
 
-// The seed fixes the faults. Raft's timers and the scheduler add randomness of their own, so repeat a failed seed with -count.
+// The seed determines the faults. Raft's timers and the scheduler add their own randomness, so repeat a failed seed with -count.
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](2, 100) {
@@ -59,17 +59,17 @@ func runRandomFaults(c *cluster, random *rand.Rand) {
 			next := 0
 			repeatAtOwner(ctx, m, 200*time.Millisecond, func(w *writer) error {
 				next++
-				return w.lendTo(c.machines[next%c.size])
+				return w.delegateBriefly(c.machines[next%c.size])
 			})
 		})
 	}
 	for range 12 {
 		target, victim := c.machines[random.IntN(c.size)], c.machines[random.IntN(c.size)]
-		action, strikesOwner := random.IntN(10), random.IntN(2) == 0
+		action, targetsOwner := random.IntN(10), random.IntN(2) == 0
 		for _, m := range c.machines {
 			if w := m.owner(); w != nil {
-				clients.Go(func() { _ = operate(w, action, target) })
-				if strikesOwner {
+				clients.Go(func() { _ = runOwnerAction(w, action, target) })
+				if targetsOwner {
 					victim = m
 				}
 			}
@@ -78,7 +78,7 @@ func runRandomFaults(c *cluster, random *rand.Rand) {
 			}
 		}
 		pause(ctx, time.Duration(random.Int64N(int64(time.Millisecond)<<random.IntN(8))))
-		faults[random.IntN(len(faults))].strike(victim)
+		faults[random.IntN(len(faults))].inject(victim)
 		pause(ctx, time.Duration(random.Int64N(int64(5*c.timeout))))
 		if random.IntN(3) > 0 {
 			c.heal()
@@ -89,11 +89,12 @@ func runRandomFaults(c *cluster, random *rand.Rand) {
 	c.heal()
 	clients.Wait()
 	for _, m := range c.machines {
-		c.await("the return of a member", func() bool { return c.owner().replica.Add(c.ctx, m.member) == nil })
+		c.await("a member to be added again", func() bool { return c.awaitOwner().replica.Add(c.ctx, m.member) == nil })
 	}
-	c.verify()
+	c.healAndVerify()
 }
 
+// repeatAtOwner runs call at each interval at which m believes that it is the owner (the writing leader), until ctx ends.
 func repeatAtOwner(ctx context.Context, m *machine, interval time.Duration, call func(*writer) error) {
 	for pause(ctx, interval) {
 		if w := m.owner(); w != nil {
@@ -102,7 +103,7 @@ func repeatAtOwner(ctx context.Context, m *machine, interval time.Duration, call
 	}
 }
 
-func operate(w *writer, action int, target *machine) error {
+func runOwnerAction(w *writer, action int, target *machine) error {
 	switch action {
 	case 0:
 		return w.write(maxPartBytes)
@@ -116,7 +117,7 @@ func operate(w *writer, action int, target *machine) error {
 	return w.trim()
 }
 
-// changeMembers takes the next step of removing a machine, adding it and letting it vote. Three voters always remain.
+// changeMembers performs the next step in a cycle: remove a machine, add it as a non-voter, promote it to voter. Three voters always remain.
 func changeMembers(w *writer, target *machine) error {
 	members := w.replica.Members()
 	for _, m := range w.cluster.machines {
@@ -131,32 +132,33 @@ func changeMembers(w *writer, target *machine) error {
 	return nil
 }
 
-// procedures prepare a cluster, and return the part whose steps get faults.
+// procedures lists the operations that TestEveryFault interrupts. Each function prepares a cluster, and returns the operation.
 var procedures = map[string]func(c *cluster) func(){
 	"claim":    func(c *cluster) func() { return c.machines[0].kill },
-	"handover": func(c *cluster) func() { return func() { _ = c.owner().handOver(c.machines[1]) } },
-	"append":   func(c *cluster) func() { return func() { _ = c.owner().write(0) } },
-	"parts":    func(c *cluster) func() { return func() { _ = c.owner().write(maxPartBytes) } },
-	"delegate": func(c *cluster) func() { return func() { _ = c.owner().lendTo(c.machines[1]) } },
+	"handover": func(c *cluster) func() { return func() { _ = c.awaitOwner().handOver(c.machines[1]) } },
+	"append":   func(c *cluster) func() { return func() { _ = c.awaitOwner().write(0) } },
+	"parts":    func(c *cluster) func() { return func() { _ = c.awaitOwner().write(maxPartBytes) } },
+	"delegate": func(c *cluster) func() { return func() { _ = c.awaitOwner().delegateBriefly(c.machines[1]) } },
 	"snapshot": func(c *cluster) func() { return func() { _ = c.machines[0].trim() } },
 	"copy": func(c *cluster) func() {
 		leaveBehind(c)
-		return func() { c.machines[2].off.Store(false) }
+		return func() { c.machines[2].poweredOff.Store(false) }
 	},
 }
 
-// leaveBehind turns the last machine off, and cuts entries that it lacks from the other logs.
+// leaveBehind kills the last machine and truncates the other logs past its position, so that it needs a full copy of the store.
 func leaveBehind(c *cluster) {
 	c.machines[2].killAndWait()
 	for range cachedEntries + 3 {
-		must(c.t, c.owner().write(0))
+		must(c.t, c.awaitOwner().write(0))
 	}
 	c.converge(c.machines[:2]...)
 	must(c.t, c.machines[0].trim())
 	must(c.t, c.machines[1].trim())
 }
 
-// A step is a sync on any machine. The short size gives each step one of the faults, the full size all.
+// TestEveryFault injects a fault at each step of each procedure, where a step is a disk sync on any machine. A short run tries
+// one fault per step, and a full run all of them.
 func TestEveryFault(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range procedures {
@@ -166,28 +168,30 @@ func TestEveryFault(t *testing.T) {
 				for step, reached := 1, true; reached && !t.Failed(); step++ {
 					fault := faults[(step+offset)%len(faults)]
 					t.Logf("%s at step %d", fault.name, step)
-					simulate(t, threeMachines, func(c *cluster) { reached = strikeAt(c, step, fault.strike, prepare(c)) })
+					simulate(t, threeMachines, func(c *cluster) { reached = injectAtStep(c, step, fault.inject, prepare(c)) })
 				}
 			})
 		}
 	}
 }
 
-func strikeAt(c *cluster, step int, strike func(*machine), procedure func()) (reached bool) {
+// injectAtStep runs procedure, injects a fault on the machine that performs the given step, and verifies recovery. It reports
+// whether that step was reached.
+func injectAtStep(c *cluster, step int, inject func(*machine), procedure func()) (reached bool) {
 	var steps atomic.Int64
 	count := func(m *machine) {
 		if steps.Add(1) == int64(step) {
-			strike(m)
+			inject(m)
 		}
 	}
-	c.onStep.Store(&count)
+	c.beforeSync.Store(&count)
 	var work sync.WaitGroup
 	work.Go(procedure)
 	pause(c.ctx, 5*c.timeout)
 	if step == 1 {
 		c.await("the first step", func() bool { return steps.Load() > 0 })
 	}
-	c.onStep.Store(nil)
+	c.beforeSync.Store(nil)
 	for _, m := range c.machines {
 		if w := m.owner(); w != nil {
 			work.Go(func() { _, _ = w.read(w.owner.Confirm), w.write(0) })
@@ -196,6 +200,6 @@ func strikeAt(c *cluster, step int, strike func(*machine), procedure func()) (re
 	pause(c.ctx, tick)
 	c.heal()
 	work.Wait()
-	c.verify()
+	c.healAndVerify()
 	return steps.Load() >= int64(step)
 }

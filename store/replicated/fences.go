@@ -16,8 +16,9 @@ const fenceBytes = 8
 
 func encodeFence(grant uint64) []byte { return binary.BigEndian.AppendUint64(nil, grant) }
 
-// fences ends the delegates of one machine when the log reaches their revocation (a fence) or the end of the owner's epoch. The
-// lock of the state machine guards it.
+// fences invalidates the delegates of one machine. A delegate writes on a follower under a grant from the leader (the owner).
+// It must stop when the log reaches the record that revokes the grant (a fence), or the end of the owner's epoch. The lock of
+// the state machine guards this type.
 type fences struct {
 	// grants holds the grants of this epoch that were used here or revoked, by number. The value is nil after the fence.
 	grants      map[uint64]*Delegate
@@ -59,6 +60,7 @@ func (f *fences) apply(data []byte) {
 	f.set(grant, nil)
 }
 
+// skipTo ends all delegates, because the skipped entries may include their fences.
 func (f *fences) skipTo(index uint64) {
 	f.endAll(errFenceUnknown)
 	f.lastSkipped = index

@@ -13,14 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// Samples of version 1. Later releases must read them.
+// Samples of format version 1. Later releases must be able to read them.
 const (
-	number         = "\x00\x00\x00\x00\x00\x00\x00" // all but the last byte of a small one
-	sampleBatch    = number + "\x00" + "\x03\x00\x00\x00" + "\x01\x01k\x01v" + "\x00\x01a" + "\x0f\x01b\x01d"
-	sampleRecord   = "\x01\x05" + number + "\x02" + number + "\x04" + "\x00\x00\x00\x00" + sampleBatch
-	sampleEntry    = "\x01\x00" + number + "\x03" + sampleRecord
-	samplePosition = "\x01\x00" + number + "\x07" + number + "\x09" + number + "\x02"
-	sampleCopy     = "\x00\x00\x00\x1a" + samplePosition + "\x00\x00\x00\x11" + number + "\x00\x01\x00\x00\x00\x01\x01k\x01v" + "\x00\x00\x00\x00"
+	uint64Padding  = "\x00\x00\x00\x00\x00\x00\x00" // the seven leading zero bytes of a small big-endian uint64
+	sampleBatch    = uint64Padding + "\x00" + "\x03\x00\x00\x00" + "\x01\x01k\x01v" + "\x00\x01a" + "\x0f\x01b\x01d"
+	sampleRecord   = "\x01\x05" + uint64Padding + "\x02" + uint64Padding + "\x04" + "\x00\x00\x00\x00" + sampleBatch
+	sampleEntry    = "\x01\x00" + uint64Padding + "\x03" + sampleRecord
+	samplePosition = "\x01\x00" + uint64Padding + "\x07" + uint64Padding + "\x09" + uint64Padding + "\x02"
+	sampleCopy     = "\x00\x00\x00\x1a" + samplePosition + "\x00\x00\x00\x11" + uint64Padding + "\x00\x01\x00\x00\x00\x01\x01k\x01v" + "\x00\x00\x00\x00"
 	sampleSnapshot = `{"version":1,"meta":{"Version":1,"ID":"3-8","Index":8,"Term":3,"Peers":null,` +
 		`"Configuration":{"Servers":[{"Suffrage":0,"ID":"id","Address":"id@address"}]},"ConfigurationIndex":1,"Size":8},"position":2}`
 )
@@ -43,7 +43,7 @@ func TestSamplesAreWritten(t *testing.T) {
 	must(t, err)
 	entry := &raft.Log{Index: 9, Term: 3, Data: record{batchRecord, 2, 4, 0, data}.encode()}
 	must(t, log.StoreLogs([]*raft.Log{{Index: 8, Term: 3}, entry}))
-	wantText(t, kvtest.Dump(t, log.db, entryKey(9), nil), "x"+number+"\x09="+sampleEntry+" ")
+	wantText(t, kvtest.Dump(t, log.db, entryKey(9), nil), "x"+uint64Padding+"\x09="+sampleEntry+" ")
 
 	sink, err := (&snapshotStore{guardedLog{log, m.replica}}).Create(1, 8, 3, raft.Configuration{Servers: []raft.Server{{ID: "id", Address: "id@address"}}}, 1, nil)
 	must(t, err)
@@ -59,12 +59,12 @@ func TestSamplesAreWritten(t *testing.T) {
 func TestSamplesAreRead(t *testing.T) {
 	t.Parallel()
 	cfg, db := soleMember(t), openStore(t)
-	kvtest.Put(t, db, "s", sampleSnapshot, "vCurrentTerm", number+"\x03", "x"+number+"\x09", sampleEntry)
+	kvtest.Put(t, db, "s", sampleSnapshot, "vCurrentTerm", uint64Padding+"\x03", "x"+uint64Padding+"\x09", sampleEntry)
 	kvtest.Put(t, cfg.Store, "a", "1", "c", "2", "d", "3", "\xffposition", strings.Replace(samplePosition, "\x09", "\x02", 1))
 	var err error
 	cfg.Log, err = OpenLog(db)
 	must(t, err)
-	wantText(t, kvtest.Dump(t, claim(t, cfg), nil, nil), "d=3 k=v ")
+	wantText(t, kvtest.Dump(t, startOwner(t, cfg), nil, nil), "d=3 k=v ")
 
 	store := openStore(t)
 	must(t, ReceiveCopy(store, cfg.Log, testGroup, strings.NewReader(sampleCopy), func(int64) {}))
@@ -94,8 +94,8 @@ func addPrefixes(f *testing.F, samples ...string) {
 	}
 }
 
-// decoded demands that a decoder marks its errors.
-func decoded(t *testing.T, err error) bool {
+// checkDecodeError fails the test unless err is nil, kv.ErrFormat or kv.ErrCorrupt, and reports whether it is nil.
+func checkDecodeError(t *testing.T, err error) bool {
 	if err != nil && !errors.Is(err, kv.ErrFormat) {
 		wantError(t, err, kv.ErrCorrupt)
 	}
@@ -105,22 +105,22 @@ func decoded(t *testing.T, err error) bool {
 func FuzzDecoders(f *testing.F) {
 	addPrefixes(f, sampleRecord, samplePosition, sampleEntry)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if r, err := decodeRecord(data); decoded(t, err) {
+		if r, err := decodeRecord(data); checkDecodeError(t, err) {
 			wantText(t, string(r.encode()), string(data))
 		}
-		if p, err := decodePosition(data); decoded(t, err) {
+		if p, err := decodePosition(data); checkDecodeError(t, err) {
 			wantText(t, string(p.encode()[2:]), string(data[2:positionBytes]))
 		}
-		decoded(t, decodeEntry(1, data, new(raft.Log)))
+		checkDecodeError(t, decodeEntry(1, data, new(raft.Log)))
 	})
 }
 
 func FuzzBatch(f *testing.F) {
 	addPrefixes(f, sampleBatch)
-	f.Add([]byte(number + "\x00\x01\x00\x00\x00\x16\x01k")) // ingests a table
+	f.Add([]byte(uint64Padding + "\x00\x01\x00\x00\x00\x16\x01k")) // a Pebble batch that would ingest an sstable
 	store := openStore(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if b, err := decodeBatch(store, data); decoded(t, err) {
+		if b, err := decodeBatch(store, data); checkDecodeError(t, err) {
 			must(t, store.ApplyUnsynced(b))
 		}
 	})

@@ -18,7 +18,8 @@ type Token struct {
 	LastIndex uint64 `json:"lastIndex"` // the log's last index at the time of the grant; the fence comes after it
 }
 
-// Grant is the owner's handle for a delegation: it commits the batches of one Delegate until it is revoked.
+// Grant is the leader's (Owner's) side of a delegation of writes to a follower. It commits the batches of that follower's
+// Delegate until it is revoked by a fence record in the log.
 type Grant struct {
 	owner    *Owner
 	token    Token

@@ -8,9 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// guardedStore is the read side of a writer (an Owner or a Delegate). The underlying store later applies the batches of the next writer.
-// A writer ends before the first such batch is applied, and each read checks for that end after it has taken its snapshot. So no read
-// returns data of a successor.
+// guardedStore is the read side of a writer: the leader's Owner, or a follower's Delegate. The underlying store later applies
+// the batches of the next writer. A writer's context is cancelled before the first such batch is applied, and each read checks
+// that context after it has taken its snapshot. So no read returns data of a successor.
 type guardedStore struct {
 	*pebble.DB
 	ctx context.Context

@@ -15,22 +15,23 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// What the checkers report.
+// The violations that history.check reports.
 var (
 	errLost      = errors.New("an acknowledged batch is lost")
-	errTwoOwners = errors.New("the batches of two owners both count")
+	errTwoOwners = errors.New("batches of two concurrent owners both took effect")
 	errUnequal   = errors.New("stores differ at the same position")
 	errStale     = errors.New("the history is not linearizable")
 	errSuccessor = errors.New("a delegate has read a batch of its successor")
 )
 
-// writer numbers its batches from memory, like the sequencer of a fabric. If two owners count at once, a number is used twice.
+// writer is a client on the owner (the writing leader). It numbers its batches from an in-memory counter, so if the writes of
+// two owners take effect concurrently, a number appears twice.
 type writer struct {
 	*process
-	owner    *Owner
-	apply    func(kv.Batch) (kv.Pending, error)
-	turn     semaphore
-	sequence int
+	owner     *Owner
+	apply     func(kv.Batch) (kv.Pending, error)
+	writeLock semaphore
+	sequence  int
 }
 
 func newWriter(p *process, owner *Owner) *writer {
@@ -47,13 +48,14 @@ func sequenceIn(store kv.Reader) (int, error) {
 	return sequence, err
 }
 
-// unknown is the time at which a write returns whose outcome the client has not learned.
-const unknown = math.MaxInt64
+// neverReturned is the return time of a write whose outcome the client does not know.
+const neverReturned = math.MaxInt64
 
-// write sets a register to a new value, and leaves a key of that name.
+// write sets the key "register" to a unique name, stores the sequence number under that name, and records the operation in the
+// history. padding enlarges the batch by that many bytes.
 func (w *writer) write(padding int) error {
-	w.turn.acquire()
-	defer w.turn.release()
+	w.writeLock.acquire()
+	defer w.writeLock.release()
 	h := &w.cluster.history
 	call := h.now.Add(1)
 	w.sequence++
@@ -66,7 +68,7 @@ func (w *writer) write(padding int) error {
 	_, err := w.apply(b)
 	op := porcupine.Operation{Input: name, Call: call, Return: h.now.Add(1)}
 	if err != nil {
-		op.Return = unknown
+		op.Return = neverReturned
 	}
 	h.add(op)
 	return err
@@ -76,6 +78,7 @@ func (w *writer) read(confirm func() error) error {
 	return w.cluster.history.read(confirm, w.owner.Get)
 }
 
+// read calls confirm, which must make the read linearizable, then reads the register with get and records the result.
 func (h *history) read(confirm func() error, get func([]byte) ([]byte, bool, error)) error {
 	call := h.now.Add(1)
 	if err := confirm(); err != nil {
@@ -93,12 +96,12 @@ func (w *writer) handOver(to *machine) error {
 	return w.replica.Transfer(w.ctx, to.member)
 }
 
-// history is what clients and stores have shown.
+// history records the operations of clients and the digests of stores, for the checks at the end of a test.
 type history struct {
 	now          atomic.Int64 // logical, because many events share one instant of virtual time
 	mu           sync.Mutex
 	operations   []porcupine.Operation
-	digests      sync.Map // by index
+	digests      sync.Map // store checksums by log index
 	unequal      atomic.Bool
 	sawSuccessor atomic.Bool
 }
@@ -109,8 +112,8 @@ func (h *history) add(op porcupine.Operation) {
 	h.operations = append(h.operations, op)
 }
 
-// sample compares a store with all others that were seen at its position.
-func (h *history) sample(store *pebble.DB) error {
+// compareDigest records a violation if store differs from another store that was seen at the same log position.
+func (h *history) compareDigest(store *pebble.DB) error {
 	s := store.Snapshot()
 	defer s.Close()
 	position, err := PositionOf(s)
@@ -147,7 +150,7 @@ func storedWrites(store kv.Reader) (map[string]string, error) {
 	return writes, it.Close()
 }
 
-var register = porcupine.Model{
+var registerModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, written, read any) (bool, any) {
 		if written != nil {
@@ -157,13 +160,14 @@ var register = porcupine.Model{
 	},
 }
 
+// check returns all violations, given the result of storedWrites for the final state.
 func (h *history) check(stored map[string]string) (found error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var effective []porcupine.Operation
 	for _, op := range h.operations {
 		if name, isWrite := op.Input.(string); isWrite && stored[name] == "" {
-			if op.Return == unknown {
+			if op.Return == neverReturned {
 				continue
 			}
 			found = errors.Join(found, fmt.Errorf("%w: %s", errLost, name))
@@ -183,7 +187,7 @@ func (h *history) check(stored map[string]string) (found error) {
 	if h.sawSuccessor.Load() {
 		found = errors.Join(found, errSuccessor)
 	}
-	if !porcupine.CheckOperations(register, effective) {
+	if !porcupine.CheckOperations(registerModel, effective) {
 		found = errors.Join(found, errStale)
 	}
 	return found

@@ -55,7 +55,7 @@ func OpenLog(db *pebble.DB) (*Log, error) {
 	return l, nil
 }
 
-// CanReplayFrom reports whether the log can bring a store at this position up to date. If not, the store needs a copy.
+// CanReplayFrom reports whether the log can bring a store at this position up to date. If not, the store needs a full copy from another machine.
 func (l *Log) CanReplayFrom(p Position) bool {
 	return p.Group != 0 && !p.Partial && p.Index >= l.snapshot.Load().Position
 }
@@ -66,7 +66,7 @@ func (l *Log) covers(index, term uint64) bool {
 	return l.GetLog(index, &entry) == nil && entry.Term == term || index <= l.snapshot.Load().Meta.Index
 }
 
-// Bootstrap begins a group of one machine with the data that the store has. It does nothing if the log has entries.
+// Bootstrap creates a raft group of one machine with the store's existing data. It does nothing if the log has entries.
 func (l *Log) Bootstrap(store kv.DB, group uint64, self Member) error {
 	if last, err := l.LastIndex(); err != nil || last > 0 {
 		return err

@@ -17,24 +17,25 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// machine starts one process after another on its disk, as package node/machine does.
+// machine is a simulated server. Whenever its process exits, it starts another on the same disk, as package node/machine does.
 type machine struct {
-	cluster *cluster
-	number  int
-	member  Member     // changes only while the machine is off
-	disk    *vfs.MemFS // likewise
-	current atomic.Pointer[process]
-	running atomic.Pointer[process] // the current one, once it has a replica
-	copies  atomic.Int64            // received
+	cluster        *cluster
+	number         int
+	member         Member     // changes only while the machine is off
+	disk           *vfs.MemFS // likewise
+	current        atomic.Pointer[process]
+	running        atomic.Pointer[process] // the current one, once it has a replica
+	copiesReceived atomic.Int64            // full copies of the store
 
 	// Faults that the package must survive.
-	off, full, slow, hangs, appliesLate, storeBlocks atomic.Bool
-	cutOff                                           [maxMachines]atomic.Bool
+	poweredOff, diskFull, syncsSlowly, syncHangs, appliesLate, storeBlocks atomic.Bool
+	cutOff                                                                 [maxMachines]atomic.Bool // by machine number: messages to that machine are blocked
 
-	// Defects for mutants.
-	lies, clockStands, skipsWaits, dropsFrames atomic.Bool
+	// Deliberate bugs (mutants), which the checkers must detect.
+	skipsSyncs, clockFrozen, skipsLeaseWait, dropsFrames atomic.Bool
 }
 
+// process is one run of a machine, from its start to its exit or crash.
 type process struct {
 	*machine
 	self           Member
@@ -54,7 +55,7 @@ func (m *machine) run() {
 	for c := m.cluster; c.ctx.Err() == nil; pause(c.ctx, tick) {
 		p := &process{machine: m, listener: newListener(), trimming: newSemaphore()}
 		p.ctx, p.exit = context.WithCancel(c.ctx)
-		if m.current.Store(p); !m.off.Load() && !m.full.Load() {
+		if m.current.Store(p); !m.poweredOff.Load() && !m.diskFull.Load() {
 			p.self = m.member
 			err := p.run()
 			if p.killed.Load() {
@@ -68,9 +69,9 @@ func (m *machine) run() {
 	}
 }
 
-// kill cuts the power until off is cleared.
+// kill simulates a power failure, which lasts until poweredOff is cleared.
 func (m *machine) kill() {
-	m.off.Store(true)
+	m.poweredOff.Store(true)
 	if p := m.current.Load(); p != nil {
 		p.killed.Store(true)
 		p.exit()
@@ -82,9 +83,9 @@ func (m *machine) killAndWait() {
 	m.cluster.await("the end of the process", func() bool { return m.current.Load() == nil })
 }
 
-// freeze is a pause of the process: it stands still at its next write, and so does not learn that it was deposed.
+// freeze simulates a paused process: it is isolated and blocks at its next WAL sync, so it does not learn that it was deposed.
 func (m *machine) freeze() {
-	m.hangs.Store(true)
+	m.syncHangs.Store(true)
 	m.isolate()
 }
 
@@ -110,7 +111,7 @@ func (p *process) run() error {
 	if err != nil {
 		return err
 	}
-	return p.follow()
+	return p.runReplica()
 }
 
 func (p *process) copyIfBehind() error {
@@ -123,25 +124,25 @@ func (p *process) copyIfBehind() error {
 		}
 		var stream bytes.Buffer
 		source := p.cluster.machines[i%len(p.cluster.machines)]
-		if !source.reaches(p.machine) || source.running.Load().use(func(store *pebble.DB) error { return SendCopy(store, &stream) }) != nil {
+		if !source.canReach(p.machine) || source.running.Load().withStore(func(store *pebble.DB) error { return SendCopy(store, &stream) }) != nil {
 			continue
 		}
 		if p.dropsFrames.Load() {
 			stream.Truncate(4 + positionBytes)
 			_ = writeFrame(&stream, nil)
 		}
-		// The syncs are steps at which a fault leaves a part of the copy on disk.
+		// Sync during the copy, so that a fault injected at a sync leaves a partial copy on disk.
 		err := ReceiveCopy(p.store, p.log, testGroup, &stream, func(int64) { _ = applySynced(p.store, p.store.NewBatch()) })
 		if err == nil {
-			p.copies.Add(1)
+			p.copiesReceived.Add(1)
 		} else if errors.Is(err, kv.ErrFull) {
 			return err
 		}
 	}
 }
 
-// use reads the store of a process that may end at any time.
-func (p *process) use(read func(*pebble.DB) error) error {
+// withStore calls read while keeping the store open. It returns kv.ErrClosed if p is nil or has ended.
+func (p *process) withStore(read func(*pebble.DB) error) error {
 	if p == nil || !p.reading.TryRLock() {
 		return kv.ErrClosed
 	}
@@ -149,7 +150,7 @@ func (p *process) use(read func(*pebble.DB) error) error {
 	return read(p.store)
 }
 
-func (p *process) follow() (err error) {
+func (p *process) runReplica() (err error) {
 	changed := make(chan struct{}, 1)
 	p.replica, err = Start(Config{Self: p.self, Store: p.store, Log: p.log, Clock: clock{env.RealClock(), p.machine}, Listener: p.listener,
 		Dial: p.dial, Intercept: p.intercept, Timeout: p.cluster.timeout, OnChange: func() {
@@ -165,7 +166,7 @@ func (p *process) follow() (err error) {
 	var work sync.WaitGroup
 	work.Go(func() { p.claimWhenLeading(changed) })
 	for p.replica.Err() == nil && pause(p.ctx, tick) {
-		_ = p.use(p.cluster.history.sample)
+		_ = p.withStore(p.cluster.history.compareDigest)
 	}
 	err = p.replica.Err()
 	p.running.Store(nil)
@@ -200,7 +201,7 @@ func (p *process) claimWhenLeading(changed <-chan struct{}) {
 	}
 }
 
-// trim cuts the log without regard for other machines.
+// trim truncates the Raft log, even if other machines still need the entries.
 func (m *machine) trim() error {
 	p := m.running.Load()
 	if p == nil {

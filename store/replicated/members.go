@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Member is a machine of the group.
+// Member is a machine of the raft group.
 type Member struct {
 	// ID must change whenever the machine starts with a new log, because a machine that has forgotten its votes must not vote again. It contains no "@".
 	ID      string `json:"id"`

@@ -11,14 +11,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 )
 
-// quickElections end long before a lease does.
-var quickElections = layout{size: 3, timeout: 10 * time.Millisecond}
+// quickElections is a cluster whose elections finish long before a leader's lease expires.
+var quickElections = clusterConfig{size: 3, timeout: 10 * time.Millisecond}
 
-// Each scenario passes as it is, and fails the named checker with its defect.
+// Each scenario must pass as it is, and report the expected violation when mutated enables its deliberate bug (mutant).
 func TestCheckersCatchMutants(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]struct {
-		layout   layout
+		layout   clusterConfig
 		scenario func(c *cluster, mutated bool) error
 		want     error
 	}{
@@ -26,10 +26,10 @@ func TestCheckersCatchMutants(t *testing.T) {
 		"reused ID":             {threeMachines, reusedID, errLost},
 		"early acknowledgement": {threeMachines, earlyAcknowledgement, errLost},
 		"no fence":              {threeMachines, noFence, errTwoOwners},
-		"write beside the log":  {threeMachines, writeBesideLog, errUnequal},
+		"write beside the log":  {threeMachines, writeBypassingLog, errUnequal},
 		"incomplete copy":       {threeMachines, incompleteCopy, errUnequal},
 		"skipped Confirm":       {threeMachines, readAtFrozenOwner, errStale},
-		"standing clock":        {threeMachines, standingClock, errStale},
+		"standing clock":        {threeMachines, frozenClock, errStale},
 		"skipped lease wait":    {quickElections, skippedLeaseWait, errStale},
 		"skipped Await":         {threeMachines, skippedAwait, errStale},
 		"follower ahead":        {threeMachines, followerAhead, errStale},
@@ -51,11 +51,12 @@ func TestCheckersCatchMutants(t *testing.T) {
 	}
 }
 
+// lyingDisk cuts the power of all machines after a write. If mutated, their disks ignore syncs.
 func lyingDisk(c *cluster, mutated bool) error {
 	for _, m := range c.machines {
-		m.lies.Store(mutated)
+		m.skipsSyncs.Store(mutated)
 	}
-	must(c.t, c.owner().write(0))
+	must(c.t, c.awaitOwner().write(0))
 	for _, m := range c.machines {
 		m.killAndWait()
 	}
@@ -63,18 +64,18 @@ func lyingDisk(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// reusedID replaces the disk of one of the two machines that have a batch, while the other is off.
+// reusedID replaces the disk of one of the two machines that have a batch, while the other is off. If mutated, the emptied machine keeps its Raft ID.
 func reusedID(c *cluster, mutated bool) error {
 	first, replaced, behind := c.machines[0], c.machines[1], c.machines[2]
 	behind.killAndWait()
-	must(c.t, c.owner().write(0))
+	must(c.t, c.awaitOwner().write(0))
 	first.killAndWait()
 	replaced.killAndWait()
 	if replaced.disk = newDisk(); !mutated {
 		replaced.member.ID = "new"
 	}
-	replaced.off.Store(false)
-	behind.off.Store(false)
+	replaced.poweredOff.Store(false)
+	behind.poweredOff.Store(false)
 	if mutated {
 		return c.violations(replaced, behind)
 	}
@@ -84,7 +85,7 @@ func reusedID(c *cluster, mutated bool) error {
 }
 
 func earlyAcknowledgement(c *cluster, mutated bool) error {
-	w := c.owner()
+	w := c.awaitOwner()
 	if w.isolate(); mutated {
 		w.apply = func(b kv.Batch) (kv.Pending, error) {
 			c.work.Go(func() { _, _ = w.owner.Apply(b) })
@@ -95,11 +96,12 @@ func earlyAcknowledgement(c *cluster, mutated bool) error {
 	return c.violations(c.machines[1:]...)
 }
 
-// noFence revives an owner after the next claim, so that only the epoch in its records keeps them from counting.
+// noFence revives a former owner after its successor has claimed the store. Only the stale epoch in its records keeps them from
+// taking effect; if mutated, it uses the new epoch.
 func noFence(c *cluster, mutated bool) error {
-	old := c.owner()
+	old := c.awaitOwner()
 	old.owner.end(errSuperseded)
-	next := c.owner()
+	next := c.awaitOwner()
 	must(c.t, next.write(0))
 	revived := &Owner{guardedStore: guardedStore{old.store, c.ctx, func(error) {}}, replica: old.replica, appending: newSemaphore()}
 	if revived.epoch.Store(old.owner.epoch.Load()); mutated {
@@ -110,10 +112,10 @@ func noFence(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-func writeBesideLog(c *cluster, mutated bool) error {
-	var db kv.DB = c.owner().owner
+func writeBypassingLog(c *cluster, mutated bool) error {
+	var db kv.DB = c.awaitOwner().owner
 	if mutated {
-		db = c.owner().store
+		db = c.awaitOwner().store
 	}
 	kvtest.Put(c.t, db, "key", "value")
 	return c.violations(c.machines...)
@@ -126,13 +128,13 @@ func incompleteCopy(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// readAtFrozenOwner reads at an owner with a fresh lease, as soon as its successor has written.
+// readAtFrozenOwner pauses an owner that has just renewed its lease, and reads there as soon as its successor has written.
 func readAtFrozenOwner(c *cluster, skipConfirm bool) error {
-	old := c.owner()
+	old := c.awaitOwner()
 	must(c.t, old.write(0))
 	old.freeze()
 	c.work.Go(func() { _ = old.write(0) })
-	must(c.t, c.ownerAmong(c.machines[1:]...).write(0))
+	must(c.t, c.awaitOwnerAmong(c.machines[1:]...).write(0))
 	confirm := old.owner.Confirm
 	if skipConfirm {
 		confirm = old.owner.Err
@@ -143,14 +145,14 @@ func readAtFrozenOwner(c *cluster, skipConfirm bool) error {
 	return c.violations(c.machines[1:]...)
 }
 
-func standingClock(c *cluster, mutated bool) error {
-	c.machines[0].clockStands.Store(mutated)
+func frozenClock(c *cluster, mutated bool) error {
+	c.machines[0].clockFrozen.Store(mutated)
 	return readAtFrozenOwner(c, false)
 }
 
 func skippedLeaseWait(c *cluster, mutated bool) error {
 	for _, m := range c.machines {
-		m.skipsWaits.Store(mutated)
+		m.skipsLeaseWait.Store(mutated)
 	}
 	return readAtFrozenOwner(c, false)
 }

@@ -9,27 +9,27 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clock is the time of package testing/synctest, with two defects for mutants.
+// clock is the virtual clock of testing/synctest, with two optional bugs for mutation tests: frozen time, and no wait for a lease to expire.
 type clock struct {
 	env.Clock
 	machine *machine
 }
 
 func (c clock) Monotonic() time.Duration {
-	if c.machine.clockStands.Load() {
+	if c.machine.clockFrozen.Load() {
 		return 0
 	}
 	return time.Since(c.machine.cluster.began)
 }
 
 func (c clock) Timer(d time.Duration) env.Timer {
-	if d > leaseDuration && c.machine.skipsWaits.Load() {
+	if d > leaseDuration && c.machine.skipsLeaseWait.Load() {
 		d = 0
 	}
 	return c.Clock.Timer(d)
 }
 
-// pause reports whether the context has outlived the duration.
+// pause sleeps for d or until ctx ends, and reports whether ctx is still active.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -59,12 +59,12 @@ func (listener) Addr() net.Addr { return nil }
 
 var errUnreachable = errors.New("the machine is unreachable")
 
-func (m *machine) reaches(to *machine) bool { return !m.cutOff[to.number].Load() }
+func (m *machine) canReach(to *machine) bool { return !m.cutOff[to.number].Load() }
 
 func (p *process) dial(ctx context.Context, to Member) (net.Conn, error) {
 	for _, m := range p.cluster.machines {
 		other := m.running.Load()
-		if other == nil || other.self.raftAddress() != to.raftAddress() || !p.reaches(m) {
+		if other == nil || other.self.raftAddress() != to.raftAddress() || !p.canReach(m) {
 			continue
 		}
 		client, clientEnd := net.Pipe()
@@ -81,7 +81,8 @@ func (p *process) dial(ctx context.Context, to Member) (net.Conn, error) {
 	return nil, errUnreachable
 }
 
-// relay holds data back during a partition, as TCP does. So a message can arrive after its sender has given up or died.
+// relay copies one direction of a connection. It holds data back during a partition, as TCP does, so a message can arrive after
+// its sender has given up or died.
 func (p *process) relay(receiver *machine, from, to net.Conn) {
 	defer from.Close()
 	defer to.Close()
@@ -90,7 +91,7 @@ func (p *process) relay(receiver *machine, from, to net.Conn) {
 		if err != nil || p.killed.Load() {
 			return
 		}
-		for pause(c.ctx, c.latency); !p.reaches(receiver); {
+		for pause(c.ctx, c.latency); !p.canReach(receiver); {
 			if !pause(c.ctx, tick) {
 				return
 			}

@@ -24,7 +24,8 @@ const (
 // marked kv.ErrSync, because the outcome of the last batches is unknown.
 var ErrDeposed = errors.New("this machine no longer owns the location")
 
-// Owner is the leader's handle for reading and writing the store. It cannot be used after its first failure.
+// Owner is the raft leader's handle for reading and writing the store. Its time as the writer (its epoch) begins with a claim
+// record in the log, and each commit renews a lease for local reads. It cannot be used after its first failure.
 type Owner struct {
 	guardedStore
 	replica   *Replica

@@ -25,14 +25,15 @@ func openLog(t testing.TB) *Log {
 	return log
 }
 
-// soleMember describes a group of one. It cannot lose the leadership, and so can run in real time.
+// soleMember returns the configuration of a single-member Raft group. It cannot lose leadership, so it can run in real time.
 func soleMember(t testing.TB) Config {
 	cfg := Config{Self: Member{"id", "address", true}, Store: openStore(t), Log: openLog(t), Clock: env.RealClock(), Listener: newListener(), Timeout: 10 * time.Millisecond}
 	must(t, cfg.Log.Bootstrap(cfg.Store, testGroup, cfg.Self))
 	return cfg
 }
 
-func claim(t *testing.T, cfg Config) *Owner {
+// startOwner starts a replica, and retries until it is the leader and has claimed the store for writing.
+func startOwner(t *testing.T, cfg Config) *Owner {
 	r, err := Start(cfg)
 	must(t, err)
 	t.Cleanup(r.Close)
@@ -46,7 +47,7 @@ func claim(t *testing.T, cfg Config) *Owner {
 	return nil
 }
 
-// sinceClaim leaves the batches of the bootstrap and the claim out of the metrics.
+// sinceClaim is an Owner whose metrics exclude the batches written by the bootstrap and the claim.
 type sinceClaim struct {
 	*Owner
 	batches int64
@@ -61,14 +62,15 @@ func (s sinceClaim) Metrics() kv.Metrics {
 func TestOwnerConforms(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(t *testing.T) kv.DB {
-		owner := claim(t, soleMember(t))
+		owner := startOwner(t, soleMember(t))
 		return sinceClaim{owner, owner.Metrics().Batches}
 	})
 }
 
+// Keys in the reserved range are not included in a copy of the store for another machine, so the owner must refuse to write them.
 func TestOwnerRefusesKeysThatACopyOmits(t *testing.T) {
 	t.Parallel()
-	owner := claim(t, soleMember(t))
+	owner := startOwner(t, soleMember(t))
 	b := owner.NewBatch()
 	b.Set([]byte("\xff\xff"), nil)
 	_, err := owner.Apply(b)

@@ -13,7 +13,7 @@ const positionKey = "\xffposition"
 type Position struct {
 	Group   uint64 // identifies the raft group
 	Index   uint64 // log index of the last record that changed the store
-	Epoch   uint64 // log index of the current owner's claim; 0 after its release
+	Epoch   uint64 // log index of the claim record that made the current leader the writer; 0 after its release
 	Partial bool   // ReceiveCopy has begun and not finished, so the store is unusable
 }
 

@@ -30,8 +30,8 @@ func DecodeCommit(data []byte) (Commit, error) {
 	return Commit{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:])}, nil
 }
 
-// ReadIndex confirms ownership for a read at a follower. The returned commit covers all that was visible in the owner's store
-// at the time of the call.
+// ReadIndex confirms that this machine still leads, for a linearizable read at a follower. The returned commit covers
+// everything that was visible in the leader's store at the time of the call.
 func (o *Owner) ReadIndex() (Commit, error) {
 	if err := o.Confirm(); err != nil {
 		return Commit{}, err

@@ -13,26 +13,27 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// travel takes the time of a message between two machines, and fails if that is lost.
-func travel(from, to *process) error {
-	if !pause(from.ctx, from.cluster.latency) || !from.reaches(to.machine) || to.ctx.Err() != nil {
+// simulateHop waits for the network latency between two machines, and fails if the message would be lost.
+func simulateHop(from, to *process) error {
+	if !pause(from.ctx, from.cluster.latency) || !from.canReach(to.machine) || to.ctx.Err() != nil {
 		return errUnreachable
 	}
 	return nil
 }
 
-// ask runs a call of another machine at the owner.
-func (w *writer) ask(from *process, call func() (Commit, error)) (Commit, error) {
-	if err := travel(from, w.process); err != nil {
+// callFrom simulates an RPC from another machine to the owner (the writing leader), which runs call.
+func (w *writer) callFrom(from *process, call func() (Commit, error)) (Commit, error) {
+	if err := simulateHop(from, w.process); err != nil {
 		return Commit{}, err
 	}
 	commit, err := call()
 	if err != nil {
 		return Commit{}, err
 	}
-	return commit, travel(w.process, from)
+	return commit, simulateHop(w.process, from)
 }
 
+// readAt performs a linearizable read at m: it gets the owner's read index, waits until m has applied it, and reads m's store.
 func (w *writer) readAt(m *machine) error {
 	p := m.running.Load()
 	if p == nil {
@@ -42,12 +43,12 @@ func (w *writer) readAt(m *machine) error {
 	defer cancel()
 	var commit Commit
 	return w.cluster.history.read(func() (err error) {
-		if commit, err = w.ask(p, w.owner.ReadIndex); err != nil {
+		if commit, err = w.callFrom(p, w.owner.ReadIndex); err != nil {
 			return err
 		}
 		return p.replica.Await(ctx, commit)
 	}, func(key []byte) (value []byte, found bool, err error) {
-		err = p.use(func(store *pebble.DB) (err error) {
+		err = p.withStore(func(store *pebble.DB) (err error) {
 			value, found, err = store.Get(key)
 			return err
 		})
@@ -58,8 +59,9 @@ func (w *writer) readAt(m *machine) error {
 	})
 }
 
+// skippedAwait reads at a follower that applies entries late. If mutated, it does not wait for the read index.
 func skippedAwait(c *cluster, mutated bool) error {
-	w, follower := c.owner(), c.machines[1]
+	w, follower := c.awaitOwner(), c.machines[1]
 	follower.appliesLate.Store(true)
 	if must(c.t, w.write(0)); mutated {
 		must(c.t, c.history.read(w.owner.Confirm, follower.running.Load().store.Get))
@@ -69,9 +71,9 @@ func skippedAwait(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// followerAhead reads at a follower and then at the owner, while a committed batch waits for the owner's store.
+// followerAhead reads at a follower and then at the owner, while the owner has not yet applied a committed batch.
 func followerAhead(c *cluster, mutated bool) error {
-	w := c.owner()
+	w := c.awaitOwner()
 	w.appliesLate.Store(true)
 	c.work.Go(func() { _ = w.write(0) })
 	if pause(c.ctx, tick); mutated {
@@ -85,15 +87,15 @@ func followerAhead(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// uncheckedTerm awaits a commit at a deposed leader, whose log has an entry of its own at that index.
+// uncheckedTerm awaits a commit at a deposed leader, whose log has a different entry at that index.
 func uncheckedTerm(c *cluster, mutated bool) error {
-	old := c.owner()
+	old := c.awaitOwner()
 	term := old.replica.raft.CurrentTerm()
 	old.isolate()
 	for range 20 {
 		old.owner.append(leaseRecord, nil)
 	}
-	next := c.ownerAmong(c.machines[1:]...)
+	next := c.awaitOwnerAmong(c.machines[1:]...)
 	must(c.t, next.write(0))
 	commit, err := next.owner.ReadIndex()
 	if must(c.t, err); mutated {
@@ -105,10 +107,11 @@ func uncheckedTerm(c *cluster, mutated bool) error {
 	return c.violations(c.machines[1:]...)
 }
 
+// A follower that already has an entry applies it in Await, without waiting for Raft to announce the commit.
 func TestAwaitNeedsNoMessageOfRaft(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w, follower := c.owner(), c.machines[1]
+		w, follower := c.awaitOwner(), c.machines[1]
 		c.machines[2].killAndWait() // so each commit needs the follower
 		for _, padding := range []int{maxPartBytes, 0} {
 			p := follower.running.Load()
@@ -124,13 +127,13 @@ func TestAwaitNeedsNoMessageOfRaft(t *testing.T) {
 			follower.killAndWait()
 			commit.Index++
 			wantError(c.t, p.replica.Await(c.ctx, commit))
-			follower.off.Store(false)
+			follower.poweredOff.Store(false)
 			c.converge(c.machines[:2]...)
-			if w = c.owner(); w.machine == follower {
+			if w = c.awaitOwner(); w.machine == follower {
 				follower = c.machines[0]
 			}
 		}
-		c.verify()
+		c.healAndVerify()
 	})
 }
 
@@ -153,7 +156,7 @@ func TestInterceptSeesEachBatchOnce(t *testing.T) {
 
 func TestCommitEncoding(t *testing.T) {
 	t.Parallel()
-	const sample = number + "\x09" + number + "\x03"
+	const sample = uint64Padding + "\x09" + uint64Padding + "\x03"
 	wantText(t, string(Commit{9, 3}.Encode()), sample)
 	if c, err := DecodeCommit([]byte(sample)); c != (Commit{9, 3}) {
 		t.Error(c, err)

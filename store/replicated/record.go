@@ -13,14 +13,14 @@ const formatVersion = 1
 type recordKind byte
 
 const (
-	claimRecord   recordKind = iota + 1 // begins an epoch, whose number is the record's index
+	claimRecord   recordKind = iota + 1 // makes the leader the only writer (owner) for an epoch, whose number is the record's index
 	releaseRecord                       // ends the epoch and its lease
 	leaseRecord                         // changes nothing; its commit renews the owner's lease. With data it is a fence, which revokes a Grant
 	partRecord                          // a part of a batch that later records complete
 	batchRecord                         // a batch, or its last part
 )
 
-// record is a command in the log: version, kind, epoch (8 bytes), ordinal (8 bytes), part (4 bytes), data.
+// record is a command in the raft log: version, kind, epoch (8 bytes), batchSeq (8 bytes), part (4 bytes), data.
 type record struct {
 	kind     recordKind
 	epoch    uint64

@@ -51,11 +51,11 @@ type Replica struct {
 	started  chan struct{} // closed when raft is set
 	ctx      context.Context
 	stop     context.CancelCauseFunc
-	owner    atomic.Pointer[Owner]
+	owner    atomic.Pointer[Owner] // the write handle from the last Claim
 	work     sync.WaitGroup
 	lastTrim time.Duration // monotonic; only Trim uses it
 
-	lastClaim    atomic.Uint64                 // the index of the latest claim that was applied since the start
+	lastClaim    atomic.Uint64                 // the index of the latest claim record, which begins an Owner's epoch, applied since the start
 	lastRecord   atomic.Uint64                 // the index of the latest record that was stored since the start
 	truncations  atomic.Uint64                 // counts raft's deletions of entries, before it stores others in their place
 	progress     signal                        // entries were stored or applied

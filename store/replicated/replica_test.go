@@ -10,39 +10,40 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-func wantError(t testing.TB, err error, marks ...error) {
+func wantError(t testing.TB, err error, targets ...error) {
 	t.Helper()
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, mark := range marks {
+	for _, mark := range targets {
 		if !errors.Is(err, mark) {
 			t.Fatalf("%v, want %v", err, mark)
 		}
 	}
 }
 
+// A machine that returns after the entries it needs were truncated catches up promptly, with a single copy of the store.
 func TestReturnAfterTheCutTakesOneCopy(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		late := c.machines[2]
-		late.copies.Store(0)
+		late.copiesReceived.Store(0)
 		leaveBehind(c)
 		time.Sleep(15 * time.Second) // raft's own delay between attempts would now be ten seconds
 		began := time.Now()
-		c.verify()
-		if took := time.Since(began); late.copies.Load() != 1 || took > 2*time.Second {
-			c.t.Errorf("%d copies in %v", late.copies.Load(), took)
+		c.healAndVerify()
+		if took := time.Since(began); late.copiesReceived.Load() != 1 || took > 2*time.Second {
+			c.t.Errorf("%d copies in %v", late.copiesReceived.Load(), took)
 		}
-		must(c.t, c.owner().handOver(late))
-		c.verify()
+		must(c.t, c.awaitOwner().handOver(late))
+		c.healAndVerify()
 	})
 }
 
 func TestTrimKeepsWhatOthersNeed(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w := c.owner()
+		w := c.awaitOwner()
 		trim := func(keep Retention, want uint64) {
 			c.t.Helper()
 			must(c.t, w.write(0))
@@ -60,7 +61,7 @@ func TestTrimKeepsWhatOthersNeed(t *testing.T) {
 	})
 }
 
-// The leader repeats a request whose answer it has not got. The follower may have cut those entries since.
+// The leader resends entries for which it got no reply. The follower must accept them even if it has since truncated them from its log.
 func TestFollowerAcceptsWhatItHasCut(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
@@ -68,27 +69,27 @@ func TestFollowerAcceptsWhatItHasCut(t *testing.T) {
 		follower.killAndWait()
 		time.Sleep(time.Second) // the leader is now repeating a request without entries
 		for range 5 {
-			must(c.t, c.owner().write(0))
+			must(c.t, c.awaitOwner().write(0))
 		}
-		c.onStep.Store(new(func(m *machine) { m.cutOff[0].Store(m.running.Load() != nil) }))
+		c.beforeSync.Store(new(func(m *machine) { m.cutOff[0].Store(m.running.Load() != nil) }))
 		c.heal()
 		time.Sleep(time.Second)
-		c.onStep.Store(nil)
+		c.beforeSync.Store(nil)
 		must(c.t, follower.trim())
 		follower.killAndWait()
 		time.Sleep(callTimeout)
-		c.verify()
+		c.healAndVerify()
 	})
 }
 
 func TestSlowFollowersDoNotDeposeTheOwner(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		c.machines[1].hangs.Store(true)
-		c.machines[2].hangs.Store(true)
+		c.machines[1].syncHangs.Store(true)
+		c.machines[2].syncHangs.Store(true)
 		began := time.Now()
 		time.AfterFunc(5*c.timeout, c.heal)
-		must(c.t, c.owner().write(0))
+		must(c.t, c.awaitOwner().write(0))
 		if time.Since(began) < 5*c.timeout {
 			c.t.Error("the batch was acknowledged before a majority had synced it")
 		}
@@ -98,18 +99,18 @@ func TestSlowFollowersDoNotDeposeTheOwner(t *testing.T) {
 func TestOwnerWhoseLogHangsIsReplaced(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w := c.owner()
-		w.hangs.Store(true)
+		w := c.awaitOwner()
+		w.syncHangs.Store(true)
 		c.work.Go(func() { _ = w.write(0) })
 		c.converge(c.machines[1:]...)
-		c.verify()
+		c.healAndVerify()
 	})
 }
 
 func TestFailedHandoversLeaveTheOwnerWriting(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w, down := c.owner(), c.machines[2]
+		w, down := c.awaitOwner(), c.machines[2]
 		down.killAndWait()
 		for _, to := range []Member{down.member, down.member, down.member, w.self, {ID: "stranger"}} {
 			wantError(c.t, w.replica.Transfer(c.ctx, to))
@@ -121,10 +122,10 @@ func TestFailedHandoversLeaveTheOwnerWriting(t *testing.T) {
 func TestHandoverDoesNotWaitForTheLease(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		old, began := c.owner(), time.Now()
+		old, began := c.awaitOwner(), time.Now()
 		must(c.t, old.handOver(c.machines[1]))
-		if next := c.owner(); next.number != 1 || time.Since(began) >= leaseDuration {
-			c.t.Errorf("machine %d owns after %v", next.number, time.Since(began))
+		if next := c.awaitOwner(); next.number != 1 || time.Since(began) >= leaseDuration {
+			c.t.Errorf("machine %d is the owner after %v", next.number, time.Since(began))
 		}
 		wantError(c.t, old.owner.Confirm(), kv.ErrClosed)
 		_, err := old.replica.Claim()
@@ -135,8 +136,8 @@ func TestHandoverDoesNotWaitForTheLease(t *testing.T) {
 func TestDeposedOwnerReadsNothing(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w := c.owner()
-		must(c.t, w.replica.raft.Apply(record{kind: claimRecord}.encode(), 0).Error()) // with no change of leader to notice
+		w := c.awaitOwner()
+		must(c.t, w.replica.raft.Apply(record{kind: claimRecord}.encode(), 0).Error()) // a new claim of the store deposes the owner without a change of Raft leader
 		s := w.owner.Snapshot()
 		defer s.Close()
 		for _, reader := range []kv.Reader{w.owner, s} {
@@ -156,7 +157,7 @@ func TestReadersShareALease(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		time.Sleep(leaseDuration)
-		w := c.owner()
+		w := c.awaitOwner()
 		before, results := w.replica.raft.LastIndex(), make(chan error, 20)
 		for range cap(results) {
 			go func() { results <- w.owner.Confirm() }()
@@ -173,7 +174,7 @@ func TestReadersShareALease(t *testing.T) {
 func TestCloseEndsWaitingCallsAtOnce(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w, began, results := c.owner(), time.Now(), make(chan error, 3)
+		w, began, results := c.awaitOwner(), time.Now(), make(chan error, 3)
 		w.isolate()
 		go func() { results <- w.write(0) }()
 		go func() { results <- w.replica.Remove(c.ctx, c.machines[2].member) }()
@@ -193,12 +194,12 @@ func TestCloseEndsWaitingCallsAtOnce(t *testing.T) {
 func TestMemberMovesToAnotherAddress(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
-		w, moved := c.owner(), c.machines[2]
+		w, moved := c.awaitOwner(), c.machines[2]
 		moved.killAndWait()
 		moved.member.Address = "elsewhere"
 		wantError(c.t, w.replica.Add(c.ctx, Member{ID: "a@b", Address: "c"}))
 		must(c.t, w.replica.Add(c.ctx, moved.member))
-		c.verify()
+		c.healAndVerify()
 		if r := moved.running.Load().replica; r.Leader().ID != w.self.ID || r.Members()[2] != moved.member {
 			c.t.Errorf("leader %v, members %v", r.Leader(), r.Members())
 		}

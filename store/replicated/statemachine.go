@@ -50,8 +50,8 @@ type applyResult struct {
 }
 
 var (
-	errStaleRecord = errors.New("the record is of an earlier owner")
-	errOutcomeLost = errors.New("the record was applied earlier, and may not have counted")
+	errStaleRecord = errors.New("the record was written by an earlier owner")
+	errOutcomeLost = errors.New("the record was applied earlier, and may not have taken effect")
 )
 
 // Apply implements raft.FSM.
@@ -79,6 +79,8 @@ func (m *stateMachine) applyOnce(entry *raft.Log) applyResult {
 	return out
 }
 
+// apply executes one record. A claim begins the epoch of a new writer (Owner), and records of any other epoch are rejected. A
+// fence revokes a follower's permission to write. The parts of a batch are buffered until the last one arrives.
 func (m *stateMachine) apply(entry *raft.Log) error {
 	r, err := decodeRecord(entry.Data)
 	switch {

@@ -19,13 +19,14 @@ func newStateMachine(t testing.TB) *stateMachine {
 	return resumeStateMachine(r, Position{Group: testGroup, Index: 2, Epoch: 2}, 0)
 }
 
+// A large batch is split over several log records. It is applied only if all parts arrive in order, with no change of owner in between.
 func TestBatchCountsOnlyWithAllItsParts(t *testing.T) {
 	t.Parallel()
 	data := []byte(sampleBatch)
 	first, second, last := record{partRecord, 2, 1, 0, data[:5]}, record{partRecord, 2, 1, 1, data[5:14]}, record{batchRecord, 2, 1, 2, data[14:]}
 	for name, c := range map[string]struct {
-		records []record
-		counts  bool
+		records     []record
+		wantApplied bool
 	}{
 		"whole":                  {[]record{first, second, last}, true},
 		"after an abandoned one": {[]record{{partRecord, 2, 9, 0, data}, first, second, last}, true},
@@ -42,8 +43,8 @@ func TestBatchCountsOnlyWithAllItsParts(t *testing.T) {
 			m.Apply(&raft.Log{Index: uint64(3 + i), Data: r.encode()})
 		}
 		must(t, m.replica.Err())
-		if _, found, _ := m.store.Get([]byte("k")); found != c.counts {
-			t.Errorf("%s: the batch counts: %v", name, found)
+		if _, found, _ := m.store.Get([]byte("k")); found != c.wantApplied {
+			t.Errorf("%s: the batch was applied: %v", name, found)
 		}
 		if _, err := m.Snapshot(); (err != nil) != (name == "without the last") {
 			t.Errorf("%s: snapshot: %v", name, err)
@@ -67,7 +68,7 @@ func TestRestoreNeedsTheStoreAtTheSnapshot(t *testing.T) {
 
 func TestStartRefusesADamagedLog(t *testing.T) {
 	t.Parallel()
-	for value, want := range map[string]error{"": kv.ErrCorrupt, "\x01short": kv.ErrCorrupt, "\x02newer": kv.ErrFormat, "\x01\x63" + number + "\x01": kv.ErrFormat} {
+	for value, want := range map[string]error{"": kv.ErrCorrupt, "\x01short": kv.ErrCorrupt, "\x02newer": kv.ErrFormat, "\x01\x63" + uint64Padding + "\x01": kv.ErrFormat} {
 		cfg := soleMember(t)
 		must(t, cfg.Log.StoreLog(&raft.Log{Index: 3, Term: 1, Type: raft.LogNoop}))
 		if value != "" {
@@ -78,10 +79,11 @@ func TestStartRefusesADamagedLog(t *testing.T) {
 	}
 }
 
+// Raft stores a vote's term and candidate in two writes. A crash between them must not leave the old candidate as the vote of the new term.
 func TestInterruptedVoteNamesNoCandidate(t *testing.T) {
 	t.Parallel()
 	cfg := soleMember(t)
-	claim(t, cfg).replica.Close()
+	startOwner(t, cfg).replica.Close()
 	term, _ := cfg.Log.GetUint64([]byte(voteTermKey))
 	if candidate, _ := cfg.Log.Get([]byte(voteCandidateKey)); term == 0 || candidate == nil {
 		t.Fatal("raft stores its vote under other keys")
@@ -110,6 +112,7 @@ func TestCopyInSeveralFrames(t *testing.T) {
 	}
 }
 
+// A copy of a store is refused if it is from another Raft group, or older than the log's snapshot.
 func TestUnsuitableCopyChangesNothing(t *testing.T) {
 	t.Parallel()
 	store, log := openStore(t), openLog(t)

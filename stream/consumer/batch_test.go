@@ -16,28 +16,29 @@ var (
 	errPoison = errors.New("poison")
 )
 
-// steps has messages that are numbers. Those in poison cannot be handled, and at some calls of Handle the store is busy.
-type steps struct {
-	left     []int
-	poison   map[int]bool
-	busy     func() bool
-	received []int
-	handled  []int
-	failed   []int
-	sizes    []int
+// fakeHandler supplies and handles messages, which are integers, for consumer.Run. Handle fails for a batch with a poison
+// message, and reports ErrUnavailable whenever busy returns true.
+type fakeHandler struct {
+	remaining  []int
+	poison     map[int]bool
+	busy       func() bool
+	received   []int
+	handled    []int
+	failed     []int
+	batchSizes []int
 }
 
-func (s *steps) Receive(_ context.Context, most int) ([]int, error) {
-	if len(s.left) == 0 {
+func (s *fakeHandler) Receive(_ context.Context, maxMessages int) ([]int, error) {
+	if len(s.remaining) == 0 {
 		return nil, errEnd
 	}
-	n := min(most, len(s.left))
-	s.received, s.left = s.left[:n], s.left[n:]
+	n := min(maxMessages, len(s.remaining))
+	s.received, s.remaining = s.remaining[:n], s.remaining[n:]
 	return s.received, nil
 }
 
-func (s *steps) Handle(_ context.Context, messages []int) error {
-	s.sizes = append(s.sizes, len(messages))
+func (s *fakeHandler) Handle(_ context.Context, messages []int) error {
+	s.batchSizes = append(s.batchSizes, len(messages))
 	if s.busy() {
 		return fmt.Errorf("busy: %w", consumer.ErrUnavailable)
 	}
@@ -48,39 +49,39 @@ func (s *steps) Handle(_ context.Context, messages []int) error {
 	return nil
 }
 
-func (s *steps) Failed(_ context.Context, message int, why error) error {
-	if !errors.Is(why, errPoison) {
-		return why
+func (s *fakeHandler) Failed(_ context.Context, message int, cause error) error {
+	if !errors.Is(cause, errPoison) {
+		return cause
 	}
 	s.failed = append(s.failed, message)
 	return nil
 }
 
-// giveBack is what a caller of Run does with messages that were not handled.
-func (s *steps) giveBack() {
-	var open []int
+// requeueUnhandled returns the received messages that were neither handled nor failed to the queue, as a caller of Run does.
+func (s *fakeHandler) requeueUnhandled() {
+	var unhandled []int
 	for _, m := range s.received {
 		if !slices.Contains(s.handled, m) && !slices.Contains(s.failed, m) {
-			open = append(open, m)
+			unhandled = append(unhandled, m)
 		}
 	}
-	s.received, s.left = nil, append(open, s.left...)
+	s.received, s.remaining = nil, append(unhandled, s.remaining...)
 }
 
-// TestRandomFailures handles messages of which some are poison, with a store that is busy now and then: each message is handled or has failed
-// once, and only poison has failed.
+// TestRandomFailures mixes poison messages with transient errors. Each message must be either handled or failed exactly once,
+// and only poison messages may fail.
 func TestRandomFailures(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
 		r := env.Seeded(seed)
-		s := &steps{poison: map[int]bool{}, busy: func() bool { return env.Below(r, 8) == 0 }}
+		s := &fakeHandler{poison: map[int]bool{}, busy: func() bool { return env.Below(r, 8) == 0 }}
 		for m := range 1 + int(env.Below(r, 300)) {
-			s.left = append(s.left, m)
+			s.remaining = append(s.remaining, m)
 			if env.Below(r, 20) == 0 {
 				s.poison[m] = true
 			}
 		}
-		total := len(s.left)
+		total := len(s.remaining)
 		for {
 			err := consumer.Run(t.Context(), s, 64)
 			if errors.Is(err, errEnd) {
@@ -89,7 +90,7 @@ func TestRandomFailures(t *testing.T) {
 			if !errors.Is(err, consumer.ErrUnavailable) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
-			s.giveBack()
+			s.requeueUnhandled()
 		}
 		all := slices.Concat(s.handled, s.failed)
 		slices.Sort(all)
@@ -104,17 +105,17 @@ func TestRandomFailures(t *testing.T) {
 	}
 }
 
-// TestStepsAdapt checks that steps grow with the messages that wait, up to the limit, and are divided around a message that fails.
+// TestStepsAdapt checks that batches grow up to the limit while there is a backlog, and are bisected to isolate a failing message.
 func TestStepsAdapt(t *testing.T) {
 	t.Parallel()
-	s := &steps{poison: map[int]bool{10: true}, busy: func() bool { return false }}
+	s := &fakeHandler{poison: map[int]bool{10: true}, busy: func() bool { return false }}
 	for m := range 40 {
-		s.left = append(s.left, m)
+		s.remaining = append(s.remaining, m)
 	}
 	if err := consumer.Run(t.Context(), s, 8); !errors.Is(err, errEnd) {
 		t.Fatal(err)
 	}
-	if want := []int{1, 2, 4, 8, 4, 2, 2, 1, 1, 4, 4, 8, 8, 5}; !slices.Equal(s.sizes, want) {
-		t.Errorf("steps had %v messages, want %v", s.sizes, want)
+	if want := []int{1, 2, 4, 8, 4, 2, 2, 1, 1, 4, 4, 8, 8, 5}; !slices.Equal(s.batchSizes, want) {
+		t.Errorf("batches had %v messages, want %v", s.batchSizes, want)
 	}
 }

@@ -32,7 +32,7 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 		}
 		if cause := r.cause.Error(); cause != logged {
 			logged = cause
-			log.Warn("messages wait for another location; those with other keys go on", "messages", len(r.deferred), "error", r.cause)
+			log.Warn("messages are deferred until another location is available; messages with other keys are still processed", "messages", len(r.deferred), "error", r.cause)
 		}
 	}
 }
@@ -40,11 +40,11 @@ func (c Consumer) ConsumeDeferring(ctx context.Context, h Handler[stream.LeasedM
 // deferralRound is a session that holds its deferred messages until it ends, between minDeferral and maxDeferral after the first one.
 type deferralRound struct {
 	session
-	deferred    []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
-	keys        map[string]bool  // the keys of the deferred messages
-	start       time.Duration    // monotonic time of the first deferral
-	blockedTime time.Duration    // time spent in transactions that needed the unreachable location
-	cause       error            // the error that caused the first deferral
+	deferred     []stream.Receipt // bounded by the subscription's limit on unacknowledged messages
+	deferredKeys map[string]bool  // the keys of the deferred messages
+	start        time.Duration    // monotonic time of the first deferral
+	blockedTime  time.Duration    // time spent in transactions that needed the unreachable location
+	cause        error            // the error that caused the first deferral
 }
 
 func (r *deferralRound) run(ctx context.Context, maxBatch int) error {
@@ -87,7 +87,7 @@ func (r *deferralRound) Receive(ctx context.Context, limit int) ([]stream.Leased
 // Handle implements Steps. Run splits a batch that fails with errDeferred until it has found the messages that must wait.
 func (r *deferralRound) Handle(ctx context.Context, messages []stream.LeasedMessage) error {
 	for i := range messages {
-		if r.keys[string(messages[i].Key)] {
+		if r.deferredKeys[string(messages[i].Key)] {
 			return errDeferred
 		}
 	}
@@ -114,10 +114,10 @@ func (r *deferralRound) Failed(ctx context.Context, m stream.LeasedMessage, caus
 		return r.Handler.Failed(ctx, m, cause)
 	}
 	if len(r.deferred) == 0 {
-		r.start, r.keys = r.consumer.Clock.Monotonic(), map[string]bool{}
+		r.start, r.deferredKeys = r.consumer.Clock.Monotonic(), map[string]bool{}
 	}
 	if r.deferred = append(r.deferred, m.Receipt); len(m.Key) > 0 {
-		r.keys[string(m.Key)] = true
+		r.deferredKeys[string(m.Key)] = true
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func WithDepth(properties value.Value, depth int) value.Value {
 	return properties.With(rows.DepthProperty, value.String(strconv.Itoa(depth)))
 }
 
-// envelope returns the members of an event that identify its message.
+// envelope returns the JSON fields of an event that identify its message.
 func envelope(streamName string, m *stream.LeasedMessage) []value.Member {
 	return []value.Member{{Name: "id", Value: value.String(stream.MessageID(&m.Message))}, {Name: "stream", Value: value.String(streamName)},
 		{Name: "publishedAt", Value: value.Int(m.Stamp.Time.Millis())}, {Name: "attempt", Value: value.Int(int64(m.Failed) + 1)}}

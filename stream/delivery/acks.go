@@ -71,7 +71,7 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 		}
 	}
 	s.machine.Tick(s.clock.Monotonic())
-	c, err := s.lot.Prepare(s.clock.WallMs(), nil)
+	c, err := s.lot.Prepare(s.clock.WallMs(), nil) // the next position, with the changes to the parked (delayed or failed) messages
 	if err != nil {
 		s.finishAcks(acks, false)
 		return nil, err

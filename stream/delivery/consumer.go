@@ -16,7 +16,7 @@ type Consumer struct {
 
 	// The fields below are guarded by runner.mu.
 	window      int
-	queue       []subscription.Delivery // sent by the machine, not yet taken by Next
+	queue       []subscription.Delivery // assigned by the subscription.Machine, not yet taken by Next
 	err         error                   // why there will be no further messages
 	joinedRound uint64                  // the value of runner.round when the consumer joined
 	caughtUp    bool                    // the stream has been read since the consumer joined, and its messages were delivered
@@ -209,7 +209,7 @@ func (c *Consumer) Extend(d time.Duration) error {
 func (c *Consumer) Leave(crashed bool) {
 	c.runner.mu.Lock()
 	defer c.runner.mu.Unlock()
-	c.runner.remove(c, crashed)
+	c.runner.removeConsumer(c, crashed)
 }
 
 // Flush waits until all acknowledgements so far are durable. A lease ends with its last message, so another consumer can join an exclusive
@@ -218,12 +218,13 @@ func (c *Consumer) Flush(ctx context.Context) error {
 	s := c.runner
 	s.mu.Lock()
 	if c.leased && s.machine.InFlight(c.number) == 0 {
-		s.remove(c, false)
+		s.removeConsumer(c, false)
 	}
 	s.mu.Unlock()
 	return s.flush(ctx)
 }
 
+// flush waits until the current position and any dead letters are durable.
 func (s *runner) flush(ctx context.Context) error {
 	s.mu.Lock()
 	if !s.machine.Unstored() && len(s.deadLetters) == 0 {

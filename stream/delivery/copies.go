@@ -12,7 +12,8 @@ import (
 // Ref returns the identifier of the message that is valid at every location.
 func (m *Message) Ref() parking.Ref { return parking.Ref{Stamp: m.Stamp, Index: m.ID.Index} }
 
-// EncodeCopy encodes the message, without its stamp and ID, as a batch of one.
+// EncodeCopy encodes the message, without its stamp and ID, as a batch of one. A delayed or failed message is stored ("parked")
+// in this form, and is loaded again ("recalled") under a new ID when it is due.
 func (m *Message) EncodeCopy() []byte {
 	data := codec.AppendMessagesHead(make([]byte, 0, m.size()), Producer([]Tag{m.Tag}), 1)
 	data = codec.AppendMessage(data, &codec.Message{Key: m.Key, EventTime: m.EventTime, Due: m.Due, Properties: m.Properties, Payload: m.Payload, JSON: m.JSON})
@@ -30,6 +31,7 @@ func DecodeCopy(data []byte) (Message, error) {
 		Trace: messages.TraceAt(r.Producer.Name, 1, 0)}, r.Err()
 }
 
+// copyOf reads a message from the stream and encodes it for parking. Data is nil if the stream has deleted it.
 func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
 	m, found, err := s.reader.message(id)
 	if !found || err != nil {
@@ -70,11 +72,11 @@ func (c *Consumer) Recalled(ref parking.Ref) (subscription.ID, bool) {
 func (c *Consumer) IsParked(id subscription.ID, ref parking.Ref) (bool, error) {
 	s := c.runner
 	s.mu.Lock()
-	_, open := s.machine.Holder(id)
+	_, unacked := s.machine.Holder(id)
 	_, recalled := s.lot.Ref(id)
 	inTransit := s.machine.InTransit(id)
 	s.mu.Unlock()
-	if open || recalled {
+	if unacked || recalled {
 		return inTransit, nil
 	}
 	data, err := parking.ReadCopy(s.parked, ref)

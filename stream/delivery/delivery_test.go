@@ -16,28 +16,28 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// log is a stream in memory.
-type log struct {
-	mu       sync.Mutex
-	batches  [][]Message
-	dropped  int // batches that retention has removed
-	changed  chan struct{}
-	position []byte
-	dead     []string
-	broken   error
-	stores   int
-	reads    int
+// fakeStream is an in-memory stream that also stores a subscription's position and dead letters.
+type fakeStream struct {
+	mu          sync.Mutex
+	batches     [][]Message
+	dropped     int // batches that retention has removed
+	changed     chan struct{}
+	position    []byte
+	deadLetters []string
+	storeErr    error
+	storeCalls  int
+	readCalls   int
 }
 
-func newLog(payloads ...string) *log {
-	l := &log{changed: make(chan struct{})}
+func newFakeStream(payloads ...string) *fakeStream {
+	l := &fakeStream{changed: make(chan struct{})}
 	for _, p := range payloads {
 		l.publish(Message{Payload: []byte(p)})
 	}
 	return l
 }
 
-func (l *log) publish(messages ...Message) {
+func (l *fakeStream) publish(messages ...Message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range messages {
@@ -48,9 +48,9 @@ func (l *log) publish(messages ...Message) {
 	l.changed = make(chan struct{})
 }
 
-func (l *log) Read(from uint64, visit func(uint64, []Message) bool) error {
+func (l *fakeStream) Read(from uint64, visit func(uint64, []Message) bool) error {
 	l.mu.Lock()
-	l.reads++
+	l.readCalls++
 	batches := l.batches
 	from = max(from, uint64(l.dropped)+1)
 	l.mu.Unlock()
@@ -62,42 +62,43 @@ func (l *log) Read(from uint64, visit func(uint64, []Message) bool) error {
 	return nil
 }
 
-func (l *log) Changed() <-chan struct{} {
+func (l *fakeStream) Changed() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.changed
 }
 
-func (l *log) Store(_ context.Context, c *parking.Commit, dead []Message) error {
+func (l *fakeStream) Store(_ context.Context, c *parking.Commit, dead []Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.stores++
-	if l.broken != nil {
-		return l.broken
+	l.storeCalls++
+	if l.storeErr != nil {
+		return l.storeErr
 	}
 	l.position = c.Position.Append(nil)
 	for _, m := range dead {
-		l.dead = append(l.dead, string(m.Payload))
+		l.deadLetters = append(l.deadLetters, string(m.Payload))
 	}
 	return nil
 }
 
-// world runs subscriptions over one stream, in virtual time.
-type world struct {
+// harness runs subscriptions over one stream, in virtual time.
+type harness struct {
 	*testing.T
-	*log
+	*fakeStream
 	subscriptions *Subscriptions
 	config        Config
 }
 
-func start(t *testing.T, l *log, c subscription.Config) *world {
+func newHarness(t *testing.T, l *fakeStream, c subscription.Config) *harness {
 	if c.Window == 0 {
 		c.Window = 100
 	}
-	return &world{T: t, log: l, subscriptions: NewSubscriptions(env.Real().Clock), config: Config{Config: c, StoreInterval: 100 * time.Millisecond}}
+	return &harness{T: t, fakeStream: l, subscriptions: NewSubscriptions(env.Real().Clock), config: Config{Config: c, StoreInterval: 100 * time.Millisecond}}
 }
 
-func (w *world) join(window int) *Consumer {
+// join adds a consumer that may have up to window unacknowledged messages.
+func (w *harness) join(window int) *Consumer {
 	w.Helper()
 	c, err := w.subscriptions.Join(w.Context(), "s", window, w.config.Mode, func() (Start, error) {
 		w.mu.Lock()
@@ -109,7 +110,7 @@ func (w *world) join(window int) *Consumer {
 				return Start{}, err
 			}
 		}
-		return Start{Stream: w.log, Config: w.config, Position: p}, nil
+		return Start{Stream: w.fakeStream, Config: w.config, Position: p}, nil
 	})
 	if err != nil {
 		w.Fatal(err)
@@ -117,8 +118,8 @@ func (w *world) join(window int) *Consumer {
 	return c
 }
 
-// next gives the payloads of the next messages.
-func (w *world) next(c *Consumer, n int) (out []string, ids []subscription.ID) {
+// receive returns the payloads and IDs of the next n messages. A message with N failed attempts has "/N" appended to its payload.
+func (w *harness) receive(c *Consumer, n int) (out []string, ids []subscription.ID) {
 	w.Helper()
 	for range n {
 		d, err := c.Next(w.Context())
@@ -134,17 +135,17 @@ func (w *world) next(c *Consumer, n int) (out []string, ids []subscription.ID) {
 	return out, ids
 }
 
-func (w *world) want(c *Consumer, want ...string) []subscription.ID {
+func (w *harness) expectMessages(c *Consumer, want ...string) []subscription.ID {
 	w.Helper()
-	got, ids := w.next(c, len(want))
+	got, ids := w.receive(c, len(want))
 	if !slices.Equal(got, want) {
 		w.Fatalf("received %q, want %q", got, want)
 	}
 	return ids
 }
 
-// quiet fails when a consumer receives something within an hour.
-func (w *world) quiet(c *Consumer) {
+// expectNoMessage fails the test if c receives a message within an hour of virtual time.
+func (w *harness) expectNoMessage(c *Consumer) {
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.Context(), time.Hour)
 	defer cancel()
@@ -156,10 +157,10 @@ func (w *world) quiet(c *Consumer) {
 func TestASubscriptionGoesOnWhereItsConsumersStopped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b", "c"), subscription.Config{})
+		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{})
 		defer w.subscriptions.Close()
 		one := w.join(10)
-		ids := w.want(one, "a", "b", "c")
+		ids := w.expectMessages(one, "a", "b", "c")
 		for _, id := range []subscription.ID{ids[0], ids[2], ids[2]} {
 			if err := one.Done(id); err != nil {
 				t.Error(err)
@@ -172,20 +173,20 @@ func TestASubscriptionGoesOnWhereItsConsumersStopped(t *testing.T) {
 		}
 		w.publish(Message{Payload: []byte("d")}, Message{Payload: []byte("e")})
 		two := w.join(10)
-		w.want(two, "b", "d", "e")
+		w.expectMessages(two, "b", "d", "e")
 		w.publish(Message{Payload: []byte("f")})
-		w.want(two, "f")
-		w.quiet(two)
+		w.expectMessages(two, "f")
+		w.expectNoMessage(two)
 	})
 }
 
 func TestFlushMakesAcknowledgementsDurable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b"), subscription.Config{})
+		w := newHarness(t, newFakeStream("a", "b"), subscription.Config{})
 		defer w.subscriptions.Close()
 		c := w.join(10)
-		ids := w.want(c, "a", "b")
+		ids := w.expectMessages(c, "a", "b")
 		if err := errors.Join(c.Done(ids[0]), c.Flush(t.Context())); err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +195,7 @@ func TestFlushMakesAcknowledgementsDurable(t *testing.T) {
 			t.Errorf("stored %+v, %v", p, err)
 		}
 		w.mu.Lock()
-		w.broken = errors.New("disk")
+		w.storeErr = errors.New("disk")
 		w.mu.Unlock()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -202,7 +203,7 @@ func TestFlushMakesAcknowledgementsDurable(t *testing.T) {
 			t.Errorf("a position that was not stored: %v", err)
 		}
 		w.mu.Lock()
-		w.broken = nil
+		w.storeErr = nil
 		w.mu.Unlock()
 		if err := c.Flush(t.Context()); err != nil {
 			t.Error(err)
@@ -213,8 +214,8 @@ func TestFlushMakesAcknowledgementsDurable(t *testing.T) {
 func TestASlowConsumerDelaysNobody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLog()
-		w := start(t, l, subscription.Config{Mode: subscription.Shared, Window: 1000, Timeout: time.Minute, Backoff: time.Second, MaxBackoff: time.Second})
+		l := newFakeStream()
+		w := newHarness(t, l, subscription.Config{Mode: subscription.Shared, Window: 1000, Timeout: time.Minute, Backoff: time.Second, MaxBackoff: time.Second})
 		defer w.subscriptions.Close()
 		slow := w.join(5)
 		fast := w.join(5)
@@ -222,7 +223,7 @@ func TestASlowConsumerDelaysNobody(t *testing.T) {
 			l.publish(Message{Payload: []byte(strconv.Itoa(i))})
 		}
 		seen := map[string]bool{}
-		for len(seen) < 100 { // the slow one never takes its five: they come after the timeout
+		for len(seen) < 100 { // the slow consumer never reads its five, which are redelivered after the timeout
 			d, err := fast.Next(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -241,12 +242,12 @@ func TestASlowConsumerDelaysNobody(t *testing.T) {
 func TestAcknowledgementsOfOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Timeout: time.Minute})
+		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Timeout: time.Minute})
 		defer w.subscriptions.Close()
 		one := w.join(1)
-		id := w.want(one, "a")[0]
+		id := w.expectMessages(one, "a")[0]
 		two := w.join(1)
-		other := w.want(two, "b")[0]
+		other := w.expectMessages(two, "b")[0]
 		if err := one.Done(other); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("a message of another consumer: %v", err)
 		}
@@ -254,47 +255,48 @@ func TestAcknowledgementsOfOthers(t *testing.T) {
 			t.Errorf("a message of another consumer: %v", err)
 		}
 		if err := one.Done(subscription.ID{Number: 99}); !errors.Is(err, subscription.ErrUndelivered) {
-			t.Errorf("a message that is not there: %v", err)
+			t.Errorf("a nonexistent message: %v", err)
 		}
 		if err := one.Done(subscription.ID{Number: 3}); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("a message that nobody received: %v", err)
 		}
-		one.Leave(true)
+		one.Leave(true) // true counts as a failed attempt for its unacknowledged message
 		if err := one.Done(id); !errors.Is(err, ErrLeft) {
 			t.Errorf("after leaving: %v", err)
 		}
-		if err := errors.Join(two.Done(other), two.Done(w.want(two, "c")[0])); err != nil {
+		if err := errors.Join(two.Done(other), two.Done(w.expectMessages(two, "c")[0])); err != nil {
 			t.Error(err)
 		}
-		w.want(two, "a/1")
+		w.expectMessages(two, "a/1")
 	})
 }
 
+// A message that has exhausted its attempts is stored as a dead letter, together with a position that has passed it.
 func TestDeadMessagesLeaveWithThePosition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("bad", "good"), subscription.Config{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Minute})
+		w := newHarness(t, newFakeStream("bad", "good"), subscription.Config{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Minute})
 		c := w.join(1)
 		for _, want := range []string{"bad", "good", "bad/1"} {
-			id := w.want(c, want)[0]
-			err := c.Done
+			id := w.expectMessages(c, want)[0]
+			finish := c.Done
 			if want != "good" {
-				err = func(id subscription.ID) error { return c.Fail(id, 0) }
+				finish = func(id subscription.ID) error { return c.Fail(id, 0) }
 			}
-			if err := err(id); err != nil {
+			if err := finish(id); err != nil {
 				t.Fatal(err)
 			}
 		}
-		w.quiet(c)
+		w.expectNoMessage(c)
 		w.subscriptions.Close()
-		if !slices.Equal(w.dead, []string{"bad"}) {
-			t.Errorf("the dead-letter stream has %q", w.dead)
+		if !slices.Equal(w.deadLetters, []string{"bad"}) {
+			t.Errorf("the dead-letter stream has %q", w.deadLetters)
 		}
 		if p, err := subscription.DecodePosition(w.position); err != nil || p.Upto.Number != 2 || len(p.Left) > 0 {
 			t.Errorf("stored %+v, %v", p, err)
 		}
 		if _, err := c.Next(t.Context()); !errors.Is(err, ErrClosed) {
-			t.Errorf("after the end: %v", err)
+			t.Errorf("after Close: %v", err)
 		}
 	})
 }
@@ -302,10 +304,10 @@ func TestDeadMessagesLeaveWithThePosition(t *testing.T) {
 func TestReplaceEndsConsumersAndKeepsWhatTheyDid(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b"), subscription.Config{})
+		w := newHarness(t, newFakeStream("a", "b"), subscription.Config{})
 		defer w.subscriptions.Close()
 		c := w.join(10)
-		if err := c.Done(w.want(c, "a", "b")[0]); err != nil {
+		if err := c.Done(w.expectMessages(c, "a", "b")[0]); err != nil {
 			t.Fatal(err)
 		}
 		err := w.subscriptions.Replace(t.Context(), "s", func() error {
@@ -321,42 +323,43 @@ func TestReplaceEndsConsumersAndKeepsWhatTheyDid(t *testing.T) {
 		if _, err := c.Next(t.Context()); !errors.Is(err, ErrRepositioned) {
 			t.Errorf("the consumer ends with %v", err)
 		}
-		w.want(w.join(10), "a", "b")
+		w.expectMessages(w.join(10), "a", "b")
 	})
 }
 
+// Unacknowledged messages that retention has removed are not redelivered.
 func TestMessagesThatAreGoneAreDone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b", "c"), subscription.Config{})
+		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{})
 		defer w.subscriptions.Close()
 		c := w.join(3)
-		w.want(c, "a", "b", "c")
+		w.expectMessages(c, "a", "b", "c")
 		c.Leave(true)
 		synctest.Wait()
 		w.mu.Lock()
 		w.dropped = 2
 		w.mu.Unlock()
-		w.want(w.join(3), "c/1")
+		w.expectMessages(w.join(3), "c/1")
 	})
 }
 
-// Every message is acknowledged or dead in the end, whatever consumers do and however often the location stops.
+// Every message is eventually acknowledged or dead-lettered, whatever the consumers do and however often the location restarts.
 func TestNothingIsLost(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { loseNothing(t, env.Seeded(seed)) })
+			synctest.Test(t, func(t *testing.T) { checkNothingIsLost(t, env.Seeded(seed)) })
 		})
 	}
 }
 
-func loseNothing(t *testing.T, r env.Rand) {
-	l, done, total := newLog(), map[string]bool{}, 0
+func checkNothingIsLost(t *testing.T, r env.Rand) {
+	l, done, total := newFakeStream(), map[string]bool{}, 0
 	mode := subscription.Mode(env.Below(r, 4))
 	for round := range 10 {
-		w := start(t, l, subscription.Config{Mode: mode, Window: 20, Timeout: time.Minute, Attempts: 5, Backoff: time.Second, MaxBackoff: time.Minute})
+		w := newHarness(t, l, subscription.Config{Mode: mode, Window: 20, Timeout: time.Minute, Attempts: 5, Backoff: time.Second, MaxBackoff: time.Minute})
 		c := w.join(1 + int(env.Below(r, 5)))
 		for range env.Below(r, 30) {
 			l.publish(Message{Payload: []byte(strconv.Itoa(total)), Key: []byte{byte('a' + env.Below(r, 3))}})
@@ -387,7 +390,7 @@ func loseNothing(t *testing.T, r env.Rand) {
 		c.Leave(env.Below(r, 2) == 0)
 		w.subscriptions.Close()
 	}
-	for _, d := range l.dead {
+	for _, d := range l.deadLetters {
 		done[d] = true
 	}
 	if len(done) != total {
@@ -395,23 +398,23 @@ func loseNothing(t *testing.T, r env.Rand) {
 	}
 }
 
-// A consumer that asks whether there is something is answered when the stream was read for it, and not before.
+// HasNext waits until the stream has been read for the consumer, so it does not miss an available message.
 func TestMore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Attempts: 1})
+		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Attempts: 1})
 		defer w.subscriptions.Close()
-		for _, want := range []string{"a", "b", "c"} { // the one before it is dead
+		for _, want := range []string{"a", "b", "c"} { // each previous message has become a dead letter
 			c := w.join(1)
 			if !c.HasNext(t.Context()) {
-				t.Fatalf("nothing, want %s", want)
+				t.Fatalf("HasNext is false, want %s", want)
 			}
-			w.want(c, want)
+			w.expectMessages(c, want)
 			c.Leave(true)
 			synctest.Wait()
 		}
 		if c := w.join(1); c.HasNext(t.Context()) {
-			t.Error("there is more than all")
+			t.Error("HasNext is true after the last message")
 		}
 	})
 }
@@ -419,7 +422,7 @@ func TestMore(t *testing.T) {
 func TestASubscriptionIsFreeWhenItsLastConsumerHasLeft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a"), subscription.Config{})
+		w := newHarness(t, newFakeStream("a"), subscription.Config{})
 		defer w.subscriptions.Close()
 		c := w.join(1)
 		if err := w.subscriptions.WhileIdle(t.Context(), "s", func() error { return nil }); !errors.Is(err, ErrBusy) {
@@ -432,25 +435,25 @@ func TestASubscriptionIsFreeWhenItsLastConsumerHasLeft(t *testing.T) {
 	})
 }
 
-// Messages that no consumer wants are no reason to store a position often; others are.
+// Skipping filtered-out messages stores the position only rarely, while an acknowledgement stores it promptly.
 func TestPassingStoresSeldom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog(), subscription.Config{})
+		w := newHarness(t, newFakeStream(), subscription.Config{})
 		defer w.subscriptions.Close()
 		w.config.Wanted = func(m *Message) bool { return string(m.Payload) == "wanted" }
 		c := w.join(10)
-		pass := func() {
+		publishUnwanted := func() {
 			w.publish(Message{Payload: []byte("other")})
 			<-time.After(time.Second)
 		}
 		for range 150 {
-			pass()
+			publishUnwanted()
 		}
-		if w.stores > 4 {
-			t.Errorf("%d positions were stored in 150 seconds", w.stores)
+		if w.storeCalls > 4 {
+			t.Errorf("%d positions were stored in 150 seconds", w.storeCalls)
 		}
-		before := w.stores
+		before := w.storeCalls
 		w.publish(Message{Payload: []byte("wanted")})
 		d, err := c.Next(t.Context())
 		if err == nil {
@@ -460,26 +463,26 @@ func TestPassingStoresSeldom(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-time.After(time.Second)
-		if w.stores != before+1 {
-			t.Errorf("%d positions were stored within a second of an acknowledgement", w.stores-before)
+		if w.storeCalls != before+1 {
+			t.Errorf("%d positions were stored within a second of an acknowledgement", w.storeCalls-before)
 		}
-		pass()
-		if w.stores != before+1 {
-			t.Error("the message after that was stored at once")
+		publishUnwanted()
+		if w.storeCalls != before+1 {
+			t.Error("the position was stored at once for the next skipped message")
 		}
 	})
 }
 
-// A subscription with a filter gives its consumer the wanted messages alone, and its position has passed the others.
+// A subscription with a filter delivers only the matching messages, and its position advances past the others.
 func TestOnlyWantedMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("no", "a", "no", "no", "b", "no"), subscription.Config{})
+		w := newHarness(t, newFakeStream("no", "a", "no", "no", "b", "no"), subscription.Config{})
 		defer w.subscriptions.Close()
 		w.config.Wanted = func(m *Message) bool { return string(m.Payload) != "no" }
 		c := w.join(10)
-		ids := w.want(c, "a", "b")
-		w.quiet(c)
+		ids := w.expectMessages(c, "a", "b")
+		w.expectNoMessage(c)
 		if err := c.Done(ids[1]); err != nil {
 			t.Error(err)
 		}
@@ -487,7 +490,7 @@ func TestOnlyWantedMessages(t *testing.T) {
 		synctest.Wait()
 		w.publish(Message{Payload: []byte("no")}, Message{Payload: []byte("c")}, Message{Payload: []byte("no")})
 		c = w.join(10)
-		for _, id := range w.want(c, "a", "c") { // b is done
+		for _, id := range w.expectMessages(c, "a", "c") { // b is done
 			if err := c.Done(id); err != nil {
 				t.Error(err)
 			}
@@ -500,17 +503,17 @@ func TestOnlyWantedMessages(t *testing.T) {
 	})
 }
 
-// A consumer that comes while the subscription of the last one ends has a Start of its own.
+// A consumer that joins while the subscription is shutting down after its last consumer gets a fresh Start, with its own filter.
 func TestJoiningWhatEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog(), subscription.Config{})
+		w := newHarness(t, newFakeStream(), subscription.Config{})
 		defer w.subscriptions.Close()
 		for _, wanted := range []string{"a", "b"} {
 			w.config.Wanted = func(m *Message) bool { return string(m.Payload) == wanted }
 			c := w.join(10)
 			w.publish(Message{Payload: []byte(wanted)})
-			w.want(c, wanted)
+			w.expectMessages(c, wanted)
 			c.Leave(false)
 		}
 	})
@@ -519,7 +522,7 @@ func TestJoiningWhatEnds(t *testing.T) {
 func TestAFailedMessageWaitsAlsoWhenItsConsumersLeave(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := start(t, newLog("a"), subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Minute})
+		w := newHarness(t, newFakeStream("a"), subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Minute})
 		defer w.subscriptions.Close()
 		begin := time.Now()
 		var waited []time.Duration

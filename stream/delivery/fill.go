@@ -9,8 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// fill reads messages into the window of the subscription.Machine, and reports whether the stream may have more. It reads only
-// when a consumer has room, because a subscription restarts for each pull, and each would otherwise read a whole window.
+// fill reads messages into the window of the subscription.Machine, its bounded set of messages in memory, and reports whether
+// the stream may have more. It first recalls the parked (delayed or failed) messages that are due, from s.lot. It reads the
+// stream only when a consumer has room, because a subscription restarts for each pull, and each would otherwise read a whole
+// window.
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
@@ -32,7 +34,7 @@ func (s *runner) fill() (more bool, err error) {
 		}
 	}
 	switch {
-	case s.end == after && after != subscription.ID{}:
+	case s.streamEnd == after && after != subscription.ID{}:
 		return false, nil
 	case stalled:
 		return false, s.checkStream()
@@ -48,7 +50,7 @@ func (s *runner) fill() (more bool, err error) {
 		return false, err
 	}
 	if !more && s.config.Wanted == nil { // a filtered stream does not signal every change
-		s.end = after
+		s.streamEnd = after
 	}
 	return more && len(messages) > 0, nil
 }
@@ -122,7 +124,7 @@ func (s *runner) offer(messages []Message, pending bool) error {
 	return err
 }
 
-// recallDue reports whether consumers wait for parked messages whose time has come. The caller holds mu.
+// recallDue reports whether parked messages are due and a consumer has room for them. The caller holds mu.
 func (s *runner) recallDue() bool {
 	at, ok := s.lot.RecallAt()
 	return ok && at <= s.clock.WallMs()

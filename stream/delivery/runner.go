@@ -21,14 +21,14 @@ type runner struct {
 	parked parking.Source
 	config Config
 	clock  env.Clock
-	kick   chan struct{} // holds one element when the goroutine has something to do
+	wakeup chan struct{} // holds one element when the goroutine has something to do
 	ended  chan struct{} // closed when the goroutine has returned and the final position is stored
 	// storing is a lock that is held while a position is being stored. It is acquired before mu.
 	storing chan struct{}
 
 	mu             sync.Mutex
 	machine        *subscription.Machine
-	lot            *parking.Lot // the parked messages
+	lot            *parking.Lot // the parked messages: delayed or failed ones, stored until they are due
 	consumers      map[uint64]*Consumer
 	endErr         error // why no consumer can join any more; nil while the subscription runs
 	repositioned   bool  // the subscription ends in the next round, so that it can be changed
@@ -42,8 +42,8 @@ type runner struct {
 	round          uint64 // counts the iterations of run
 
 	// Only the runner's goroutine uses the fields below.
-	changed <-chan struct{} // closed when there may be more to read than after the last round
-	end     subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
+	changed   <-chan struct{} // closed when there may be more to read than after the last round
+	streamEnd subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
 
 	nextRoomCheck time.Duration
 }
@@ -59,12 +59,13 @@ const storeRetryDelay = time.Second
 
 func (s *runner) wake() {
 	select {
-	case s.kick <- struct{}{}:
+	case s.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// hasMoved calls Config.Moved, and makes the goroutine end the subscription if that is true. The caller holds mu.
+// hasMoved reports whether this location has lost the partition (Config.Moved), and if so makes the goroutine end the
+// subscription. The caller holds mu.
 func (s *runner) hasMoved() bool {
 	if !s.moved && s.config.Moved != nil && s.config.Moved() {
 		s.moved = true
@@ -79,7 +80,7 @@ func (s *runner) run(ctx context.Context) {
 	timer := s.clock.Timer(time.Hour)
 	defer timer.Stop()
 	for {
-		s.watch()
+		s.watchStream()
 		more, err := s.fill()
 		if err == nil {
 			err = s.deliver()
@@ -100,14 +101,14 @@ func (s *runner) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-s.changed:
-		case <-s.kick:
+		case <-s.wakeup:
 		case <-timer.C():
 		}
 	}
 }
 
-// watch subscribes to the next change of the stream. Until that change, fill need not read past the end that it knows.
-func (s *runner) watch() {
+// watchStream subscribes to the next change of the stream. Until that change, fill need not read past the end that it knows.
+func (s *runner) watchStream() {
 	if s.changed != nil {
 		select {
 		case <-s.changed:
@@ -115,7 +116,7 @@ func (s *runner) watch() {
 			return
 		}
 	}
-	s.changed, s.end = s.stream.Changed(), subscription.ID{}
+	s.changed, s.streamEnd = s.stream.Changed(), subscription.ID{}
 }
 
 // signalCaughtUp wakes the consumers for which the stream was read for the first time.
@@ -152,7 +153,7 @@ func (s *runner) deliver() error {
 		if err != nil {
 			return errors.Join(err, s.machine.Fail(d.ID, storeRetryDelay))
 		}
-		if _, open := s.machine.Holder(d.ID); found && open { // if the message is not open, its last consumer has acknowledged it after all
+		if _, unacked := s.machine.Holder(d.ID); found && unacked { // otherwise it is deleted, or its last consumer has acknowledged it after all
 			s.deadLetters = append(s.deadLetters, m)
 		}
 		if err := s.machine.Done(d.ID); err != nil {
@@ -190,7 +191,7 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 		s.releaseWaiters(^uint64(0))
 		return wait
 	}
-	if due := s.storeDue(now); due > now && len(s.waiters) == 0 && len(s.consumers) > 0 {
+	if due := s.nextStoreTime(now); due > now && len(s.waiters) == 0 && len(s.consumers) > 0 {
 		return min(wait, due-now)
 	}
 	if *failed = s.store(ctx); *failed != nil {
@@ -199,10 +200,10 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	return 0 // the failed attempts are stored, so their messages can be delivered again
 }
 
-// storeDue returns when unstored changes are stored, unless a caller waits for them.
-func (s *runner) storeDue(now time.Duration) time.Duration {
+// nextStoreTime returns when unstored changes are stored, unless a caller waits for them.
+func (s *runner) nextStoreTime(now time.Duration) time.Duration {
 	due := s.storedAt + s.config.StoreInterval
-	if at, ok := s.lot.StoreBy(); ok {
+	if at, ok := s.lot.CommitDeadline(); ok {
 		return min(due, now+parking.Until(at, s.clock.WallMs()))
 	}
 	if s.machine.Change()-s.storedChange == s.skippedChanges && len(s.deadLetters) == 0 && !s.machine.MayPark() {
@@ -271,9 +272,9 @@ func (s *runner) endLeases(now time.Duration) time.Duration {
 		switch {
 		case !c.leased:
 		case s.machine.InFlight(c.number) == 0:
-			s.remove(c, false)
+			s.removeConsumer(c, false)
 		case c.leaseEnd <= now:
-			s.remove(c, true)
+			s.removeConsumer(c, true)
 		default:
 			wait = min(wait, c.leaseEnd-now)
 		}
@@ -281,7 +282,8 @@ func (s *runner) endLeases(now time.Duration) time.Duration {
 	return wait
 }
 
-func (s *runner) remove(c *Consumer, crashed bool) {
+// removeConsumer detaches a consumer. If crashed is set, its unacknowledged messages count a failed attempt. The caller holds mu.
+func (s *runner) removeConsumer(c *Consumer, crashed bool) {
 	if s.consumers[c.number] == nil {
 		return
 	}

@@ -23,7 +23,8 @@ type Subscriptions struct {
 
 	mu      sync.Mutex
 	runners map[string]*runner
-	// retries keeps the backoff of failed messages that are not parked while their subscription has no consumers.
+	// retries preserves the retry times of failed messages while their subscription has no consumers. Parked messages, which are
+	// stored with their due times, are not included.
 	retries      map[string]retrySchedule
 	lastConsumer atomic.Uint64 // number of the last consumer
 }
@@ -209,7 +210,7 @@ func (b *Subscriptions) getOrCreate(name string) (s *runner, created bool, err e
 	if s = b.runners[name]; s != nil {
 		return s, false, nil
 	}
-	s = &runner{parent: b, name: name, clock: b.clock, kick: make(chan struct{}, 1), ended: make(chan struct{}),
+	s = &runner{parent: b, name: name, clock: b.clock, wakeup: make(chan struct{}, 1), ended: make(chan struct{}),
 		storing: make(chan struct{}, 1), consumers: map[uint64]*Consumer{}}
 	s.mu.Lock()
 	b.runners[name] = s

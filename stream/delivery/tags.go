@@ -8,9 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// The tags of a batch are stored as the name of its producer: tagFormat, then a byte of flags and the client (u64) for each
-// message. Message properties would not do, because every reader sees them and every publisher could forge them. All versions
-// replicate the producer name, and none exposes it.
+// A Tag is the internal metadata of a message, such as its MQTT options. The tags of a batch are stored as the name of its
+// producer: tagFormat, then a byte of flags and the client (u64) for each message. Message properties are unsuitable, because
+// every reader sees them and every publisher could forge them. All versions replicate the producer name, and none exposes it.
 const (
 	tagFormat = messages.TagFormat
 	tagBytes  = messages.TagBytes
@@ -24,7 +24,7 @@ const (
 	tagFault    = 1 << 5
 )
 
-// Producer returns the producer of a batch whose first messages have these tags.
+// Producer encodes the tags of a batch's first messages as its producer.
 func Producer(tags []Tag) codec.Producer {
 	for len(tags) > 0 && tags[len(tags)-1] == (Tag{}) {
 		tags = tags[:len(tags)-1]
@@ -52,7 +52,7 @@ func Producer(tags []Tag) codec.Producer {
 	return codec.Producer{Name: string(name)}
 }
 
-// TagAt returns the tag of the message with an index in the batch of a producer.
+// TagAt decodes the tag of the message at index from the producer name of its batch.
 func TagAt(producer string, index int) Tag {
 	tags, ok := strings.CutPrefix(producer, tagFormat)
 	if !ok || len(tags) < (index+1)*tagBytes {

@@ -4,6 +4,7 @@ import (
 	"testing"
 )
 
+// A Tag holds the MQTT attributes of a message. The tags of a batch are stored in its producer name, whose encoding must not change.
 func TestTagsKeepTheirFormat(t *testing.T) {
 	t.Parallel()
 	tags := []Tag{{}, {MQTT: true, QoS: 2, Retain: true, Client: 0x0102}, {MQTT: true, Shadowed: true}, {}}

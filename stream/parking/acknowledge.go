@@ -6,12 +6,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// failedDelivery is a parked message whose last consumer may still acknowledge it. It is kept only in memory, because consumers
-// do not outlive the Lot.
+// failedDelivery is a message that is parked (stored for a later retry), and that its last consumer may still acknowledge late.
+// It is kept only in memory, because consumers do not outlive the Lot.
 type failedDelivery struct {
 	entry
 	consumer     uint64
-	acknowledged bool // the next commit removes its cells
+	acknowledged bool // the next commit deletes it from the table
 }
 
 func (w *commitBuilder) recordFailure(u subscription.Unfinished, e entry) {
@@ -41,7 +41,7 @@ func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref, done fun
 	if !id.Recalled() && done(id) != nil { // a cumulative acknowledgement covers messages in the window
 		return false
 	}
-	if !f.acknowledged { // it is recalled as done, without the earlier messages of its queue
+	if !f.acknowledged { // offer it to the machine as already done, ahead of any earlier parked messages of its key
 		id, f.acknowledged = l.nextID(ref), true
 		l.failures[ref], l.recalled[id], l.ids[ref] = f, f.entry, id
 		l.machine.Offer([]subscription.Message{{ID: id, FailedBy: consumer, Done: true}})

@@ -85,8 +85,8 @@ func (h *header) encode() []byte {
 	return codec.AppendStamp(h.first.append(codec.AppendUvarint(data, h.sequence)), h.newest)
 }
 
-// emptied returns the header after all messages were removed.
-func (h *header) emptied() header {
+// withoutMessages returns the header after all messages were removed.
+func (h *header) withoutMessages() header {
 	return header{skipped: h.skipped, sequence: h.sequence, first: timer{at: never}}
 }
 
@@ -132,7 +132,8 @@ func queuedCell(key, sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{queuedCells}, key), sequence)
 }
 
-// View is the committed state of a lot and its stream. Its read methods record their first error, which err returns.
+// View is the committed state of a Lot and its stream. Table holds the parked (delayed or failed) messages as key-value pairs,
+// called cells. The read methods record their first error, which err returns.
 type View struct {
 	Table     *state.Table // without changes
 	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
@@ -156,7 +157,7 @@ func (v *View) finishDecode(r *codec.Reader) bool {
 func (v *View) header() (h header) {
 	data, found := v.Table.Get([]byte{headerCell})
 	if !found {
-		return h.emptied()
+		return h.withoutMessages()
 	}
 	r := codec.NewReader("header of parked messages", data)
 	if r.Byte() != formatVersion {
@@ -218,7 +219,7 @@ type Summary struct {
 func (v *View) Summary() (Summary, error) {
 	h := v.header()
 	if h.newest.Less(v.Truncated) {
-		h = h.emptied()
+		h = h.withoutMessages()
 	} else if !v.Truncated.IsZero() {
 		v.Table.Scan([]byte{copyCells}, Ref{Stamp: v.Truncated}.cellKey(), func(_, _ []byte) bool { h.messages--; return true })
 	}

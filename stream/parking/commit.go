@@ -7,16 +7,16 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// maxPendingParks is how many messages may wait to be parked before StoreBy asks for a commit at once.
+// maxPendingParks is how many messages may wait to be parked before CommitDeadline demands an immediate commit.
 const maxPendingParks = 2000
 
-// Unstored reports whether the position or the cells have changed since the last commit.
+// Unstored reports whether the position or the parked messages have changed since the last commit.
 func (l *Lot) Unstored() bool {
 	return l.machine.Unstored() || l.machine.MayPark() || l.pending.messages > 0 || l.dropPending
 }
 
-// StoreBy returns the deadline of the next commit, in Unix milliseconds. A later commit would delay deliveries.
-func (l *Lot) StoreBy() (at int64, ok bool) {
+// CommitDeadline returns the deadline of the next commit, in Unix milliseconds. A later commit would delay deliveries.
+func (l *Lot) CommitDeadline() (at int64, ok bool) {
 	if l.reparking || l.pending.messages > min(maxPendingParks, l.machine.Window/2) {
 		return 0, true
 	}
@@ -30,7 +30,9 @@ type Copy struct {
 	Data []byte // nil if the stream has deleted the message
 }
 
-// Commit is what one transaction has to store.
+// Commit is what one transaction has to store: the subscription's position, and the changes to the key-value pairs (cells) of
+// the table of parked messages. Parking moves a delayed or failed message from memory (the window) to that table, until it is
+// due and is recalled. Messages of one key that must stay in order form a queue, of which only the first has a timer.
 type Commit struct {
 	Position subscription.Position
 	Change   uint64 // for Machine.Stored
@@ -55,8 +57,8 @@ func (l *Lot) Prepare(nowMs int64, copyOf func(subscription.ID) (Copy, error)) (
 		err := l.source.ReadParked(func(v *View) error {
 			l.refresh(v)
 			c.header, c.Drop, c.updated = l.header, l.dropPending, map[subscription.ID]entry{}
-			w := commitBuilder{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, touched: map[uint64]*queue{}, postponed: map[uint64]bool{}}
-			return w.write(unfinished)
+			w := commitBuilder{Commit: c, lot: l, view: v, nowMs: nowMs, copyOf: copyOf, dirtyQueues: map[uint64]*queue{}, postponedKeys: map[uint64]bool{}}
+			return w.build(unfinished)
 		})
 		if err != nil {
 			return nil, err
@@ -105,39 +107,40 @@ func (l *Lot) Committed(c *Commit) {
 // commitBuilder derives the table changes of a commit from the subscription.Machine. It does not change the Lot, so a failed commit leaves no trace.
 type commitBuilder struct {
 	*Commit
-	lot       *Lot
-	view      *View
-	nowMs     int64
-	copyOf    func(subscription.ID) (Copy, error)
-	touched   map[uint64]*queue // the queues whose timers have to be set again, by key
-	postponed map[uint64]bool   // keys with a message that has to wait for a later commit
+	lot           *Lot
+	view          *View
+	nowMs         int64
+	copyOf        func(subscription.ID) (Copy, error)
+	dirtyQueues   map[uint64]*queue // the queues whose timers have to be set again, by key
+	postponedKeys map[uint64]bool   // keys with a message that has to wait for a later commit
 }
 
-func (w *commitBuilder) write(unfinished []subscription.Unfinished) error {
-	open := map[subscription.ID]bool{}
+// build parks or updates the unfinished messages, deletes the recalled ones that are done, and then updates the timers and the header.
+func (w *commitBuilder) build(unfinished []subscription.Unfinished) error {
+	isUnfinished := map[subscription.ID]bool{}
 	for _, u := range unfinished {
 		e, recalled := w.lot.recalled[u.ID]
-		open[u.ID] = true
+		isUnfinished[u.ID] = true
 		switch byKey := u.Parking == subscription.ParkedByKey; {
-		case byKey && !e.queued && w.postponed[u.Key]:
+		case byKey && !e.queued && w.postponedKeys[u.Key]:
 		case recalled:
-			w.update(u, e)
+			w.updateRecalled(u, e)
 		case u.ID.Recalled(): // a truncation has removed it
 			w.recordParked(u)
 		case w.copyOf == nil || w.view.Table.Full():
-			w.postponed[u.Key] = w.postponed[u.Key] || byKey
+			w.postponedKeys[u.Key] = w.postponedKeys[u.Key] || byKey
 		default:
-			if err := w.add(u); err != nil {
+			if err := w.parkMessage(u); err != nil {
 				return err
 			}
 		}
 	}
 	for id, e := range w.lot.recalled {
-		if !open[id] {
-			w.finish(id, e)
+		if !isUnfinished[id] {
+			w.deleteFinished(id, e)
 		}
 	}
-	for key, q := range w.touched {
+	for key, q := range w.dirtyQueues {
 		w.setTimer(key, q)
 	}
 	if w.view.Table.DirtyBytes() > 0 || w.Drop {
@@ -161,8 +164,8 @@ func (w *commitBuilder) dueTime(u subscription.Unfinished) int64 {
 	return w.nowMs + (u.Wait + time.Millisecond - 1).Milliseconds()
 }
 
-// add parks a message of the stream.
-func (w *commitBuilder) add(u subscription.Unfinished) error {
+// parkMessage parks a message of the stream.
+func (w *commitBuilder) parkMessage(u subscription.Unfinished) error {
 	m, err := w.copyOf(u.ID)
 	if w.recordParked(u); err != nil || m.Data == nil || m.Ref.Stamp.Less(w.view.Truncated) {
 		return err
@@ -178,14 +181,14 @@ func (w *commitBuilder) add(u subscription.Unfinished) error {
 	}
 	w.view.Table.Insert(m.Ref.cellKey(), m.Data)
 	w.view.Table.Insert(e.cellKey(), e.encode())
-	w.touch(e)
+	w.markTimerDirty(e)
 	w.recordFailure(u, e)
 	return nil
 }
 
-// update stores the new attempt count, due time and queue of a recalled message, one that has returned from parking to the
+// updateRecalled stores the new attempt count, due time and queue of a recalled message, one that has returned from parking to the
 // window. Its copy is not rewritten.
-func (w *commitBuilder) update(u subscription.Unfinished, old entry) {
+func (w *commitBuilder) updateRecalled(u subscription.Unfinished, old entry) {
 	e := old
 	if u.Failed != e.failed {
 		e.failed, e.at = u.Failed, w.dueTime(u)
@@ -201,19 +204,19 @@ func (w *commitBuilder) update(u subscription.Unfinished, old entry) {
 		e.sequence = w.header.sequence
 	}
 	if e != old {
-		w.remove(old)
+		w.deleteEntry(old)
 		w.view.Table.Put(e.cellKey(), e.encode())
 	}
-	w.touch(e)
+	w.markTimerDirty(e)
 	w.recordFailure(u, e)
 	if w.recordParked(u); u.Parking == subscription.NotParked {
 		w.updated[u.ID] = e
 	}
 }
 
-// finish removes a recalled message that is done.
-func (w *commitBuilder) finish(id subscription.ID, e entry) {
-	w.remove(e)
+// deleteFinished removes a recalled message that is done.
+func (w *commitBuilder) deleteFinished(id subscription.ID, e entry) {
+	w.deleteEntry(e)
 	w.view.Table.Delete(e.ref.cellKey())
 	w.finished = append(w.finished, id)
 	if w.header.messages--; w.lot.expired[id] {
@@ -221,19 +224,19 @@ func (w *commitBuilder) finish(id subscription.ID, e entry) {
 	}
 }
 
-func (w *commitBuilder) remove(e entry) {
+func (w *commitBuilder) deleteEntry(e entry) {
 	if w.view.Table.Delete(e.cellKey()); e.queued {
-		w.touch(e)
+		w.markTimerDirty(e)
 	}
 }
 
-// touch ensures that Recall scans the timer of an entry. For a queued entry it deletes the queue's timer, and setTimer later writes the new one.
-func (w *commitBuilder) touch(e entry) {
+// markTimerDirty ensures that Recall scans the timer of an entry. For a queued entry it deletes the queue's timer, and setTimer later writes the new one.
+func (w *commitBuilder) markTimerDirty(e entry) {
 	if !e.queued {
 		w.earliest = earlier(w.earliest, e.timer)
 		return
 	}
-	if w.touched[e.key] == nil {
+	if w.dirtyQueues[e.key] == nil {
 		q, found := w.view.queue(e.key)
 		if found {
 			w.view.Table.Delete(q.head.cellKey())
@@ -241,9 +244,9 @@ func (w *commitBuilder) touch(e entry) {
 			q.head = e.timer
 			w.header.queues++
 		}
-		w.touched[e.key] = &q
+		w.dirtyQueues[e.key] = &q
 	}
-	w.touched[e.key].last = max(w.touched[e.key].last, e.sequence)
+	w.dirtyQueues[e.key].last = max(w.dirtyQueues[e.key].last, e.sequence)
 }
 
 // setTimer gives the first message of a queue its timer, or removes an empty queue.

@@ -74,7 +74,7 @@ func (g *pendingParks) add(how subscription.Parking, key uint64, due int64) {
 // Open returns the lot of a machine that has just started. With a nil source all messages stay in the window.
 func Open(source Source, machine *subscription.Machine) (*Lot, error) {
 	l := &Lot{source: source, machine: machine, pending: pendingParks{byKey: map[uint64]int{}}}
-	l.reset(l.header.emptied())
+	l.reset(l.header.withoutMessages())
 	if source == nil {
 		return l, nil
 	}
@@ -97,7 +97,7 @@ func (l *Lot) refresh(v *View) {
 	l.machine.Parks = v.Accepts
 	if l.header.messages > 0 && l.header.newest.Less(v.Truncated) {
 		l.dropPending = true
-		l.reset(l.header.emptied())
+		l.reset(l.header.withoutMessages())
 	}
 	if l.dropPending {
 		v.Table = state.NewTable(state.NewCache(0), 0)

@@ -13,9 +13,9 @@ func (l *Lot) RecallAt() (at int64, ok bool) {
 	return l.nextTimer.at, l.nextTimer.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
-// Recall moves the parked messages that are due back into the window of the subscription.Machine. Machine.Wanted must list no
-// pending messages. recallAgain reports that more are due and should be recalled before the stream is read. It is false after
-// retries, which could otherwise starve new messages.
+// Recall loads the parked (delayed or failed) messages that are due from their table back into the memory (window) of the
+// subscription.Machine. Machine.Wanted must list no pending messages. recallAgain reports that more are due and should be
+// recalled before the stream is read. It is false after retries, which could otherwise starve new messages.
 func (l *Lot) Recall(nowMs int64) (recallAgain bool, err error) {
 	if at, ok := l.RecallAt(); !ok || at > nowMs {
 		return false, nil
@@ -25,7 +25,7 @@ func (l *Lot) Recall(nowMs int64) (recallAgain bool, err error) {
 		r := recallScan{Lot: l, view: v, nowMs: nowMs, limit: min(max(l.machine.Demand(), minRecallBatch), l.machine.Window-len(l.recalled))}
 		unread := timer{at: never}
 		v.eachTimer(l.nextTimer, func(e entry) bool {
-			if e.at > nowMs || !r.fire(e) {
+			if e.at > nowMs || !r.fireTimer(e) {
 				unread = e.timer
 			}
 			return unread.at == never
@@ -58,8 +58,8 @@ type recallScan struct {
 	found  bool
 }
 
-// fire recalls the messages of a timer, and reports whether there was room for all.
-func (r *recallScan) fire(e entry) (all bool) {
+// fireTimer recalls the messages of a timer: one message, or the queue of one key. It reports whether there was room for all.
+func (r *recallScan) fireTimer(e entry) (all bool) {
 	if !e.queued {
 		return r.recallEntry(e)
 	}
@@ -104,7 +104,7 @@ func (r *recallScan) recallEntry(e entry) bool {
 	return true
 }
 
-// offsetOf returns the Offset of a message. Cells cannot hold it, because it differs between locations.
+// offsetOf returns the Offset of a message. The table cannot store it, because it differs between locations.
 func (r *recallScan) offsetOf(ref Ref) subscription.ID {
 	if r.machine.Mode.Cumulative() && ref.Stamp != r.stamp && r.view.readErr == nil {
 		r.stamp = ref.Stamp

@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TestMergedAcksOfOneSubscription is an interactive transaction in which two batches acknowledge messages of the same subscription.
+// TestMergedAcksOfOneSubscription merges several sets of acknowledgements for one subscription into one commit, as an interactive transaction does.
 func TestMergedAcksOfOneSubscription(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "shared")
+		s := newUnclaimedSet(t, "shared")
 		f := s.sub.Log.Fabric
 		publishOne(t, f, "a")
 		publishOne(t, f, "b")
@@ -37,7 +37,7 @@ func TestMergedAcksOfOneSubscription(t *testing.T) {
 func TestAPanickingCommitAcknowledgesNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "shared")
+		s := newUnclaimedSet(t, "shared")
 		publishOne(t, s.sub.Log.Fabric, "a")
 		got, err := s.coordinator.Pull(t.Context(), s.sub, pullTwo)
 		check(t, err)

@@ -20,7 +20,7 @@ func Backlog(v *fabric.View, coll *fabric.Collection, p Partition, c Checkpoint)
 	return counts[0], nil
 }
 
-// Backlogs is Backlog for several partitions at their stored checkpoints, with their parked messages.
+// Backlogs is Backlog for several partitions at their stored checkpoints. It includes their parked (delayed or failed) messages.
 func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []Partition) ([]int64, error) {
 	checkpoints := make([]Checkpoint, len(all))
 	for i, p := range all {
@@ -60,7 +60,7 @@ func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, che
 	for _, stamp := range slices.SortedFunc(maps.Keys(pending), clock.Stamp.Compare) {
 		err := eachKey(v, coll, stamp, func(index uint32, key []byte) bool {
 			if i := indexOf(all, stamp.Origin, key); i >= 0 && checkpoints[i].Done.Covers(stamp) {
-				if done, _ := checkpoints[i].Has(stamp, index); !done {
+				if done, _ := checkpoints[i].IsHandled(stamp, index); !done {
 					counts[i]++
 				}
 			}

@@ -27,7 +27,7 @@ type Claim struct{ Partitions []Status }
 // Transaction returns the writes of the claim. Commit waits for their outcome even after its deadline, because a term that is committed
 // after its claim has finished would fence consumers.
 func (c *Claim) Transaction(newTerm func() string) fabric.Transaction {
-	t := fabric.Transaction{Certain: true}
+	t := fabric.Transaction{Certain: true} // wait for the outcome even after the deadline
 	for i := range c.Partitions {
 		term := value.Object(value.Member{Name: "term", Value: value.String(newTerm())})
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, c.Partitions[i].Key, term))

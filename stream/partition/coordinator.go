@@ -18,8 +18,8 @@ type Config struct {
 	Rand  env.Rand
 }
 
-// Coordinator holds all in-memory state of the subscriptions of one fabric: consumers, leases, owned partitions and claims. It is safe for
-// concurrent use.
+// Coordinator holds all in-memory state of the subscriptions of one fabric: consumers, leases, owned partitions and claims. A
+// claim is a transaction by which this location takes ownership of partitions. Coordinator is safe for concurrent use.
 type Coordinator struct {
 	cfg           Config
 	subscriptions *delivery.Subscriptions
@@ -168,7 +168,7 @@ func (c *Coordinator) beginClaim(s *Subscription, grace time.Duration, wanted []
 	c.results[claim] = result
 	pin.extend(claimTimeout)
 	for _, p := range claim.Partitions {
-		s.Log.Core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, pin.active)
+		s.Log.Core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, pin.active) // keep ownership here while the pin is active
 	}
 	f, t := s.Log.Fabric, claim.Transaction(func() string { return NewID(c.cfg.Rand) })
 	c.spawnLocked(claimTimeout, func(ctx context.Context) {
@@ -194,15 +194,15 @@ func (c *Coordinator) awaitClaim(ctx context.Context, key string) error {
 	return result.wait(ctx)
 }
 
-// homePin keeps the home of a partition at this location until a time.
-type homePin struct {
+// ownershipPin keeps the ownership of a partition at this location until a deadline.
+type ownershipPin struct {
 	clock env.Clock
 	until atomic.Int64
 }
 
-func (c *Coordinator) newPin() *homePin { return &homePin{clock: c.cfg.Clock} }
+func (c *Coordinator) newPin() *ownershipPin { return &ownershipPin{clock: c.cfg.Clock} }
 
 // extend makes the pin end d from now.
-func (p *homePin) extend(d time.Duration) { p.until.Store(int64(p.clock.Monotonic() + d)) }
+func (p *ownershipPin) extend(d time.Duration) { p.until.Store(int64(p.clock.Monotonic() + d)) }
 
-func (p *homePin) active() bool { return int64(p.clock.Monotonic()) < p.until.Load() }
+func (p *ownershipPin) active() bool { return int64(p.clock.Monotonic()) < p.until.Load() }

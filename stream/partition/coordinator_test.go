@@ -33,10 +33,11 @@ func startCoordinator(t *testing.T) *Coordinator {
 	return c
 }
 
-// unclaimed declares a global subscription g of a stream s in a fabric of one location.
-func unclaimed(t *testing.T, kind string) *Set { return unclaimedWithQuota(t, kind, nil) }
+// newUnclaimedSet creates a single-location fabric with a stream "s" and a global subscription "g", whose partitions have no
+// owner yet. To own a partition, a location claims it: it becomes the partition's home and starts a new term of ownership.
+func newUnclaimedSet(t *testing.T, kind string) *Set { return newUnclaimedSetWithQuota(t, kind, nil) }
 
-func unclaimedWithQuota(t *testing.T, kind string, checkGrowth func() error) *Set {
+func newUnclaimedSetWithQuota(t *testing.T, kind string, checkGrowth func() error) *Set {
 	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}, CheckGrowth: checkGrowth})
 	check(t, err)
 	t.Cleanup(func() { _ = f.Close() })
@@ -56,14 +57,14 @@ func unclaimedWithQuota(t *testing.T, kind string, checkGrowth func() error) *Se
 	return startCoordinator(t).Set(sub)
 }
 
-// TestClaimOutlivesItsRequest also claims the partition a second time, which leaves its term alone.
+// TestClaimOutlivesItsRequest checks that a claim completes even if its request is cancelled, and that a second claim keeps the term.
 func TestClaimOutlivesItsRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "exclusive")
-		gone, cancel := context.WithCancel(t.Context())
+		s := newUnclaimedSet(t, "exclusive")
+		cancelled, cancel := context.WithCancel(t.Context())
 		cancel()
-		_ = s.coordinator.claim(gone, s.sub, 0, Whole()) // it may or may not be faster than the context
+		_ = s.coordinator.claim(cancelled, s.sub, 0, Whole()) // may return either success or the context's error
 		synctest.Wait()
 		first, err := s.sub.ownership(Whole(), 1)
 		if err != nil || first.Term == "" {
@@ -76,11 +77,12 @@ func TestClaimOutlivesItsRequest(t *testing.T) {
 	})
 }
 
-// TestConsumersWaitForTheTerm has the home of a partition here, with an earlier term, while the claim that brought it is in flight.
+// While a claim is in flight, this location can already be the partition's home but still have the old term. Consumers must
+// wait until the claim finishes.
 func TestConsumersWaitForTheTerm(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "exclusive")
+		s := newUnclaimedSet(t, "exclusive")
 		s.ClaimAll(t.Context())
 		claim, _ := s.coordinator.claims.Begin(1, []Status{{Key: s.sub.Key(Whole()), Home: 2}})
 		result := &claimResult{done: make(chan struct{})}
@@ -99,11 +101,11 @@ func TestConsumersWaitForTheTerm(t *testing.T) {
 	})
 }
 
-// TestWorkerKeepsItsPartitionBetweenPulls checks which partitions stay after their last consumer has left, and for how long.
+// TestWorkerKeepsItsPartitionBetweenPulls checks which partitions stay pinned to this location after their last consumer has left, and for how long.
 func TestWorkerKeepsItsPartitionBetweenPulls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "shared")
+		s := newUnclaimedSet(t, "shared")
 		for name, c := range map[string]struct {
 			worker bool
 			origin clock.Origin
@@ -124,10 +126,11 @@ func TestWorkerKeepsItsPartitionBetweenPulls(t *testing.T) {
 	})
 }
 
-// TestPartitionThatReturns advances a partition as another location would before its home returns in the same term. Open continues from there.
+// TestPartitionThatReturns advances a partition's checkpoint as another location would, before ownership returns within the
+// same term. Open must resume from that checkpoint.
 func TestPartitionThatReturns(t *testing.T) {
 	t.Parallel()
-	s := unclaimed(t, "exclusive")
+	s := newUnclaimedSet(t, "exclusive")
 	key := s.sub.Key(Whole())
 	term := fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, key, value.Object(value.Member{Name: "term", Value: value.String("t")}))
 	steps := []fabric.Transaction{{Writes: []fabric.Write{term}}}
@@ -169,7 +172,7 @@ var pullTwo = stream.PullRequest{Max: 2, MaxBytes: 100, Lease: time.Hour, Wait: 
 func TestStopEndsLeases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := unclaimed(t, "shared")
+		s := newUnclaimedSet(t, "shared")
 		f := s.sub.Log.Fabric
 		publishOne(t, f, "a")
 		publishOne(t, f, "b")

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// connection is a consumer of a local subscription that stays connected, and whose messages time out after a minute.
+// connection is a long-lived consumer of a local subscription. Its deliveries time out after a minute; a late acknowledgement
+// is one that comes after that.
 type connection struct {
 	*subscriber
 	consumer  *delivery.Consumer
@@ -20,10 +21,10 @@ type connection struct {
 	overQuota *atomic.Bool
 }
 
-func connected(t *testing.T, kind string, limit int, test func(t *testing.T, c *connection)) {
+func withConnection(t *testing.T, kind string, limit int, test func(t *testing.T, c *connection)) {
 	synctest.Test(t, func(t *testing.T) {
 		var overQuota atomic.Bool
-		set := unclaimedWithQuota(t, kind, func() error {
+		set := newUnclaimedSetWithQuota(t, kind, func() error {
 			if overQuota.Load() {
 				return errors.New("no storage")
 			}
@@ -54,7 +55,7 @@ func (c *connection) receive(payloads ...string) {
 	}
 }
 
-func (c *connection) send(payload string, a stream.Acknowledgement) {
+func (c *connection) acknowledge(payload string, a stream.Acknowledgement) {
 	c.t.Helper()
 	a.ID = c.ids[payload]
 	check(c.t, c.log.Acknowledge(c.consumer, a))
@@ -62,47 +63,47 @@ func (c *connection) send(payload string, a stream.Acknowledgement) {
 
 func TestACumulativeAcknowledgementFollowsTheOrderOfTheStream(t *testing.T) {
 	t.Parallel()
-	connected(t, "exclusive", 10, func(t *testing.T, c *connection) {
+	withConnection(t, "exclusive", 10, func(t *testing.T, c *connection) {
 		c.publish("", time.Second, "delayed")
 		c.publish("", 0, "before", "retried", "after")
 		c.publish("", time.Second, "last")
 		c.receive("before", "retried", "after", "delayed", "last")
-		c.send("retried", stream.Acknowledgement{Failed: true})
+		c.acknowledge("retried", stream.Acknowledgement{Failed: true})
 		c.receive("retried")
-		c.send("retried", stream.Acknowledgement{UpTo: true})
+		c.acknowledge("retried", stream.Acknowledgement{UpTo: true})
 		c.consumer.Leave(false)
-		c.expect(0, "after", "last")
+		c.drainAndExpect(0, "after", "last")
 	})
 }
 
 func TestABacklogDoesNotPreventALateAcknowledgement(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"exclusive", "key-shared"} {
-		connected(t, kind, 1, func(t *testing.T, c *connection) {
-			all := numbered("m", 2*smallWindow)
+		withConnection(t, kind, 1, func(t *testing.T, c *connection) {
+			all := numberedPayloads("m", 2*smallWindow)
 			c.publish("k", 0, all...)
 			c.receive(all[0])
 			<-time.After(time.Minute + time.Second/2)
-			c.send(all[0], stream.Acknowledgement{})
+			c.acknowledge(all[0], stream.Acknowledgement{})
 			c.consumer.Leave(false)
-			c.expect(0, all[1:]...)
+			c.drainAndExpect(0, all[1:]...)
 		})
 	}
 }
 
 func TestAFailureMayBeReportedAgain(t *testing.T) {
 	t.Parallel()
-	connected(t, "exclusive", 1, func(t *testing.T, c *connection) {
+	withConnection(t, "exclusive", 1, func(t *testing.T, c *connection) {
 		c.publish("", 0, "a", "b")
 		for _, payload := range []string{"a", "b"} {
 			c.receive(payload)
-			c.send(payload, stream.Acknowledgement{Failed: true})
+			c.acknowledge(payload, stream.Acknowledgement{Failed: true})
 		}
 		check(t, c.consumer.Flush(t.Context()))
-		c.send("b", stream.Acknowledgement{Failed: true}) // it is parked
+		c.acknowledge("b", stream.Acknowledgement{Failed: true}) // b is parked: stored aside until its retry is due
 		c.receive("a")
-		c.send("b", stream.Acknowledgement{Failed: true}) // it is recalled
-		c.send("a", stream.Acknowledgement{})
+		c.acknowledge("b", stream.Acknowledgement{Failed: true}) // b has been loaded again for its retry
+		c.acknowledge("a", stream.Acknowledgement{})
 		c.receive("b")
 	})
 }
@@ -110,16 +111,16 @@ func TestAFailureMayBeReportedAgain(t *testing.T) {
 func TestAWholeWindowMayBeAcknowledgedLate(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
-		connected(t, kind, smallWindow, func(t *testing.T, c *connection) {
-			all := numbered("m", smallWindow)
+		withConnection(t, kind, smallWindow, func(t *testing.T, c *connection) {
+			all := numberedPayloads("m", smallWindow)
 			c.publish("k", 0, all...)
 			c.receive(all...)
 			<-time.After(time.Minute + time.Second/2)
 			for _, payload := range all {
-				c.send(payload, stream.Acknowledgement{})
+				c.acknowledge(payload, stream.Acknowledgement{})
 			}
 			c.consumer.Leave(false)
-			c.expect(0)
+			c.drainAndExpect(0)
 		})
 	}
 }

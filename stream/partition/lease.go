@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
-// The lease of a pull names one consumer for each partition that gave messages: PARTITION:CONSUMER, separated by commas.
+// A pull leases messages to its caller. The lease string names one consumer for each partition that returned messages:
+// PARTITION:CONSUMER, separated by commas.
 
 // Holder returns the consumer that a lease names for a partition.
 func (c *Coordinator) Holder(s *Subscription, p Partition, lease string) stream.Holder {
@@ -55,7 +56,7 @@ func (c *Coordinator) receipt(s *Subscription, lease string, consumers []leaseho
 		return stream.Receipt{}, err
 	}
 	for _, k := range consumers {
-		if id, recalled := k.consumer.Recalled(ref); recalled {
+		if id, recalled := k.consumer.Recalled(ref); recalled { // a delayed or retried message may have a new ID
 			return stream.Receipt{Holder: k.holder, ID: id}, nil
 		}
 	}
@@ -148,10 +149,10 @@ func (s *Subscription) isAcknowledged(ref parking.Ref) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	checkpoint, _, err := fabric.CheckpointIn(doc, "reached")
-	if passed, _ := checkpoint.Has(ref.Stamp, ref.Index); !passed || err != nil {
+	checkpoint, _, err := fabric.CheckpointIn(doc, "reached") // "reached" is the stored name of the checkpoint
+	if passed, _ := checkpoint.IsHandled(ref.Stamp, ref.Index); !passed || err != nil {
 		return false, err
 	}
-	parked, err := parking.ReadCopy(s.parkedTable(p), ref)
+	parked, err := parking.ReadCopy(s.parkedTable(p), ref) // the checkpoint also passes messages that are stored for a later delivery
 	return parked == nil, err
 }

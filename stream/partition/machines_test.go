@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
+// A claim makes a location the owner (Home) of partitions under a new Term. Begin skips the partitions that are already owned or being claimed.
 func TestOneClaimOfAPartitionAtATime(t *testing.T) {
 	t.Parallel()
 	var claims Claims
@@ -26,7 +27,7 @@ func TestOneClaimOfAPartitionAtATime(t *testing.T) {
 	}
 }
 
-// TestWhenPartitionsAreClaimed polls at location 1 for 20 seconds, during which every claim fails.
+// TestWhenPartitionsAreClaimed checks at which seconds location 1 tries to claim a partition, over 20 seconds in which every claim fails.
 func TestWhenPartitionsAreClaimed(t *testing.T) {
 	t.Parallel()
 	newest := clock.VectorOf(clock.Row{Origin: 1, Time: 9}, clock.Row{Origin: 2, Time: 9})
@@ -60,7 +61,7 @@ func TestWhenPartitionsAreClaimed(t *testing.T) {
 	}
 }
 
-// A message may have arrived since the last poll, and no other one need follow to wake the runner.
+// A poll that is requested too early must stay pending: a message may have arrived since the last poll, and nothing else may wake the runner.
 func TestEarlyPollIsRepeated(t *testing.T) {
 	t.Parallel()
 	var m Scheduler

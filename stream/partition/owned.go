@@ -22,13 +22,13 @@ type Owned struct {
 	Position subscription.Position // as committed last
 	State    []byte                // the state of a pipeline, which updates this field after each commit
 
-	sub        *Subscription
-	spec       stream.Spec // as of the last Set.Open, because a declaration can change within a term
-	self       clock.Origin
-	term       string
-	current    *Tracker                   // as of Position
-	checkpoint string                     // the checkpoint for Position, in its stored form
-	failed     map[subscription.ID]uint16 // the attempts in the checkpoint at which this location began
+	sub            *Subscription
+	spec           stream.Spec // as of the last Set.Open, because a declaration can change within a term
+	self           clock.Origin
+	term           string
+	current        *Tracker                   // as of Position
+	checkpoint     string                     // the checkpoint for Position, in its stored form
+	failedAttempts map[subscription.ID]uint16 // the attempts in the checkpoint at which this location began
 }
 
 // Verify fails with delivery.ErrStalePosition if another location is the partition's home (its only writer), or a later term has begun.

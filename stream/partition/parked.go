@@ -5,12 +5,13 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// parkedTable returns the table with the parked messages of a partition.
+// parkedTable returns the table with the parked messages of a partition: delayed or failed ones, stored until they are due.
 func (s *Subscription) parkedTable(p Partition) stream.ParkedTable {
 	return stream.ParkedTable{Log: s.Log, ID: fabric.SubscriptionTable(s.key, s.ID, fabric.ParkedTablePrefix+p.Name), Replicated: true}
 }
 
-// ReadOverdue sets Overdue. The checkpoint advances past parked messages, so it does not show that they wait for a consumer.
+// ReadOverdue sets Overdue if a parked message is due. The checkpoint advances past parked messages, so it does not show that
+// they wait for a consumer.
 func (s *Status) ReadOverdue(v *fabric.View, coll *fabric.Collection, table stream.ParkedTable, nowMs int64) error {
 	parked, err := table.Summary(v, coll)
 	if parked.Messages > 0 && parked.Due <= nowMs {

@@ -18,7 +18,8 @@ import (
 
 const smallWindow = 20
 
-// subscriber pulls from a local or a global subscription with a small window, and with three attempts.
+// subscriber pulls from a local or global subscription that has a small window and allows three attempts. These tests cover
+// parking: delayed and failed messages are stored aside, so that they do not occupy the window.
 type subscriber struct {
 	t           *testing.T
 	log         stream.Log
@@ -26,11 +27,11 @@ type subscriber struct {
 	global      *Subscription // nil for the local one
 }
 
-func inBothScopes(t *testing.T, kind string, test func(t *testing.T, s *subscriber)) {
+func forLocalAndGlobal(t *testing.T, kind string, test func(t *testing.T, s *subscriber)) {
 	for _, scope := range []string{"local", "global"} {
 		t.Run(kind+"/"+scope, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				set := unclaimed(t, kind)
+				set := newUnclaimedSet(t, kind)
 				s := &subscriber{t: t, log: set.sub.Log, coordinator: set.coordinator}
 				if set.sub.Spec.Attempts, set.sub.Spec.DeadLetter = 3, "dead"; scope == "global" {
 					s.global = set.sub
@@ -64,7 +65,7 @@ func (s *subscriber) restart() {
 	s.coordinator = startCoordinator(s.t)
 }
 
-func numbered(name string, n int) (out []string) {
+func numberedPayloads(name string, n int) (out []string) {
 	for i := range n {
 		out = append(out, fmt.Sprint(name, i))
 	}
@@ -90,8 +91,8 @@ func (s *subscriber) pull(n int) (got stream.PullResult) {
 	return got
 }
 
-// answer gives the same answer for all messages of a pull.
-func (s *subscriber) answer(got stream.PullResult, a stream.Acknowledgement) error {
+// acknowledgeAll sends the acknowledgement a, which may report a failure, for every message of a pull.
+func (s *subscriber) acknowledgeAll(got stream.PullResult, a stream.Acknowledgement) error {
 	var list []stream.Acknowledgement
 	for i := range got.Messages {
 		a.ID = stream.MessageID(&got.Messages[i].Message)
@@ -103,8 +104,8 @@ func (s *subscriber) answer(got stream.PullResult, a stream.Acknowledgement) err
 	return s.cursor().AcknowledgeLease(s.t.Context(), s.coordinator.subscriptions, got.Lease, list)
 }
 
-// transact acknowledges a pull in a transaction, after one that fails.
-func (s *subscriber) transact(got stream.PullResult) {
+// acknowledgeInTransaction acknowledges a pull in a transaction that fails, and then in one that commits.
+func (s *subscriber) acknowledgeInTransaction(got stream.PullResult) {
 	var acks stream.Acks
 	for _, m := range got.Messages {
 		check(s.t, acks.Add(m.Receipt, smallWindow))
@@ -113,8 +114,8 @@ func (s *subscriber) transact(got stream.PullResult) {
 	check(s.t, acks.Commit(s.t.Context(), func(p []fabric.PositionWrite) error { s.commit(fabric.Transaction{Positions: p}, nil); return nil }))
 }
 
-// expect acknowledges all that can be delivered, and checks it and the backlog that remains.
-func (s *subscriber) expect(backlog int64, want ...string) {
+// drainAndExpect pulls and acknowledges all deliverable messages, and checks their payloads and the remaining backlog.
+func (s *subscriber) drainAndExpect(backlog int64, want ...string) {
 	s.t.Helper()
 	var payloads []string
 	for pulls, got := 0, s.pull(7); len(got.Messages) > 0; pulls, got = pulls+1, s.pull(7) {
@@ -122,18 +123,18 @@ func (s *subscriber) expect(backlog int64, want ...string) {
 			payloads = append(payloads, string(m.Payload))
 		}
 		if pulls%2 == 0 {
-			check(s.t, s.answer(got, stream.Acknowledgement{}))
+			check(s.t, s.acknowledgeAll(got, stream.Acknowledgement{}))
 		} else {
-			s.transact(got)
+			s.acknowledgeInTransaction(got)
 		}
 		synctest.Wait()
 	}
-	if got, _ := s.figures(); got != backlog || !slices.Equal(payloads, want) {
+	if got, _ := s.backlogAndSkipped(); got != backlog || !slices.Equal(payloads, want) {
 		s.t.Fatalf("received %.9q and left %d, want %.9q and %d", payloads, got, want, backlog)
 	}
 }
 
-func (s *subscriber) figures() (backlog, skipped int64) {
+func (s *subscriber) backlogAndSkipped() (backlog, skipped int64) {
 	synctest.Wait()
 	v, coll, err := s.log.Open()
 	check(s.t, err)
@@ -152,7 +153,7 @@ func (s *subscriber) figures() (backlog, skipped int64) {
 	return backlog, int64(expired)
 }
 
-func (s *subscriber) stored(name string) int64 {
+func (s *subscriber) countMessages(name string) int64 {
 	v, coll, err := stream.NewLog(s.log.Fabric, name, "").Open()
 	check(s.t, err)
 	defer closeView(v)
@@ -164,70 +165,70 @@ func (s *subscriber) stored(name string) int64 {
 func TestDelayedMessagesTakeNoRoom(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
-		inBothScopes(t, kind, func(t *testing.T, s *subscriber) {
-			late := numbered("late", 3*smallWindow)
+		forLocalAndGlobal(t, kind, func(t *testing.T, s *subscriber) {
+			late := numberedPayloads("late", 3*smallWindow)
 			s.publish("k", time.Minute, late...)
 			s.publish("k", 0, "now", "too")
-			check(t, s.answer(s.pull(1), stream.Acknowledgement{UpTo: kind == "exclusive"}))
-			s.expect(3*smallWindow, "too")
+			check(t, s.acknowledgeAll(s.pull(1), stream.Acknowledgement{UpTo: kind == "exclusive"}))
+			s.drainAndExpect(3*smallWindow, "too")
 			s.restart()
 			<-time.After(time.Minute)
-			s.expect(0, late...)
+			s.drainAndExpect(0, late...)
 		})
 	}
 }
 
 func TestAKeyWaitsBehindItsParkedRetry(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "key-shared", func(t *testing.T, s *subscriber) {
-		all := numbered("a", 3*smallWindow)
+	forLocalAndGlobal(t, "key-shared", func(t *testing.T, s *subscriber) {
+		all := numberedPayloads("a", 3*smallWindow)
 		s.publish("a", 0, all...)
 		for attempt := range uint16(3) {
 			got := s.pull(1)
 			if m := got.Messages[0]; string(m.Payload) != all[0] || m.Failed != attempt {
 				t.Fatalf("attempt %d delivers %+v", attempt, m.Delivery)
 			}
-			if check(t, s.answer(got, stream.Acknowledgement{Failed: true, Delay: 10 * time.Second})); attempt == 2 {
+			if check(t, s.acknowledgeAll(got, stream.Acknowledgement{Failed: true, Delay: 10 * time.Second})); attempt == 2 {
 				break
 			}
-			if err := s.answer(got, stream.Acknowledgement{}); err == nil || errcode.From(err).Code != errcode.MessageNotHeld {
+			if err := s.acknowledgeAll(got, stream.Acknowledgement{}); err == nil || errcode.From(err).Code != errcode.MessageNotHeld {
 				t.Errorf("the acknowledgement of a parked message gives %v", err)
 			}
 			s.restart()
 			s.publish("q", 0, "other") // in the same key group
-			s.expect(3*smallWindow, "other")
+			s.drainAndExpect(3*smallWindow, "other")
 			<-time.After(10 * time.Second)
 		}
-		if s.expect(0, all[1:]...); s.stored("dead") != 1 {
-			t.Errorf("%d dead letters, want 1", s.stored("dead"))
+		if s.drainAndExpect(0, all[1:]...); s.countMessages("dead") != 1 {
+			t.Errorf("%d dead letters, want 1", s.countMessages("dead"))
 		}
 	})
 }
 
-// A consumer may acknowledge a message after it has reported its failure, as long as nobody else has received it.
+// A consumer may acknowledge a message that it has reported as failed, as long as no other consumer has received it.
 func TestAcknowledgementAfterAFailure(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
 		for i, rest := range [][]string{{"b", "c"}, {"a", "c"}, {"a", "b"}} {
-			inBothScopes(t, kind, func(t *testing.T, s *subscriber) {
+			forLocalAndGlobal(t, kind, func(t *testing.T, s *subscriber) {
 				s.publish("a", 0, "a", "b", "c")
-				s.publish("q", 0, "held") // it keeps the lease, in the same key group
+				s.publish("q", 0, "held") // in the same key group; stays unacknowledged to keep the lease alive
 				got := s.pull(4)
-				some := func(from, to int) stream.PullResult {
+				subset := func(from, to int) stream.PullResult {
 					return stream.PullResult{Lease: got.Lease, Messages: got.Messages[from:to]}
 				}
-				check(t, s.answer(some(0, 3), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+				check(t, s.acknowledgeAll(subset(0, 3), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
 				synctest.Wait()
 				for range 2 {
-					check(t, s.answer(some(i, i+1), stream.Acknowledgement{UpTo: kind == "exclusive"}))
+					check(t, s.acknowledgeAll(subset(i, i+1), stream.Acknowledgement{UpTo: kind == "exclusive"}))
 				}
-				if backlog, _ := s.figures(); backlog != 3 {
+				if backlog, _ := s.backlogAndSkipped(); backlog != 3 {
 					t.Errorf("the backlog is %d, want 3", backlog)
 				}
-				check(t, s.answer(some(3, 4), stream.Acknowledgement{}))
-				s.expect(2)
+				check(t, s.acknowledgeAll(subset(3, 4), stream.Acknowledgement{}))
+				s.drainAndExpect(2)
 				<-time.After(10 * time.Second)
-				s.expect(0, rest...)
+				s.drainAndExpect(0, rest...)
 			})
 		}
 	}
@@ -235,37 +236,37 @@ func TestAcknowledgementAfterAFailure(t *testing.T) {
 
 func TestCumulativeAcknowledgementOfAParkedMessage(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
+	forLocalAndGlobal(t, "exclusive", func(t *testing.T, s *subscriber) {
 		s.publish("", 0, "earlier", "failed", "later")
 		got := s.pull(3)
 		got.Messages = got.Messages[1:2]
-		check(t, s.answer(got, stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+		check(t, s.acknowledgeAll(got, stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
 		synctest.Wait()
-		check(t, s.answer(got, stream.Acknowledgement{UpTo: true}))
+		check(t, s.acknowledgeAll(got, stream.Acknowledgement{UpTo: true}))
 		s.restart()
 		<-time.After(time.Minute)
-		s.expect(0, "later")
+		s.drainAndExpect(0, "later")
 	})
 }
 
 func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, compact := range []bool{false, true} {
-		inBothScopes(t, "shared", func(t *testing.T, s *subscriber) {
+		forLocalAndGlobal(t, "shared", func(t *testing.T, s *subscriber) {
 			s.publish("", 5*time.Second, "stale")
 			s.publish("", 2*time.Minute, "kept")
-			s.expect(2)
+			s.drainAndExpect(2)
 			retention := 10 * time.Second
 			check(t, s.log.Fabric.Streams().Alter(t.Context(), "s", fabric.StreamChange{Retention: &retention, Compact: &compact}))
-			if <-time.After(2 * time.Minute); s.stored("s") != 0 && !compact {
+			if <-time.After(2 * time.Minute); s.countMessages("s") != 0 && !compact {
 				t.Fatal("the stream still has messages")
 			}
 			if compact {
-				s.expect(0, "stale", "kept")
+				s.drainAndExpect(0, "stale", "kept")
 				return
 			}
-			s.expect(0, "kept")
-			if _, skipped := s.figures(); skipped != 1 {
+			s.drainAndExpect(0, "kept")
+			if _, skipped := s.backlogAndSkipped(); skipped != 1 {
 				t.Errorf("%d messages are skipped, want 1", skipped)
 			}
 		})
@@ -274,17 +275,17 @@ func TestParkedMessagesOutliveTheRetention(t *testing.T) {
 
 func TestTruncationAndSeekClearParkedMessages(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "key-shared", func(t *testing.T, s *subscriber) {
+	forLocalAndGlobal(t, "key-shared", func(t *testing.T, s *subscriber) {
 		s.publish("a", 0, "failed", "behind")
-		check(t, s.answer(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
-		s.expect(2)
+		check(t, s.acknowledgeAll(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 10 * time.Second}))
+		s.drainAndExpect(2)
 		check(t, s.log.Fabric.Truncate(t.Context(), "s"))
-		if backlog, _ := s.figures(); backlog != 0 {
+		if backlog, _ := s.backlogAndSkipped(); backlog != 0 {
 			t.Errorf("the backlog is %d after the truncation", backlog)
 		}
 		s.publish("a", 10*time.Second, "delayed")
 		s.publish("a", 0, "new")
-		s.expect(1, "new")
+		s.drainAndExpect(1, "new")
 		v, coll, err := s.log.Open()
 		check(t, err)
 		defer closeView(v)
@@ -299,16 +300,16 @@ func TestTruncationAndSeekClearParkedMessages(t *testing.T) {
 			s.coordinator.Set(s.global).ClaimAll(t.Context())
 		}
 		<-time.After(10 * time.Second)
-		s.expect(0)
+		s.drainAndExpect(0)
 	})
 }
 
-// TestEarlierPositionsAreParked stores a full window of delayed messages as unacknowledged, as earlier versions did. The second time they are
-// parked already, as when a snapshot has set a position back.
+// TestEarlierPositionsAreParked stores a position that lists a full window of delayed messages as unacknowledged, as older
+// versions did. They must be parked. In the second round they already are, as after a snapshot has rolled the position back.
 func TestEarlierPositionsAreParked(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
-		late := numbered("late", smallWindow)
+	forLocalAndGlobal(t, "exclusive", func(t *testing.T, s *subscriber) {
+		late := numberedPayloads("late", smallWindow)
 		s.publish("", time.Minute, late...)
 		s.publish("", 0, "done", "next")
 		p := subscription.Position{Upto: subscription.ID{Number: 2}}
@@ -326,37 +327,37 @@ func TestEarlierPositionsAreParked(t *testing.T) {
 				s.commit(fabric.Transaction{Positions: writes}, err)
 			}
 			s.restart()
-			s.expect(smallWindow, "next")
+			s.drainAndExpect(smallWindow, "next")
 		}
 		<-time.After(time.Minute)
-		s.expect(0, late...)
+		s.drainAndExpect(0, late...)
 	})
 }
 
 func TestLargeMessagesAreParkedInSeveralCommits(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "key-shared", func(t *testing.T, s *subscriber) {
+	forLocalAndGlobal(t, "key-shared", func(t *testing.T, s *subscriber) {
 		all := []string{"first", string(make([]byte, 4<<20-1)), "third", "fourth"}
 		s.publish("a", 0, all...)
-		check(t, s.answer(s.pull(1), stream.Acknowledgement{Failed: true}))
+		check(t, s.acknowledgeAll(s.pull(1), stream.Acknowledgement{Failed: true}))
 		<-time.After(time.Second)
-		s.expect(0, all...)
+		s.drainAndExpect(0, all...)
 	})
 }
 
 // TestAPullCostsTheSameWithAnyBacklog counts allocations, so it does not run in parallel.
 func TestAPullCostsTheSameWithAnyBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		set := unclaimed(t, "key-shared")
+		set := newUnclaimedSet(t, "key-shared")
 		set.ClaimAll(t.Context())
 		s := &subscriber{t: t, log: set.sub.Log, coordinator: set.coordinator, global: set.sub}
 		cost := func(batches int) float64 {
 			for i := range batches {
-				s.publish(string(rune('a'+i%KeyGroups)), 0, numbered("m", 100)...)
+				s.publish(string(rune('a'+i%KeyGroups)), 0, numberedPayloads("m", 100)...)
 			}
 			return testing.AllocsPerRun(KeyGroups, func() {
 				got, err := s.coordinator.Pull(t.Context(), s.global, stream.PullRequest{Max: 5, MaxBytes: 1000, Lease: time.Minute})
-				check(t, errors.Join(err, s.answer(got, stream.Acknowledgement{})))
+				check(t, errors.Join(err, s.acknowledgeAll(got, stream.Acknowledgement{})))
 				synctest.Wait()
 			})
 		}
@@ -369,11 +370,11 @@ func TestAPullCostsTheSameWithAnyBacklog(t *testing.T) {
 func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		set := unclaimed(t, "exclusive")
+		set := newUnclaimedSet(t, "exclusive")
 		set.ClaimAll(t.Context())
 		s := &subscriber{t: t, log: set.sub.Log, coordinator: set.coordinator, global: set.sub}
 		s.publish("", time.Minute, "late")
-		s.expect(1)
+		s.drainAndExpect(1)
 		v, coll, err := s.log.Open()
 		check(t, err)
 		defer closeView(v)
@@ -389,9 +390,10 @@ func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
 	})
 }
 
+// Dropping a stream ends its consumers, even one that cannot accept more messages.
 func TestADropEndsAConsumerWithoutRoom(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "exclusive", func(t *testing.T, s *subscriber) {
+	forLocalAndGlobal(t, "exclusive", func(t *testing.T, s *subscriber) {
 		s.publish("", 0, "held")
 		receipt := s.pull(1).Messages[0].Receipt
 		check(t, s.log.Fabric.SchemaUpdate(t.Context(), fabric.DropCollection("s")))
@@ -420,18 +422,18 @@ func (s *subscriber) installSnapshot() {
 
 func TestParkedMessagesSurviveASnapshot(t *testing.T) {
 	t.Parallel()
-	inBothScopes(t, "key-shared", func(t *testing.T, s *subscriber) {
+	forLocalAndGlobal(t, "key-shared", func(t *testing.T, s *subscriber) {
 		s.publish("a", 0, "failed", "behind")
 		s.publish("a", time.Minute, "delayed")
-		check(t, s.answer(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 30 * time.Second}))
-		s.expect(3)
+		check(t, s.acknowledgeAll(s.pull(1), stream.Acknowledgement{Failed: true, Delay: 30 * time.Second}))
+		s.drainAndExpect(3)
 		s.installSnapshot()
 		s.publish("a", 0, "new")
-		s.expect(4)
+		s.drainAndExpect(4)
 		<-time.After(30 * time.Second)
-		s.expect(1, "failed", "behind", "new")
+		s.drainAndExpect(1, "failed", "behind", "new")
 		s.installSnapshot()
 		<-time.After(30 * time.Second)
-		s.expect(0, "delayed")
+		s.drainAndExpect(0, "delayed")
 	})
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Pull leases messages of the partitions that this location owns. While it waits, it claims partitions that have stalled elsewhere.
+// Pull leases messages of the partitions that this location owns. While it waits, it takes ownership of partitions that have
+// stalled at other locations.
 func (c *Coordinator) Pull(ctx context.Context, s *Subscription, r stream.PullRequest) (stream.PullResult, error) {
 	return (&puller{set: c.Set(s), request: r}).run(ctx)
 }
@@ -67,7 +68,7 @@ type partitionConsumer struct {
 	*delivery.Consumer
 	partition     Partition
 	delivered     bool // the pull returns messages of this partition
-	lostOwnership bool // its term has ended
+	lostOwnership bool // this location's ownership of the partition has ended
 }
 
 func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
@@ -98,7 +99,7 @@ func (p *puller) collect(ctx context.Context) error {
 	timer := p.set.coordinator.cfg.Clock.Timer(PollInterval)
 	defer timer.Stop()
 	for {
-		if err := p.join(ctx); err != nil {
+		if err := p.joinOwnedPartitions(ctx); err != nil {
 			return err
 		}
 		caughtUp, err := p.drainReady()
@@ -137,8 +138,8 @@ func (p *puller) partitions() []Partition {
 	return slices.Concat(all[p.firstGroup:], all[:p.firstGroup])[:min(p.groupCount, len(all))]
 }
 
-// join adds a consumer to each owned partition in which this pull has none yet, and polls the partitions of other owners.
-func (p *puller) join(ctx context.Context) error {
+// joinOwnedPartitions adds a consumer to each owned partition in which this pull has none yet, and polls the partitions of other owners.
+func (p *puller) joinOwnedPartitions(ctx context.Context) error {
 	sub, coordinator := p.set.sub, p.set.coordinator
 	if coordinator.ctx.Err() != nil {
 		return stream.Translate(delivery.ErrClosed)
@@ -158,7 +159,7 @@ func (p *puller) join(ctx context.Context) error {
 			continue
 		}
 		k, err := coordinator.subscriptions.JoinWith(ctx, p.ready, sub.Key(part), p.request.Max, sub.Spec.Mode(), func() (delivery.Start, error) {
-			return p.start(part)
+			return p.openPartition(part)
 		})
 		if errors.Is(err, delivery.ErrStalePosition) && !sub.Log.IsStale() {
 			continue // another location has taken it
@@ -174,8 +175,8 @@ func (p *puller) join(ctx context.Context) error {
 	return nil
 }
 
-// start opens a partition for its first consumer.
-func (p *puller) start(part Partition) (delivery.Start, error) {
+// openPartition opens a partition for its first consumer.
+func (p *puller) openPartition(part Partition) (delivery.Start, error) {
 	busy, ended := p.set.pinCallbacks(part, p.worker)
 	o, err := p.set.Open(part, busy)
 	if err != nil {
@@ -185,8 +186,8 @@ func (p *puller) start(part Partition) (delivery.Start, error) {
 	config.Wanted = func(m *delivery.Message) bool { return o.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }
 	config.Moved = func() bool { return errors.Is(o.Verify(), delivery.ErrStalePosition) }
 	config.Ended, config.Linger = ended, p.request.Linger
-	maps.DeleteFunc(o.failed, func(id subscription.ID, _ uint16) bool { return !o.Position.Upto.Less(id) })
-	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failed), Parked: p.set.sub.parkedTable(part)}, nil
+	maps.DeleteFunc(o.failedAttempts, func(id subscription.ID, _ uint16) bool { return !o.Position.Upto.Less(id) })
+	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failedAttempts), Parked: p.set.sub.parkedTable(part)}, nil
 }
 
 // pinCallbacks returns busy, which reports whether this location keeps a partition, and ended, which is called after its last

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// expectBoundedParking allows for one message from before the quota was reached, and for the window whose commit finds that out.
+// expectBoundedParking checks that parking (storing delayed or failed messages aside) stops at the storage quota. It allows one
+// message from before the quota was reached, plus the window whose commit detects it.
 func (c *connection) expectBoundedParking() {
 	c.t.Helper()
 	<-time.After(time.Second)
@@ -23,35 +24,35 @@ func (c *connection) expectBoundedParking() {
 
 func TestDelayedMessagesWaitForTheQuota(t *testing.T) {
 	t.Parallel()
-	connected(t, "shared", 1, func(_ *testing.T, c *connection) {
-		all := numbered("m", 4*smallWindow)
+	withConnection(t, "shared", 1, func(_ *testing.T, c *connection) {
+		all := numberedPayloads("m", 4*smallWindow)
 		c.overQuota.Store(true)
 		c.publish("", time.Minute, all...)
 		c.publish("", 0, "now")
 		c.expectBoundedParking()
 		c.overQuota.Store(false)
 		c.receive("now")
-		c.send("now", stream.Acknowledgement{})
+		c.acknowledge("now", stream.Acknowledgement{})
 		c.consumer.Leave(false)
 		<-time.After(time.Minute)
-		c.expect(0, all...)
+		c.drainAndExpect(0, all...)
 	})
 }
 
 func TestAParkedKeyDrainsInOrderBeyondTheQuota(t *testing.T) {
 	t.Parallel()
-	connected(t, "key-shared", 1, func(t *testing.T, c *connection) {
-		all := numbered("m", 4*smallWindow)
+	withConnection(t, "key-shared", 1, func(t *testing.T, c *connection) {
+		all := numberedPayloads("m", 4*smallWindow)
 		c.publish("k", 0, all[0])
 		c.receive(all[0])
-		c.send(all[0], stream.Acknowledgement{Failed: true, Delay: 20 * time.Second})
+		c.acknowledge(all[0], stream.Acknowledgement{Failed: true, Delay: 20 * time.Second})
 		check(t, c.consumer.Flush(t.Context()))
 		c.overQuota.Store(true)
 		c.publish("k", 0, all[1:]...)
 		c.expectBoundedParking()
 		for _, payload := range all {
 			c.receive(payload)
-			c.send(payload, stream.Acknowledgement{})
+			c.acknowledge(payload, stream.Acknowledgement{})
 		}
 	})
 }

@@ -26,9 +26,9 @@ type Assignment struct {
 	Fixed   bool                    // no other location claims a partition that has a preferred owner
 }
 
-// Scheduler is the state machine that decides when a location with consumers claims partitions of one subscription. The zero value is ready.
-//
-// Whenever PollDue says so, the runner calls Observe and then Select. It claims what Select returns, and then calls ClaimFinished.
+// Scheduler is the state machine that decides when a location with consumers claims (takes ownership of) partitions of one
+// subscription. The zero value is ready. Whenever PollDue is true, the caller (the runner) calls Observe and then Select. It
+// claims what Select returns, and then calls ClaimFinished.
 type Scheduler struct {
 	Watch
 	Assignment *Assignment // nil if every location may own partitions
@@ -51,8 +51,8 @@ func (m *Scheduler) PollDue(now time.Duration) bool {
 // NeedsPoll reports whether the runner has to poll again even if no further message arrives.
 func (m *Scheduler) NeedsPoll() bool { return m.pollSkipped || m.Watch.NeedsPoll() }
 
-// Select returns the partitions to claim now: one that has stalled, or those that are misplaced. They have the same home, so one
-// unreachable location does not hold up the partitions of another.
+// Select returns the partitions to claim now: one that has stalled, or those for which isMisplaced holds. They all have the
+// same current owner (Home), so one unreachable location does not hold up the partitions of another.
 func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (wanted []Partition) {
 	var home clock.Origin
 	for i := range all {
@@ -65,7 +65,7 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 		if len(wanted) > 0 && (s.Home != home || !misplaced) {
 			continue
 		}
-		if !m.due(s, now, m.Preferred(s.Partition) == self, misplaced) {
+		if !m.isClaimDue(s, now, m.Preferred(s.Partition) == self, misplaced) {
 			continue
 		}
 		if wanted, home = append(wanted, s.Partition), s.Home; !misplaced {
@@ -150,10 +150,11 @@ func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Co
 // Due reports whether it is time to claim a partition with a backlog: at once for its preferred location, after stallTimeout without progress
 // for others, and then again with backoff.
 func (w *Watch) Due(p Partition, c Checkpoint, now time.Duration, preferred bool) bool {
-	return w.due(&Status{Partition: p, Checkpoint: c}, now, preferred, false)
+	return w.isClaimDue(&Status{Partition: p, Checkpoint: c}, now, preferred, false)
 }
 
-func (w *Watch) due(s *Status, now time.Duration, preferred, evenIfIdle bool) bool {
+// isClaimDue implements Due. With evenIfIdle, a partition can be due without a backlog.
+func (w *Watch) isClaimDue(s *Status, now time.Duration, preferred, evenIfIdle bool) bool {
 	p, c := s.Partition, s.Checkpoint
 	if !evenIfIdle && s.Overdue.Messages == 0 && !w.hasBacklog(p, &c) {
 		w.Forget(p)

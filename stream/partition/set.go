@@ -12,7 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// Set is a location's handle of the partitions of one subscription. It runs their Scheduler, and is safe for concurrent use.
+// Set is a location's handle of the partitions of one subscription. One location at a time owns each partition: it takes over
+// with a transaction (a claim), which begins a new period of ownership (a term). Set runs the Scheduler that decides on claims,
+// and is safe for concurrent use.
 type Set struct {
 	coordinator *Coordinator
 	sub         *Subscription
@@ -154,12 +156,12 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	s.mu.Lock()
 	preferred, o := s.scheduler.Preferred(p), s.owned[p.Name]
 	s.mu.Unlock()
-	s.sub.Log.Core.Promises().PinHome(fabric.PartitionsCollection, s.sub.Key(p), preferred, busy)
+	s.sub.Log.Core.Promises().PinHome(fabric.PartitionsCollection, s.sub.Key(p), preferred, busy) // keep ownership here while busy is true
 	// The checkpoint is compared too, because the home (the right to write the partition) can leave and return without a new term.
 	stored, _ := doc.Get("reached") // the checkpoint
 	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
-		if o.Tracker, o.Position, o.failed, err = Begin(v, coll, p, r.Checkpoint); err != nil {
+		if o.Tracker, o.Position, o.failedAttempts, err = Begin(v, coll, p, r.Checkpoint); err != nil {
 			return nil, err
 		}
 		if o.State, err = fabric.StateIn(doc); err != nil {

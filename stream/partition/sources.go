@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// RecordDeadLetterSources records the sources of the dead-letter streams of all local and global subscriptions. Earlier versions stored none.
+// RecordDeadLetterSources is a migration for the dead-letter streams of all local and global subscriptions. It records which
+// stream each one copies from, since that decides who may read it. Earlier versions did not store this.
 func RecordDeadLetterSources(ctx context.Context, f *fabric.Fabric) (err error) {
 	v := f.View()
 	defer func() { _ = v.Close() }()

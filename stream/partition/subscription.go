@@ -14,7 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subscription is the declaration of a global subscription. fabric.PartitionsCollection describes how it and its partitions are stored.
+// Subscription is the declaration of a global subscription, which all locations share. Each of its partitions has a document
+// with a checkpoint (the field "reached") and a term, the ID of the current period of ownership. fabric.PartitionsCollection
+// describes the stored form.
 type Subscription struct {
 	Log   stream.Log
 	Name  string
@@ -106,8 +108,8 @@ func decodeSubscription(l stream.Log, name string, d *fabric.Document) (*Subscri
 	return s, err
 }
 
-// Stored reports whether the declaration was read from the store.
-func (s *Subscription) Stored() bool { return s.rev != "" }
+// IsStored reports whether the declaration was read from the store.
+func (s *Subscription) IsStored() bool { return s.rev != "" }
 
 // Seek gives the subscription a new ID and moves its start to a place that stream.Seek accepts. Write stores the change.
 func (s *Subscription) Seek(v *fabric.View, coll *fabric.Collection, from string, r env.Rand) (err error) {
@@ -129,7 +131,7 @@ func (s *Subscription) Write() (fabric.Write, error) {
 		value.Member{Name: "slices", Value: value.Int(int64(s.Count))}, value.Member{Name: "spec", Value: spec},
 		value.Member{Name: "start", Value: value.String(fabric.CheckpointText(&s.Start))})
 	w := fabric.NewWrite(fabric.Insert, fabric.PartitionsCollection, s.key, doc)
-	if s.Stored() {
+	if s.IsStored() {
 		w.Op, w.IfRev = fabric.Replace, s.rev
 	}
 	return w, err

@@ -10,13 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Tracker converts between the checkpoints of a partition and positions at this location. It is immutable.
+// Tracker converts between the checkpoints of a partition and positions at this location. A checkpoint identifies messages by
+// their commit stamps, and is valid everywhere. A position uses batch numbers, which each location assigns in order of arrival.
+// A Tracker is immutable.
 type Tracker struct {
 	Partition
-	start Checkpoint   // the checkpoint at which this location began
-	done  clock.Vector // the last message of each origin (publishing location) before batch number next
-	next  uint64
-	ahead []numberedRun // the runs of start.Pending that the position has not reached
+	start        Checkpoint   // the checkpoint at which this location began
+	done         clock.Vector // the last message of each origin (publishing location) before batch number next
+	next         uint64
+	pendingAhead []numberedRun // the runs of start.Pending that the position has not reached
 }
 
 // numberedRun is a run, a range of consecutive messages of one batch, with the number of that batch at this location.
@@ -32,7 +34,7 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 	visited, highest := uint64(0), uint64(0)
 	if t.next = next; err == nil {
 		err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
-			if number < t.next && p.includesOrigin(stamp.Origin) && !start.HasAll(stamp) {
+			if number < t.next && p.includesOrigin(stamp.Origin) && !start.IsBatchHandled(stamp) {
 				t.next = number
 			}
 			visited, highest = visited+1, max(highest, number)
@@ -51,7 +53,7 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 		if !found {
 			continue
 		}
-		t.ahead = append(t.ahead, numberedRun{number, run})
+		t.pendingAhead = append(t.pendingAhead, numberedRun{number, run})
 		for i := uint64(run.First); run.Failed > 0 && i <= uint64(run.Last); i++ {
 			failed[subscription.ID{Number: number, Index: uint32(i)}] = run.Failed
 		}
@@ -64,7 +66,7 @@ func (t *Tracker) Wanted(stamp clock.Stamp, index uint32, key []byte) bool {
 	if !t.Contains(stamp.Origin, key) {
 		return false
 	}
-	done, _ := t.start.Has(stamp, index)
+	done, _ := t.start.IsHandled(stamp, index)
 	return !done
 }
 
@@ -90,7 +92,7 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 	}
 	var pending []fabric.MessageRun
 	stamp, found := clock.Stamp{}, false
-	for i, l := range p.Left {
+	for i, l := range p.Left { // the unacknowledged messages up to p.Upto
 		if i == 0 || l.ID.Number != p.Left[i-1].ID.Number {
 			if stamp, found, err = stampOf(v, coll, l.ID.Number); err != nil {
 				return Checkpoint{}, nil, err
@@ -103,8 +105,8 @@ func (t *Tracker) Advance(v *fabric.View, coll *fabric.Collection, p *subscripti
 	if uint64(p.Upto.Index)+1 < end && t.includesOrigin(last.Stamp.Origin) {
 		pending = t.appendUnhandled(pending, fabric.MessageRun{Stamp: last.Stamp, First: p.Upto.Index + 1, Last: uint32(end - 1)})
 	}
-	advanced.ahead = slices.DeleteFunc(slices.Clone(t.ahead), func(a numberedRun) bool { return a.number <= p.Upto.Number })
-	for _, a := range advanced.ahead {
+	advanced.pendingAhead = slices.DeleteFunc(slices.Clone(t.pendingAhead), func(a numberedRun) bool { return a.number <= p.Upto.Number })
+	for _, a := range advanced.pendingAhead {
 		pending = append(pending, a.run)
 	}
 	return Checkpoint{Done: advanced.done, Pending: mergeRuns(pending)}, &advanced, nil

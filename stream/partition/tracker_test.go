@@ -19,40 +19,40 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// pair is a fabric at two locations, which hear of each other when the test says so.
+// pair is a fabric at two locations, which replicate only when the test calls replicate.
 type pair struct {
 	t          *testing.T
-	at         [2]*fabric.Fabric
-	self       [2]clock.Origin
-	replicated [2]clock.Time // up to which entry the other location has the log
+	fabrics    [2]*fabric.Fabric
+	origins    [2]clock.Origin
+	replicated [2]clock.Time // the time up to which each location's log has been copied to the other
 }
 
 func newPair(t *testing.T) *pair {
 	p := &pair{t: t}
-	for i := range p.at {
+	for i := range p.fabrics {
 		f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = f.Close() })
-		p.at[i] = f
+		p.fabrics[i] = f
 	}
-	p.self[0] = 1
-	p.must(p.at[0].Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
-	_, err := p.at[0].CreateCollection(t.Context(), fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil)
+	p.origins[0] = 1
+	p.must(p.fabrics[0].Create(t.Context(), member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a", Address: "a:1"}))
+	_, err := p.fabrics[0].CreateCollection(t.Context(), fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil)
 	p.must(err)
-	p.self[1] = p.at[0].Core().Members().NextOrigin()
-	p.must(p.at[0].AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: p.self[1], Name: "b", Address: "b:1"}))
-	s, err := p.at[0].OpenSnapshot(t.Context())
+	p.origins[1] = p.fabrics[0].Core().Members().NextOrigin()
+	p.must(p.fabrics[0].AppendMember(t.Context(), member.Change{Kind: member.Join, Origin: p.origins[1], Name: "b", Address: "b:1"}))
+	s, err := p.fabrics[0].OpenSnapshot(t.Context())
 	p.must(err)
 	for i, last := 0, false; !last; i++ {
 		var data []byte
 		data, last, err = s.Chunk(i)
 		p.must(err)
-		p.must(p.at[1].InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), p.self[1]))
+		p.must(p.fabrics[1].InstallChunk(fabric.SnapshotMark{ID: s.ID(), Next: uint32(i)}, data, last, s.Vector(), p.origins[1]))
 	}
 	p.must(s.Close())
-	p.replicated[0] = p.at[1].Seen().At(1)
+	p.replicated[0] = p.fabrics[1].Seen().At(1)
 	return p
 }
 
@@ -63,26 +63,26 @@ func (p *pair) must(err error) {
 	}
 }
 
-// publish publishes a batch, whose messages have their index as key.
+// publish publishes one batch at location i. Each message has its index as its key.
 func (p *pair) publish(i, messages int) {
 	batch := codec.AppendMessagesHead(nil, codec.Producer{}, messages)
 	for k := range messages {
 		batch = codec.AppendMessage(batch, &codec.Message{Key: []byte(strconv.Itoa(k)), Payload: []byte("m")})
 	}
-	_, err := p.at[i].Commit(p.t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+	_, err := p.fabrics[i].Commit(p.t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
 	p.must(err)
 }
 
-// replicate brings what location i has published to the other one.
+// replicate applies the new log entries of location i at the other location.
 func (p *pair) replicate(i int) {
-	from, to := p.at[i], p.at[1-i]
+	from, to := p.fabrics[i], p.fabrics[1-i]
 	after := p.replicated[i]
-	data, _, err := from.ReadLog(p.self[i], after, 1<<20)
+	data, _, err := from.ReadLog(p.origins[i], after, 1<<20)
 	p.must(err)
 	if len(data) == 0 {
 		return
 	}
-	past, err := from.Past(p.self[i], after)
+	past, err := from.Past(p.origins[i], after)
 	p.must(err)
 	batch, err := codec.DecodeBatch(data, past)
 	p.must(err)
@@ -93,7 +93,7 @@ func (p *pair) replicate(i int) {
 	p.replicated[i] = batch.Entries[len(batch.Entries)-1].Stamp.Time
 }
 
-// message is one of the stream, as the location that was asked numbers it.
+// message is a stream message. Its stamp is the same everywhere, but its id is local to the location that read it.
 type message struct {
 	stamp clock.Stamp
 	id    subscription.ID
@@ -102,8 +102,8 @@ type message struct {
 
 func (m *message) name() string { return fmt.Sprint(m.stamp, "-", m.id.Index) }
 
-func messages(v *fabric.View, in *fabric.Collection) (out []message) {
-	_ = v.Batches(in, 0, func(b fabric.Batch) bool {
+func readMessages(v *fabric.View, coll *fabric.Collection) (out []message) {
+	_ = v.Batches(coll, 0, func(b fabric.Batch) bool {
 		r, m := codec.ReadMessages(append([]byte(nil), b.Data...)), codec.Message{}
 		for i := uint32(0); r.Next(&m); i++ {
 			out = append(out, message{b.Stamp, subscription.ID{Number: b.Number, Index: i}, m.Key})
@@ -113,37 +113,38 @@ func messages(v *fabric.View, in *fabric.Collection) (out []message) {
 	return out
 }
 
-// TestPartitionsMove lets two locations take turns in handling a partition, while messages come to them in different orders. Each finds what the other
-// one has done, and nothing else.
+// TestPartitionsMove moves a partition between two locations that receive messages in different orders. From the checkpoint,
+// each must learn exactly which messages the other has acknowledged.
 func TestPartitionsMove(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			p, chance := newPair(t), rand.New(rand.NewPCG(seed, 2))
-			all := partition.All([]int{1, 0, partition.KeyGroups}[seed%3], p.self[:])
-			one := all[chance.IntN(len(all))]
-			attempts := map[string]uint16{} // of messages that are not done
+			p, rng := newPair(t), rand.New(rand.NewPCG(seed, 2))
+			all := partition.All([]int{1, 0, partition.KeyGroups}[seed%3], p.origins[:])
+			part := all[rng.IntN(len(all))]
+			attempts := map[string]uint16{} // failed attempts of unacknowledged messages
 			done := map[string]bool{}
 			var checkpoint partition.Checkpoint
 			for range 12 {
-				here := chance.IntN(2)
-				p.replicate(1 - here) // the home comes with all that was done there
-				checkpoint = p.handle(chance, here, one, checkpoint, done, attempts)
+				owner := rng.IntN(2)
+				p.replicate(1 - owner) // a new owner has all writes of the previous one
+				checkpoint = p.handle(rng, owner, part, checkpoint, done, attempts)
 			}
 		})
 	}
 }
 
-// handle has a location handle a partition for a while.
-func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r partition.Checkpoint, done map[string]bool, attempts map[string]uint16) partition.Checkpoint {
-	f := p.at[here]
-	in, _ := f.Collection("s")
+// handle consumes random messages of a partition at the location owner, starting from the checkpoint r, and returns the new
+// checkpoint. done and attempts are the expected state, which it checks and updates.
+func (p *pair) handle(rng *rand.Rand, owner int, part partition.Partition, r partition.Checkpoint, done map[string]bool, attempts map[string]uint16) partition.Checkpoint {
+	f := p.fabrics[owner]
+	coll, _ := f.Collection("s")
 	v := f.View()
-	tracker, position, failed, err := partition.Begin(v, in, one, r)
+	tracker, position, failed, err := partition.Begin(v, coll, part, r)
 	p.must(err)
-	for _, m := range messages(v, in) {
-		if want := one.Contains(m.stamp.Origin, m.key) && !done[m.name()]; tracker.Wanted(m.stamp, m.id.Index, m.key) != want {
+	for _, m := range readMessages(v, coll) {
+		if want := part.Contains(m.stamp.Origin, m.key) && !done[m.name()]; tracker.Wanted(m.stamp, m.id.Index, m.key) != want {
 			p.t.Fatalf("%s is wanted: %v", m.name(), !want)
 		}
 		if !done[m.name()] && failed[m.id] != attempts[m.name()] {
@@ -156,44 +157,44 @@ func (p *pair) handle(chance *rand.Rand, here int, one partition.Partition, r pa
 	p.must(v.Close())
 	current := tracker
 	for range 4 {
-		p.publish(chance.IntN(2), 1+chance.IntN(4))
-		if chance.IntN(2) == 0 {
-			p.replicate(1 - here)
+		p.publish(rng.IntN(2), 1+rng.IntN(4))
+		if rng.IntN(2) == 0 {
+			p.replicate(1 - owner)
 		}
 		v := f.View()
 		var ahead []message
-		for _, m := range messages(v, in) {
+		for _, m := range readMessages(v, coll) {
 			if position.Upto.Less(m.id) {
 				ahead = append(ahead, m)
 			}
 		}
-		for _, m := range messages(v, in) { // some of those that were passed over
+		for _, m := range readMessages(v, coll) { // acknowledge some messages that were left unacknowledged earlier
 			i := slices.IndexFunc(position.Left, func(l subscription.Unacked) bool { return l.ID == m.id })
-			if i >= 0 && chance.IntN(3) == 0 {
+			if i >= 0 && rng.IntN(3) == 0 {
 				done[m.name()] = true
 				position.Left = slices.Delete(position.Left, i, i+1)
 			}
 		}
 		if len(ahead) > 0 {
-			upto := chance.IntN(len(ahead))
+			upto := rng.IntN(len(ahead))
 			for _, m := range ahead[:upto+1] {
 				switch position.Upto = m.id; {
 				case !tracker.Wanted(m.stamp, m.id.Index, m.key):
-				case chance.IntN(3) == 0:
-					attempts[m.name()] += uint16(chance.IntN(2))
+				case rng.IntN(3) == 0:
+					attempts[m.name()] += uint16(rng.IntN(2))
 					position.Left = append(position.Left, subscription.Unacked{ID: m.id, Failed: attempts[m.name()]})
 				default:
 					done[m.name()] = true
 				}
 			}
 		}
-		r, current, err = current.Advance(v, in, &position)
+		r, current, err = current.Advance(v, coll, &position)
 		p.must(err)
-		for _, m := range messages(v, in) {
-			if !one.Contains(m.stamp.Origin, m.key) {
+		for _, m := range readMessages(v, coll) {
+			if !part.Contains(m.stamp.Origin, m.key) {
 				continue
 			}
-			if got, tries := r.Has(m.stamp, m.id.Index); got != done[m.name()] || !got && tries != attempts[m.name()] {
+			if got, tries := r.IsHandled(m.stamp, m.id.Index); got != done[m.name()] || !got && tries != attempts[m.name()] {
 				p.t.Fatalf("%s is done: %v, after %d attempts; want %v, %d", m.name(), got, tries, done[m.name()], attempts[m.name()])
 			}
 		}
@@ -217,15 +218,15 @@ func TestSeekCoversTheEarlierBatchesOfEachOrigin(t *testing.T) {
 		}
 		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &codec.Message{Payload: make([]byte, size)})
 		for range 9 {
-			_, err := p.at[0].Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
+			_, err := p.fabrics[0].Commit(t.Context(), fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: "s", Batch: batch}}})
 			p.must(err)
 		}
 		p.publish(1, 1)
 		p.replicate(1)
-		c := stream.NewLog(p.at[0], "s", "").Cursor("mail")
+		c := stream.NewLog(p.fabrics[0], "s", "").Cursor("mail")
 		v, coll, err := c.Open()
 		p.must(err)
-		all := messages(v, coll)
+		all := readMessages(v, coll)
 		for start := range all {
 			p.must(c.Seek(v, coll, fmt.Sprint("latest-", len(all)-start)))
 			for i, m := range all {

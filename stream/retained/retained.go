@@ -61,7 +61,7 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		return w
 	}
 	maxBytes := f.Limits().DocumentBytes
-	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates()
+	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates() // all locations run a version that knows fabric.RetainedCopy
 	if coll, ok := f.Collection(name); ok && coll.Local || !upgraded {
 		maxBytes = 0 // omit fabric.RetainedCopy: a local document never merges, and an older version would show it to roles that hide its fields
 	}

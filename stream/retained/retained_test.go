@@ -38,6 +38,8 @@ func expectMessage(t *testing.T, doc value.Value, want Message) {
 	}
 }
 
+// Documents merge field by field, so a retained message is also stored whole in one field, the copy. Of two concurrent
+// messages, the later one must win without mixing in parts of the other.
 func TestTheLaterOfTwoConcurrentMessagesWinsWhole(t *testing.T) {
 	t.Parallel()
 	before := encode(&samples[0], documentLimit)
@@ -67,7 +69,7 @@ func TestDocumentsKeepTheirFormat(t *testing.T) {
 	if got := encode(&samples[3], documentLimit).String(); got != sample {
 		t.Errorf("the document is %s", got)
 	}
-	for _, m := range samples { // as earlier versions store them
+	for _, m := range samples { // without the copy, as older versions store them
 		expectMessage(t, encode(&m, 0), m)
 	}
 }

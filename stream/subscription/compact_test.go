@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestDelayedMessagesDoNotHoldTheWindow has two delayed messages, and one that fails, in a stream of ten windows.
+// Two delayed messages and a failed one must not block the delivery of a stream that is ten windows long.
 func TestDelayedMessagesDoNotHoldTheWindow(t *testing.T) {
 	t.Parallel()
 	const window, total, failing = 100, 1000, 95

@@ -30,7 +30,7 @@ func (m *Machine) Allow(number uint64, limit int) {
 	c.queue = nil // Next queues a message again if the consumer still owns its key
 	for i := range m.items {
 		if it := &m.items[i]; it.consumer == c && it.state == ready {
-			m.release(it)
+			m.detachFromConsumer(it)
 			m.requeue(m.first + uint64(i))
 		}
 	}
@@ -74,7 +74,7 @@ func (m *Machine) Holds(consumer uint64, id ID) bool {
 func (m *Machine) Release(id ID) {
 	if number, ok := m.find(id); ok && m.at(number).state == sent {
 		it := m.at(number)
-		m.release(it)
+		m.detachFromConsumer(it)
 		it.state, it.lastConsumer = ready, 0
 		m.requeue(number)
 	}
@@ -104,11 +104,11 @@ func (m *Machine) Leave(number uint64, crashed bool) {
 		case it.consumer != c:
 			m.mayPark = m.mayPark || it.state == delayed
 		case it.state == committing:
-			m.release(it)
+			m.detachFromConsumer(it)
 		case it.state == sent && crashed:
 			m.fail(number, 0)
 		default:
-			m.release(it)
+			m.detachFromConsumer(it)
 			it.state = ready
 			m.requeue(number)
 		}
@@ -126,7 +126,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		}
 	}
 	for {
-		number, repeated, ok := m.candidate()
+		number, requeued, ok := m.nextCandidate()
 		if !ok {
 			return Delivery{}, false
 		}
@@ -138,7 +138,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 				return Delivery{}, false
 			}
 		}
-		if repeated {
+		if requeued {
 			m.redeliver = m.redeliver[1:]
 		} else {
 			m.unexamined++
@@ -191,7 +191,7 @@ func (m *Machine) bindToKeyOwner(it *item) *consumer {
 	if it.consumer != nil {
 		return it.consumer
 	}
-	o := m.owners[it.key]
+	o := m.keyOwners[it.key]
 	if o == nil {
 		o = &keyOwner{}
 		highest := uint64(0)
@@ -203,7 +203,7 @@ func (m *Machine) bindToKeyOwner(it *item) *consumer {
 		if o.consumer == nil {
 			return nil
 		}
-		m.owners[it.key] = o
+		m.keyOwners[it.key] = o
 	}
 	o.messages++
 	it.consumer = o.consumer
@@ -227,28 +227,28 @@ func (m *Machine) unbind(number uint64) {
 	if at, found := slices.BinarySearch(c.queue, number); found {
 		c.queue = slices.Delete(c.queue, at, at+1)
 	}
-	m.release(it)
+	m.detachFromConsumer(it)
 	m.releaseQueued(c)
 }
 
-// release takes a message from its consumer.
-func (m *Machine) release(it *item) {
+// detachFromConsumer takes a message from its consumer, and updates the consumer's count and the ownership of the message's key.
+func (m *Machine) detachFromConsumer(it *item) {
 	c := it.consumer
 	if c == nil {
 		return
 	}
 	it.consumer = nil
-	if o := m.owners[it.key]; o != nil && m.Mode == KeyShared {
+	if o := m.keyOwners[it.key]; o != nil && m.Mode == KeyShared {
 		if o.messages--; o.messages == 0 {
-			delete(m.owners, it.key)
+			delete(m.keyOwners, it.key)
 		}
 	}
 	if it.state == sent || it.state == committing {
 		m.mayPark = m.mayPark || m.blocked[it.key] != nil
 		c.inFlight--
 		m.releaseQueued(c)
-		if o := m.owners[it.key]; o != nil && c.limit == 0 && m.detachIdleKey(o, it.key) {
-			delete(m.owners, it.key)
+		if o := m.keyOwners[it.key]; o != nil && c.limit == 0 && m.detachIdleKey(o, it.key) {
+			delete(m.keyOwners, it.key)
 		}
 	}
 }
@@ -271,8 +271,9 @@ func (m *Machine) Done(id ID) error {
 	return nil
 }
 
-// DoneUpTo acknowledges a message and those that precede it both in the stream and in the window. It leaves out the undelivered ones, and
-// failed ones that are to be parked.
+// DoneUpTo is a cumulative acknowledgement: of a message and of those that precede it both in the stream and in the window (the
+// messages in memory). It leaves out the undelivered ones, and failed ones that are to be parked, that is, moved to disk until
+// they are recalled for a retry.
 func (m *Machine) DoneUpTo(id ID) error {
 	if !m.Mode.Cumulative() {
 		return ErrCumulative
@@ -307,7 +308,7 @@ func (m *Machine) markDone(it *item) {
 			m.unbind(number)
 			m.requeue(m.blocked.unblock(it.key, number)...)
 		}
-		m.release(it)
+		m.detachFromConsumer(it)
 		if it.state != parking { // the stored position has passed a parked message
 			m.changes++
 		}
@@ -331,19 +332,19 @@ func (m *Machine) Fail(id ID, delay time.Duration) error {
 
 func (m *Machine) fail(number uint64, delay time.Duration) {
 	it := m.at(number)
-	m.release(it)
+	m.detachFromConsumer(it)
 	if it.failedAttempts < 1<<16-1 {
 		it.failedAttempts++
 	}
 	m.changes++
 	it.state, it.change = failedUnstored, m.changes
 	it.deadline = m.now + max(delay, backoff.Policy{Min: m.Backoff, Max: m.MaxBackoff}.Delay(int(it.failedAttempts)))
-	m.unstored = append(m.unstored, number)
+	m.unstoredFailures = append(m.unstoredFailures, number)
 	m.blocked.block(it.key, number)
 }
 
-// resume schedules the retry or the dead-lettering of a message whose failed attempt is now stored.
-func (m *Machine) resume(number uint64, it *item) {
+// scheduleRetry schedules the retry or the dead-lettering of a message whose failed attempt is now stored.
+func (m *Machine) scheduleRetry(number uint64, it *item) {
 	switch {
 	case m.Attempts > 0 && it.failedAttempts >= m.Attempts:
 		it.state = deadLettering
@@ -360,7 +361,7 @@ func (m *Machine) resume(number uint64, it *item) {
 
 // Demand returns how many more messages the consumers have room for, or 0 while the window has messages for Next to examine.
 func (m *Machine) Demand() (room int) {
-	if _, _, ok := m.candidate(); ok {
+	if _, _, ok := m.nextCandidate(); ok {
 		return 0
 	}
 	for _, c := range m.consumers {

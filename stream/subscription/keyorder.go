@@ -6,8 +6,8 @@ import "slices"
 type blockedKeys map[uint64]*blockedKey
 
 type blockedKey struct {
-	awaiting []uint64 // failed messages that cannot be delivered yet, in order
-	held     []uint64 // later messages, which Next has set aside
+	awaitingRetry []uint64 // failed messages that cannot be delivered yet, in order
+	held          []uint64 // later messages, which Next has set aside
 }
 
 // block records that a message awaits a retry.
@@ -20,8 +20,8 @@ func (b blockedKeys) block(key, number uint64) {
 		k = &blockedKey{}
 		b[key] = k
 	}
-	if at, found := slices.BinarySearch(k.awaiting, number); !found {
-		k.awaiting = slices.Insert(k.awaiting, at, number)
+	if at, found := slices.BinarySearch(k.awaitingRetry, number); !found {
+		k.awaitingRetry = slices.Insert(k.awaitingRetry, at, number)
 	}
 }
 
@@ -32,11 +32,11 @@ func (b blockedKeys) unblock(key, number uint64) (held []uint64) {
 	if k == nil {
 		return nil
 	}
-	at, found := slices.BinarySearch(k.awaiting, number)
+	at, found := slices.BinarySearch(k.awaitingRetry, number)
 	if !found {
 		return nil
 	}
-	if k.awaiting = slices.Delete(k.awaiting, at, at+1); len(k.awaiting) == 0 {
+	if k.awaitingRetry = slices.Delete(k.awaitingRetry, at, at+1); len(k.awaitingRetry) == 0 {
 		delete(b, key)
 	}
 	if at == 0 {
@@ -48,7 +48,7 @@ func (b blockedKeys) unblock(key, number uint64) (held []uint64) {
 // hold sets a message aside if an earlier one of its key awaits a retry, and reports whether it did.
 func (b blockedKeys) hold(key, number uint64) bool {
 	k := b[key]
-	if k == nil || k.awaiting[0] >= number {
+	if k == nil || k.awaitingRetry[0] >= number {
 		return false
 	}
 	k.held = append(k.held, number)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// One consumer takes one message at a time, so the later messages are in its queue when the first one fails.
+// Later messages of a key wait until a failed one is retried or dead-lettered. The consumer takes one message at a time, so
+// they are already in its queue when the first one fails.
 func TestKeyWaitsForRetry(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -34,8 +35,8 @@ func TestKeyWaitsForRetry(t *testing.T) {
 			return got
 		}
 		check(m.Join(1, 1))
-		offer(m, 7, 7, 7, 8)
-		take(m)
+		offerKeys(m, 7, 7, 7, 8)
+		deliverAll(m)
 		check(m.Fail(ID{Number: 1}, 0))
 		p, change := m.Position()
 		if m.Stored(change); c.restart {
@@ -43,7 +44,7 @@ func TestKeyWaitsForRetry(t *testing.T) {
 			m = New(config, p)
 			m.RestoreRetries(retries)
 			m.Offer([]Message{{ID: ID{Number: 1}, Key: 7}})
-			offer(m, 7, 7, 8)
+			offerKeys(m, 7, 7, 8)
 			check(m.Join(2, 1))
 		}
 		before := drain()
@@ -54,11 +55,11 @@ func TestKeyWaitsForRetry(t *testing.T) {
 	}
 }
 
-// A leased pull is a consumer with the limit 0.
+// A consumer whose limit drops to 0, as after a leased pull, keeps a key only while it has unacknowledged messages of that key.
 func TestStoppedConsumerKeepsOnlyKeysInFlight(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: KeyShared, Window: 20}, Position{})
-	delivers := func(err error, want string) {
+	expectDeliveries := func(err error, want string) {
 		t.Helper()
 		var got []uint64
 		for d, ok := m.Next(); ok; d, ok = m.Next() {
@@ -68,15 +69,15 @@ func TestStoppedConsumerKeepsOnlyKeysInFlight(t *testing.T) {
 			t.Errorf("delivered %v, want %s: %v", got, want, err)
 		}
 	}
-	offer(m, 7, 7, 8, 7, 8, 9, 7)
-	delivers(m.Join(1, 3), "[1 2 3]")
+	offerKeys(m, 7, 7, 8, 7, 8, 9, 7)
+	expectDeliveries(m.Join(1, 3), "[1 2 3]")
 	m.Allow(1, 0)
-	delivers(nil, "[]")
-	delivers(m.Join(2, 20), "[6]")
-	offer(m, 10, 11, 12, 13, 14, 15)
-	delivers(nil, "[8 9 10 11 12 13]")
-	delivers(m.Done(ID{Number: 1}), "[]")
-	delivers(m.Done(ID{Number: 2}), "[4 7]")
+	expectDeliveries(nil, "[]")
+	expectDeliveries(m.Join(2, 20), "[6]")
+	offerKeys(m, 10, 11, 12, 13, 14, 15)
+	expectDeliveries(nil, "[8 9 10 11 12 13]")
+	expectDeliveries(m.Done(ID{Number: 1}), "[]")
+	expectDeliveries(m.Done(ID{Number: 2}), "[4 7]")
 	m.Release(ID{Number: 3})
-	delivers(nil, "[3 5]")
+	expectDeliveries(nil, "[3 5]")
 }

@@ -8,7 +8,9 @@ const FirstRecalled = 1 << 63
 // Recalled reports whether a message has returned from parking. Positions do not mention it, because package parking keeps it stored until it is done.
 func (a ID) Recalled() bool { return a.Number >= FirstRecalled }
 
-// Parking says whether a message leaves the window, and where it then waits.
+// Parking says whether a message leaves the window, the bounded set of messages in memory, and where it then waits. Package
+// parking stores such delayed or failed messages as key-value records (cells), and recalls them into the window under new IDs
+// when they are due.
 type Parking uint8
 
 // The kinds of parking.

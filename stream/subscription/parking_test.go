@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// parkingMachine has delivered three messages to its consumer.
+// parkingMachine returns a Machine that has delivered three messages to consumer 1. It has parking enabled: messages that wait
+// for a retry can be moved out of the window to storage.
 func parkingMachine(t *testing.T, window int) *Machine {
 	m := New(Config{Timeout: time.Second, Backoff: time.Minute, MaxBackoff: time.Minute, Window: window, Parks: true}, Position{})
 	if err := m.Join(1, 3); err != nil {

@@ -37,7 +37,7 @@ func (a ID) compare(b ID) int {
 func sortIDs(list []ID) { slices.SortFunc(list, ID.compare) }
 
 // Position is the durable progress of a subscription: all messages up to Upto are done (acknowledged or dead-lettered) or
-// parked, except those in Left.
+// parked (stored separately for a later delivery), except those in Left.
 type Position struct {
 	Upto ID
 	Left []Unacked // in order
@@ -49,19 +49,19 @@ type Unacked struct {
 	Failed uint16 // the number of failed attempts
 }
 
-// Position returns what has to be stored, and the number of the latest change in it. The position advances past the messages in
-// parked, whose cells the caller commits with it.
+// Position returns the position to store, and the number of the latest change in it. The position advances past the messages in
+// parked, which the caller must store in the same commit.
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
 	for id, failed := range m.pendingAttempts {
 		p.Left = append(p.Left, Unacked{id, failed})
 	}
 	slices.SortFunc(p.Left, func(a, b Unacked) int { return a.ID.compare(b.ID) })
-	leaves := make(map[ID]bool, len(parked))
+	isBeingParked := make(map[ID]bool, len(parked))
 	for _, id := range parked {
-		leaves[id] = true
+		isBeingParked[id] = true
 	}
-	passed := func(it *item) bool { return it.countsAsDone() || it.state == parking && leaves[it.id] }
+	passed := func(it *item) bool { return it.countsAsDone() || it.state == parking && isBeingParked[it.id] }
 	untouched := func(it *item) bool {
 		return it.id.Recalled() || !passed(it) && it.failedAttempts == 0 && m.doneUpTo.Less(it.id)
 	}
@@ -97,17 +97,17 @@ func (m *Machine) Unstored() bool { return m.changes > m.storedChange }
 func (m *Machine) Stored(change uint64) {
 	m.storedChange = max(m.storedChange, change)
 	n := 0
-	for _, number := range m.unstored {
+	for _, number := range m.unstoredFailures {
 		if number >= m.first && m.at(number).state == failedUnstored {
 			it := m.at(number)
 			if it.change > m.storedChange {
 				break
 			}
-			m.resume(number, it)
+			m.scheduleRetry(number, it)
 		}
 		n++
 	}
-	m.unstored = m.unstored[n:]
+	m.unstoredFailures = m.unstoredFailures[n:]
 }
 
 // positionVersion is the first byte of an encoded position.

@@ -139,7 +139,7 @@ type Machine struct {
 	now        time.Duration
 	consumers  []*consumer // in the order of joining
 	roundRobin int         // index of the consumer that was tried last
-	owners     map[uint64]*keyOwner
+	keyOwners  map[uint64]*keyOwner
 	blocked    blockedKeys
 
 	window
@@ -147,13 +147,13 @@ type Machine struct {
 	dead         []uint64      // messages in state deadLettering that Next has not returned
 	nextDeadline time.Duration // no item is due before this time
 
-	pendingAttempts map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
-	laterAttempts   map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
-	retries         Retries       // when the failed messages may be delivered again
-	lastOffered     ID            // the last message that was offered
-	changes         uint64        // counts the changes of the position
-	storedChange    uint64        // the last change that is stored
-	unstored        []uint64      // items in state failedUnstored, in the order of their changes
+	pendingAttempts  map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
+	laterAttempts    map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
+	retries          Retries       // when the failed messages may be delivered again
+	lastOffered      ID            // the last message that was offered
+	changes          uint64        // counts the changes of the position
+	storedChange     uint64        // the last change that is stored
+	unstoredFailures []uint64      // items in state failedUnstored, in the order of their changes
 }
 
 // Retries says when failed messages may be delivered again. Positions do not store these times, because they refer to the runner's monotonic clock.
@@ -161,7 +161,7 @@ type Retries map[ID]time.Duration
 
 // New starts a machine at a stored position. The zero Position is the beginning of the stream.
 func New(c Config, p Position) *Machine {
-	m := &Machine{Config: c, nextDeadline: never, owners: map[uint64]*keyOwner{}, lastOffered: p.Upto, window: window{doneUpTo: p.Upto, numbers: map[ID]uint64{}}}
+	m := &Machine{Config: c, nextDeadline: never, keyOwners: map[uint64]*keyOwner{}, lastOffered: p.Upto, window: window{doneUpTo: p.Upto, numbers: map[ID]uint64{}}}
 	if c.Mode == KeyShared {
 		m.blocked = blockedKeys{}
 	}
@@ -263,12 +263,12 @@ func (m *Machine) trim() {
 	if m.doneCount <= m.Window/2 {
 		return
 	}
-	lists := []*[]uint64{&m.dead, &m.unstored}
+	lists := []*[]uint64{&m.dead, &m.unstoredFailures}
 	for _, c := range m.consumers {
 		lists = append(lists, &c.queue)
 	}
 	for _, k := range m.blocked {
-		lists = append(lists, &k.awaiting, &k.held)
+		lists = append(lists, &k.awaitingRetry, &k.held)
 	}
 	m.compact(lists)
 }

@@ -13,47 +13,47 @@ import (
 	"pgregory.net/rapid"
 )
 
-// expected is what the test knows of a message.
-type expected struct {
-	message  Message
-	holders  []uint64 // consumers that have it and did not lose it by a timeout or failure
-	failed   uint16
-	done     bool
-	delivers int
+// modelMessage is the expected state of a message.
+type modelMessage struct {
+	message    Message
+	holders    []uint64 // consumers that received it and have not lost it through a timeout or failure
+	failed     uint16
+	done       bool
+	deliveries int
 }
 
-// snapshot is a position, and the messages as they were then.
+// snapshot is a subscription position, with the state of the messages when it was taken.
 type snapshot struct {
 	position Position
 	change   uint64
-	messages []expected
+	messages []modelMessage
 }
 
-// runner drives a machine, and keeps its own account of what should be.
-type runner struct {
-	t          *rapid.T
-	m          *Machine
-	messages   []*expected // the stream
-	consumers  map[uint64]int
-	next       uint64 // consumer
-	now        time.Duration
-	written    snapshot  // not durable yet
-	committing *expected // a transaction that acknowledges it is being committed
-	pending    snapshot  // what the transaction stores
-	disk       snapshot
-	troubled   bool // a message failed, so order is not promised any more
-	last       ID   // delivered by an exclusive subscription
+// model drives a Machine with random actions, and tracks the expected state independently.
+type model struct {
+	t             *rapid.T
+	m             *Machine
+	messages      []*modelMessage // the stream
+	consumers     map[uint64]int  // the limit of unacknowledged messages, by consumer
+	lastConsumer  uint64          // the number of the consumer that last tried to join
+	now           time.Duration
+	written       snapshot      // not durable yet
+	committing    *modelMessage // the message whose transactional acknowledgement is being committed
+	pending       snapshot      // what the transaction stores
+	disk          snapshot
+	mayReorder    bool // a message has failed, so order is no longer guaranteed
+	lastDelivered ID   // in exclusive and failover mode
 }
 
-func (r *runner) find(id ID) *expected {
-	at, ok := slices.BinarySearchFunc(r.messages, id, func(m *expected, id ID) int { return m.message.ID.compare(id) })
+func (r *model) find(id ID) *modelMessage {
+	at, ok := slices.BinarySearchFunc(r.messages, id, func(m *modelMessage, id ID) int { return m.message.ID.compare(id) })
 	if !ok {
 		r.t.Fatalf("no message %v", id)
 	}
 	return r.messages[at]
 }
 
-func (r *runner) publish(t *rapid.T) {
+func (r *model) publish(t *rapid.T) {
 	id := ID{1, 0}
 	if n := len(r.messages); n > 0 {
 		id = r.messages[n-1].message.ID
@@ -64,53 +64,53 @@ func (r *runner) publish(t *rapid.T) {
 		}
 	}
 	delay := max(0, rapid.IntRange(-40, 10).Draw(t, "delay"))
-	r.messages = append(r.messages, &expected{message: Message{id, ID{}, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), 0, NotParked, 0, false}})
+	r.messages = append(r.messages, &modelMessage{message: Message{id, ID{}, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), 0, NotParked, 0, false}})
 }
 
-// read offers what the machine wants.
-func (r *runner) read(*rapid.T) {
-	these, after, most := r.m.Wanted()
-	var give []Message
-	for _, id := range these {
-		give = append(give, r.find(id).message)
+// read offers the machine the messages that it asks for.
+func (r *model) read(*rapid.T) {
+	wantedIDs, after, limit := r.m.Wanted()
+	var offered []Message
+	for _, id := range wantedIDs {
+		offered = append(offered, r.find(id).message)
 	}
-	if len(these) == 0 {
+	if len(wantedIDs) == 0 {
 		for _, m := range r.messages {
-			if after.Less(m.message.ID) && len(give) < most {
-				give = append(give, m.message)
+			if after.Less(m.message.ID) && len(offered) < limit {
+				offered = append(offered, m.message)
 			}
 		}
 	}
-	r.m.Offer(give)
+	r.m.Offer(offered)
 }
 
-func (r *runner) join(t *rapid.T) {
-	r.next++
-	most := rapid.IntRange(0, 4).Draw(t, "most")
-	err := r.m.Join(r.next, most)
+func (r *model) join(t *rapid.T) {
+	r.lastConsumer++
+	limit := rapid.IntRange(0, 4).Draw(t, "most")
+	err := r.m.Join(r.lastConsumer, limit)
 	if taken := r.m.Mode == Exclusive && len(r.consumers) > 0; taken != errors.Is(err, ErrTaken) {
 		t.Fatalf("join: %v with %d consumers", err, len(r.consumers))
 	}
 	if err == nil {
-		r.consumers[r.next] = most
+		r.consumers[r.lastConsumer] = limit
 	}
 }
 
-// someone gives a consumer; 0 if there is none.
-func (r *runner) someone(t *rapid.T) uint64 {
+// drawConsumer returns a random consumer, or 0 if there is none.
+func (r *model) drawConsumer(t *rapid.T) uint64 {
 	if len(r.consumers) == 0 {
 		return 0
 	}
 	return rapid.SampledFrom(slices.Sorted(maps.Keys(r.consumers))).Draw(t, "consumer")
 }
 
-func (r *runner) leave(t *rapid.T) {
-	who, vanished := r.someone(t), rapid.Bool().Draw(t, "vanished")
-	r.m.Leave(who, vanished)
-	delete(r.consumers, who)
-	r.troubled, r.last = r.troubled || vanished && who != 0, ID{}
+func (r *model) leave(t *rapid.T) {
+	consumerID, vanished := r.drawConsumer(t), rapid.Bool().Draw(t, "vanished")
+	r.m.Leave(consumerID, vanished)
+	delete(r.consumers, consumerID)
+	r.mayReorder, r.lastDelivered = r.mayReorder || vanished && consumerID != 0, ID{}
 	for _, m := range r.messages {
-		if slices.Contains(m.holders, who) {
+		if slices.Contains(m.holders, consumerID) {
 			m.holders = nil
 			if vanished && m != r.committing {
 				m.failed++
@@ -119,22 +119,22 @@ func (r *runner) leave(t *rapid.T) {
 	}
 }
 
-func (r *runner) allow(t *rapid.T) {
-	who, most := r.someone(t), rapid.IntRange(0, 6).Draw(t, "most")
-	if who != 0 {
-		r.consumers[who] = most
+func (r *model) allow(t *rapid.T) {
+	consumerID, limit := r.drawConsumer(t), rapid.IntRange(0, 6).Draw(t, "most")
+	if consumerID != 0 {
+		r.consumers[consumerID] = limit
 	}
-	r.m.Allow(who, most)
+	r.m.Allow(consumerID, limit)
 }
 
-func (r *runner) deliver(t *rapid.T) {
+func (r *model) deliver(t *rapid.T) {
 	for {
 		d, ok := r.m.Next()
 		if !ok {
 			return
 		}
 		m := r.find(d.ID)
-		m.delivers++
+		m.deliveries++
 		if m.done || m == r.committing || len(m.holders) > 0 || d.Failed != m.failed {
 			t.Fatalf("delivered %+v: done %v, with %v, failed %d times", d, m.done, m.holders, m.failed)
 		}
@@ -145,53 +145,53 @@ func (r *runner) deliver(t *rapid.T) {
 			t.Fatalf("%+v, and its failed attempts are not stored", d)
 		}
 		if d.Dead {
-			r.done(t, m)
+			r.markDone(t, m)
 			continue
 		}
 		m.holders = []uint64{d.Consumer}
-		r.check(t, d, m)
+		r.checkDelivery(t, d, m)
 	}
 }
 
-// check holds a delivery to the promises of its mode.
-func (r *runner) check(t *rapid.T, d Delivery, m *expected) {
-	most, there := r.consumers[d.Consumer]
-	has := 0
+// checkDelivery checks a delivery against the consumer's limit and the ordering guarantees of the subscription's mode.
+func (r *model) checkDelivery(t *rapid.T, d Delivery, m *modelMessage) {
+	limit, joined := r.consumers[d.Consumer]
+	inFlight := 0
 	for _, other := range r.messages {
 		if slices.Contains(other.holders, d.Consumer) {
-			has++
+			inFlight++
 		}
 		sameKey := r.m.Mode == KeyShared && m.message.Key != 0 && other.message.Key == m.message.Key
 		if sameKey && len(other.holders) > 0 && other.holders[0] != d.Consumer {
 			t.Fatalf("key %d is with the consumers %d and %d", m.message.Key, other.holders[0], d.Consumer)
 		}
-		// An earlier message of the key is done or with the consumer, unless it is not due yet or a transaction acknowledges it.
+		// Every earlier message of the key must be acknowledged or in flight, unless it is delayed or a transaction is acknowledging it.
 		pending := !other.done && len(other.holders) == 0 && other != r.committing
 		if sameKey && pending && other.message.ID.Less(d.ID) && (other.message.Delay == 0 || other.failed > 0) {
 			t.Fatalf("%v was delivered before %v of the same key", d.ID, other.message.ID)
 		}
 	}
-	if !there || has > most || has != r.m.InFlight(d.Consumer) {
-		t.Fatalf("consumer %d (there: %v) has %d messages and takes %d; the machine says %d", d.Consumer, there, has, most, r.m.InFlight(d.Consumer))
+	if !joined || inFlight > limit || inFlight != r.m.InFlight(d.Consumer) {
+		t.Fatalf("consumer %d (joined: %v) has %d messages with a limit of %d; the machine says %d", d.Consumer, joined, inFlight, limit, r.m.InFlight(d.Consumer))
 	}
-	if r.m.Mode <= Failover && !r.troubled && m.message.Delay == 0 {
-		if !r.last.Less(d.ID) {
-			t.Fatalf("%v was delivered after %v", d.ID, r.last)
+	if r.m.Mode <= Failover && !r.mayReorder && m.message.Delay == 0 {
+		if !r.lastDelivered.Less(d.ID) {
+			t.Fatalf("%v was delivered after %v", d.ID, r.lastDelivered)
 		}
-		r.last = d.ID
+		r.lastDelivered = d.ID
 	}
 }
 
-func (r *runner) done(t *rapid.T, m *expected) {
+func (r *model) markDone(t *rapid.T, m *modelMessage) {
 	if err := r.m.Done(m.message.ID); err != nil {
 		t.Fatal(err)
 	}
 	m.done, m.holders = true, nil
 }
 
-// held gives a message that a consumer has; nil if there is none.
-func (r *runner) held(t *rapid.T) *expected {
-	var held []*expected
+// drawInFlight returns a random message that a consumer holds, or nil if there is none.
+func (r *model) drawInFlight(t *rapid.T) *modelMessage {
+	var held []*modelMessage
 	for _, m := range r.messages {
 		if len(m.holders) > 0 && m != r.committing {
 			held = append(held, m)
@@ -203,13 +203,13 @@ func (r *runner) held(t *rapid.T) *expected {
 	return held[rapid.IntRange(0, len(held)-1).Draw(t, "held")]
 }
 
-func (r *runner) acknowledge(t *rapid.T) {
-	m := r.held(t)
+func (r *model) acknowledge(t *rapid.T) {
+	m := r.drawInFlight(t)
 	if m == nil {
 		return
 	}
 	if r.m.Mode > Failover || rapid.Bool().Draw(t, "one") {
-		r.done(t, m)
+		r.markDone(t, m)
 		return
 	}
 	if err := r.m.DoneUpTo(m.message.ID); err != nil {
@@ -222,20 +222,20 @@ func (r *runner) acknowledge(t *rapid.T) {
 	}
 }
 
-func (r *runner) fail(t *rapid.T) {
-	m := r.held(t)
+func (r *model) fail(t *rapid.T) {
+	m := r.drawInFlight(t)
 	if m == nil {
 		return
 	}
 	if err := r.m.Fail(m.message.ID, time.Duration(rapid.IntRange(0, 5).Draw(t, "delay"))); err != nil {
 		t.Fatal(err)
 	}
-	m.failed, m.holders, r.troubled = m.failed+1, nil, true
+	m.failed, m.holders, r.mayReorder = m.failed+1, nil, true
 }
 
-func (r *runner) tick(t *rapid.T) {
+func (r *model) tick(t *rapid.T) {
 	r.now += time.Duration(rapid.IntRange(1, 20).Draw(t, "time"))
-	before := map[*expected]bool{}
+	before := map[*modelMessage]bool{}
 	for _, m := range r.messages {
 		before[m] = len(m.holders) > 0
 	}
@@ -248,28 +248,28 @@ func (r *runner) tick(t *rapid.T) {
 			if r.m.Timeout == 0 {
 				t.Fatalf("%v timed out without a timeout", m.message.ID)
 			}
-			m.failed, m.holders, r.troubled = m.failed+1, nil, true
+			m.failed, m.holders, r.mayReorder = m.failed+1, nil, true
 		}
 	}
 }
 
-// prepareAck begins a transaction that acknowledges a message: its position has the message as done.
-func (r *runner) prepareAck(t *rapid.T) {
-	m := r.held(t)
+// prepareAck begins a transaction that acknowledges a message. The position that it will store counts the message as done.
+func (r *model) prepareAck(t *rapid.T) {
+	m := r.drawInFlight(t)
 	if m == nil || r.committing != nil {
 		return
 	}
 	if r.m.PrepareAck(m.holders[0]+1, m.message.ID) || !r.m.PrepareAck(m.holders[0], m.message.ID) || r.m.PrepareAck(m.holders[0], m.message.ID) {
-		t.Fatalf("%v is with %v, and cannot be pending once by it alone", m.message.ID, m.holders)
+		t.Fatalf("%v is held by %v; PrepareAck must succeed once, and only for the holder", m.message.ID, m.holders)
 	}
 	before := r.written
 	m.done = true
-	r.write(t)
+	r.writePosition(t)
 	r.pending, r.written, r.committing, m.done = r.written, before, m, false
 }
 
-// end ends the transaction.
-func (r *runner) end(t *rapid.T) {
+// finishAck commits or aborts the pending transaction, at random.
+func (r *model) finishAck(t *rapid.T) {
 	if r.committing == nil {
 		return
 	}
@@ -281,12 +281,13 @@ func (r *runner) end(t *rapid.T) {
 		r.m.Stored(r.pending.change)
 		r.disk, r.written = r.pending, r.pending
 	} else {
-		r.troubled = true // another one may have the next message
+		r.mayReorder = true // another consumer may have received the next message
 	}
 }
 
-// write takes the position, which has to be exactly what was acknowledged. While a transaction stores one no other is taken.
-func (r *runner) write(t *rapid.T) {
+// writePosition takes the machine's position, and checks that it covers exactly the acknowledged messages. It does nothing
+// while a transaction is storing a position.
+func (r *model) writePosition(t *rapid.T) {
 	if r.committing != nil {
 		return
 	}
@@ -305,8 +306,8 @@ func (r *runner) write(t *rapid.T) {
 	}
 }
 
-// sync makes the position durable that was written last.
-func (r *runner) sync(*rapid.T) {
+// sync makes the last written position durable.
+func (r *model) sync(*rapid.T) {
 	if r.committing != nil {
 		return
 	}
@@ -314,8 +315,8 @@ func (r *runner) sync(*rapid.T) {
 	r.m.Stored(r.disk.change)
 }
 
-// crash restarts from the disk.
-func (r *runner) crash(t *rapid.T) {
+// crash restarts the machine from the durable position.
+func (r *model) crash(t *rapid.T) {
 	if r.committing != nil && rapid.Bool().Draw(t, "committed") {
 		r.disk = r.pending
 	}
@@ -323,7 +324,7 @@ func (r *runner) crash(t *rapid.T) {
 	r.m = New(r.m.Config, r.disk.position)
 	r.m.Tick(r.now)
 	clear(r.consumers)
-	r.disk.change, r.last = 0, ID{}
+	r.disk.change, r.lastDelivered = 0, ID{}
 	r.written = r.disk
 	for i, m := range r.messages {
 		if m.done, m.failed, m.holders = false, 0, nil; i < len(r.disk.messages) {
@@ -332,26 +333,26 @@ func (r *runner) crash(t *rapid.T) {
 	}
 }
 
-// finish lets one consumer take everything: nothing may be left behind.
-func (r *runner) finish(t *rapid.T) {
-	r.end(t)
-	for who := range r.consumers {
-		r.m.Leave(who, false)
+// drain replaces all consumers with a single one, and checks that every remaining message gets delivered.
+func (r *model) drain(t *rapid.T) {
+	r.finishAck(t)
+	for consumerID := range r.consumers {
+		r.m.Leave(consumerID, false)
 	}
 	clear(r.consumers)
 	for _, m := range r.messages {
 		m.holders = nil
 	}
-	r.troubled = true
+	r.mayReorder = true
 	if err := r.m.Join(1<<40, 3); err != nil {
 		t.Fatal(err)
 	}
 	r.consumers[1<<40] = 3
-	for round := 0; slices.ContainsFunc(r.messages, func(m *expected) bool { return !m.done }); round++ {
+	for round := 0; slices.ContainsFunc(r.messages, func(m *modelMessage) bool { return !m.done }); round++ {
 		if round > 10*len(r.messages)+100 {
 			t.Fatalf("messages are left behind: %+v", r.m.items)
 		}
-		r.write(t)
+		r.writePosition(t)
 		r.sync(t)
 		r.now += 50
 		r.m.Tick(r.now)
@@ -359,7 +360,7 @@ func (r *runner) finish(t *rapid.T) {
 		r.deliver(t)
 		for _, m := range r.messages {
 			if len(m.holders) > 0 {
-				r.done(t, m)
+				r.markDone(t, m)
 			}
 		}
 	}
@@ -372,18 +373,18 @@ func TestMachine(t *testing.T) {
 			Mode: Mode(rapid.IntRange(0, 3).Draw(t, "mode")), Timeout: time.Duration(rapid.SampledFrom([]int{0, 0, 15, 40}).Draw(t, "timeout")),
 			Backoff: 2, MaxBackoff: 30, Attempts: uint16(rapid.IntRange(0, 3).Draw(t, "attempts")), Window: rapid.IntRange(1, 12).Draw(t, "window"),
 		}
-		r := &runner{t: t, m: New(c, Position{}), consumers: map[uint64]int{}}
+		r := &model{t: t, m: New(c, Position{}), consumers: map[uint64]int{}}
 		t.Repeat(map[string]func(*rapid.T){
 			"publish": r.publish, "publish more": r.publish, "read": r.read, "read more": r.read, "join": r.join, "leave": r.leave, "allow": r.allow,
 			"deliver": r.deliver, "deliver more": r.deliver, "acknowledge": r.acknowledge, "acknowledge more": r.acknowledge,
-			"fail": r.fail, "tick": r.tick, "write": r.write, "sync": r.sync, "prepareAck": r.prepareAck, "end": r.end, "crash": r.crash,
+			"fail": r.fail, "tick": r.tick, "write": r.writePosition, "sync": r.sync, "prepareAck": r.prepareAck, "end": r.finishAck, "crash": r.crash,
 		})
-		r.finish(t)
+		r.drain(t)
 	})
 }
 
-// take gives who gets which message, until there is nothing to deliver.
-func take(m *Machine) map[uint64][]uint64 {
+// deliverAll takes all available deliveries, and returns their batch numbers by consumer.
+func deliverAll(m *Machine) map[uint64][]uint64 {
 	got := map[uint64][]uint64{}
 	for d, ok := m.Next(); ok; d, ok = m.Next() {
 		got[d.Consumer] = append(got[d.Consumer], d.ID.Number)
@@ -391,7 +392,8 @@ func take(m *Machine) map[uint64][]uint64 {
 	return got
 }
 
-func offer(m *Machine, keys ...uint64) {
+// offerKeys offers m one new message for each key.
+func offerKeys(m *Machine, keys ...uint64) {
 	_, after, _ := m.Wanted()
 	var list []Message
 	for i, key := range keys {
@@ -408,8 +410,8 @@ func TestSharing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	offer(m, 0, 0, 0, 0, 0, 0, 0)
-	if got := take(m); len(got[0]) != 2 || len(got[1]) != 2 || len(got[2]) != 2 {
+	offerKeys(m, 0, 0, 0, 0, 0, 0, 0)
+	if got := deliverAll(m); len(got[0]) != 2 || len(got[1]) != 2 || len(got[2]) != 2 {
 		t.Errorf("delivered %v", got)
 	}
 }
@@ -417,19 +419,19 @@ func TestSharing(t *testing.T) {
 func TestTakeoverKeepsOrder(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: Failover, Window: 10}, Position{})
-	offer(m, 0, 0, 0, 0, 0)
+	offerKeys(m, 0, 0, 0, 0, 0)
 	for c, want := range [][]uint64{{1, 2, 3, 4, 5}, {1, 2}, {1, 2, 3, 4, 5}} {
 		if err := m.Join(uint64(c), len(want)); err != nil {
 			t.Fatal(err)
 		}
-		if got := take(m); !slices.Equal(got[uint64(c)], want) {
+		if got := deliverAll(m); !slices.Equal(got[uint64(c)], want) {
 			t.Errorf("consumer %d received %v", c, got)
 		}
 		m.Leave(uint64(c), false)
 	}
 }
 
-// A key stays with its consumer as long as messages of it are under way, whoever joins.
+// A key stays with its consumer while it has messages in flight, even if other consumers join.
 func TestKeyStays(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: KeyShared, Window: 100}, Position{})
@@ -437,8 +439,8 @@ func TestKeyStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	offer(m, append(keys, keys...)...)
-	take(m)
+	offerKeys(m, append(keys, keys...)...)
+	deliverAll(m)
 	if err := m.Join(2, 50); err != nil {
 		t.Fatal(err)
 	}
@@ -447,8 +449,8 @@ func TestKeyStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	offer(m, keys...)
-	if got := take(m); len(got[1]) != 8 {
+	offerKeys(m, keys...)
+	if got := deliverAll(m); len(got[1]) != 8 {
 		t.Errorf("while a message of each key is with consumer 1: %v", got)
 	}
 	for i := range uint64(16) {
@@ -456,8 +458,8 @@ func TestKeyStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	offer(m, keys...)
-	if got := take(m); len(got[1]) == 0 || len(got[2]) == 0 {
+	offerKeys(m, keys...)
+	if got := deliverAll(m); len(got[1]) == 0 || len(got[2]) == 0 {
 		t.Errorf("afterwards: %v", got)
 	}
 }
@@ -518,8 +520,8 @@ func BenchmarkShared(b *testing.B) {
 	b.ReportAllocs()
 	next, batch := uint64(0), make([]Message, 0, 10_000)
 	for i := 0; i < b.N; {
-		_, _, most := m.Wanted()
-		for batch = batch[:0]; len(batch) < most; next++ {
+		_, _, limit := m.Wanted()
+		for batch = batch[:0]; len(batch) < limit; next++ {
 			batch = append(batch, Message{ID: ID{Number: next + 1}})
 		}
 		m.Offer(batch)

@@ -53,8 +53,8 @@ func (w *window) compact(lists []*[]uint64) {
 	w.items, w.unexamined = kept, numbers[w.unexamined-w.first]
 }
 
-// candidate finds the first message that can be delivered.
-func (w *window) candidate() (number uint64, repeated, ok bool) {
+// nextCandidate finds the first message that can be delivered. requeued is true if it comes from redeliver.
+func (w *window) nextCandidate() (number uint64, requeued, ok bool) {
 	if w.unsorted {
 		slices.Sort(w.redeliver)
 		w.redeliver, w.unsorted = slices.Compact(w.redeliver), false

@@ -44,7 +44,7 @@ type Provider struct {
 	codes          map[string]url.Values // the authorization request of each code
 }
 
-// fixedReply is a fixed reply.
+// fixedReply is the canned response that Break installs for an endpoint.
 type fixedReply struct {
 	status int
 	body   string

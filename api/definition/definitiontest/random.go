@@ -57,7 +57,7 @@ func pick[T any](g *generator, choices ...T) T { return choices[g.rng.IntN(len(c
 
 func (g *generator) flip() bool { return g.rng.IntN(2) == 0 }
 
-// rarely is for varying the options that an apply cannot alter, so that most pairs of definitions are compatible.
+// rarely returns true once in 40 calls. It varies the options that an apply cannot alter, so that most pairs of definitions are compatible.
 func (g *generator) rarely() bool { return g.rng.IntN(40) == 0 }
 
 func (g *generator) subset(names ...string) []string {

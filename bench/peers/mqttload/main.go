@@ -1,7 +1,8 @@
 // Command mqttload puts the same load on any MQTT broker on 127.0.0.1, for bench/peers/mosquitto.sh.
 //
-// It speaks MQTT 3.1.1 with QoS 1 and payloads of 128 bytes. It prints its figures as one JSON object: rates per second, latencies in milliseconds.
-// A refusal, a closed connection, or a delivery that is missing, repeated or out of order ends it with status 1 and no figures.
+// It speaks MQTT 3.1.1 with QoS 1 and payloads of 128 bytes. It prints its metrics as one JSON object: rates per second,
+// latencies in milliseconds. On a refusal, a closed connection, or a missing, repeated or reordered delivery, it exits with
+// status 1 and prints no metrics.
 package main
 
 import (
@@ -61,11 +62,11 @@ func (l *load) run(name string) error {
 	}
 	l.ctx, l.fail = context.WithCancelCause(context.Background())
 	defer l.fail(nil)
-	figures, err := workload()
+	metrics, err := workload()
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(figures)
+	return json.NewEncoder(os.Stdout).Encode(metrics)
 }
 
 // start runs a client until the program ends. An error fails the run.
@@ -77,8 +78,8 @@ func (l *load) start(client func() error) {
 	}()
 }
 
-// complete counts an acknowledged message whose latency began at the given time.
-func (l *load) complete(began time.Time) {
+// recordAck counts an acknowledged message whose latency began at the given time.
+func (l *load) recordAck(began time.Time) {
 	l.completed.Add(1)
 	if l.measuring.Load() {
 		took := time.Since(began)
@@ -103,13 +104,13 @@ func (l *load) measure() (map[string]float64, error) {
 	if total == before {
 		return nil, errors.New("the broker handled no message in the measured time")
 	}
-	figures := map[string]float64{"per_second": float64(total-before) / seconds, "completed": float64(total), "clients": float64(l.clients),
+	metrics := map[string]float64{"per_second": float64(total-before) / seconds, "completed": float64(total), "clients": float64(l.clients),
 		"client_cpu_seconds": (env.ProcessorTime() - processor).Seconds()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.latencies); n > 0 {
 		slices.Sort(l.latencies)
-		figures["p50_ms"], figures["p99_ms"] = l.latencies[n/2].Seconds()*1000, l.latencies[n*99/100].Seconds()*1000
+		metrics["p50_ms"], metrics["p99_ms"] = l.latencies[n/2].Seconds()*1000, l.latencies[n*99/100].Seconds()*1000
 	}
-	return figures, nil
+	return metrics, nil
 }

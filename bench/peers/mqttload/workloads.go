@@ -44,7 +44,7 @@ func (l *load) fleet() (map[string]float64, error) {
 				if err := c.awaitPuback(number); err != nil {
 					return err
 				}
-				l.complete(planned)
+				l.recordAck(planned)
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func (l *load) publish() (map[string]float64, error) {
 					if err := c.awaitPuback(number - window); err != nil {
 						return err
 					}
-					l.complete(sent[number%window])
+					l.recordAck(sent[number%window])
 				}
 				sent[number%window] = time.Now()
 				c.publish(topic, number)
@@ -134,12 +134,12 @@ func (l *load) fanOut() (map[string]float64, error) {
 		close(drained)
 		return nil
 	})
-	figures, err := l.measure()
+	metrics, err := l.measure()
 	if err != nil {
 		return nil, err
 	}
 	ending.Store(true)
-	return figures, l.await(drained)
+	return metrics, l.await(drained)
 }
 
 // await waits for the last deliveries.

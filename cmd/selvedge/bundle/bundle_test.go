@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// folder writes pairs of path and content.
-func folder(t *testing.T, files ...string) string {
+// writeFolder creates a temporary folder from alternating paths and contents.
+func writeFolder(t *testing.T, files ...string) string {
 	t.Helper()
 	root, err := filepath.EvalSymlinks(t.TempDir())
 	for i := 0; i < len(files) && err == nil; i += 2 {
@@ -31,7 +31,7 @@ func TestFilesAndPackagesAreBundledAlikeEverywhere(t *testing.T) {
 		"lib/a.ts", "\ufeffexport const a: string = 'of lib'", "c.json", `"of JSON"`, "p.html", "of HTML",
 		"node_modules/b/package.json", `{"exports": {"node": "./node.js", "worker": "./worker.js"}}`, "node_modules/b/worker.js", "module.exports = 'of npm'",
 	}
-	r, err := Function(folder(t, files...), "functions/f.ts")
+	r, err := Function(writeFolder(t, files...), "functions/f.ts")
 	if err != nil || r.Language != "" || len(r.Inputs) != 5 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -41,7 +41,7 @@ func TestFilesAndPackagesAreBundledAlikeEverywhere(t *testing.T) {
 		}
 	}
 	link := filepath.Join(t.TempDir(), "link")
-	if err := os.Symlink(folder(t, files...), link); err != nil {
+	if err := os.Symlink(writeFolder(t, files...), link); err != nil {
 		t.Fatal(err)
 	}
 	if other, err := Function(link, filepath.Join(link, "functions/f.ts")); err != nil || other.Code != r.Code || other.SourceMap != r.SourceMap {
@@ -56,7 +56,7 @@ func TestFileWithoutImportsStaysAsWritten(t *testing.T) {
 		"umd.js":   "if (typeof require === 'function') require('crypto')\nexport default () => 1",
 		"word.js":  "export default () => 'import' // from", "broken.js": "export default from (", "bare": "export default () => Array.from([])",
 	} {
-		if r, err := Function(folder(t, name, code), name); err != nil || r.Code != code || r.SourceMap != "" || (r.Language == "ts") != (name == "types.ts") {
+		if r, err := Function(writeFolder(t, name, code), name); err != nil || r.Code != code || r.SourceMap != "" || (r.Language == "ts") != (name == "types.ts") {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
@@ -75,7 +75,7 @@ func TestErrorsNameThePlaceAndTheRemedy(t *testing.T) {
 		"./a.css":                  "imports CSS",
 		"https://example.org/a.js": "f.js:2:8: a function cannot import the URL",
 	} {
-		root := folder(t, "f.js", "\nimport '"+path+"'", "broken.ts", "\n\nlet é = )", "a.css", "a { top: 0 }",
+		root := writeFolder(t, "f.js", "\nimport '"+path+"'", "broken.ts", "\n\nlet é = )", "a.css", "a { top: 0 }",
 			"node_modules/b/package.json", `{"exports": "./index.js"}`, "node_modules/b/index.js", "require('fs')")
 		if r, err := Function(root, "f.js"); err == nil || !strings.Contains(err.Error(), want) || len(r.Inputs) == 0 {
 			t.Errorf("%s: got %v, want %s", path, err, want)
@@ -93,7 +93,7 @@ func TestExampleOfTheGuide(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)```js\n// (\\S+)(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		files = append(files, block[1:]...)
 	}
-	if r, err := Function(folder(t, files...), "functions/quote.js"); err != nil || !strings.Contains(r.Code, "rows begin with 1") {
+	if r, err := Function(writeFolder(t, files...), "functions/quote.js"); err != nil || !strings.Contains(r.Code, "rows begin with 1") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -101,10 +101,10 @@ func TestExampleOfTheGuide(t *testing.T) {
 func TestBrowserHasTheClient(t *testing.T) {
 	t.Parallel()
 	const app = "import { connect } from '@selvedge-db/client'\nconnect({})"
-	if r, err := Browser(folder(t, "app.ts", app), "app.ts"); err != nil || !strings.Contains(r.Code, "SelvedgeError") || len(r.Inputs) != 1 {
+	if r, err := Browser(writeFolder(t, "app.ts", app), "app.ts"); err != nil || !strings.Contains(r.Code, "SelvedgeError") || len(r.Inputs) != 1 {
 		t.Errorf("embedded: %.200s, %v, %v", r.Code, r.Inputs, err)
 	}
-	root := folder(t, "app.ts", app, "node_modules/@selvedge-db/client/index.js", "export const connect = () => alert('installed')")
+	root := writeFolder(t, "app.ts", app, "node_modules/@selvedge-db/client/index.js", "export const connect = () => alert('installed')")
 	if r, err := Browser(root, "app.ts"); err != nil || !strings.Contains(r.Code, `alert("installed")`) {
 		t.Errorf("installed: %.200s, %v", r.Code, err)
 	}

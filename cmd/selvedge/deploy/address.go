@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// A function that calls its own location has the host in `hosts` and the URL in a secret. An apply through another
-// address changes the host, so it must change the secret too.
+// A function that calls its own location has the host in its allowlist `hosts` and the URL in a secret. Deploying the project
+// (an "apply") through another address changes the host, so it must change the secret too.
 
 // secretResetTimeout bounds the update of such secrets, which also runs after a cancelled apply.
 const secretResetTimeout = 30 * time.Second

@@ -132,9 +132,9 @@ func (d *Deployment) Apply(ctx context.Context) (client.ApplyResult, error) {
 		return client.ApplyResult{}, err
 	}
 	result, err := d.applyDefinition(ctx)
-	moved, moveErr := d.resetStaleSecrets(ctx)
-	result.Changes = append(result.Changes, moved...)
-	return result, errors.Join(err, moveErr)
+	secretResets, resetErr := d.resetStaleSecrets(ctx)
+	result.Changes = append(result.Changes, secretResets...)
+	return result, errors.Join(err, resetErr)
 }
 
 func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, error) {
@@ -158,7 +158,7 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 		}
 		if deadline.IsZero() {
 			deadline = time.Now().Add(applyRetryTimeout)
-			d.target.announceWait(err)
+			d.target.printWaitReason(err)
 		}
 		if time.Now().After(deadline) || !sleep(ctx, time.Second) {
 			return result, cmp.Or(ctx.Err(), err)
@@ -166,7 +166,7 @@ func (d *Deployment) applyDefinition(ctx context.Context) (client.ApplyResult, e
 	}
 }
 
-func (t Target) announceWait(refusal error) {
+func (t Target) printWaitReason(refusal error) {
 	cause := refusal.Error()
 	if isPeerVersionUnknown(refusal) {
 		cause = "a location is still joining the fabric, or cannot be reached"

@@ -27,10 +27,10 @@ func refusal(status, number int, code, message string) reply {
 	return reply{status, fmt.Sprintf(`{"error":true,"code":%d,"errorNum":%d,"errorCode":%q,"errorMessage":%q}`, status, number, code, message)}
 }
 
-// script is a location that gives the listed replies for each path, and then repeats the last.
-type script map[string][]reply
+// scriptedLocation is a fake HTTP transport that returns the listed replies for each path in order, and then repeats the last one.
+type scriptedLocation map[string][]reply
 
-func (s script) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s scriptedLocation) RoundTrip(r *http.Request) (*http.Response, error) {
 	_, path, _ := strings.Cut(r.URL.Path, "/_api")
 	next := refusal(http.StatusNotFound, 404, "route-not-found", path)
 	if replies := s[path]; len(replies) > 0 {
@@ -42,7 +42,7 @@ func (s script) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func (s script) prepare(t *testing.T, manifest string, environment map[string]string) (*Deployment, error) {
+func (s scriptedLocation) prepare(t *testing.T, manifest string, environment map[string]string) (*Deployment, error) {
 	t.Helper()
 	dir := t.TempDir()
 	if err := (project.Files{project.ManifestFile: []byte(manifest)}).Write(dir, false); err != nil {
@@ -80,7 +80,7 @@ func TestApplyWaits(t *testing.T) {
 			"not after losing the lock": {[]reply{step, locked, last}, 1, false},
 			"not for an older location": {[]reply{upgrade(1), last}, 0, false},
 		} {
-			d, err := script{"/application/apply": c.replies}.prepare(t, "{}", nil)
+			d, err := scriptedLocation{"/application/apply": c.replies}.prepare(t, "{}", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -94,33 +94,34 @@ func TestApplyWaits(t *testing.T) {
 func TestMissingFabric(t *testing.T) {
 	t.Parallel()
 	missing := refusal(http.StatusNotFound, client.NumFabricNotFound, "fabric-not-found", "missing")
-	older := script{"/database/current": {missing}, "/database": {result(`true`)}}
+	older := scriptedLocation{"/database/current": {missing}, "/database": {result(`true`)}}
 	if _, err := older.prepare(t, "{}", nil); !IsUnsupported(err) {
 		t.Errorf("at an older location: %v", err)
 	}
-	raced := script{"/database/current": {missing}, "/application": {result(`{}`)},
+	raced := scriptedLocation{"/database/current": {missing}, "/application": {result(`{}`)},
 		"/database": {refusal(http.StatusConflict, client.NumDuplicateName, "fabric-exists", "exists")}}
 	if _, err := raced.prepare(t, "{}", nil); err != nil {
 		t.Errorf("after another apply created it: %v", err)
 	}
 }
 
+// A secret whose default contains the location's address is updated when the function's host changes. This counts as a destructive change.
 func TestSecretFollowsTheHost(t *testing.T) {
 	t.Parallel()
 	const manifest = `{functions: {pay: {code: x, hosts: ["${SELVEDGE_HOST}"%s], secrets: [url]}}, secrets: {url: {default: "${SELVEDGE_API}/web/bank"}}}`
-	const old, here = "127.0.0.1:1", "127.0.0.1:2"
+	const old, current = "127.0.0.1:1", "127.0.0.1:2"
 	function := func(host string) string { return `{"name":"pay","secrets":["url"],"hosts":["` + host + `"]}` }
 	for _, c := range []struct {
 		before, after, otherHosts, chosen string
 		refused, moved                    bool
 	}{
-		{before: here, after: here},
-		{before: old, after: here, moved: true},
+		{before: current, after: current},
+		{before: old, after: current, moved: true},
 		{before: old, after: old}, // the apply stopped before the function
-		{before: old, after: here, chosen: here},
+		{before: old, after: current, chosen: current},
 		{before: old, otherHosts: ", bank.test", refused: true},
 	} {
-		location := script{"/functions": {result("[" + function(c.before) + "]")}, "/functions/pay": {result(function(c.after))},
+		location := scriptedLocation{"/functions": {result("[" + function(c.before) + "]")}, "/functions/pay": {result(function(c.after))},
 			"/application/apply": {result(`{"done":true}`)}, "/secrets/url": {result(`{}`)}}
 		var got client.ApplyResult
 		d, err := location.prepare(t, fmt.Sprintf(manifest, c.otherHosts), map[string]string{project.HostVariable: c.chosen})

@@ -10,14 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/api/definition"
 )
 
-// fitRegions limits the regions to the locations of the development cluster, and gives the first location to a region that would be left with none.
-// It returns a line for each region that it has changed.
-func (d *Deployment) fitRegions(planet []Location) (warnings string, err error) {
+// fitRegions adapts the project's regions (geo-partitions, each a list of locations) to the development cluster. It drops the
+// locations that the cluster lacks, and assigns the first location to a region that would be left with none. It returns a
+// warning line for each changed region.
+func (d *Deployment) fitRegions(cluster []Location) (warnings string, err error) {
 	var sections map[string]json.RawMessage
 	if err := json.Unmarshal(d.request.Definition, &sections); err != nil || sections["regions"] == nil {
 		return "", err
 	}
-	var regions map[string]definition.Region // loading the project has refused unknown members
+	var regions map[string]definition.Region // loading the project has rejected unknown fields
 	if err := json.Unmarshal(sections["regions"], &regions); err != nil {
 		return "", fmt.Errorf("regions: %w", err)
 	}
@@ -25,7 +26,7 @@ func (d *Deployment) fitRegions(planet []Location) (warnings string, err error) 
 		r := regions[name]
 		var present, absent []string
 		for _, location := range r.Locations {
-			if slices.ContainsFunc(planet, func(l Location) bool { return l.Name == location }) {
+			if slices.ContainsFunc(cluster, func(l Location) bool { return l.Name == location }) {
 				present = append(present, location)
 			} else {
 				absent = append(absent, location)
@@ -35,7 +36,7 @@ func (d *Deployment) fitRegions(planet []Location) (warnings string, err error) 
 			continue
 		}
 		if r.Locations = present; len(present) == 0 {
-			r.Locations = []string{planet[0].Name}
+			r.Locations = []string{cluster[0].Name}
 		}
 		regions[name] = r
 		warnings += fmt.Sprintf("warning: region %s runs at %s, because this planet lacks %s; --locations chooses its locations\n", name, strings.Join(r.Locations, ", "), strings.Join(absent, ", "))

@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
+// Regions are reduced to the locations of a dev cluster, with a warning. A region with none of them gets the first location.
 func TestRegionsFitADevPlanet(t *testing.T) {
 	t.Parallel()
-	d, err := script{}.prepare(t, `regions: {eu: {locations: [ams, lon]}, us: {locations: [sfo], outside: forward}, uk: {locations: ["${UK}"]}}`, map[string]string{"UK": "lon"})
+	d, err := scriptedLocation{}.prepare(t, `regions: {eu: {locations: [ams, lon]}, us: {locations: [sfo], outside: forward}, uk: {locations: ["${UK}"]}}`, map[string]string{"UK": "lon"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -163,9 +163,9 @@ func (w *Watcher) apply(ctx context.Context) error {
 }
 
 // diagnoseFailure requests a diff after a failed apply, to report the offending files and lines, or the destructive changes.
-func diagnoseFailure(ctx context.Context, d *Deployment, refusal error) error {
-	if isTransient(refusal) {
-		return refusal
+func diagnoseFailure(ctx context.Context, d *Deployment, applyErr error) error {
+	if isTransient(applyErr) {
+		return applyErr
 	}
 	diff, err := d.Diff(ctx)
 	if problems, ok := errors.AsType[project.Problems](err); ok {
@@ -174,7 +174,7 @@ func diagnoseFailure(ctx context.Context, d *Deployment, refusal error) error {
 	if err := d.target.CheckDestructive(diff.Changes); err != nil {
 		return fmt.Errorf("%w, a flag of both selvedge apply and selvedge dev\n%s", err, strings.TrimSpace(FormatChanges(diff.Changes)))
 	}
-	return refusal
+	return applyErr
 }
 
 // awaitRollout waits until all locations have a version, and prints the addresses of the site if they are new.

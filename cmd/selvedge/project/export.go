@@ -21,7 +21,7 @@ var (
 	moduleSyntax = regexp.MustCompile(`\b(import|require)\b|\bfrom\s*['"/]`)
 )
 
-// exporter moves the parts of a definition into files. What remains is the manifest.
+// exporter splits an application's JSON definition into the files of a project folder. What remains becomes the manifest, selvedge.yaml.
 type exporter struct {
 	manifest   object
 	files      Files
@@ -122,6 +122,7 @@ func loadsUnchanged(source, extension string) bool {
 	return extension != ".js" && extension != ".ts" || !moduleSyntax.MatchString(typeImport.ReplaceAllString(source, ""))
 }
 
+// exportSite moves the static web files into public/, or into assets/ if their paths are not portable.
 func (e *exporter) exportSite() error {
 	files := asObject(e.manifest["files"])
 	for _, sitePath := range sortedKeys(files) {

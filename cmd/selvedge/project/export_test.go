@@ -47,12 +47,12 @@ func TestExportThenLoadGivesTheDefinition(t *testing.T) {
 		must(t, err)
 		files, err := Export(definition, "")
 		must(t, err)
-		folded := map[string]bool{}
+		lowercaseNames := map[string]bool{}
 		for file := range files {
-			if folded[strings.ToLower(file)] || !filepath.IsLocal(file) {
+			if lowercaseNames[strings.ToLower(file)] || !filepath.IsLocal(file) {
 				t.Fatalf("%q is not portable among %q", file, files.Names())
 			}
-			folded[strings.ToLower(file)] = true
+			lowercaseNames[strings.ToLower(file)] = true
 		}
 		must(t, os.RemoveAll(dir))
 		must(t, files.Write(dir, false))
@@ -80,7 +80,7 @@ func TestExportKeepsAllKindsOfObjects(t *testing.T) {
 
 func TestWriteOverwritesOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	dir := folder(t, texts{"queries/a.c8ql": "mine", "public/extra": ""})
+	dir := writeProject(t, texts{"queries/a.c8ql": "mine", "public/extra": ""})
 	files := Files{"queries/a.c8ql": []byte("theirs"), "queries/b.c8ql": []byte("new")}
 	if err := files.Write(dir, false); !errors.Is(err, ErrConflict) {
 		t.Fatalf("got %v, want a conflict", err)

@@ -93,7 +93,7 @@ func (f Files) SupersededSources(dir string) (sources []string) {
 	return append(sources, slices.DeleteFunc(f.Leftovers(dir), func(file string) bool { return !written[stem(file)] })...)
 }
 
-// Leftovers lists the files of dir that an apply would use, but that are not among f.
+// Leftovers lists the files in dir that `selvedge apply` would deploy, but that are not among f.
 func (f Files) Leftovers(dir string) []string {
 	return slices.DeleteFunc(sortedKeys(Scan(dir, nil)), func(file string) bool {
 		_, known := f[file]

@@ -29,7 +29,7 @@ var leadingExclamation = regexp.MustCompile(`^(&[\w-]+\s+)?!`)
 
 var syntaxErrorLine = regexp.MustCompile(`^line (\d+): (.*)`)
 
-// readManifest returns nil if the manifest cannot be parsed.
+// readManifest parses selvedge.yaml and checks it against the schema. It returns nil if the file cannot be parsed.
 func (l *loader) readManifest() object {
 	text, ok := l.readText(ManifestFile, Position{File: ManifestFile})
 	if !ok {
@@ -215,7 +215,7 @@ func (d *manifestDecoder) decodeScalar(n *yaml.Node, jsonType string, schema obj
 	return n.Value
 }
 
-// enter returns the path of a member or an item, and records its line.
+// enter returns the path of a mapping entry or list item, and records its line.
 func (d *manifestDecoder) enter(path []string, name string, n *yaml.Node) []string {
 	path = append(slices.Clip(path), name)
 	d.positions[pathKey(path...)] = Position{ManifestFile, n.Line}

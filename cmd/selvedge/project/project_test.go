@@ -26,8 +26,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// folder writes a project, by default with an empty manifest.
-func folder(t *testing.T, contents texts) string {
+// writeProject writes a project to a temporary folder, by default with an empty manifest.
+func writeProject(t *testing.T, contents texts) string {
 	t.Helper()
 	dir, files := t.TempDir(), Files{ManifestFile: []byte("{}")}
 	for name, text := range contents {
@@ -74,7 +74,7 @@ func wantProblems(t *testing.T, dir string, wants ...string) {
 
 func TestFolderBecomesDefinition(t *testing.T) {
 	t.Parallel()
-	wantDefinition(t, folder(t, texts{
+	wantDefinition(t, writeProject(t, texts{
 		ManifestFile: `
 collections:
   bare:
@@ -112,7 +112,7 @@ func TestEncodingsMakeNoDifference(t *testing.T) {
 	for _, save := range []func(string) string{
 		func(text string) string { return "\ufeff" + text }, strings.NewReplacer("\n", "\r\n").Replace, inUTF16(binary.LittleEndian), inUTF16(binary.BigEndian),
 	} {
-		wantDefinition(t, folder(t, texts{ManifestFile: save("---\nqueries:\n  a:\n    query: |\n      RETURN 'ä'\n---\n"), "queries/b.c8ql": save("RETURN 'ö'\n"),
+		wantDefinition(t, writeProject(t, texts{ManifestFile: save("---\nqueries:\n  a:\n    query: |\n      RETURN 'ä'\n---\n"), "queries/b.c8ql": save("RETURN 'ö'\n"),
 			"functions/f.js": save("export default () => 'ü'\n"), "seed/c.csv": save("_key,name\nk,Köln\n")}),
 			`{"queries": {"a": {"query": "RETURN 'ä'\n"}, "b": {"query": "RETURN 'ö'\n"}}, "functions": {"f": {"code": "export default () => 'ü'\n"}},
 			"seed": {"c": [{"_key": "k", "name": "Köln"}]}}`)
@@ -121,7 +121,7 @@ func TestEncodingsMakeNoDifference(t *testing.T) {
 
 func TestScalarsKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
-	wantDefinition(t, folder(t, texts{ManifestFile: "secrets: [007, 1.10, no, true]\nseed: {c: [{on: NO, 1: 2026-01-31, t: 12:30, n: 12345678901234567890123, z: ~, b: True, s: !!str 5}]}"}),
+	wantDefinition(t, writeProject(t, texts{ManifestFile: "secrets: [007, 1.10, no, true]\nseed: {c: [{on: NO, 1: 2026-01-31, t: 12:30, n: 12345678901234567890123, z: ~, b: True, s: !!str 5}]}"}),
 		`{"secrets": ["007", "1.10", "no", "true"], "seed": {"c": [{"on": "NO", "1": "2026-01-31", "t": "12:30", "n": 12345678901234567890123, "z": null, "b": true, "s": "5"}]}}`)
 }
 
@@ -151,7 +151,7 @@ func badManifests() map[string][]string {
 func TestBadManifests(t *testing.T) {
 	t.Parallel()
 	for manifest, wants := range badManifests() {
-		t.Run(wants[0], func(t *testing.T) { wantProblems(t, folder(t, texts{ManifestFile: manifest}), wants...) })
+		t.Run(wants[0], func(t *testing.T) { wantProblems(t, writeProject(t, texts{ManifestFile: manifest}), wants...) })
 	}
 }
 
@@ -161,12 +161,12 @@ func TestAliasesAreBounded(t *testing.T) {
 	for i := range 40 {
 		manifest += fmt.Sprintf("  c%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
 	}
-	wantProblems(t, folder(t, texts{ManifestFile: manifest}), "aliases expand to more than")
+	wantProblems(t, writeProject(t, texts{ManifestFile: manifest}), "aliases expand to more than")
 }
 
 func TestAllProblemsAtOnce(t *testing.T) {
 	t.Parallel()
-	dir := folder(t, texts{ManifestFile: "functions:\n  gret:\n", "functions/greet.js": "", "functions/greet.ts": "", "functions/x.py": "",
+	dir := writeProject(t, texts{ManifestFile: "functions:\n  gret:\n", "functions/greet.js": "", "functions/greet.ts": "", "functions/x.py": "",
 		"functions/bad.ts": "import '../lib/bad'", "lib/bad.ts": "\n\nlet x = = 1",
 		"migrations/01-a.c8ql": "", "migrations/1-b.c8ql": "", "migrations/c.c8ql": "", "seed/c.jsonl": "{}\n{,}\n{}\n", "public/a": "", ".env": "private"})
 	must(t, os.Symlink("../.env", filepath.Join(dir, "public/link")))
@@ -177,7 +177,7 @@ func TestAllProblemsAtOnce(t *testing.T) {
 
 func TestLocate(t *testing.T) {
 	t.Parallel()
-	p, err := Load(folder(t, texts{ManifestFile: "collections:\n  a:\n    indexes:\n      - fields: [x]\n      - fields: [y]\nqueries:\n  q:\n",
+	p, err := Load(writeProject(t, texts{ManifestFile: "collections:\n  a:\n    indexes:\n      - fields: [x]\n      - fields: [y]\nqueries:\n  q:\n",
 		"queries/q.c8ql": "", "seed/a.csv": "_key,n\nx,1\ny,2\n"}))
 	must(t, err)
 	for path, want := range (texts{"collections a indexes 1 name": "selvedge.yaml:5: collections.a.indexes.1.name: wrong", "queries q query": "queries/q.c8ql: wrong",
@@ -190,7 +190,7 @@ func TestLocate(t *testing.T) {
 
 func TestSecretsStayOutOfTheDefinition(t *testing.T) {
 	t.Parallel()
-	dir := folder(t, texts{ManifestFile: "secrets:\n  a: {generate: true}\n  b:\n    default: ${HOST}\n  c:\n  d:\n    default: ${NONE:-}"})
+	dir := writeProject(t, texts{ManifestFile: "secrets:\n  a: {generate: true}\n  b:\n    default: ${HOST}\n  c:\n  d:\n    default: ${NONE:-}"})
 	wantDefinition(t, dir, `{"secrets": ["a", "b", "c", "d"]}`)
 	if _, secrets, _ := resolve(dir); len(secrets) != 2 || len(secrets["a"]) != 44 || secrets["b"] != "pay.test" {
 		t.Errorf("got %v", secrets)
@@ -236,7 +236,7 @@ func FuzzManifest(f *testing.F) {
 	}
 	f.Add("functions: {a: &a {code: x, hosts: ['${HOST}']}, b: {<<: [*a]}}\nmigrations: [{name: a, code: b}]")
 	f.Fuzz(func(t *testing.T, manifest string) {
-		definition, _, err := resolve(folder(t, texts{ManifestFile: manifest}))
+		definition, _, err := resolve(writeProject(t, texts{ManifestFile: manifest}))
 		if problems, _ := errors.AsType[Problems](err); len(problems) == 0 && !json.Valid(definition) {
 			t.Errorf("neither a definition nor problems: %v", err)
 		}
@@ -246,6 +246,6 @@ func FuzzManifest(f *testing.F) {
 func TestNullableSeedColumnKeepsItsType(t *testing.T) {
 	t.Parallel()
 	const collections = `"collections": {"c": {"schema": {"properties": {"zip": {"type": ["string", "null"]}, "n": {"type": ["string", "number"]}}}}}`
-	wantDefinition(t, folder(t, texts{ManifestFile: "{" + collections + "}", "seed/c.csv": "_key,zip,n\nk,10115,1\n"}),
+	wantDefinition(t, writeProject(t, texts{ManifestFile: "{" + collections + "}", "seed/c.csv": "_key,zip,n\nk,10115,1\n"}),
 		`{`+collections+`, "seed": {"c": [{"_key": "k", "zip": "10115", "n": 1}]}}`)
 }

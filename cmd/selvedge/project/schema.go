@@ -18,7 +18,7 @@ func mapSchema(values object, description string) object {
 	return object{"type": "object", "additionalProperties": values, "description": description}
 }
 
-// manifestSchema derives the JSON Schema of selvedge.yaml from that of a definition.
+// manifestSchema derives the JSON Schema of selvedge.yaml from the schema of the application definition that the server accepts.
 func manifestSchema() object {
 	schema, err := decodeObject(definition.Schema())
 	invariant.Check(err == nil, "decoding the schema: %v", err)
@@ -41,6 +41,7 @@ func manifestSchema() object {
 	return schema
 }
 
+// allowSourceFile lets an entry take its source text from a file instead of the manifest.
 func allowSourceFile(schema object) {
 	delete(schema, "required")
 	properties := asObject(schema["properties"])

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// loadSeed replaces the names of seed files with their documents.
+// loadSeed loads the initial data of collections: it replaces the names of seed files in the definition with their documents.
 func (l *loader) loadSeed() {
 	seed := asObject(l.definition["seed"])
 	for collection, file := range l.discover("seed", []string{".json", ".jsonl", ".ndjson", ".geojson", ".csv", ".tsv", ".xlsx"}) {
@@ -92,12 +92,12 @@ func openRows(file string, data []byte, types map[string]string) (*rowfile.Reade
 
 // readRows parses a whole seed file. A seed file has no options, so errors and warnings name the flags of `selvedge import` instead.
 func readRows(file string, data []byte, types map[string]string) (rows []rowfile.Row, warnings []string, err error) {
-	respell := func(message string) string {
+	withImportFlags := func(message string) string {
 		return rowfile.Respell(message, func(option string) string { return "selvedge import --" + option })
 	}
 	reader, err := openRows(file, data, types)
 	if err != nil {
-		return nil, nil, errors.New(respell(err.Error()))
+		return nil, nil, errors.New(withImportFlags(err.Error()))
 	}
 	defer func() { _ = reader.Close() }()
 	for {
@@ -106,12 +106,12 @@ func readRows(file string, data []byte, types map[string]string) (rows []rowfile
 			break
 		}
 		if err != nil {
-			return rows, nil, errors.New(respell(err.Error()))
+			return rows, nil, errors.New(withImportFlags(err.Error()))
 		}
 		rows = append(rows, row)
 	}
 	for _, warning := range reader.Warnings() {
-		warnings = append(warnings, respell(warning))
+		warnings = append(warnings, withImportFlags(warning))
 	}
 	return rows, warnings, nil
 }

@@ -126,6 +126,7 @@ func (l *loader) readVerbatim(file string, reference Position) string {
 	return string(text)
 }
 
+// bundle runs the bundler on a file, and records its input files and its errors.
 func (l *loader) bundle(build func(root, file string) (bundle.Result, error), file string, reference Position) bundle.Result {
 	if !l.addInput(file, reference) {
 		return bundle.Result{}

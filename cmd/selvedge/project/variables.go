@@ -46,8 +46,8 @@ func (l *loader) loadSecrets() {
 func (p *Project) Resolve(lookup func(name string) string) (definition []byte, secrets map[string]string, err error) {
 	var problems Problems
 	expand := func(text string, path []string) string {
-		return variablePattern.ReplaceAllStringFunc(text, func(written string) string {
-			expanded, err := expandReference(written, lookup)
+		return variablePattern.ReplaceAllStringFunc(text, func(reference string) string {
+			expanded, err := expandReference(reference, lookup)
 			if err != nil {
 				problems = append(problems, p.Locate(path, err.Error()))
 			}
@@ -99,13 +99,13 @@ func (p *Project) IsOnlyForOwnHost(secret string) bool {
 	return true
 }
 
-func expandReference(written string, lookup func(string) string) (string, error) {
-	if written == "$${" {
+func expandReference(reference string, lookup func(string) string) (string, error) {
+	if reference == "$${" {
 		return "${", nil
 	}
-	m := validVariablePattern.FindStringSubmatch(written)
+	m := validVariablePattern.FindStringSubmatch(reference)
 	if m == nil {
-		return "", fmt.Errorf("malformed variable %s; write ${NAME} or ${NAME:-default}, or $${ for the characters themselves", written)
+		return "", fmt.Errorf("malformed variable %s; write ${NAME} or ${NAME:-default}, or $${ for the characters themselves", reference)
 	}
 	if text := lookup(m[1]); text != "" {
 		return text, nil
@@ -125,7 +125,8 @@ func randomSecret() string {
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// rewriteExpandable returns a copy of a definition in which the texts that may have variables are rewritten.
+// rewriteExpandable returns a copy of a definition with rewrite applied to the strings that may contain variables: the settings
+// of token issuers, the hosts of functions and the locations of regions.
 func rewriteExpandable(definition object, rewrite func(text string, path []string) string) object {
 	out := maps.Clone(definition)
 	for _, section := range []string{"functions", "issuers", "regions"} {

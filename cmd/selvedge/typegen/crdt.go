@@ -24,8 +24,8 @@ func (n *crdtNode) add(path []string, declaration any) {
 	n.kind, _ = declaration.(string)
 }
 
-// apply returns the type of the field, given the type that its schema has.
-func (n *crdtNode) apply(typ string) string {
+// adjustType adapts the TypeScript type from a field's schema to the field's CRDT type.
+func (n *crdtNode) adjustType(typ string) string {
 	switch {
 	case n.kind == "counter" && typ == anyType:
 		return "number"

@@ -20,10 +20,10 @@ type translator struct {
 	expanding  []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
 }
 
-// typeOf returns the type of a schema. declared is nil unless the value is the document or has CRDT declarations.
-func (t *translator) typeOf(schema any, declared *crdtNode) string {
-	if declared != nil && declared.kind != "" {
-		return declared.apply(t.typeOf(schema, nil))
+// typeOf returns the TypeScript type of a schema. crdt is nil unless the value is the document or has CRDT declarations.
+func (t *translator) typeOf(schema any, crdt *crdtNode) string {
+	if crdt != nil && crdt.kind != "" {
+		return crdt.adjustType(t.typeOf(schema, nil))
 	}
 	if allowed, ok := schema.(bool); ok && !allowed {
 		return neverType
@@ -35,11 +35,11 @@ func (t *translator) typeOf(schema any, declared *crdtNode) string {
 	if values, ok := s["enum"].([]any); ok {
 		return union(mapTypes(values, literal))
 	}
-	translate := func(schema any) string { return t.typeOf(schema, declared) }
+	translate := func(schema any) string { return t.typeOf(schema, crdt) }
 	all, _ := s["allOf"].([]any)
 	parts := mapTypes(all, translate)
 	if ref, ok := s["$ref"].(string); ok {
-		parts = append(parts, t.aliasFor(ref, declared))
+		parts = append(parts, t.aliasFor(ref, crdt))
 	}
 	for _, keyword := range []string{"anyOf", "oneOf"} {
 		if list, ok := s[keyword].([]any); ok {
@@ -47,11 +47,11 @@ func (t *translator) typeOf(schema any, declared *crdtNode) string {
 		}
 	}
 	kinds := kindsOf(s)
-	if kinds == nil && declared != nil && intersection(slices.Clone(parts)) == anyType {
+	if kinds == nil && crdt != nil && intersection(slices.Clone(parts)) == anyType {
 		kinds = []any{"object"}
 	}
 	if kinds != nil {
-		parts = append(parts, union(mapTypes(kinds, func(kind any) string { return t.typeOfKind(kind, s, declared) })))
+		parts = append(parts, union(mapTypes(kinds, func(kind any) string { return t.typeOfKind(kind, s, crdt) })))
 	}
 	return intersection(parts)
 }
@@ -78,7 +78,7 @@ func kindsOf(s object) []any {
 	return nil
 }
 
-func (t *translator) typeOfKind(kind any, s object, declared *crdtNode) string {
+func (t *translator) typeOfKind(kind any, s object, crdt *crdtNode) string {
 	defer func(outer []string) { t.expanding = outer }(t.expanding)
 	t.expanding = nil
 	switch name, _ := kind.(string); name {
@@ -89,7 +89,7 @@ func (t *translator) typeOfKind(kind any, s object, declared *crdtNode) string {
 	case "array":
 		return t.arrayType(s)
 	case "object":
-		return t.objectType(s, declared)
+		return t.objectType(s, crdt)
 	}
 	return anyType
 }
@@ -113,8 +113,8 @@ func (t *translator) arrayType(s object) string {
 	return "[" + strings.Join(items, ", ") + ", ..." + arrayOf(t.typeOf(rest, nil)) + "]"
 }
 
-func (t *translator) objectType(s object, declared *crdtNode) string {
-	members := t.members(s, declared)
+func (t *translator) objectType(s object, crdt *crdtNode) string {
+	members := t.members(s, crdt)
 	additionalType := anyType
 	if s["patternProperties"] == nil {
 		additionalType = t.typeOf(s["additionalProperties"], nil)
@@ -122,17 +122,17 @@ func (t *translator) objectType(s object, declared *crdtNode) string {
 	switch {
 	case additionalType == neverType:
 		return block(members)
-	case len(members) > 0 || declared != nil: // an index signature also covers the named fields, and _key
+	case len(members) > 0 || crdt != nil: // an index signature also covers the named fields, and _key
 		additionalType = anyType
 	}
 	return block(append(members, "[field: string]: "+additionalType))
 }
 
 // members declares the fields that an object's schema or CRDT declarations name.
-func (t *translator) members(s object, declared *crdtNode) (members []string) {
+func (t *translator) members(s object, crdt *crdtNode) (members []string) {
 	var fields map[string]*crdtNode
-	if declared != nil {
-		fields = declared.fields
+	if crdt != nil {
+		fields = crdt.fields
 	}
 	properties, _ := s["properties"].(object)
 	optionalMarks := map[string]string{}
@@ -160,8 +160,8 @@ func (t *translator) members(s object, declared *crdtNode) (members []string) {
 }
 
 // aliasFor returns the alias for a pointer into the schema, and the type `any` for other references.
-func (t *translator) aliasFor(ref string, declared *crdtNode) string {
-	key, target := fmt.Sprintf("%s %p", ref, declared), resolvePointer(t.root, ref)
+func (t *translator) aliasFor(ref string, crdt *crdtNode) string {
+	key, target := fmt.Sprintf("%s %p", ref, crdt), resolvePointer(t.root, ref)
 	name, known := t.aliasByRef[key]
 	switch {
 	case target == nil || known && slices.Contains(t.expanding, name): // an alias cannot be defined by itself
@@ -172,7 +172,7 @@ func (t *translator) aliasFor(ref string, declared *crdtNode) string {
 	at := len(t.aliases)
 	name = fmt.Sprint("Schema", at+1)
 	t.aliasByRef[key], t.aliases, t.expanding = name, append(t.aliases, ""), append(t.expanding, name)
-	typ := t.typeOf(target, declared)
+	typ := t.typeOf(target, crdt)
 	t.aliases[at], t.expanding = "\n"+comment(ref)+"\ntype "+name+" = "+typ+"\n", t.expanding[:len(t.expanding)-1]
 	return name
 }

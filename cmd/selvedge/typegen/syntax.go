@@ -12,7 +12,7 @@ const (
 	anyObject = "Record<string, any>"
 )
 
-// literal returns the type that has only this value. JSON is valid syntax for it, and the encoder escapes all line breaks.
+// literal returns the TypeScript literal type of v. JSON is valid syntax for it, and the encoder escapes all line breaks.
 func literal(v any) string {
 	text, _ := json.Marshal(v) // v was decoded from JSON
 	return string(text)

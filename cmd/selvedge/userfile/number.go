@@ -31,13 +31,13 @@ func (s *separators) observe(text string) {
 	if last < 0 {
 		return
 	}
-	integerPart, mark := strings.TrimPrefix(text[:last], "-"), text[last:last+1]
-	other := strings.ContainsAny(strings.ReplaceAll(integerPart, mark, ""), ".,")
-	if strings.Contains(integerPart, mark) || !other && len(text)-last-1 == 3 && len(integerPart) > 0 && len(integerPart) <= 3 && integerPart != "0" {
+	integerPart, separator := strings.TrimPrefix(text[:last], "-"), text[last:last+1]
+	hasOtherSeparator := strings.ContainsAny(strings.ReplaceAll(integerPart, separator, ""), ".,")
+	if strings.Contains(integerPart, separator) || !hasOtherSeparator && len(text)-last-1 == 3 && len(integerPart) > 0 && len(integerPart) <= 3 && integerPart != "0" {
 		return
 	}
-	s.point = s.point || mark == "."
-	s.comma = s.comma || mark == ","
+	s.point = s.point || separator == "."
+	s.comma = s.comma || separator == ","
 }
 
 // parseCount parses a number of users with the separators that observe has found.
@@ -69,7 +69,7 @@ func (s separators) parseCount(text string) (float64, error) {
 	case value < 0:
 		return 0, fmt.Errorf("%.40q is less than no users", text)
 	case value > maxCount:
-		return 0, fmt.Errorf("%.40q is more users than there can be", text)
+		return 0, fmt.Errorf("%.40q is too large for a number of users", text)
 	}
 	return value, nil
 }

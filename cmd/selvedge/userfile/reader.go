@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// reader converts a file to rows.
+// reader converts a table of user counts by place into rows with coordinates.
 type reader struct {
 	*File
 	gazetteer    *cities.Cities
@@ -138,15 +138,15 @@ func (r *reader) locate(row *textRow, region, country string) {
 
 // finish parses the counts, now that the decimal separator is known, and fills in the File.
 func (r *reader) finish() error {
-	r.Counted = r.columns[countColumn] != ""
+	r.HasCounts = r.columns[countColumn] != ""
 	var uncounted []int // lines
 	for _, row := range r.rows {
 		row.Count = 1
-		if r.Counted && row.count == "" {
+		if r.HasCounts && row.count == "" {
 			uncounted = append(uncounted, row.Line)
 			continue
 		}
-		if r.Counted {
+		if r.HasCounts {
 			var err error
 			if row.Count, err = r.separators.parseCount(row.count); err != nil {
 				return &LineError{row.Line, fmt.Errorf("column %q: %w", r.columns[countColumn], err)}
@@ -160,8 +160,8 @@ func (r *reader) finish() error {
 				r.CountryOnlyRows = append(r.CountryOnlyRows, row.Row)
 			}
 			r.countryUsers[row.Country] += row.Count
-			if row.City != "" && len(r.Unlisted) < maxUnlisted && !slices.Contains(r.Unlisted, row.City) {
-				r.Unlisted = append(r.Unlisted, row.City)
+			if row.City != "" && len(r.UnlistedCities) < maxUnlisted && !slices.Contains(r.UnlistedCities, row.City) {
+				r.UnlistedCities = append(r.UnlistedCities, row.City)
 			}
 		default:
 			r.Rows = append(r.Rows, row.Row)
@@ -177,7 +177,7 @@ func (r *reader) finish() error {
 // distributeCountryUsers divides the users of whom only the country is known among that country's cities.
 func (r *reader) distributeCountryUsers() {
 	for _, country := range slices.Sorted(maps.Keys(r.countryUsers)) {
-		r.ByCountry += r.countryUsers[country]
+		r.CountryOnlyUsers += r.countryUsers[country]
 		r.gazetteer.Distribute(country, r.countryUsers[country], func(city cities.City, count float64) {
 			r.Rows = append(r.Rows, Row{City: city.Name, Country: city.Country, Latitude: city.Latitude, Longitude: city.Longitude, Count: count})
 		})

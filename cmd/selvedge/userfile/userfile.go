@@ -30,7 +30,7 @@ import (
 // MaxBytes is how large a file may be.
 const MaxBytes = 64 << 20
 
-// maxUnlisted bounds File.Unlisted.
+// maxUnlisted bounds File.UnlistedCities.
 const maxUnlisted = 10
 
 // Row is one row with a position.
@@ -46,13 +46,13 @@ type Row struct {
 
 // File is the result of Read.
 type File struct {
-	Rows            []Row
-	Counted         bool     // there is a column of numbers; otherwise each row counts one
-	Unknown         []Row    // rows with an unknown place, whose given name is in City
-	ByCountry       float64  // users of whom only the country is known; Rows has them by city
-	CountryOnlyRows []Row    // the first such row of each country
-	Unlisted        []string // the first few city names that were not found in a known country
-	Notes           []string // assumptions to show to the user
+	Rows             []Row
+	HasCounts        bool     // there is a column of numbers; otherwise each row counts one
+	Unknown          []Row    // rows with an unknown place, whose given name is in City
+	CountryOnlyUsers float64  // users of whom only the country is known; Rows has them by city
+	CountryOnlyRows  []Row    // the first such row of each country
+	UnlistedCities   []string // the first few city names that were not found in a known country
+	Notes            []string // assumptions to show to the user
 }
 
 // Read reads a file to its end.

@@ -15,7 +15,7 @@ import (
 
 var loadCities = sync.OnceValue(cities.Load)
 
-// summary tells where a file has users, in the order of its rows.
+// summary lists the city and user count of each row in order, followed by the unknown places, marked with "?".
 func summary(f *File) string {
 	var parts []string
 	for _, r := range f.Rows {
@@ -62,7 +62,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-// Users of a country are where its people are.
+// Users with a country but no known city are distributed over the country's cities by population.
 func TestCountryAlone(t *testing.T) {
 	t.Parallel()
 	f, err := Read(rowfile.Input{Stream: strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n")}, loadCities())
@@ -70,15 +70,15 @@ func TestCountryAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum := map[string]float64{}
-	most := map[string]Row{}
+	largest := map[string]Row{}
 	for _, r := range f.Rows {
 		sum[r.Country] += r.Count
-		if r.Count > most[r.Country].Count {
-			most[r.Country] = r
+		if r.Count > largest[r.Country].Count {
+			largest[r.Country] = r
 		}
 	}
-	if math.Abs(sum["IT"]-1000) > 1e-6 || math.Abs(sum["US"]-10) > 1e-6 || f.ByCountry != 1010 || most["IT"].City != "Rome" || len(f.Unknown) != 1 || !slices.Equal(f.Unlisted, []string{"Hamlet"}) {
-		t.Errorf("%v, most in %v, by country %v, unknown %v, unlisted %v", sum, most, f.ByCountry, f.Unknown, f.Unlisted)
+	if math.Abs(sum["IT"]-1000) > 1e-6 || math.Abs(sum["US"]-10) > 1e-6 || f.CountryOnlyUsers != 1010 || largest["IT"].City != "Rome" || len(f.Unknown) != 1 || !slices.Equal(f.UnlistedCities, []string{"Hamlet"}) {
+		t.Errorf("%v, most in %v, by country %v, unknown %v, unlisted %v", sum, largest, f.CountryOnlyUsers, f.Unknown, f.UnlistedCities)
 	}
 }
 
@@ -121,15 +121,15 @@ func TestErrorsNameLineAndCure(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Read(rowfile.Input{Stream: endless{}}, known); err == nil || !strings.Contains(err.Error(), "64 MiB") {
+	if _, err := Read(rowfile.Input{Stream: endlessReader{}}, known); err == nil || !strings.Contains(err.Error(), "64 MiB") {
 		t.Errorf("a file without end: %v", err)
 	}
 }
 
-// endless is a file that never ends.
-type endless struct{}
+// endlessReader is a file that never ends.
+type endlessReader struct{}
 
-func (endless) Read(p []byte) (int, error) { return len(p), nil }
+func (endlessReader) Read(p []byte) (int, error) { return len(p), nil }
 
 func FuzzRead(f *testing.F) {
 	f.Add("city;users\nOslo;1.200,5\n")

@@ -18,7 +18,7 @@ const (
 	maxInternationalBytes = 4096
 )
 
-// parseHost returns the canonical form of a host that is not empty.
+// parseHost returns the canonical form of a non-empty host. special is set for the URL Standard's special schemes, such as http.
 func parseHost(text string, special bool) (string, bool) {
 	if text[0] == '[' {
 		return parseIPv6(text)

@@ -132,7 +132,7 @@ func (p Pattern) Parse(text string) (ms int64, ok bool) {
 	return t.Add(-time.Duration(parts['Z'])*time.Minute).UnixMilli() + int64(parts['S']), exists
 }
 
-// readNumber reads digits. If another number follows at once, the width says how many.
+// readNumber reads digits. If adjacent is set, another number follows without a separator, so the element's width limits the digits.
 func (e element) readNumber(text string, adjacent bool) (n, length int) {
 	limit := 9
 	if adjacent {

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// OpenFrom is Open for the state of a replaced program. Queries that are equivalent in both programs keep their cells as they are. The clocks, the
-// counters and the triggers that both have are kept too. Other queries start empty, and the next steps remove those that are gone (dropped.go).
+// OpenFrom is like Open, for state that a previous version of the program has stored. Queries that are equivalent in both
+// versions keep their entries in the state table. The event-time clocks, the counters and the triggers common to both are kept
+// too. Other queries start empty, and later calls of Run.Do delete the state of removed queries (dropped.go).
 func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
 	old, err := previous.Open(table, stored)
 	if err != nil {
@@ -16,14 +17,14 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	}
 	r := p.newRun(table)
 	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
-	r.clocks.mark, r.clocks.floor, r.clocks.completeUpto, r.clocks.began = old.clocks.mark, old.clocks.floor, old.clocks.completeUpto, old.clocks.began
+	r.clocks.combinedWatermark, r.clocks.floor, r.clocks.completeUpto, r.clocks.firstUpto = old.clocks.combinedWatermark, old.clocks.floor, old.clocks.completeUpto, old.clocks.firstUpto
 	for input, s := range p.Inputs {
-		before := previous.matchInput(s)
-		if before < 0 {
-			r.clocks.began = 0 // a new input has not been silent yet
+		oldInput := previous.matchInput(s)
+		if oldInput < 0 {
+			r.clocks.firstUpto = 0 // restart the idle timeout for the new input
 		}
 		for _, o := range old.clocks.list {
-			if o.Input == before {
+			if o.Input == oldInput {
 				o.Input = input
 				r.clocks.list = append(r.clocks.list, o)
 			}

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestChangedProgramsKeepState changes a program half-way. Queries that are the same give the rows that they give without the change.
+// TestChangedProgramsKeepState changes a program half-way through its input. Unchanged queries keep their state, and emit the
+// same rows as without the change.
 func TestChangedProgramsKeepState(t *testing.T) {
 	t.Parallel()
 	const (
@@ -33,7 +34,7 @@ func TestChangedProgramsKeepState(t *testing.T) {
 		if got := strings.Join(before.LostStates(after), " "); got != lost {
 			t.Errorf("%s\nloses %q, want %q", next, got, lost)
 		}
-		run, alone := before.New(), before.New()
+		run, baseline := before.New(), before.New()
 		rows := func(names ...string) (out [2][]string) {
 			for i := range 20 {
 				one := event(int64(1000*i), fmt.Sprintf(`{"k": "%c", "v": %d}`, 'a'+i%2, i*7%10))
@@ -44,11 +45,11 @@ func TestChangedProgramsKeepState(t *testing.T) {
 					}
 				}
 				one.Input = slices.IndexFunc(before.Inputs, func(in *pipeline.Stream) bool { return in.Target == "s" })
-				want, _ := do(alone, int64(1000*i), one)
+				want, _ := runStep(baseline, int64(1000*i), one)
 				if i >= 9 {
 					one.Input = slices.IndexFunc(after.Inputs, func(in *pipeline.Stream) bool { return in.Target == "s" })
 				}
-				got, _ := do(run, int64(1000*i), one)
+				got, _ := runStep(run, int64(1000*i), one)
 				for side, list := range [][]string{got, want} {
 					for _, row := range list {
 						if name, _, _ := strings.Cut(row, "{"); slices.Contains(names, name) {
@@ -59,15 +60,15 @@ func TestChangedProgramsKeepState(t *testing.T) {
 			}
 			return out
 		}
-		var same []string
+		var unchanged []string
 		for _, name := range []string{"sums", "jumps", "pairs", "totals"} {
 			if !strings.Contains(" "+lost+" ", " "+name+" ") {
-				same = append(same, name)
+				unchanged = append(unchanged, name)
 			}
 		}
-		got := rows(same...)
+		got := rows(unchanged...)
 		for i := range got {
-			slices.Sort(got[i]) // queries may stand in another order
+			slices.Sort(got[i]) // the new program may order its queries differently
 		}
 		if !slices.Equal(got[0], got[1]) || len(got[1]) < 4 {
 			t.Errorf("%s\ngives  %q\nwant %q", next, got[0], got[1])
@@ -78,7 +79,8 @@ func TestChangedProgramsKeepState(t *testing.T) {
 	}
 }
 
-// TestQueriesKeepTheirOwnTotals changes programs with two queries whose windows are equal. Before the change s has the values 1, 2 and 9, and r has 100.
+// When a program has two queries with identical windows, a change must not mix up their aggregates. Before the change, s
+// receives the values 1, 2 and 9, and r receives 100.
 func TestQueriesKeepTheirOwnTotals(t *testing.T) {
 	t.Parallel()
 	const (
@@ -123,7 +125,7 @@ func TestQueriesKeepTheirOwnTotals(t *testing.T) {
 	}
 }
 
-// feed gives values to the inputs of a program, whose tables are empty. It returns the rows in the order of their texts.
+// feed sends values to the inputs of a program whose tables are empty. It returns the output rows, sorted as text.
 func feed(plan *flow.Plan, run *flow.Run, values map[string][]int) string {
 	step := flow.Step{Now: 1, Find: func(string, string, value.Value, func(value.Value) bool) (bool, error) { return true, nil }}
 	for i, in := range plan.Inputs {

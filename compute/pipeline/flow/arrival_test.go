@@ -15,7 +15,8 @@ import (
 
 const twoStreams = "@App:language('2') @App:placement('one') @App:lateness('30 ms') CREATE STREAM s (k LONG, v LONG); CREATE STREAM t (k LONG, v LONG); "
 
-// arrivalCheck runs events of three origins in a random order of arrival, in random steps, with a cache of one cell.
+// arrivalCheck tests that results do not depend on arrival order. It delivers the events of three origins (publishing
+// locations) in a random order and in random steps (transactions), with a minimal state cache.
 type arrivalCheck struct {
 	*cellRun
 	rnd    *rand.Rand
@@ -27,7 +28,7 @@ type arrivalCheck struct {
 
 // newArrivalCheck makes events with many ties and some gaps. Within a source they are out of order by at most the lateness.
 func newArrivalCheck(t *testing.T, program string, seed uint64) *arrivalCheck {
-	c := &arrivalCheck{cellRun: onCells(t, compile(t, program), nil), rnd: rand.New(rand.NewPCG(seed, 9))}
+	c := &arrivalCheck{cellRun: newCellRun(t, compile(t, program), nil), rnd: rand.New(rand.NewPCG(seed, 9))}
 	sources, published := make([][]flow.Event, 6), int64(100)
 	for i := range 60 {
 		published += 10*(c.rnd.Int64N(3)/2) + 200*(c.rnd.Int64N(30)/29)
@@ -46,7 +47,7 @@ func newArrivalCheck(t *testing.T, program string, seed uint64) *arrivalCheck {
 	return c
 }
 
-// deliver runs a backlog. All origins have vouched for the time upto, which is known at the time now.
+// deliver processes a backlog of events. upto is the time up to which the logs of all origins are complete, as known at the time now.
 func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
 	for more := true; more; {
 		n, budget := min(len(events), 1+c.rnd.IntN(8)), 1+c.rnd.IntN(40)
@@ -70,14 +71,14 @@ func (c *arrivalCheck) deliver(events []flow.Event, upto, now int64) {
 	}
 }
 
-// compare checks the final rows, and that each provisional row is finalized once.
+// compare checks the final rows, and that each provisional row (an early result of an open window) is finalized once.
 func (c *arrivalCheck) compare(rows []naiveRow) error {
 	var got, want []string
 	open := map[string]bool{}
 	for _, row := range c.rows {
 		if r := row.Revision; r != nil {
 			if open[r.ID] = !open[r.ID]; open[r.ID] != (r.Kind == flow.Provisional) {
-				return fmt.Errorf("the %s row %s is out of turn", r.Kind, row.Text)
+				return fmt.Errorf("the %s row %s is out of sequence", r.Kind, row.Text)
 			}
 		}
 		if row.Revision == nil || row.Revision.Kind == flow.Final {
@@ -99,7 +100,7 @@ func (c *arrivalCheck) compare(rows []naiveRow) error {
 	return nil
 }
 
-// checkChain compares a chain of queries with the naive evaluator, and returns how many rows that gives.
+// checkChain compares a chain of queries with the naive evaluator, and returns the number of result rows.
 func checkChain(t *testing.T, seed uint64, mutate func(*flow.Step), chain ...naiveQuery) (int, error) {
 	program, from := twoStreams, "s"
 	for _, q := range chain {
@@ -115,7 +116,7 @@ func checkChain(t *testing.T, seed uint64, mutate func(*flow.Step), chain ...nai
 	if err := c.compare(rows); err != nil {
 		return 0, fmt.Errorf("%s with seed %d: %w", program, seed, err)
 	}
-	if keeps := strings.Contains(program, "LENGTH") || strings.Contains(program, "EVENTS") || strings.Contains(program, "k OUTPUT"); !keeps && c.store.Len() > 0 {
+	if keepsState := strings.Contains(program, "LENGTH") || strings.Contains(program, "EVENTS") || strings.Contains(program, "k OUTPUT"); !keepsState && c.store.Len() > 0 {
 		return 0, fmt.Errorf("%s with seed %d leaves %d cells", program, seed, c.store.Len())
 	}
 	return len(rows), nil
@@ -140,6 +141,7 @@ func TestArrivalChangesNoResult(t *testing.T) {
 	}
 }
 
+// checkChain detects bugs in event-time handling that are injected on purpose.
 func TestMutantsOfEventTimeFail(t *testing.T) {
 	t.Parallel()
 	arrivals := uint16(0)
@@ -158,8 +160,9 @@ func TestMutantsOfEventTimeFail(t *testing.T) {
 	}
 }
 
-// checkCut cuts the third origin off from the time 150 on, and counts the rows of each kind.
-func checkCut(t *testing.T, q naiveQuery, seed uint64, tamper func(*state.Changes), kinds map[flow.RevisionKind]int) error {
+// checkNetworkPartition withholds the third origin's events after the time 150 and delivers them last. It counts the rows of
+// each revision kind in kinds.
+func checkNetworkPartition(t *testing.T, q naiveQuery, seed uint64, tamper func(*state.Changes), kinds map[flow.RevisionKind]int) error {
 	text := strings.ReplaceAll(q.text, "$", "s")
 	c := newArrivalCheck(t, "@App:provisional('1 sec') "+twoStreams+"INSERT INTO o SELECT "+text+" HAVING v % 2 == 0;", seed)
 	c.tamper = tamper
@@ -172,7 +175,7 @@ func checkCut(t *testing.T, q naiveQuery, seed uint64, tamper func(*state.Change
 		t.Error("a provisional row has come early")
 	}
 	c.deliver(nil, 150, 1300)
-	c.deliver(nil, 0, 9000) // after a restart the location does not know the vouched time
+	c.deliver(nil, 0, 9000) // after a restart, the location does not know up to when the logs are complete
 	c.deliver(behindCut[true], endOfTime, endOfTime)
 	for _, row := range c.rows {
 		if row.Revision != nil {
@@ -193,14 +196,14 @@ func TestProvisionalRowsAreFinalized(t *testing.T) {
 	for window, size := range map[string]int64{"TUMBLING_TIME(50 ms)": 50, "HOPPING_TIME(150 ms, 50 ms)": 150} {
 		q, kinds := unary(mixTotals+"WINDOW "+window+" GROUP BY k", inPeriods(size, 50, groupRows)), map[flow.RevisionKind]int{}
 		for seed := range testsize.Of[uint64](6, 100) {
-			if err := checkCut(t, q, seed, nil, kinds); err != nil {
+			if err := checkNetworkPartition(t, q, seed, nil, kinds); err != nil {
 				t.Fatalf("%s, seed %d: %v", window, seed, err)
 			}
 		}
 		if len(kinds) != 3 {
 			t.Errorf("%s gives only %v", window, kinds)
 		}
-		if checkCut(t, q, 0, forget, kinds) == nil {
+		if checkNetworkPartition(t, q, 0, forget, kinds) == nil {
 			t.Errorf("%s: the check misses a provisional row that is never retracted", window)
 		}
 	}
@@ -229,9 +232,10 @@ func TestSnapshotsComeForEachPeriod(t *testing.T) {
 func TestAbsencesAndPairsInAnyOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	const start, pair, absence = mixPair + "EVERY a=s -> ", "b=t[k == a.k AND v < 6] AND c=t[k == a.k AND v >= 6]", "NOT s[k == a.k] FOR 20 ms"
-	// A stage returns the row b with the time at which the match has passed it, and the rows that follow.
+	// A stage models one element of a pattern. It returns the row b with the time at which the element matched, the remaining rows,
+	// and whether it matched.
 	type stage func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool)
-	both := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+	matchBoth := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
 		low := slices.IndexFunc(later, func(x naiveRow) bool { return x.right && x.v < 6 })
 		high := slices.IndexFunc(later, func(x naiveRow) bool { return x.right && x.v >= 6 })
 		if low < 0 || high < 0 {
@@ -239,19 +243,19 @@ func TestAbsencesAndPairsInAnyOrderOfArrival(t *testing.T) {
 		}
 		return naiveRow{at: later[max(low, high)].at, v: later[low].v}, later[max(low, high)+1:], true
 	}
-	silent := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+	matchAbsence := func(b naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
 		b.at += 20
 		return b, where(later, func(x naiveRow) bool { return x.at >= b.at }), !slices.ContainsFunc(later, func(x naiveRow) bool { return !x.right && x.at < b.at })
 	}
-	one := func(_ naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
+	matchOne := func(_ naiveRow, later []naiveRow) (naiveRow, []naiveRow, bool) {
 		if i := slices.IndexFunc(later, func(x naiveRow) bool { return x.right }); i >= 0 {
 			return later[i], later[i+1:], true
 		}
 		return naiveRow{}, nil, false
 	}
 	for text, stages := range map[string][]stage{
-		pair: {both}, pair + " -> " + absence: {both, silent}, absence + " -> " + pair: {silent, both},
-		absence + " -> b=t[k == a.k]": {silent, one}, "b=t[k == a.k] -> " + absence: {one, silent},
+		pair: {matchBoth}, pair + " -> " + absence: {matchBoth, matchAbsence}, absence + " -> " + pair: {matchAbsence, matchBoth},
+		absence + " -> b=t[k == a.k]": {matchAbsence, matchOne}, "b=t[k == a.k] -> " + absence: {matchOne, matchAbsence},
 	} {
 		q := naivePattern(start+text+" WITHIN 60 ms", func(a naiveRow, later []naiveRow) (naiveRow, bool) {
 			b, later, found := a, where(later, func(x naiveRow) bool { return x.k == a.k }), true

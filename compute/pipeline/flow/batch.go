@@ -8,8 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// batches buffers state cells until a part (one key of PARTITION WITH) has received a given number of rows. It then releases
-// them in key order, over as many steps as that takes.
+// batches buffers entries (cells) in the state table until a part, which is one key of PARTITION WITH, has received a given
+// number of rows. It then releases them in key order, over as many steps (size-limited transactions) as needed.
 //
 //	openSpace | part       -> the batch that takes rows
 //	memberSpace | id | key -> a member of a batch
@@ -45,7 +45,7 @@ func (d *decoder) batch() batch {
 
 // open returns the batch of the current part, or a new one that starts at a time.
 func (s *batches) open(at int64) batch {
-	cell, found := s.table.Get(s.appendPart(s.key(openSpace)))
+	cell, found := s.table.Get(s.appendPartitionKey(s.key(openSpace)))
 	if dec := s.decode(cell); found {
 		return dec.batch()
 	}
@@ -54,7 +54,7 @@ func (s *batches) open(at int64) batch {
 
 func (s *batches) store(b batch) {
 	s.cell = b.append(s.cell[:0])
-	s.table.Put(s.appendPart(s.key(openSpace)), s.cell)
+	s.table.Put(s.appendPartitionKey(s.key(openSpace)), s.cell)
 }
 
 func (s *batches) memberKey(b batch, key []byte) []byte {
@@ -68,7 +68,7 @@ func (s *batches) countRow(b batch, size int64) {
 		s.store(b)
 		return
 	}
-	s.table.Delete(s.appendPart(s.key(openSpace)))
+	s.table.Delete(s.appendPartitionKey(s.key(openSpace)))
 	_, othersWait := s.full.Next()
 	released := 0
 	next, done := s.drain(b, nil, func() bool {
@@ -82,7 +82,7 @@ func (s *batches) countRow(b batch, size int64) {
 
 // postpone queues the rest of a full batch, from the member key next on, for advance to release.
 func (s *batches) postpone(b batch, next []byte) {
-	s.full.Insert(int64(s.r.nextSequence()), s.appendPart(nil), append(b.append(nil), next...))
+	s.full.Insert(int64(s.r.nextSequence()), s.appendPartitionKey(nil), append(b.append(nil), next...))
 	s.wake()
 }
 
@@ -103,7 +103,7 @@ func (s *batches) drain(b batch, from []byte, stop func() bool) (next []byte, do
 
 func (s *batches) advance() bool {
 	return s.full.Fire(never, func(number int64, part, cell []byte) bool {
-		s.enterPart(part)
+		s.restorePartitionKey(part)
 		dec := s.decode(cell)
 		b := dec.batch()
 		next, done := s.drain(b, dec.b, s.r.stepFull)

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// branchingPattern matches patterns whose matches can continue in several ways: those with repeated stages, AND or OR pairs, and sequences.
-// A match stays in one list, chosen by the value of commonField. Its timer is in queues[1] for the end of a NOT ... FOR, and in queues[0] for a timeout.
+// branchingPattern is the operator for row patterns whose partial matches can continue in several ways: those with repeated
+// stages (pattern elements), AND or OR pairs, and sequences. Each partial match is stored in one list, chosen by the value of
+// commonField. Its timer is in queues[1] for the end of a NOT ... FOR, and in queues[0] for a timeout.
 type branchingPattern struct {
 	matches
 	current   uint64          // the sequence number of the current row
@@ -55,15 +56,16 @@ func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
 	return false
 }
 
-// tooEarly reports whether a row would make the match run backwards in time. The second row of an AND pair may precede
-// the first, but not the stage before the pair. A version 1 state has the time of that stage only if it is the single first row.
+// tooEarly reports whether a row would make the match run backwards in time. The second row of an AND pair may precede the
+// first, but not the stage before the pair. The version 1 state format records the time of that stage only if it is the single
+// first row.
 func (c *partialMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
 	if p.Stages[c.stage].Pair == pipeline.Both && c.taken > 0 {
 		switch {
 		case c.stage == 0:
 			return p.Within > 0 && c.Time-at > p.Within
 		case c.stage == 1 && p.Stages[0].Max == 0:
-			return at < c.first
+			return at < c.firstTime
 		}
 		return at < c.Time-c.gap
 	}
@@ -102,24 +104,24 @@ func (o *branchingPattern) processRow(port int, row []value.Value, m eventMeta) 
 	p := o.q.Pattern
 	from := p.Stages[port].From
 	o.current = o.r.nextSequence()
-	begins := true
+	mayStartMatch := true
 	for stage := len(p.Stages) - 1; stage >= 0; stage-- {
 		if p.Stages[stage].From == from && o.offer(stage, row, m) {
-			begins = begins && p.Every && !isStartStage(p.Stages, stage)
+			mayStartMatch = mayStartMatch && p.Every && !isStartStage(p.Stages, stage)
 		}
 	}
 	expire := func(c *partialMatch) {
-		if o.q.tooLate(c, m.Time) && !o.q.awaitsWatermark(c, m.Time) {
+		if o.q.exceedsWithin(c, m.Time) && !o.q.awaitsWatermark(c, m.Time) {
 			o.drop(c)
 		}
 	}
-	if begins && o.r.rowErr == nil && o.canBegin(expire) {
+	if mayStartMatch && o.r.rowErr == nil && o.canBegin(expire) {
 		o.begin(from, row, m)
 	}
 	if p.Adjacent { // matches that cannot take the row fail
 		list, _ := o.listOf(0, nil, nil, 0)
 		o.eachMatch(list, func(c *partialMatch) {
-			if c.latest != o.current {
+			if c.lastSequence != o.current {
 				o.drop(c)
 			}
 		})
@@ -135,7 +137,7 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 	q, stages := o.q, o.q.Pattern.Stages
 	s := &stages[stage]
 	var field *ast.Variable
-	if q.common != nil {
+	if q.commonField != nil {
 		if field = s.JoinField; stage == 0 {
 			return false
 		}
@@ -147,8 +149,8 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 			o.store(c)
 		}
 		switch {
-		case c.latest == o.current || o.r.rowErr != nil || !c.canTake(stages, stage) || q.awaitsWatermark(c, m.Time):
-		case q.tooLate(c, m.Time):
+		case c.lastSequence == o.current || o.r.rowErr != nil || !c.canTake(stages, stage) || q.awaitsWatermark(c, m.Time):
+		case q.exceedsWithin(c, m.Time):
 			o.drop(c)
 		case c.tooEarly(q.Pattern, m.Time) || s.Absent > 0 && m.Time >= c.Time+s.Absent || !o.extend(c, stage, row, m):
 		case s.Absent > 0 || s.Never:
@@ -187,12 +189,12 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 		all := &c.row[s.First+len(fields)]
 		*all = value.OwnItems(append(slices.Clip(all.Items()), value.Object(members...)))
 	}
-	if c.first = min(c.first, m.Time); !o.r.version1 {
+	if c.firstTime = min(c.firstTime, m.Time); !o.r.version1 {
 		c.gap = max(0, m.Time-c.Time)
 	}
-	c.Time, c.Depth, c.latest = max(c.Time, m.Time), max(c.Depth, m.Depth), o.current
+	c.Time, c.Depth, c.lastSequence = max(c.Time, m.Time), max(c.Depth, m.Depth), o.current
 	next := *c
-	return next.advance(o.q.Pattern.Stages, stage) || o.fits(c) // a complete match needs no room
+	return next.advance(o.q.Pattern.Stages, stage) || o.fits(c) // a complete match is not stored, so the size limit does not apply
 }
 
 // begin begins a match with a row, if it fits a stage that can be the first one.
@@ -204,9 +206,9 @@ func (o *branchingPattern) begin(from *pipeline.Stream, row []value.Value, m eve
 			continue
 		}
 		if c.advance(stages, stage) {
-			o.setBegun(nil)
+			o.markStarted(nil)
 			o.completed = append(o.completed, c.clone())
-		} else if list, ok := o.listOf(0, o.q.common, c.row, 0); ok || !slices.ContainsFunc(stages[1:], needsRow) { // otherwise it would wait forever
+		} else if list, ok := o.listOf(0, o.q.commonField, c.row, 0); ok || !slices.ContainsFunc(stages[1:], needsRow) { // otherwise it would wait forever
 			o.addToList(&c, list)
 			o.store(&c)
 		}
@@ -214,7 +216,7 @@ func (o *branchingPattern) begin(from *pipeline.Stream, row []value.Value, m eve
 	}
 }
 
-// store writes a match, with a timer for the first thing that can happen to it without a row.
+// store writes a match, with a timer for its timeout or the end of a NOT ... FOR period, whichever is earlier.
 func (o *branchingPattern) store(c *partialMatch) {
 	stages := o.q.Pattern.Stages
 	queue, due := 0, o.timeout(c)
@@ -266,7 +268,7 @@ func needsRow(s pipeline.Stage) bool { return s.Absent == 0 && !s.Never && (s.Ma
 func (q *query) awaitsWatermark(c *partialMatch, at int64) bool {
 	last := len(q.Pattern.Stages) - 1
 	absent := q.Pattern.Stages[last].Absent
-	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.tooLate(c, c.Time+absent)
+	return absent > 0 && c.Time+absent <= at && c.canTake(q.Pattern.Stages, last) && !q.exceedsWithin(c, c.Time+absent)
 }
 
 // passAbsences advances a match past the NOT ... FOR stages whose periods have ended by the time at. It considers only
@@ -275,7 +277,7 @@ func passAbsences(q *query, c *partialMatch, at int64, before int) bool {
 	stages := q.Pattern.Stages
 	for stage := c.stage; stage < before; stage++ {
 		absent := stages[stage].Absent
-		if absent > 0 && c.Time+absent <= at && c.canTake(stages, stage) && !q.tooLate(c, c.Time+absent) {
+		if absent > 0 && c.Time+absent <= at && c.canTake(stages, stage) && !q.exceedsWithin(c, c.Time+absent) {
 			c.Time += absent
 			c.advance(stages, stage)
 		}

@@ -7,8 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// calendar records the bounds of tumbling windows of months and years. An open window keeps its bounds, even if its query would now choose others.
-// That happens when 30 days become 1 month, and with the months of 30 days that earlier versions stored. New windows are cut to fit between the others.
+// calendar records the bounds of tumbling windows of months and years. An open window keeps its bounds even if its query would
+// now compute different ones. That happens when a redeployment changes 30 days to 1 month, and with the 30-day months that
+// older releases stored. New windows are shortened to fit between existing ones. The state table holds these keys, where part
+// is the key of PARTITION WITH:
 //
 //	boundsSpace | part | end -> start, last
 //	expirySpace: a timer (end, part) for each of them
@@ -34,7 +36,7 @@ func newCalendar(o *operatorBase) *calendar {
 }
 
 func (c *calendar) boundsKey(end int64) []byte {
-	return state.AppendTime(c.appendPart(c.key(boundsSpace)), end)
+	return state.AppendTime(c.appendPartitionKey(c.key(boundsSpace)), end)
 }
 
 // start returns the start of the window that ends at end, for the current key of PARTITION WITH.
@@ -46,7 +48,7 @@ func (c *calendar) start(end int64) (start int64, found bool) {
 
 func (c *calendar) record(start, end int64) {
 	c.table.Put(c.boundsKey(end), appendTimes(nil, start, end-1))
-	c.expiry.Set(end, c.appendPart(nil), nil)
+	c.expiry.Set(end, c.appendPartitionKey(nil), nil)
 }
 
 func (c *calendar) closedUpto() int64 {
@@ -69,7 +71,7 @@ func (c *calendar) open(at, start, end int64) int64 {
 		return end
 	}
 	found := false
-	c.scan(c.appendPart(c.key(boundsSpace)), state.AppendTime(nil, start), func(_, cell []byte) bool {
+	c.scan(c.appendPartitionKey(c.key(boundsSpace)), state.AppendTime(nil, start), func(_, cell []byte) bool {
 		dec := c.decode(cell)
 		from, last := dec.times()
 		switch {
@@ -92,7 +94,8 @@ func (c *calendar) open(at, start, end int64) int64 {
 	return end
 }
 
-// advance forgets the windows that ended before the current period. One that ended within it still bounds the next one.
+// advance deletes the bounds of windows that ended before the current period. A window that ended within the period is kept,
+// because it determines the start of the next window.
 func (c *calendar) advance() bool {
 	if start, _ := c.q.period(c.watermark); start <= c.watermark {
 		c.closeUpto(start)
@@ -101,7 +104,7 @@ func (c *calendar) advance() bool {
 		if c.r.stepFull() {
 			return false
 		}
-		c.enterPart(part)
+		c.restorePartitionKey(part)
 		c.table.Delete(c.boundsKey(end))
 		return true
 	})

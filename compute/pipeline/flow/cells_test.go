@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// cellRun runs a program on a state table, and commits each step as a location does.
+// cellRun runs a program whose state is stored in cells, the key-value pairs of a state table. Like a location, it commits
+// after each step (batch of events).
 type cellRun struct {
 	*flow.Run
 	t      testing.TB
@@ -23,8 +24,8 @@ type cellRun struct {
 	table  *state.Table
 	tamper func(*state.Changes) // changes a commit; may be nil
 
-	steps, written, mostDirty int
-	faults                    []flow.Fault
+	steps, cellsWritten, peakDirtyBytes int
+	faults                              []flow.Fault
 }
 
 // countingStore records what a table reads.
@@ -49,8 +50,8 @@ func (s *countingStore) Scan(from, to []byte, reverse bool, visit func(key, valu
 	})
 }
 
-// onCells starts a run with a cache of one cell, from nothing or from a version 1 state.
-func onCells(t testing.TB, plan *flow.Plan, stored []byte) *cellRun {
+// newCellRun starts a run with a cache of one cell. stored is nil or a state in format version 1, which is a single record.
+func newCellRun(t testing.TB, plan *flow.Plan, stored []byte) *cellRun {
 	c := &cellRun{t: t, plan: plan, cache: state.NewCache(0)}
 	c.open(stored)
 	return c
@@ -65,10 +66,10 @@ func (c *cellRun) open(stored []byte) {
 	}
 }
 
-// reopen forgets all that is not committed.
+// reopen simulates a restart, which loses all uncommitted cells.
 func (c *cellRun) reopen() { c.open(c.Header()) }
 
-// do runs events in as many steps as they need, and reopens the run between those.
+// do runs events in as many steps as they need, with a restart between steps. upto is the time up to which the input is complete.
 func (c *cellRun) do(upto int64, events ...flow.Event) (rows []string) {
 	for {
 		c.table.Begin(&c.store)
@@ -92,21 +93,21 @@ func (c *cellRun) commit() {
 	if c.tamper != nil {
 		c.tamper(&changes)
 	}
-	c.steps, c.written, c.mostDirty = c.steps+1, c.written+len(changes.Cells), max(c.mostDirty, c.table.DirtyBytes())
+	c.steps, c.cellsWritten, c.peakDirtyBytes = c.steps+1, c.cellsWritten+len(changes.Cells), max(c.peakDirtyBytes, c.table.DirtyBytes())
 	c.store.Apply(changes)
 	c.table.Committed()
 }
 
-const allTotals = "k, windowStart() AS w, count() AS n, sum(v / 4) AS s, avg(v) AS a, min(v) AS lo, max(k) AS hi, first(v) AS f, v, distinctCount(v) AS d, list:collect(v) AS l, math:round(stdDev(v) * 997.1237) AS e"
+const allAggregates = "k, windowStart() AS w, count() AS n, sum(v / 4) AS s, avg(v) AS a, min(v) AS lo, max(k) AS hi, first(v) AS f, v, distinctCount(v) AS d, list:collect(v) AS l, math:round(stdDev(v) * 997.1237) AS e"
 
 // version1Queries has each operator that version 1 states can hold.
 var version1Queries = []string{
-	allTotals + " FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k",
-	allTotals + " FROM s WINDOW TUMBLING_LENGTH(7) GROUP BY k, p",
-	allTotals + " FROM s WINDOW SLIDING_TIME(700 ms) GROUP BY k",
-	allTotals + " FROM s WINDOW SLIDING_LENGTH(3) GROUP BY k",
-	allTotals + " FROM s WINDOW SESSION(250 ms) GROUP BY k",
-	allTotals + " FROM s GROUP BY k",
+	allAggregates + " FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k",
+	allAggregates + " FROM s WINDOW TUMBLING_LENGTH(7) GROUP BY k, p",
+	allAggregates + " FROM s WINDOW SLIDING_TIME(700 ms) GROUP BY k",
+	allAggregates + " FROM s WINDOW SLIDING_LENGTH(3) GROUP BY k",
+	allAggregates + " FROM s WINDOW SESSION(250 ms) GROUP BY k",
+	allAggregates + " FROM s GROUP BY k",
 	"unionSet(list:create(v, p)) AS u FROM s WINDOW SLIDING_TIME(200 ms)",
 	"unionSet(list:create(v, p)) AS u FROM s WINDOW SESSION(100 ms)",
 	"k, count() AS n FROM s WINDOW TUMBLING_TIME(1 month) GROUP BY k",
@@ -163,8 +164,8 @@ func mixedEvents(seed uint64, n int) (events []flow.Event) {
 	return events
 }
 
-// inRandomSteps runs events to the end of time. Steps end at random points, also while windows close, and most are followed by a restart.
-func (c *cellRun) inRandomSteps(seed uint64, events []flow.Event) (rows []string) {
+// processInRandomSteps runs events up to endOfTime. Steps end at random points, also while windows close, and most are followed by a restart.
+func (c *cellRun) processInRandomSteps(seed uint64, events []flow.Event) (rows []string) {
 	rnd := rand.New(rand.NewPCG(seed, 2))
 	for more := true; more; {
 		budget := 1 + rnd.IntN(12)
@@ -189,26 +190,27 @@ func TestStepsAndRestartsChangeNothing(t *testing.T) {
 	for _, program := range version1Programs() {
 		plan := compile(t, program)
 		for seed := range testsize.Of[uint64](2, 20) {
-			events, whole, divided := mixedEvents(seed, 120), onCells(t, plan, nil), onCells(t, plan, nil)
+			events, whole, divided := mixedEvents(seed, 120), newCellRun(t, plan, nil), newCellRun(t, plan, nil)
 			want := whole.do(endOfTime, events...)
-			if got := divided.inRandomSteps(seed, events); !slices.Equal(got, want) || whole.Counts != divided.Counts {
+			if got := divided.processInRandomSteps(seed, events); !slices.Equal(got, want) || whole.Counts != divided.Counts {
 				t.Fatalf("%s, seed %d: %+v\n%q\nwant %+v\n%q", program, seed, divided.Counts, got, whole.Counts, want)
 			}
 			size := int64(0)
 			_ = divided.store.Scan(nil, nil, false, func(key, value []byte) bool { size += int64(len(key) + len(value)); return true })
-			keeps := slices.ContainsFunc([]string{"LENGTH", "EVENTS", "FROM s GROUP", "FROM a=", "month", "], b="}, func(s string) bool { return strings.Contains(program, s) })
-			if size != divided.store.Bytes() || size > 0 && !keeps {
+			keepsState := slices.ContainsFunc([]string{"LENGTH", "EVENTS", "FROM s GROUP", "FROM a=", "month", "], b="}, func(s string) bool { return strings.Contains(program, s) })
+			if size != divided.store.Bytes() || size > 0 && !keepsState {
 				t.Fatalf("%s, seed %d: %d bytes are left, and %d are accounted for", program, seed, size, divided.store.Bytes())
 			}
 		}
 	}
 }
 
-// TestTimerBelowTheBoundIsMissed is the mutant whose commits never lower the bound of the timers.
+// TestTimerBelowTheBoundIsMissed injects a bug: commits never decrease the stored lower bound of the timers. The comparison
+// must then show missing rows.
 func TestTimerBelowTheBoundIsMissed(t *testing.T) {
 	t.Parallel()
 	plan, events := compile(t, version1Programs()[0]), mixedEvents(1, 120)
-	mutant, dropped := onCells(t, plan, nil), 0
+	mutant, dropped := newCellRun(t, plan, nil), 0
 	mutant.tamper = func(changes *state.Changes) {
 		changes.Cells = slices.DeleteFunc(changes.Cells, func(cell state.Cell) bool {
 			bound, _, _ := mutant.store.Get(cell.Key)
@@ -219,7 +221,7 @@ func TestTimerBelowTheBoundIsMissed(t *testing.T) {
 			return lowers
 		})
 	}
-	if got, want := mutant.inRandomSteps(1, events), onCells(t, plan, nil).do(endOfTime, events...); dropped == 0 || len(got) >= len(want) {
+	if got, want := mutant.processInRandomSteps(1, events), newCellRun(t, plan, nil).do(endOfTime, events...); dropped == 0 || len(got) >= len(want) {
 		t.Errorf("%d of %d rows, although %d bounds were dropped", len(got), len(want), dropped)
 	}
 }

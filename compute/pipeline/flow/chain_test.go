@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestRowsThatComeLateByThemselves has queries after sessions and absences, whose rows are about a time that has passed when they come. The
-// windows after them wait for these rows.
+// Sessions and absence patterns emit rows whose event time has already passed. A downstream window must wait for these rows,
+// and not count them as late.
 func TestRowsThatComeLateByThemselves(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ first, want string }{
@@ -20,9 +20,9 @@ func TestRowsThatComeLateByThemselves(t *testing.T) {
 		plan := compile(t, `@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO between `+c.first+`;
 INSERT INTO out SELECT count() AS n FROM between WINDOW TUMBLING_TIME(1 sec);`)
 		run := plan.New()
-		rows, _ := do(run, 0, event(1000, `{"v": 1}`))
+		rows, _ := runStep(run, 0, event(1000, `{"v": 1}`))
 		for at := int64(2000); at < 100_000; at += 700 {
-			more, _ := do(run, at)
+			more, _ := runStep(run, at)
 			rows = append(rows, more...)
 			if run, _ = plan.Resume(run.State()); run == nil {
 				t.Fatal("the state is refused")
@@ -34,14 +34,14 @@ INSERT INTO out SELECT count() AS n FROM between WINDOW TUMBLING_TIME(1 sec);`)
 	}
 }
 
-// TestOneFullQueryLeavesTheOthers has a row that two queries read. One of them has no room for it.
+// When one query refuses a row because its state is full, another query that reads the same row still gets it.
 func TestOneFullQueryLeavesTheOthers(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO all SELECT v FROM s;
 INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 hour); INSERT INTO out SELECT str:length(v) AS n FROM all;`).New()
 	got := 0
 	for i := range 30 {
-		rows, _ := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
+		rows, _ := runStep(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		got += len(rows)
 	}
 	if got != 30 || r.Faults == 0 {
@@ -49,16 +49,16 @@ INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 h
 	}
 }
 
-// TestLongValuesFillWindows replaces a short text by a long one in each group.
+// Replacing each group's short text by a long one counts towards the state limit.
 func TestLongValuesFillWindows(t *testing.T) {
 	t.Parallel()
 	for _, window := range []string{"TUMBLING_TIME(1 hour)", "SESSION(1 hour)"} {
 		r := compile(t, `CREATE STREAM s (k LONG, v STRING); INSERT INTO out SELECT k, v FROM s WINDOW `+window+` GROUP BY k;`).New()
 		for i := range 60 {
-			do(r, 0, event(1, fmt.Sprintf(`{"k":%d,"v":"a"}`, i)))
+			runStep(r, 0, event(1, fmt.Sprintf(`{"k":%d,"v":"a"}`, i)))
 		}
 		for i := range 60 {
-			do(r, 0, event(2, fmt.Sprintf(`{"k":%d,"v":"%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
+			runStep(r, 0, event(2, fmt.Sprintf(`{"k":%d,"v":"%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		}
 		if n := len(r.State()); n > flow.MaxStateBytes*5/4 || r.Faults < 40 {
 			t.Errorf("%s: the state has %d bytes, with %d faults", window, n, r.Faults)
@@ -66,14 +66,14 @@ func TestLongValuesFillWindows(t *testing.T) {
 	}
 }
 
-// TestOneMatchThatIsTooLateBeginsAgain has no EVERY: there is one match, and one that came to nothing is none.
+// A pattern without EVERY matches only once, but a partial match that expires does not count: the pattern starts again.
 func TestOneMatchThatIsTooLateBeginsAgain(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO out SELECT a.v AS a, b.v AS b FROM a=s[v < 10] -> b=s[v > 10] WITHIN 1 sec;`)
 	run := plan.New()
 	var got []string
 	for i, v := range []int{1, 2, 11, 3, 12, 4, 13} {
-		rows, _ := do(run, 0, event([]int64{1000, 5000, 5500, 5600, 5700, 5800, 5900}[i], fmt.Sprintf(`{"v":%d}`, v)))
+		rows, _ := runStep(run, 0, event([]int64{1000, 5000, 5500, 5600, 5700, 5800, 5900}[i], fmt.Sprintf(`{"v":%d}`, v)))
 		got = append(got, rows...)
 		run, _ = plan.Resume(run.State())
 	}
@@ -82,12 +82,12 @@ func TestOneMatchThatIsTooLateBeginsAgain(t *testing.T) {
 	}
 }
 
-// TestWhatFollowsAnAbsence has the next row right after the time in which there must be no other.
+// After an absence (NOT ... FOR), a pattern continues with the first matching row after that period.
 func TestWhatFollowsAnAbsence(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k STRING, v LONG);
 INSERT INTO out SELECT a.k AS k, c.v AS v FROM EVERY (a=s[v == 1]) -> NOT s[v == 2 AND k == a.k] FOR 5 sec -> c=s[v > 2 AND k == a.k];`).New()
-	rows, _ := do(run, 0, event(1000, `{"k":"a","v":1}`), event(1000, `{"k":"b","v":1}`), event(4000, `{"k":"b","v":2}`), event(5900, `{"k":"a","v":3}`),
+	rows, _ := runStep(run, 0, event(1000, `{"k":"a","v":1}`), event(1000, `{"k":"b","v":1}`), event(4000, `{"k":"b","v":2}`), event(5900, `{"k":"a","v":3}`),
 		event(6100, `{"k":"a","v":4}`), event(6200, `{"k":"b","v":5}`), event(6300, `{"k":"a","v":6}`))
 	if !slices.Equal(rows, []string{`out{"k":"a","v":4}`}) {
 		t.Errorf("%q", rows)

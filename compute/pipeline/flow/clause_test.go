@@ -28,17 +28,17 @@ func TestClauseExamples(t *testing.T) {
 			input := slices.IndexFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Name == stream })
 			events = append(events, flow.Event{Input: input, Origin: 1, At: 1_000_000 + ms, Payload: []byte(row)})
 		}
-		for _, apart := range []bool{false, true} {
-			got := runExample(t, plan, events, apart)
+		for _, restartEach := range []bool{false, true} {
+			got := runExample(t, plan, events, restartEach)
 			if !slices.Equal(got, c.Rows) {
-				t.Errorf("%s, apart %v, gives %q, want %q", c.Name, apart, got, c.Rows)
+				t.Errorf("%s, with restarts %v, gives %q, want %q", c.Name, restartEach, got, c.Rows)
 			}
 		}
 	}
 }
 
-func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, apart bool) (rows []string) {
-	run, tables := onCells(t, plan, nil), map[string]value.Value{"press": parsed(t, `{"_key": "press", "most": 10, "readings": 7}`)}
+func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, restartEach bool) (rows []string) {
+	run, tables := newCellRun(t, plan, nil), map[string]value.Value{"press": mustParse(t, `{"_key": "press", "most": 10, "readings": 7}`)}
 	step := func(upto int64, events ...flow.Event) {
 		run.table.Begin(&run.store)
 		out := run.Do(&flow.Step{Events: events, Upto: upto, Now: 5, Find: findIn(tables)})
@@ -47,16 +47,16 @@ func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, apart bool) 
 		}
 		for _, row := range out.Rows {
 			rows = append(rows, row.Into.Name+" "+string(row.Text))
-			doc := parsed(t, string(row.Text))
+			doc := mustParse(t, string(row.Text))
 			if row.Into.Table {
-				keep(tables, row.Change, doc)
+				applyTableChange(tables, row.Change, doc)
 			}
 		}
-		if run.commit(); apart {
+		if run.commit(); restartEach {
 			run.reopen()
 		}
 	}
-	if !apart {
+	if !restartEach {
 		step(1_010_000, events...)
 		return rows
 	}
@@ -67,7 +67,7 @@ func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, apart bool) 
 	return rows
 }
 
-// findIn finds documents of any table. There is no index.
+// findIn returns a Step.Find that serves every table from documents. It supports key lookups and full scans, but no index.
 func findIn(documents map[string]value.Value) func(_, field string, is value.Value, visit func(value.Value) bool) (bool, error) {
 	return func(_, field string, is value.Value, visit func(value.Value) bool) (bool, error) {
 		if doc, there := documents[is.Str()]; field == "_key" && there {
@@ -82,7 +82,7 @@ func findIn(documents map[string]value.Value) func(_, field string, is value.Val
 	}
 }
 
-func parsed(t *testing.T, text string) value.Value {
+func mustParse(t *testing.T, text string) value.Value {
 	v, err := value.Parse([]byte(text), value.DefaultLimits)
 	if err != nil {
 		t.Fatal(err)
@@ -103,9 +103,9 @@ func FuzzPrograms(f *testing.F) {
 		}
 		plan, err := flow.Compile(program)
 		if err != nil {
-			return // such as for a call with a constant that is wrong
+			return // for example, a call has an invalid constant argument
 		}
-		run, find := onCells(t, plan, nil), findIn(map[string]value.Value{"a": parsed(t, `{"_key": "a", "v": 1}`), "press": parsed(t, `{"_key": "press"}`)})
+		run, find := newCellRun(t, plan, nil), findIn(map[string]value.Value{"a": mustParse(t, `{"_key": "a", "v": 1}`), "press": mustParse(t, `{"_key": "press"}`)})
 		for n := range int64(6) {
 			step := flow.Step{Now: 1_000_000 + n*700, Find: find}
 			for i := range plan.Inputs {

@@ -16,28 +16,29 @@ const maxAhead = 60_000
 // unset is the time of a clock or watermark that has not started. It lies before all others.
 const unset = math.MinInt64
 
-// Source is what one origin publishes to one input.
+// Source identifies the events that one location publishes to one input stream. The location is named by its origin, a replica
+// id that changes when it rejoins or is restored.
 type Source struct {
 	Input  int // the number of the stream in Plan.Inputs
 	Origin clock.Origin
 }
 
-// clocks track the event time of each source.
+// clocks tracks the event time of each source, and derives the watermarks of a partition from the slowest ones. All times are in milliseconds.
 type clocks struct {
 	oneOrigin bool  // the partition has the events of one origin
 	lateness  int64 // see pipeline.Program
 	idleAfter int64 // pipeline.Program.Idle
 
-	list         []sourceClock
-	completeUpto int64 // the highest Step.Upto, up to which the input is known to be complete; it is the event time of origins that have no clock
-	began        int64 // the first Step.Upto since an input was added; 0 before it
-	mark         int64 // the watermark of all inputs together, which never falls
-	floor        int64 // the watermark of the version 1 state from which the run continues; no query is behind it
+	list              []sourceClock
+	completeUpto      int64 // the highest Step.Upto, up to which the input is known to be complete; it is the event time of origins that have no clock
+	firstUpto         int64 // the first Step.Upto since an input was added; 0 before it
+	combinedWatermark int64 // the watermark of all inputs together, which never falls
+	floor             int64 // the watermark inherited from state in the version 1 format; a lower bound for all queries
 
 	// These are not stored.
-	awaited   []Source // the sources that have unread messages and no clock yet
-	triggered int64    // the time up to which the triggers have fired
-	changed   bool     // the clocks have changed since the operators last got their watermarks
+	awaited       []Source // the sources that have unread messages and no clock yet
+	triggeredUpto int64    // the time up to which the triggers have fired
+	changed       bool     // the clocks have changed since the operators last got their watermarks
 }
 
 // sourceClock is the event time of a source.
@@ -49,7 +50,7 @@ type sourceClock struct {
 }
 
 func newClocks(p *pipeline.Program) clocks {
-	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, completeUpto: unset, mark: unset, floor: unset, triggered: unset}
+	return clocks{oneOrigin: p.Placement == pipeline.ByOrigin, lateness: p.Lateness, idleAfter: p.Idle, completeUpto: unset, combinedWatermark: unset, floor: unset, triggeredUpto: unset}
 }
 
 func (c *clocks) find(s Source) *sourceClock {
@@ -108,24 +109,24 @@ func (c *clocks) advanceIdle(upto int64, unread []Source) {
 		}
 		o.eventTime, o.published, o.idle = min(o.eventTime, o.published)+upto-o.published, upto, true
 	}
-	c.completeUpto, c.began = max(c.completeUpto, upto), cmp.Or(c.began, upto)
+	c.completeUpto, c.firstUpto = max(c.completeUpto, upto), cmp.Or(c.firstUpto, upto)
 }
 
 // initialSilence returns how long an input that has never had an event has been silent, in milliseconds.
 func (c *clocks) initialSilence() int64 {
-	if c.began == 0 {
+	if c.firstUpto == 0 {
 		return 0
 	}
-	return saturatingAdd(c.completeUpto, -c.began)
+	return saturatingAdd(c.completeUpto, -c.firstUpto)
 }
 
 func (c *clocks) isIdle(wasIdle bool, silence int64) bool {
 	return c.idleAfter != pipeline.NeverIdle && (wasIdle || c.idleAfter == 0 || silence >= c.idleAfter)
 }
 
-// retire drops the clocks of closed origins, which will never publish again, once all their messages are read.
+// dropClosedOrigins drops the clocks of closed origins, which will never publish again, once all their messages are read.
 // The most advanced clock of an input stays, or its windows would never close.
-func (c *clocks) retire(closed []clock.Origin, unread []Source) {
+func (c *clocks) dropClosedOrigins(closed []clock.Origin, unread []Source) {
 	for i := len(c.list) - 1; i >= 0; i-- {
 		o := c.list[i]
 		overtakes := func(other sourceClock) bool {
@@ -168,8 +169,8 @@ func (c *clocks) slowest(of upstream) int64 {
 		earliest = min(earliest, at)
 	}
 	if of.triggers {
-		earliest = min(earliest, max(c.triggered, c.completeUpto))
-		if !c.oneOrigin && len(of.inputs) > 0 { // an origin that is cut off may have the first event
+		earliest = min(earliest, max(c.triggeredUpto, c.completeUpto))
+		if !c.oneOrigin && len(of.inputs) > 0 { // an unreachable location may hold the earliest event
 			earliest = min(earliest, c.completeUpto)
 		}
 	}
@@ -185,8 +186,8 @@ func (c *clocks) watermark(of upstream) int64 {
 	return max(c.floor, saturatingAdd(c.slowest(of), -c.lateness))
 }
 
-// HeldBy returns the source whose clock is the slowest in a header or version 1 state of this program. Its Origin is 0 if the input waits for
-// its first event, or for Step.Upto to advance.
+// HeldBy returns the source that holds back the watermark, given a stored header or version 1 state of this program. Its Origin
+// is 0 if the input is waiting for its first event, or for Step.Upto to advance.
 func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
 	c, dec, earliest := newClocks(p.Program), decoderAfterFingerprint(stored), int64(never)
 	dec.counts()

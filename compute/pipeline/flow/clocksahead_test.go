@@ -2,10 +2,11 @@ package flow
 
 import "testing"
 
-// TestStoredClockFallsBack has the state that earlier versions stored after an event from the future.
+// Earlier versions stored a source clock that ran ahead after an event from the future. Once the source is idle, the watermark
+// must not keep that lead.
 func TestStoredClockFallsBack(t *testing.T) {
 	t.Parallel()
-	c := clocks{oneOrigin: true, list: []sourceClock{{published: 1000, eventTime: 61_000}}, mark: 61_000}
+	c := clocks{oneOrigin: true, list: []sourceClock{{published: 1000, eventTime: 61_000}}, combinedWatermark: 61_000}
 	c.advanceIdle(70_000, nil)
 	if mark := c.watermark(upstream{inputs: []int{0}}); mark != 70_000 {
 		t.Errorf("the watermark is %d at 70000", mark)

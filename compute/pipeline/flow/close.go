@@ -6,27 +6,27 @@ func (r *Run) countLate() {
 	r.eventLate = true
 }
 
-// advance passes the watermark to the operators, upstream ones first. It returns false if the step reached its size limits
-// first. The next step then finishes that work before the clocks move again, so that the results do not depend on the size of
-// steps.
+// advance passes the watermark to the operators, upstream ones first, so that they close the windows that are due. It returns
+// false if the step (one transaction) reaches its size limits first. The next step then finishes that work before the clocks
+// move again, so that results do not depend on step sizes.
 func (r *Run) advance() (done bool) {
 	c := &r.clocks
-	if !c.changed && !r.woken {
+	if !c.changed && !r.advanceRequested {
 		return true
 	}
-	c.mark = max(c.mark, c.watermark(r.plan.allInputs))
+	c.combinedWatermark = max(c.combinedWatermark, c.watermark(r.plan.allInputs))
 	for i := range r.chains {
-		mark := c.mark
+		watermark := c.combinedWatermark
 		if !r.version1 && len(r.chains[i].all) > 0 {
-			mark = c.watermark(r.plan.queries[i].upstream)
+			watermark = c.watermark(r.plan.queries[i].upstream)
 		}
 		for _, op := range r.chains[i].all {
-			if op.base().raiseWatermark(mark); !catchUp(op) {
+			if op.base().raiseWatermark(watermark); !catchUp(op) {
 				return false
 			}
 		}
 	}
-	c.changed, r.woken = false, false
+	c.changed, r.advanceRequested = false, false
 	return true
 }
 

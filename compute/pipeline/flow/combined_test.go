@@ -32,10 +32,11 @@ func (c *cellRun) wantAtEnd(want string, events ...flow.Event) {
 	}
 }
 
-// The large matches exceed what a step remembers of a scan. The one after them is changed and completed in one step.
+// The large partial matches exceed what a step (one transaction) caches of a scan. The match after them is updated and
+// completed in one step, and must leave no state behind.
 func TestMatchesOfALongScanAreDeleted(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT a.p AS p FROM EVERY a=s[v == 1] -> b=s[v == 2 AND p < a.p]<2:2> WITHIN 1 sec;"), nil)
+	c := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT a.p AS p FROM EVERY a=s[v == 1] -> b=s[v == 2 AND p < a.p]<2:2> WITHIN 1 sec;"), nil)
 	c.do(0, slices.Repeat([]flow.Event{event(1, fmt.Sprintf(`{"v":1,"p":0,"k":%q}`, strings.Repeat("x", state.StepBytes/4)))}, 5)...)
 	c.do(0, event(2, `{"v":1,"p":9}`))
 	c.wantAtEnd(`o{"p":9}`, event(3, `{"v":2,"p":1}`), event(4, `{"v":2,"p":1}`))
@@ -46,7 +47,7 @@ func TestMatchesOfALongScanAreDeleted(t *testing.T) {
 
 func TestAWindowWaitsForTheAbsencesOfItsQuery(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM EVERY a=s -> NOT s FOR 5 min WINDOW TUMBLING_TIME(1 min);"), nil)
+	c := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM EVERY a=s -> NOT s FOR 5 min WINDOW TUMBLING_TIME(1 min);"), nil)
 	c.do(361_000, event(59_000, `{}`))
 	c.wantAtEnd(`o{"n":1}`)
 }
@@ -55,7 +56,7 @@ func TestInputsOfOneStreamKeepTheirClocks(t *testing.T) {
 	t.Parallel()
 	const program = `CREATE SOURCE a WITH (stream = 's') (v LONG); CREATE SOURCE b WITH (stream = 's') (v LONG);
 INSERT INTO copies SELECT v FROM a; INSERT INTO o SELECT count() AS n FROM b WINDOW TUMBLING_TIME(1 sec);`
-	c := onCells(t, compile(t, program), nil)
+	c := newCellRun(t, compile(t, program), nil)
 	c.do(0, flow.Event{Input: 1, Origin: 1, At: 5, Payload: []byte(`{}`)})
 	c.redeploy(program + "INSERT INTO added SELECT count() AS n FROM a;")
 	c.wantAtEnd(`o{"n":1}`)
@@ -64,7 +65,7 @@ INSERT INTO copies SELECT v FROM a; INSERT INTO o SELECT count() AS n FROM b WIN
 func TestSwappedDelaysKeepTheirRows(t *testing.T) {
 	t.Parallel()
 	const low, high = "INSERT INTO o SELECT 'low' AS x FROM s[v < 5] WINDOW DELAY(1 min);", "INSERT INTO o SELECT 'high' AS x FROM s[v >= 5] WINDOW DELAY(1 min);"
-	c := onCells(t, compile(t, mixedStream2+low+high), nil)
+	c := newCellRun(t, compile(t, mixedStream2+low+high), nil)
 	c.do(0, event(1, `{"v":1}`))
 	c.redeploy(mixedStream2 + high + low)
 	c.wantAtEnd(`o{"x":"low"}`)
@@ -74,7 +75,7 @@ func TestDuplicatesOutOfOrder(t *testing.T) {
 	t.Parallel()
 	const query = "INSERT INTO o SELECT v FROM s WINDOW "
 	for _, program := range []string{mixedStream2 + query + "UNIQUE:FIRST(k);", mixedStream + query + "UNIQUE:DEDUPLICATE(k, 1 sec);"} {
-		onCells(t, compile(t, program), nil).wantAtEnd(`o{"v":1}`, event(20, `{"k":"a","v":2}`), event(10, `{"k":"a","v":1}`))
+		newCellRun(t, compile(t, program), nil).wantAtEnd(`o{"v":1}`, event(20, `{"k":"a","v":2}`), event(10, `{"k":"a","v":1}`))
 	}
 }
 
@@ -90,7 +91,7 @@ func TestEqualNumbersAreOneKey(t *testing.T) {
 		"INSERT INTO o SELECT b.p AS n FROM s[p == 1] WINDOW SLIDING_TIME(1 sec) AS a JOIN s[p == 2] AS b ON a.v == b.v",
 		"PARTITION WITH (v OF s) BEGIN INSERT INTO o SELECT count() AS n" + tumbling + "; END",
 	} {
-		onCells(t, compile(t, mixedStream2+query), nil).wantAtEnd(`o{"n":2}`, event(1, `{"p":1,"v":7.0}`), event(2, `{"p":2,"v":7}`))
+		newCellRun(t, compile(t, mixedStream2+query), nil).wantAtEnd(`o{"n":2}`, event(1, `{"p":1,"v":7.0}`), event(2, `{"p":2,"v":7}`))
 	}
 }
 
@@ -107,7 +108,7 @@ func TestWindowsWithoutEffectAreRefused(t *testing.T) {
 	}
 }
 
-// In steps without Upto, the watermark of heldJoin stands still as it does in a cut.
+// heldJoin is a join whose watermark does not advance in steps without Upto, as during a network partition.
 const heldJoin = "@App:placement('one') " + mixedStream +
 	"INSERT INTO o SELECT a.v FROM s[p == 0] WINDOW SLIDING_TIME(1 sec) AS a JOIN s[p == 1] WINDOW SLIDING_TIME(1 sec) AS b ON a.k == b.k;"
 
@@ -115,10 +116,11 @@ func sideEvent(side int, at int64) flow.Event {
 	return event(at, fmt.Sprintf(`{"p":%d,"k":"a"}`, side))
 }
 
+// Joining a backlog of old rows does not read all the newer rows that the join has stored.
 func TestABacklogDoesNotPassAllNewerRowsOfAJoin(t *testing.T) {
 	t.Parallel()
 	const seconds = 300
-	c, pairs := onCells(t, compile(t, heldJoin), nil), 0
+	c, pairs := newCellRun(t, compile(t, heldJoin), nil), 0
 	for range 2 { // the second round is the backlog
 		for i := range int64(seconds) {
 			pairs += len(c.do(0, sideEvent(0, 1+1000*i), sideEvent(1, 1+1000*i)))
@@ -131,7 +133,7 @@ func TestABacklogDoesNotPassAllNewerRowsOfAJoin(t *testing.T) {
 
 func TestAJoinFindsAllPairsInAnyOrder(t *testing.T) {
 	t.Parallel()
-	c, rnd := onCells(t, compile(t, heldJoin), nil), rand.New(rand.NewPCG(1, 2))
+	c, rnd := newCellRun(t, compile(t, heldJoin), nil), rand.New(rand.NewPCG(1, 2))
 	var times [2][]int64
 	for range 400 {
 		side, at, want := rnd.IntN(2), 1+rnd.Int64N(8000), 0

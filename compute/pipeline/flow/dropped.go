@@ -59,8 +59,8 @@ func removeDropped(r *Run) (done bool) {
 	})
 }
 
-// TakeRetractions deletes up to limit provisional rows from a table, and returns their retractions. It does not need the program, which
-// may be gone. A damaged cell gives no row, so that it cannot keep a pipeline from being dropped.
+// TakeRetractions deletes up to limit provisional rows from a table, and returns their retractions. It does not need the
+// program, which may have been deleted. A corrupt cell yields no row, so that it cannot keep a pipeline from being dropped.
 func TakeRetractions(table *state.Table, limit int) (rows []Row, err error) {
 	const maxBytes = 1 << 20
 	size := 0

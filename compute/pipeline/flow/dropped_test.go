@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
+// When a deployment resets a query's state, the query's provisional rows (early results of open windows) are retracted.
 func TestARestartedQueryRetractsItsProvisionalRows(t *testing.T) {
 	t.Parallel()
 	for seed, window := range []string{"TUMBLING_TIME(50 ms)", "HOPPING_TIME(150 ms, 50 ms)"} {
@@ -15,7 +16,7 @@ func TestARestartedQueryRetractsItsProvisionalRows(t *testing.T) {
 		c.deliver(c.events, 1, 9000)
 		c.redeploy(strings.Replace(program, "sum", "max", 1))
 		c.commit()
-		c.redeploy(twoStreams + countS) // before the first one has had a step
+		c.redeploy(twoStreams + countQuery) // before the previous deployment has processed anything
 		c.deliver(nil, 1, 9000)
 		if err := c.compare(nil); err != nil || len(c.rows) == 0 || c.store.Len() > 0 {
 			t.Errorf("%s: %v, with %d rows and %d cells", window, err, len(c.rows), c.store.Len())
@@ -23,13 +24,14 @@ func TestARestartedQueryRetractsItsProvisionalRows(t *testing.T) {
 	}
 }
 
+// The cells (state entries) of a dropped query are deleted over several bounded transactions.
 func TestADroppedQueryIsDeletedInSteps(t *testing.T) {
 	t.Parallel()
 	const groups, perStep = 1000, 200
-	c := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT last(p) AS p FROM s GROUP BY k;"), nil)
+	c := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT last(p) AS p FROM s GROUP BY k;"), nil)
 	c.do(0, deviceEvents(groups, 1, 1, "")...)
 	c.store.scanned = 0
-	c.redeploy(mixedStream + countS)
+	c.redeploy(mixedStream + countQuery)
 	if out := c.Do(&flow.Step{Overdue: func() bool { return c.store.scanned > perStep }}); !out.More || c.store.scanned > 3*perStep {
 		t.Errorf("one step scans %d cells, and leaves more: %t", c.store.scanned, out.More)
 	}

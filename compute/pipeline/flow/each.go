@@ -2,7 +2,8 @@ package flow
 
 import "github.com/selvedge-db/selvedge/value"
 
-// unnest produces one row for each element of a list, or for each member of an object.
+// unnest produces one row for each element of a list or member of an object, which the expression q.key computes. Each row has
+// the input fields, followed by the index or name, and the value.
 func unnest(r *Run, queryIndex int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[queryIndex]
 	fields := len(q.Each.Stream.Fields)

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
+// A downstream query sees exactly the published row: UUID() is not evaluated again.
 func TestReadersSeeTheRowThatIsPublished(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM s (v LONG); CREATE SINK STREAM a (id STRING, b LONG);

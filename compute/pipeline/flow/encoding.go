@@ -23,8 +23,8 @@ func appendOrdered(key []byte, n uint64) []byte {
 	return key
 }
 
-// appendKey appends the JSON form under which a query groups or joins a value. Language 2 normalizes numbers. Language 1 keeps
-// them as they were written, so 7.0 differs from 7.
+// appendKey appends the JSON form under which a query groups or joins a value. Version 2 of the pipeline language normalizes
+// numbers. Version 1 keeps them as they were written, so 7.0 differs from 7.
 func (q *query) appendKey(key []byte, v value.Value) []byte {
 	written := value.AppendJSON(key, v)
 	if !q.language2 || v.Kind() == value.KindString || !bytes.ContainsAny(written[len(key):], ".eE-") {
@@ -108,7 +108,8 @@ func appendRow(b []byte, row []value.Value) []byte {
 	return b
 }
 
-// decoder reads a cell, a key, a header or a version 1 state. After a failure it returns zeros. Texts and values refer to its bytes.
+// decoder reads a key or value of the state table, a header, or state in the version 1 format. After a failure it returns
+// zeros. Returned strings and values alias its buffer.
 type decoder struct {
 	b      []byte
 	failed *bool

@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
-// eventTimePlan is how a query depends on event time.
+// eventTimePlan describes how a query depends on event time: which inputs determine its watermark, and whether it sorts rows by time.
 type eventTimePlan struct {
 	upstream  upstream
 	ports     map[int][]streamReader // its readers, grouped by stream; the key is the streamReader.stage of a group's first reader
 	rowID     []byte                 // the Run.rowID of its results, if it is stateful
-	language2 bool
-	reorders  bool // its first operator takes rows in the order of their times
+	language2 bool                   // the program uses version 2 of the pipeline language
+	reorders  bool                   // a reorder buffer feeds its first operator in event-time order
 }
 
 // upstream lists the inputs and triggers whose rows reach a query, directly or through other queries. Their clocks determine its watermark.
@@ -40,7 +40,7 @@ func (p *Plan) planEventTime() error {
 	for _, t := range p.triggers {
 		p.addUpstream(t.readers, upstream{triggers: true})
 	}
-	previews := false
+	anyProvisional := false
 	for i := range p.queries { // those that write a stream precede those that read it
 		q := &p.queries[i]
 		q.language2, q.rowID = p.Program.Language == 2, appendOrdered([]byte{computedRow}, uint64(i))
@@ -48,9 +48,9 @@ func (p *Plan) planEventTime() error {
 		for _, readers := range q.ports {
 			p.addUpstream(readers[0].faults, q.upstream)
 		}
-		previews = previews || q.canPreview()
+		anyProvisional = anyProvisional || q.canPreview()
 	}
-	if p.planReordering(); p.Program.Provisional > 0 && !previews {
+	if p.planReordering(); p.Program.Provisional > 0 && !anyProvisional {
 		return errNothingProvisional
 	}
 	return nil
@@ -71,36 +71,36 @@ func (p *Plan) addUpstream(readers []streamReader, from upstream) {
 	}
 }
 
-// demand is what downstream operators require of the rows of a stream.
-type demand struct {
+// orderRequirement describes what downstream operators require of the rows of a stream.
+type orderRequirement struct {
 	ordered       bool // a result depends on their order
-	deterministic bool // they reach a window, pattern, join or output rate, whose results must not depend on arrival
-	immediate     bool // they leave the program without passing any of those
+	deterministic bool // the rows reach a window, pattern, join or output rate, whose results must not depend on arrival order
+	immediate     bool // the rows reach an output without passing any such operator
 }
 
 // planReordering decides which queries have a reorder buffer. All operators keep their rows in order, so one buffer for each query is enough.
 func (p *Plan) planReordering() {
-	demands := make([]demand, len(p.queries))
+	requirements := make([]orderRequirement, len(p.queries))
 	for i := len(p.queries) - 1; i >= 0; i-- {
 		q := &p.queries[i]
 		if !q.language2 {
 			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // such a pattern waits for the watermark anyway
 		} else {
-			after := demand{immediate: q.Into.Output}
+			after := orderRequirement{immediate: q.Into.Output}
 			for _, reader := range q.downstream {
-				d := demands[reader.query]
-				after = demand{after.ordered || d.ordered, after.deterministic || d.deterministic, after.immediate || d.immediate}
+				d := requirements[reader.query]
+				after = orderRequirement{after.ordered || d.ordered, after.deterministic || d.deterministic, after.immediate || d.immediate}
 			}
-			demands[i], q.reorders = q.inputDemand(after)
+			requirements[i], q.reorders = q.inputRequirement(after)
 		}
 		q.identity.role += q.eventTimeRole()
 	}
 }
 
-// inputDemand returns what a query of language 2 requires of its input, given the demand on its results. It goes through the operators backwards.
-func (q *query) inputDemand(downstream demand) (d demand, reorders bool) {
+// inputRequirement returns what a language 2 query requires of its input, given the requirement on its results. It walks the operators backwards.
+func (q *query) inputRequirement(downstream orderRequirement) (d orderRequirement, reorders bool) {
 	if d = downstream; q.Rate != nil {
-		d, reorders = demand{ordered: true, deterministic: true}, true
+		d, reorders = orderRequirement{ordered: true, deterministic: true}, true
 	}
 	switch w := q.Window; {
 	case w == nil:
@@ -109,13 +109,13 @@ func (q *query) inputDemand(downstream demand) (d demand, reorders bool) {
 		d.ordered = reorders
 	case w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session:
 		reorders = q.hasAggregate("collect")
-		d = demand{ordered: reorders || q.hasAggregate("first") || q.hasAggregate("last"), deterministic: true}
+		d = orderRequirement{ordered: reorders || q.hasAggregate("first") || q.hasAggregate("last"), deterministic: true}
 	default:
-		d, reorders = demand{ordered: true, deterministic: true}, true
+		d, reorders = orderRequirement{ordered: true, deterministic: true}, true
 	}
 	if j := q.StreamJoin; j != nil || q.Pattern != nil {
 		reorders = j == nil || d.ordered || j.Sides[0].Kind == pipeline.LastRows || j.Sides[1].Kind == pipeline.LastRows
-		d = demand{ordered: reorders, deterministic: true}
+		d = orderRequirement{ordered: reorders, deterministic: true}
 	}
 	return d, reorders
 }
@@ -124,7 +124,8 @@ func (q *query) hasAggregate(kind string) bool {
 	return slices.ContainsFunc(q.Window.Aggregates, func(call pipeline.AggregateCall) bool { return call.Kind == kind })
 }
 
-// eventTimeRole returns what the eventTimePlan adds to identity.role. It is empty for all programs that older releases could run.
+// eventTimeRole returns the event-time part of identity.role, the signature that decides whether a redeployed query keeps its
+// state. It is empty for all programs that older releases could run.
 func (q *query) eventTimeRole() (role string) {
 	usesFirstOrLast := q.Window != nil && q.Window.Kind != pipeline.Running && (q.hasAggregate("first") || q.hasAggregate("last"))
 	if q.language2 && (q.reorders || q.StreamJoin != nil || usesFirstOrLast || q.HasFractionalKeys()) { // other states mean the same in both languages

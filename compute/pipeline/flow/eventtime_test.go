@@ -20,13 +20,13 @@ func midnight(t *testing.T, date string) int64 {
 	return at.UnixMilli()
 }
 
-// periodProgram gives the first day, the last day and the count of each window.
+// periodProgram returns a program that emits the first day, the last day and the count of each window.
 func periodProgram(size string) string {
 	return `CREATE STREAM s (v LONG); INSERT INTO o SELECT str:concat(time:date(windowStart()), ' ', time:date(eventTimestamp()), ' ', sum(math:signum(v + 1))) AS w
 		FROM s WINDOW TUMBLING_TIME(` + size + `);`
 }
 
-// runPeriods continues a state with one event on each date, with a restart after each, and then lets all windows close.
+// runPeriods resumes from state, processes one event on each date with a restart after each, and then lets all windows close.
 func runPeriods(t *testing.T, size string, state []byte, dates ...string) (windows []string, late uint64) {
 	t.Helper()
 	plan := compile(t, periodProgram(size))
@@ -35,7 +35,7 @@ func runPeriods(t *testing.T, size string, state []byte, dates ...string) (windo
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows, _ := do(run, upto, events...)
+		rows, _ := runStep(run, upto, events...)
 		for _, row := range rows {
 			windows = append(windows, strings.TrimSuffix(strings.TrimPrefix(row, `o{"w":"`), `"}`))
 		}
@@ -82,23 +82,25 @@ func TestStoredMonthKeepsItsBounds(t *testing.T) {
 	}
 }
 
+// After a change from 30-day windows to months, a partition's next window starts where its last one ended.
 func TestClosedDaysOfAKeyStayClosed(t *testing.T) {
 	t.Parallel()
 	plan := func(size string) *flow.Plan {
 		return compile(t, "CREATE STREAM s (v LONG); PARTITION WITH (v OF s) BEGIN INSERT INTO o SELECT time:date(windowStart()) AS w FROM s WINDOW TUMBLING_TIME("+size+"); END;")
 	}
 	run := plan("30 days").New()
-	do(run, 0, event(midnight(t, "2026-01-02"), `{"v": 1}`))
+	runStep(run, 0, event(midnight(t, "2026-01-02"), `{"v": 1}`))
 	run, err := plan("1 month").Resume(run.State())
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, _ := do(run, midnight(t, "2027-01-01"), event(midnight(t, "2026-01-21"), `{"v": 1}`))
+	rows, _ := runStep(run, midnight(t, "2027-01-01"), event(midnight(t, "2026-01-21"), `{"v": 1}`))
 	if want := []string{`o{"w":"2025-12-08"}`, `o{"w":"2026-01-07"}`}; !slices.Equal(rows, want) {
 		t.Errorf("%q, want %q", rows, want)
 	}
 }
 
+// The rows of a pattern must be in event-time order, whatever their order of arrival.
 func TestNoMatchRunsBackwards(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -125,7 +127,7 @@ func TestNoMatchRunsBackwards(t *testing.T) {
 		for i, second := range c.seconds {
 			events = append(events, event(60_000+second*1000, fmt.Sprintf(`{"n": %d}`, i+1)))
 		}
-		if rows, faults := do(run, 0, events...); len(rows) != c.matches || len(faults) > 0 {
+		if rows, faults := runStep(run, 0, events...); len(rows) != c.matches || len(faults) > 0 {
 			t.Errorf("%s at %v: %q %v, want %d matches", c.pattern, c.seconds, rows, faults, c.matches)
 		}
 	}
@@ -133,8 +135,8 @@ func TestNoMatchRunsBackwards(t *testing.T) {
 
 func TestSkippedSnapshotsAreAFault(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, "@App:language('2') CREATE STREAM s (k LONG); INSERT INTO o SELECT k FROM s OUTPUT SNAPSHOT EVERY 1 sec;"), nil)
-	rows, faults := do(c.Run, 20_000_000, event(1000, `{"k": 1}`), event(2000, `{"k": 2}`))
+	c := newCellRun(t, compile(t, "@App:language('2') CREATE STREAM s (k LONG); INSERT INTO o SELECT k FROM s OUTPUT SNAPSHOT EVERY 1 sec;"), nil)
+	rows, faults := runStep(c.Run, 20_000_000, event(1000, `{"k": 1}`), event(2000, `{"k": 2}`))
 	if len(rows) != 3 || len(faults) != 1 || !strings.Contains(faults[0].Err.Error(), "from the event time 3000 on") {
 		t.Errorf("rows %q, faults %v", rows, faults)
 	}
@@ -143,7 +145,7 @@ func TestSkippedSnapshotsAreAFault(t *testing.T) {
 func TestBatchBefore1970HasTheTimeOfItsLatestEvent(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (at LONG) WITH (event.time = 'at'); INSERT INTO o SELECT count() AS n, eventTimestamp() AS t FROM s WINDOW TUMBLING_LENGTH(2);`).New()
-	rows, faults := do(run, 0, event(1, `{"at": -2000}`), event(1, `{"at": -1000}`))
+	rows, faults := runStep(run, 0, event(1, `{"at": -2000}`), event(1, `{"at": -1000}`))
 	if !slices.Equal(rows, []string{`o{"n":2,"t":-1000}`}) {
 		t.Errorf("%q, %v", rows, faults)
 	}

@@ -13,7 +13,7 @@ import (
 // counts the rows of all groups together. The frame of a group (see frames) is its whole list of rows. Each row also has an
 // entry that says when it leaves.
 //
-// A window of time handles arrivals and departures in the order of their times, as the watermark passes them:
+// A time-based window handles arrivals and departures in event-time order, as the watermark passes them. Its keys in the state table are:
 //
 //	expirySpace: a timer (time, departure | id of the row) -> entry
 //	             a timer (time, arrival | sequence number) -> entry without an id | time, depth | arguments
@@ -23,7 +23,7 @@ import (
 //	lengthSpace | queue            -> its rows, a lower bound of their positions, the next position
 //	lengthSpace | queue | position -> entry
 //
-// With a unique key, uniqueSpace | part | key as JSON has the key of the entry.
+// With a unique key, uniqueSpace | part | key as JSON maps to the table key of the row's entry.
 type expiringWindow struct {
 	frames
 	timeline state.Timers
@@ -39,7 +39,7 @@ const (
 // windowEntry refers to a row of the window.
 type windowEntry struct {
 	id            uint64
-	scope, unique []byte
+	scope, unique []byte // the encoded group key, and the encoded unique key if the window has one
 }
 
 func (e windowEntry) append(b []byte) []byte {
@@ -63,7 +63,7 @@ func newExpiringWindow(g windowBase) *expiringWindow {
 func (o *expiringWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	var e windowEntry
 	if o.q.unique != nil {
-		e.unique = o.q.appendKey(o.appendPart(nil), o.q.unique(o.r.env, row))
+		e.unique = o.q.appendKey(o.appendPartitionKey(nil), o.q.unique(o.r.env, row))
 	}
 	if !o.evaluate(row) {
 		return
@@ -98,9 +98,9 @@ func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 		entryKey = o.enqueue(e.scope, m)
 	}
 	o.scope = append(o.scope[:0], e.scope...)
-	o.open()
+	o.loadGroup()
 	o.push(m)
-	o.store()
+	o.storeGroup()
 	if e.id = o.last; o.q.ignoresTime() {
 		o.table.Insert(entryKey, e.append(o.cell[:0]))
 	} else {
@@ -119,7 +119,7 @@ func (o *expiringWindow) arrive(e windowEntry, m eventMeta) {
 // rowQueue keeps the rows of a count-based window in arrival order.
 type rowQueue struct {
 	key                []byte
-	rows, lowest, next uint64
+	rows, lowest, next uint64 // the row count, a lower bound of the positions in use, and the next position
 }
 
 func (q *rowQueue) entryKey(position uint64) []byte {
@@ -150,7 +150,7 @@ func (o *expiringWindow) putQueue(q rowQueue) {
 func (o *expiringWindow) enqueue(scope []byte, m eventMeta) (entryKey []byte) {
 	q := o.queueOf(scope)
 	if q.rows >= uint64(o.q.Window.Size) {
-		if _, found := o.table.Get(q.entryKey(q.lowest)); !found { // a unique key has displaced it
+		if _, found := o.table.Get(q.entryKey(q.lowest)); !found { // a row with the same unique key has already displaced it
 			o.scan(q.key, appendOrdered(nil, q.lowest), func(position, _ []byte) bool {
 				dec := o.decode(position)
 				q.lowest = dec.ordered()
@@ -184,11 +184,11 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 		o.table.Delete(o.uniqueKey(e))
 	}
 	o.scope = append(o.scope[:0], e.scope...)
-	o.open()
+	o.loadGroup()
 	x := o.row(e.id)
 	o.retractRow(x, 0)
 	o.unlink(x)
-	if o.store(); o.q.Window.Events != pipeline.CurrentEvents {
+	if o.storeGroup(); o.q.Window.Events != pipeline.CurrentEvents {
 		m.Depth = max(m.Depth, x.Depth)
 		o.emitFrame(x, m)
 	}

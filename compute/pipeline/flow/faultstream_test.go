@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
+// With OnError.action = 'stream', a row that a query cannot process goes to the error stream !s, and other queries still get it.
 func TestFailedRowsGoToTheFaultStream(t *testing.T) {
 	t.Parallel()
-	run := onCells(t, compile(t, `CREATE STREAM s (k STRING) WITH (OnError.action = 'stream');
+	run := newCellRun(t, compile(t, `CREATE STREAM s (k STRING) WITH (OnError.action = 'stream');
 INSERT INTO failed SELECT k, str:contains(_error, 'are full') AS isFull, eventTimestamp() AS t FROM !s;
 INSERT INTO counts SELECT count() AS n FROM s GROUP BY k;
 INSERT INTO copies SELECT k FROM s;`), nil)

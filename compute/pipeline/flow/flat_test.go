@@ -19,7 +19,7 @@ func FuzzPayloads(f *testing.F) {
 			x, _ := doc.Get("x")
 			want = append(want, `o{"x":`+x.String()+`}`)
 		}
-		if rows, _ := do(plan.New(), 0, event(1, payload)); !slices.Equal(rows, want) {
+		if rows, _ := runStep(plan.New(), 0, event(1, payload)); !slices.Equal(rows, want) {
 			t.Errorf("%q, want %q", rows, want)
 		}
 	})

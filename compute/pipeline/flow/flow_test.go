@@ -28,8 +28,9 @@ func compile(t testing.TB, text string) *flow.Plan {
 	return plan
 }
 
-// do runs events in one step, and returns the rows as text, each after the name of its stream.
-func do(r *flow.Run, upto int64, events ...flow.Event) (rows []string, faults []flow.Fault) {
+// runStep processes events in one step (transaction); upto is the time up to which the input is complete. It returns the output
+// rows as text, each prefixed with its stream's name, and the faults (per-event errors).
+func runStep(r *flow.Run, upto int64, events ...flow.Event) (rows []string, faults []flow.Fault) {
 	out := r.Do(&flow.Step{Events: events, Now: 1, Upto: upto, Random: func() uint64 { return 1 << 62 }})
 	for _, row := range out.Rows {
 		rows = append(rows, row.Into.Name+string(row.Text))
@@ -46,17 +47,17 @@ func TestFunctionExamples(t *testing.T) {
 	t.Parallel()
 	for _, f := range pipeline.Functions() {
 		plan := compile(t, "CREATE STREAM a (x INT); INSERT INTO b SELECT "+f.Example+" AS y FROM a;")
-		rows, faults := do(plan.New(), 0, event(1, `{"x": 1}`))
+		rows, faults := runStep(plan.New(), 0, event(1, `{"x": 1}`))
 		if want := `b{"y":` + f.Result + "}"; len(rows) != 1 || rows[0] != want {
 			t.Errorf("%s gives %v %v, want %s", f.Example, rows, faults, want)
 		}
 		if f.Doc == "" {
-			t.Errorf("%s says nothing of itself", f.Signature())
+			t.Errorf("%s has no documentation", f.Signature())
 		}
 	}
 }
 
-// TestTokenizers makes rows of lists, objects and texts, and asks for rows of patterns that are not there.
+// TestTokenizers splits lists, objects and strings into rows. It also tests references to pattern elements that did not match.
 func TestTokenizers(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]string{
@@ -73,30 +74,30 @@ func TestTokenizers(t *testing.T) {
 		"b.value AS x, count() AS n FROM a=s[value == 'z'] OR b=s HAVING a IS NULL": `o{"n":1,"x":"a b c"}`,
 	} {
 		run := compile(t, `CREATE STREAM s (l OBJECT, o OBJECT, value STRING); INSERT INTO o SELECT `+query+`;`).New()
-		rows, faults := do(run, 0, event(1, `{"l": [1, 2], "o": {"a": [1, 2], "b": 3}, "value": "a b c"}`))
+		rows, faults := runStep(run, 0, event(1, `{"l": [1, 2], "o": {"a": [1, 2], "b": 3}, "value": "a b c"}`))
 		if got := strings.Join(rows, " "); got != want || len(faults) > 0 {
 			t.Errorf("%s gives %s %v, want %s", query, got, faults, want)
 		}
 	}
 }
 
-// TestTimesOfFields closes windows by a field of the messages.
+// TestTimesOfFields takes the event time, which closes windows, from a field of the messages.
 func TestTimesOfFields(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `@App:lateness('0 ms') CREATE STREAM s (at OBJECT) WITH (event.time = 'at'); INSERT INTO o SELECT count() AS n, windowStart() AS since FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-	rows, faults := do(run, 0, event(now, `{"at": 1000}`), event(now, `{"at": "1970-01-01T00:00:01.5Z"}`), event(now, `{"at": 3000}`), event(now, `{"at": 1999}`), event(now, `{"at": "x"}`))
+	rows, faults := runStep(run, 0, event(now, `{"at": 1000}`), event(now, `{"at": "1970-01-01T00:00:01.5Z"}`), event(now, `{"at": 3000}`), event(now, `{"at": 1999}`), event(now, `{"at": "x"}`))
 	if !slices.Equal(rows, []string{`o{"n":2,"since":1000}`}) || len(faults) != 1 || run.Late != 1 {
 		t.Errorf("%q, %v, %d late", rows, faults, run.Late)
 	}
 }
 
-// TestExamplesOfWindowsAndTotals runs those of the reference page, with a restart after each row.
+// TestExamplesOfWindowsAndTotals runs the reference page's examples of windows and aggregates, with a restart after each row.
 func TestExamplesOfWindowsAndTotals(t *testing.T) {
 	t.Parallel()
 	run := func(query string, rows [][2]int64) (got []string) {
 		plan := compile(t, "@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO o "+query+";")
-		run := onCells(t, plan, nil)
+		run := newCellRun(t, plan, nil)
 		for i := 0; i <= len(rows); i++ {
 			var events []flow.Event
 			if i < len(rows) {
@@ -124,12 +125,12 @@ func TestExamplesOfWindowsAndTotals(t *testing.T) {
 	}
 }
 
-// TestEmptyListsTakeNoRoom gathers the elements of so many lists without any that the window would be full if each counted.
+// Empty lists add nothing to the state size of unionSet. The test sends enough of them to exceed the limit if they did.
 func TestEmptyListsTakeNoRoom(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (l OBJECT); INSERT INTO o SELECT unionSet(l) AS l FROM s WINDOW TUMBLING_TIME(1 hour);`).New()
 	events := slices.Repeat([]flow.Event{event(1, `{"l": []}`)}, flow.MaxStateBytes/12+1)
-	if _, faults := do(run, 0, append(events, event(1, `{"l": [1]}`))...); len(faults) > 0 {
+	if _, faults := runStep(run, 0, append(events, event(1, `{"l": [1]}`))...); len(faults) > 0 {
 		t.Error(len(faults), faults[0].Err)
 	}
 }
@@ -139,7 +140,7 @@ func TestRowByRow(t *testing.T) {
 	r := compile(t, `CREATE STREAM readings (machine STRING, temperature DOUBLE);
 INSERT INTO hot SELECT machine, temperature FROM readings[temperature > 30];
 INSERT INTO names SELECT str:upper(machine) AS name, eventTimestamp() AS at FROM hot WHERE temperature < 50;`).New()
-	rows, faults := do(r, 0, event(7, `{"machine": "a", "temperature": 31}`), event(8, `{"machine": "b", "temperature": 1}`),
+	rows, faults := runStep(r, 0, event(7, `{"machine": "a", "temperature": 31}`), event(8, `{"machine": "b", "temperature": 1}`),
 		event(9, `{"temperature": 60.5, "machine": "c"}`), event(10, `{"machine": 1}`), event(11, `[`), event(12, `{}`))
 	want := []string{`names{"at":7,"name":"A"}`}
 	if !slices.Equal(rows, want) || len(faults) != 2 || faults[0].Event != 3 || faults[1].Event != 4 {
@@ -147,23 +148,24 @@ INSERT INTO names SELECT str:upper(machine) AS name, eventTimestamp() AS at FROM
 	}
 }
 
+// Windows close as time passes, even if no further event arrives.
 func TestWindowsCloseInSilence(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `@App:lateness('2 sec')
 CREATE STREAM s (k STRING, v LONG);
 INSERT INTO sums SELECT k, sum(v) AS sum, windowStart() AS at FROM s WINDOW TUMBLING_TIME(10 sec) GROUP BY k HAVING sum != 5;`).New()
-	rows, _ := do(r, 0, event(10_000, `{"k": "b", "v": 1}`), event(11_000, `{"k": "a", "v": 2}`), event(11_001, `{"k": "c", "v": 5}`), event(12_000, `{"k": "b", "v": 3}`))
+	rows, _ := runStep(r, 0, event(10_000, `{"k": "b", "v": 1}`), event(11_000, `{"k": "a", "v": 2}`), event(11_001, `{"k": "c", "v": 5}`), event(12_000, `{"k": "b", "v": 3}`))
 	if len(rows) > 0 || r.MillisUntilDue() != 10_000 {
 		t.Errorf("%v after %d", rows, r.MillisUntilDue())
 	}
-	if rows, _ = do(r, 21_999); len(rows) > 0 {
+	if rows, _ = runStep(r, 21_999); len(rows) > 0 {
 		t.Errorf("too early: %v", rows)
 	}
-	rows, _ = do(r, 22_000)
+	rows, _ = runStep(r, 22_000)
 	if want := []string{`sums{"at":10000,"k":"a","sum":2}`, `sums{"at":10000,"k":"b","sum":4}`}; !slices.Equal(rows, want) || r.MillisUntilDue() != 0 {
 		t.Errorf("%v, %d", rows, r.MillisUntilDue())
 	}
-	if rows, _ = do(r, 0, flow.Event{Origin: 1, At: 22_500, Time: 19_999, Payload: []byte(`{}`)}); len(rows) > 0 || r.Late != 1 {
+	if rows, _ = runStep(r, 0, flow.Event{Origin: 1, At: 22_500, Time: 19_999, Payload: []byte(`{}`)}); len(rows) > 0 || r.Late != 1 {
 		t.Errorf("%v, %+v", rows, r.Counts)
 	}
 }
@@ -199,7 +201,7 @@ FROM s[v != 3] WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`)
 			for _, e := range left[:n] {
 				step = append(step, flow.Event{Origin: clock.Origin(e.origin), At: e.at, Time: e.time, Payload: fmt.Appendf(nil, `{"k": %q, "v": %d}`, e.key, e.v)})
 			}
-			rows, faults := do(run, 0, step...)
+			rows, faults := runStep(run, 0, step...)
 			if len(faults) > 0 {
 				t.Fatal(faults)
 			}
@@ -211,17 +213,17 @@ FROM s[v != 3] WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`)
 				}
 			}
 		}
-		rows, _ := do(run, at+10_000)
+		rows, _ := runStep(run, at+10_000)
 		got = append(got, rows...)
-		want, late := plainly(events)
+		want, late := naiveTumbling(events)
 		if !slices.Equal(got, want) || run.Late != late {
 			t.Fatalf("seed %d: %d late, want %d\n%s\nwant\n%s", seed, run.Late, late, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
 
-// plainly computes what the program of the test gives.
-func plainly(events []reading) (rows []string, late uint64) {
+// naiveTumbling computes the expected rows and the number of late events for TestWindowsEqualAPlainComputation.
+func naiveTumbling(events []reading) (rows []string, late uint64) {
 	type id struct {
 		start int64
 		key   string
@@ -262,15 +264,15 @@ func TestStatesOfOtherProgramsAreRefused(t *testing.T) {
 	t.Parallel()
 	text := `CREATE STREAM s (k STRING); INSERT INTO out SELECT count() AS n FROM s WINDOW TUMBLING_TIME(1 sec);`
 	r := compile(t, text).New()
-	do(r, 0, event(5, `{"k": "a"}`))
+	runStep(r, 0, event(5, `{"k": "a"}`))
 	state := r.State()
 	if _, err := compile(t, strings.Replace(text, "1 sec", "2 sec", 1)).Resume(state); err == nil {
-		t.Error("a state of other windows was taken")
+		t.Error("the state of a different window was accepted")
 	}
 	plan := compile(t, text)
 	for n := 1; n < len(state); n++ {
 		if _, err := plan.Resume(state[:n]); err == nil {
-			t.Errorf("the first %d of %d bytes were taken", n, len(state))
+			t.Errorf("the first %d of %d bytes were accepted", n, len(state))
 		}
 	}
 	if c := flow.CountsIn(state); c.Events != 1 {
@@ -286,13 +288,13 @@ func TestFullWindowsRefuseFurtherGroups(t *testing.T) {
 	for i := range 30 {
 		events = append(events, event(5, fmt.Sprintf(`{"k": "%d%s"}`, i, long)))
 	}
-	if _, faults := do(r, 0, events...); len(faults) != 10 || faults[0].Event != 20 {
+	if _, faults := runStep(r, 0, events...); len(faults) != 10 || faults[0].Event != 20 {
 		t.Errorf("%d faults: %v", len(faults), faults)
 	}
 	if n := len(r.State()); n > flow.MaxStateBytes+100_000 {
 		t.Errorf("the state has %d bytes", n)
 	}
-	if rows, _ := do(r, 0, event(6, `{"k": "0`+long+`"}`), event(8_000_000, `{"k": "a"}`)); len(rows) != 20 {
+	if rows, _ := runStep(r, 0, event(6, `{"k": "0`+long+`"}`), event(8_000_000, `{"k": "a"}`)); len(rows) != 20 {
 		t.Errorf("%d rows", len(rows))
 	}
 }
@@ -300,14 +302,14 @@ func TestFullWindowsRefuseFurtherGroups(t *testing.T) {
 func FuzzResume(f *testing.F) {
 	plan := compile(f, `CREATE STREAM s (k STRING, v DOUBLE); INSERT INTO out SELECT k, avg(v) AS a, max(k) AS m, distinctCount(v) AS d FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`)
 	r := plan.New()
-	do(r, 0, event(5, `{"k": "a", "v": 1.5}`))
+	runStep(r, 0, event(5, `{"k": "a", "v": 1.5}`))
 	f.Add(r.State())
 	f.Fuzz(func(t *testing.T, state []byte) {
 		r, err := plan.Resume(state)
 		if err != nil {
 			return
 		}
-		do(r, 1<<40, event(5, `{"k": "a", "v": 1.5}`))
+		runStep(r, 1<<40, event(5, `{"k": "a", "v": 1.5}`))
 	})
 }
 
@@ -319,7 +321,7 @@ func BenchmarkTumblingWindowOf10000Keys(b *testing.B) {
 	benchmark(b, `CREATE STREAM s (k STRING, v DOUBLE); INSERT INTO out SELECT k, avg(v) AS v, count() AS n FROM s WINDOW TUMBLING_TIME(5 sec) GROUP BY k;`)
 }
 
-// benchmark runs steps of 5,000 events, and commits the changed cells after each, as a location does, but to memory.
+// benchmark runs steps of 5,000 events. After each it commits the changed state as a location does, but to memory.
 func benchmark(b *testing.B, text string) {
 	var stored state.Memory
 	table := state.NewTable(state.NewCache(state.DefaultCacheBytes), 0)
@@ -354,7 +356,7 @@ func benchmark(b *testing.B, text string) {
 	b.ReportMetric(float64(done)/b.Elapsed().Seconds(), "events/s")
 }
 
-// TestKindsOfWindows compares each kind with what it is to give, with a restart after each event.
+// TestKindsOfWindows checks the output of each kind of window, with a restart after each event.
 func TestKindsOfWindows(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -372,7 +374,7 @@ INSERT INTO o SELECT str:concat(k, ' ', sum(v)) AS x FROM s WINDOW `+c.window+` 
 		run := plan.New()
 		var got []string
 		step := func(upto int64, events ...flow.Event) {
-			rows, faults := do(run, upto, events...)
+			rows, faults := runStep(run, upto, events...)
 			if len(faults) > 0 {
 				t.Fatal(faults)
 			}
@@ -395,7 +397,7 @@ INSERT INTO o SELECT str:concat(k, ' ', sum(v)) AS x FROM s WINDOW `+c.window+` 
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s gives %q, want %q", c.window, got, c.want)
 		}
-		if _, _ = do(run, 0, event(30_000, `{"k": "c", "v": 1}`)); len(run.State()) > 200 {
+		if _, _ = runStep(run, 0, event(30_000, `{"k": "c", "v": 1}`)); len(run.State()) > 200 {
 			t.Errorf("%s: the state still has %d bytes", c.window, len(run.State()))
 		}
 	}
@@ -409,7 +411,7 @@ INSERT INTO hot SELECT r.machine AS machine, v - m.most AS above FROM s AS r %s 
 	for how, want := range map[string][]string{"": {`hot{"above":2,"machine":"a"}`}, "LEFT": {`hot{"above":2,"machine":"a"}`, `hot{"above":null,"machine":"a"}`, `hot{"above":null,"machine":"b"}`}} {
 		out := compile(t, fmt.Sprintf(program, how)).New().Do(&flow.Step{
 			Events: []flow.Event{event(1, `{"machine": "a", "v": 12}`), event(2, `{"machine": "a", "v": 1}`), event(3, `{"machine": "b", "v": 9}`)},
-			Find:   findIn(map[string]value.Value{"a": parsed(t, `{"_key": "a", "most": 10}`)})})
+			Find:   findIn(map[string]value.Value{"a": mustParse(t, `{"_key": "a", "most": 10}`)})})
 		var rows []string
 		for _, row := range out.Rows {
 			rows = append(rows, row.Into.Name+string(row.Text))
@@ -420,7 +422,7 @@ INSERT INTO hot SELECT r.machine AS machine, v - m.most AS above FROM s AS r %s 
 	}
 }
 
-// TestClassicForm has programs as version 1 of the language writes them. Without a window, totals go on for ever.
+// TestClassicForm runs a program in the older "define stream" syntax. Without a window, an aggregate covers all events so far.
 func TestClassicForm(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:name('Sample-Cargo-App')
@@ -435,7 +437,7 @@ from srcCargoStream[weight > 1]#window.lengthBatch(2) select max(weight) as most
 	run := plan.New()
 	var got []string
 	for i, weight := range []int{2, 1, 4} {
-		rows, _ := do(run, 0, event(int64(i+1), fmt.Sprintf(`{"weight": %d}`, weight)))
+		rows, _ := runStep(run, 0, event(int64(i+1), fmt.Sprintf(`{"weight": %d}`, weight)))
 		got = append(got, rows...)
 		run, _ = plan.Resume(run.State())
 	}
@@ -445,19 +447,19 @@ from srcCargoStream[weight > 1]#window.lengthBatch(2) select max(weight) as most
 	}
 }
 
-// TestFullWindowsSaySo has more different values than a slice may keep. What is not counted is told as a fault.
+// TestFullWindowsSaySo sends more distinct values than a partition's state can hold. Each event that is not counted is reported as a fault.
 func TestFullWindowsSaySo(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO n SELECT distinctcount(v) AS n FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	counted := 0
 	for i := range 30 {
-		rows, faults := do(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
+		rows, faults := runStep(r, 0, event(1, fmt.Sprintf(`{"v":"%d%s"}`, i, strings.Repeat("x", flow.MaxStateBytes/20))))
 		if counted += 1 - len(faults); len(rows) > 0 {
 			t.Fatal(rows)
 		}
 	}
-	if rows, _ := do(r, 10_000); counted > 20 || len(rows) != 1 || rows[0] != fmt.Sprintf(`n{"n":%d}`, counted) {
-		t.Errorf("%d events were taken in, and the window has %v", counted, rows)
+	if rows, _ := runStep(r, 10_000); counted > 20 || len(rows) != 1 || rows[0] != fmt.Sprintf(`n{"n":%d}`, counted) {
+		t.Errorf("%d events were accepted, and the window has %v", counted, rows)
 	}
 }
 
@@ -468,7 +470,7 @@ INSERT INTO large SELECT _key AS id FROM orders[sum > 5];`)
 	if in := plan.Inputs[0]; in.ChangesOf != "sales" || in.Target != "sales:events" {
 		t.Errorf("it reads %s of %s", in.Target, in.ChangesOf)
 	}
-	rows, faults := do(plan.New(), 0, event(1, `{"type": "insert", "key": "a", "after": {"_key": "a", "sum": 7}}`), event(2, `{"type": "remove", "key": "a", "before": {"_key": "a", "sum": 7}}`))
+	rows, faults := runStep(plan.New(), 0, event(1, `{"type": "insert", "key": "a", "after": {"_key": "a", "sum": 7}}`), event(2, `{"type": "remove", "key": "a", "before": {"_key": "a", "sum": 7}}`))
 	if !slices.Equal(rows, []string{`large{"id":"a"}`}) || len(faults) > 0 {
 		t.Errorf("%q %v", rows, faults)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// TestStoredCellsGoOn opens samples of header version 2 and its cells. Each line has a program, a digest of the rows that followed, the header,
-// and the keys and values of the cells.
+// TestStoredCellsGoOn resumes from recorded states in format version 2: a header and cells (key-value pairs). Each line of the
+// file has a program, a digest of the rows that followed, the header, and the keys and values of the cells.
 func TestStoredCellsGoOn(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/version2.txt")
@@ -31,7 +31,7 @@ func TestStoredCellsGoOn(t *testing.T) {
 			changes.Cells = append(changes.Cells, state.Cell{Key: cell[0], Value: cell[1]})
 			changes.Bytes += int64(len(cell[0]) + len(cell[1]))
 		}
-		run := onCells(t, compile(t, program), nil)
+		run := newCellRun(t, compile(t, program), nil)
 		run.store.Apply(changes)
 		run.open(stored[0])
 		if got := digestRows(run.do(endOfTime, mixedEvents(1, 2*sampleEvents)[sampleEvents:]...)); got != want {

@@ -8,13 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// frames keeps the rows of each group as a doubly linked list, and the aggregates of a stretch of that list, the frame. Rows are added as they enter the
-// frame and retracted as they leave it, so the cost of a row does not depend on the size of the window. Links avoid range scans, which bypass the cache.
+// frames is the storage of sliding windows. It keeps the rows of each group as a doubly linked list, with the aggregates of a
+// contiguous range of that list, the frame. Rows are added as they enter the frame and retracted as they leave it, so the cost
+// of a row does not depend on the size of the window. Links avoid range scans, which bypass the cache. In this layout of the
+// state table, scope is the encoded group key, and depth counts the pipelines that a row has passed through:
 //
 //	groupSpace | scope -> oldest, first, last | rows of the frame by depth | group | the id of the multiset of each min and max
 //	rowSpace | id      -> previous, next | time, depth | the arguments of the aggregates
 //
-// It holds one group at a time, from open to store. Rows are referred to by sequence numbers, and 0 is none.
+// It holds one group at a time, from loadGroup to storeGroup. Rows are identified by sequence numbers, and 0 means none.
 type frames struct {
 	windowBase
 	oldest      uint64   // the beginning of the list
@@ -32,10 +34,10 @@ type linkedRow struct {
 	args []byte
 }
 
-func (f function) isExtreme() bool { return f.kind == aggregate.Min || f.kind == aggregate.Max }
+func (f aggregateFunc) isMinOrMax() bool { return f.kind == aggregate.Min || f.kind == aggregate.Max }
 
-// open loads the group that o.scope, the encoded group key, identifies.
-func (o *frames) open() {
+// loadGroup loads the group that o.scope, the encoded group key, identifies.
+func (o *frames) loadGroup() {
 	o.oldest, o.first, o.last, o.depths = 0, 0, 0, o.depths[:0]
 	cell, found := o.table.Get(o.groupKey())
 	if !found {
@@ -49,14 +51,14 @@ func (o *frames) open() {
 	}
 	o.read(&dec, &o.group)
 	for i := range o.group.aggregates {
-		if t := &o.group.aggregates[i]; t.isExtreme() {
+		if t := &o.group.aggregates[i]; t.isMinOrMax() {
 			t.items.id = dec.uint()
 		}
 	}
 }
 
-// store writes the group, or deletes it if it has no rows.
-func (o *frames) store() {
+// storeGroup writes the group, or deletes it if it has no rows.
+func (o *frames) storeGroup() {
 	if o.oldest == 0 {
 		o.table.Delete(o.groupKey())
 		return
@@ -64,7 +66,7 @@ func (o *frames) store() {
 	o.cell = appendUints(o.cell[:0], o.oldest, o.first, o.last, uint64(len(o.depths)))
 	o.cell = o.group.append(appendUints(o.cell, o.depths...))
 	for i := range o.group.aggregates {
-		if t := &o.group.aggregates[i]; t.isExtreme() {
+		if t := &o.group.aggregates[i]; t.isMinOrMax() {
 			o.cell = appendUints(o.cell, t.items.id)
 		}
 	}
@@ -94,7 +96,7 @@ func (o *frames) row(id uint64) (x linkedRow) {
 	return x
 }
 
-// putRow writes a row that is new or has been read in this step.
+// putRow writes a row that is new, or was read in the current transaction.
 func (o *frames) putRow(x linkedRow) {
 	o.cell = append(appendMeta(appendUints(o.cell[:0], x.previous, x.next), x.eventMeta), x.args...)
 	o.table.Insert(o.rowKey(x.id), o.cell)
@@ -119,7 +121,7 @@ func (o *frames) setPrevious(id, previous uint64) {
 	}
 }
 
-// encodeRow prepares push, and reports whether the state has room for the current row.
+// encodeRow encodes the current row's aggregate arguments for push, and reports whether the state has room for them.
 func (o *frames) encodeRow() bool {
 	o.encoded = appendRow(o.encoded[:0], o.args)
 	return o.r.hasRoom(len(o.scope) + len(o.encoded))
@@ -175,7 +177,7 @@ func (o *frames) accumulate(x linkedRow, weight int64) {
 			}
 		case t.kind.Invertible():
 			t.accumulator.Add(v, weight)
-		case t.isExtreme():
+		case t.isMinOrMax():
 			values := aggregate.Multiset{Cells: o.table, Prefix: t.items.prefix(&o.operatorBase)}
 			extreme := values.AddExtreme(t.kind, t.accumulator.Result(), v, weight)
 			t.accumulator = aggregate.Accumulator{Kind: t.kind}
@@ -184,7 +186,7 @@ func (o *frames) accumulate(x linkedRow, weight int64) {
 	}
 }
 
-// emitFrame emits the row of the group, for a row that has arrived or left.
+// emitFrame emits the group's result after the row current has entered or left the frame.
 func (o *frames) emitFrame(current linkedRow, m eventMeta) {
 	m.Depth = uint8(max(int(m.Depth), len(o.depths)-1))
 	o.r.isolateFaults(m.Depth, func() {

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The key spaces that all windows have.
+// The key spaces that all windows have. A key space is a one-byte prefix within an operator's range of the state table, an
+// ordered key-value store whose entries are called cells.
 const (
 	groupSpace = 'g'
 	itemSpace  = 'i' // see items.go
@@ -24,8 +25,8 @@ const (
 	inList                    // a cell for each value
 )
 
-// function is an aggregate function of the language.
-type function struct {
+// aggregateFunc is an aggregate function of the language.
+type aggregateFunc struct {
 	kind       aggregate.Kind
 	storage    storageKind
 	numeric    bool // it skips all values but numbers
@@ -33,7 +34,7 @@ type function struct {
 	unnests    bool // it takes the elements of lists, and gives a list
 }
 
-var functions = map[string]function{
+var aggregateFuncs = map[string]aggregateFunc{
 	"count":         {kind: aggregate.Count},
 	"sum":           {kind: aggregate.Sum, numeric: true},
 	"avg":           {kind: aggregate.Mean, numeric: true},
@@ -49,22 +50,22 @@ var functions = map[string]function{
 	pipeline.OwnValue: {kind: aggregate.Last, takesNulls: true},
 }
 
-func (f function) accepts(v value.Value) bool {
+func (f aggregateFunc) accepts(v value.Value) bool {
 	if f.numeric {
 		return v.Kind() == value.KindNumber
 	}
 	return f.takesNulls || !v.IsNull()
 }
 
-// group aggregates the rows that have the same keys. It is stored as its depth and then, for each aggregate, the accumulator or the items.
+// group holds the aggregates of the rows with the same GROUP BY values. It is stored as its depth, followed by each aggregate's accumulator or items.
 type group struct {
-	depth      uint8 // see eventMeta
+	depth      uint8 // the greatest number of pipelines that any of its rows has passed through
 	aggregates []aggregateState
 }
 
 // aggregateState is the state of one aggregate of a group.
 type aggregateState struct {
-	function
+	aggregateFunc
 	accumulator aggregate.Accumulator
 	items       items
 }
@@ -84,8 +85,8 @@ func (g *group) append(b []byte) []byte {
 // windowBase is embedded by all window operators. It assigns input rows to groups, and computes the result row of each group.
 type windowBase struct {
 	operatorBase
-	functions []function
-	unordered bool          // rows come in any order, and first and last have to choose by time and id
+	functions []aggregateFunc
+	unordered bool          // rows arrive in any order, so first() and last() must compare event times and row ids
 	scope     []byte        // the encoded group key of the current row: key of PARTITION WITH | GROUP BY values as JSON, each followed by a comma | 0
 	args      []value.Value // what the current row adds to the aggregates
 	group     group         // a buffer
@@ -98,7 +99,7 @@ func newWindowBase(base operatorBase) windowBase {
 	o := windowBase{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
 	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
 	for _, call := range w.Aggregates {
-		f := functions[call.Kind]
+		f := aggregateFuncs[call.Kind]
 		f.takesNulls = f.takesNulls || call.Arg == nil
 		o.functions = append(o.functions, f)
 	}
@@ -117,7 +118,7 @@ func (o *windowBase) evaluate(row []value.Value) bool {
 }
 
 func (o *windowBase) evaluateScope(row []value.Value) {
-	scope := o.appendPart(o.scope[:0])
+	scope := o.appendPartitionKey(o.scope[:0])
 	for _, key := range o.q.keys {
 		scope = append(o.q.appendKey(scope, key(o.r.env, row)), ',')
 	}
@@ -131,7 +132,7 @@ func (o *windowBase) groupKey() []byte { return append(o.key(groupSpace), o.scop
 func (o *windowBase) reset(g *group) {
 	g.depth, g.aggregates = 0, g.aggregates[:0]
 	for _, f := range o.functions {
-		g.aggregates = append(g.aggregates, aggregateState{function: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
+		g.aggregates = append(g.aggregates, aggregateState{aggregateFunc: f, accumulator: aggregate.Accumulator{Kind: f.kind}})
 	}
 }
 
@@ -181,7 +182,7 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 	for i, v := range o.args {
 		switch t := &g.aggregates[i]; {
 		case t.storage != inAccumulator:
-			growth += t.items.growth(&o.operatorBase, t.function, v)
+			growth += t.items.growth(&o.operatorBase, t.aggregateFunc, v)
 		case !t.kind.Invertible() && v.Kind() >= value.KindString:
 			growth += v.Memory() - t.accumulator.Result().Memory()
 		}
@@ -228,7 +229,7 @@ func (o *windowBase) deleteItems(g *group) {
 	}
 }
 
-// emit emits the row of a group. A failure is a fault of this row alone.
+// emit emits the result row of a group. If that fails, only this row is reported as a Fault.
 func (o *windowBase) emit(scope []byte, g *group, start, last int64) {
 	o.r.isolateFaults(g.depth, func() {
 		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})
@@ -241,7 +242,7 @@ func (o *windowBase) results(g *group) []value.Value {
 		if t, result := &g.aggregates[i], &o.result[len(o.q.keys)+i]; t.storage == inAccumulator {
 			*result = t.accumulator.Result()
 		} else {
-			*result = t.items.result(&o.operatorBase, t.function)
+			*result = t.items.result(&o.operatorBase, t.aggregateFunc)
 		}
 	}
 	return o.result
@@ -249,10 +250,10 @@ func (o *windowBase) results(g *group) []value.Value {
 
 // send completes the row of a group, and passes it on.
 func (o *windowBase) send(scope []byte, row []value.Value, start int64, m eventMeta) {
-	o.r.group, _ = cutJSON(o.enterPart(scope))
-	keys := string(o.r.group)
+	o.r.groupKey, _ = cutJSON(o.restorePartitionKey(scope))
+	keys := string(o.r.groupKey)
 	for i := range o.q.keys {
-		row[i] = value.Lazy(keys) // it reads the first value of a text
+		row[i] = value.Lazy(keys) // Lazy parses only the first JSON value
 		o.cell = value.AppendJSON(o.cell[:0], row[i])
 		keys = keys[min(len(keys), len(o.cell)+1):]
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// The header is the part of a state that is not in cells. Its size depends only on the program and on the number of origins:
+// The header is the part of a Run's state that is stored outside its key-value table (whose entries are called cells). Its size
+// depends only on the program and on the number of origins, the ids of the publishing locations:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks | for each trigger: its next time
 //	| last sequence number | last query id | for each stateful query: id, operators: slot, watermark, pending
@@ -26,7 +27,7 @@ func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == heade
 
 // Header returns what Open needs besides the cells. It is committed together with them.
 func (r *Run) Header() []byte {
-	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendHead(headerVersion), len(r.plan.Inputs)))
+	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendPrefixAndCounts(headerVersion), len(r.plan.Inputs)))
 	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
@@ -39,8 +40,8 @@ func (r *Run) Header() []byte {
 	return b
 }
 
-// appendHead begins a header or a version 1 state.
-func (r *Run) appendHead(version byte) []byte {
+// appendPrefixAndCounts begins a header or a version 1 state.
+func (r *Run) appendPrefixAndCounts(version byte) []byte {
 	return appendUints(binary.LittleEndian.AppendUint64([]byte{version}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
 }
 
@@ -64,8 +65,8 @@ func (c *chain) readWatermarks(dec *decoder) {
 	}
 }
 
-// Open continues from a header of this program and its table. stored can also be empty, for a new partition, or a version 1 state, which
-// becomes dirty cells; the table is empty in both cases. After ErrState the table has no changes.
+// Open restores a Run from a header of this program and its table. stored can also be empty, for a new partition, or a version
+// 1 state, which Open converts to uncommitted cells. The table is empty in both cases. After ErrState the table has no changes.
 //
 // The caller calls Begin on the table before Open and before each Do, and commits its changes together with Header.
 func (p *Plan) Open(table *state.Table, stored []byte) (*Run, error) {
@@ -120,7 +121,7 @@ func (r *Run) buildNewChains() {
 
 // append appends: watermark | highest Step.Upto | origins: id, input if there are several, time of publication, event time.
 func (c *clocks) append(b []byte, inputs int) []byte {
-	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.mark), c.completeUpto), uint64(len(c.list)))
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.combinedWatermark), c.completeUpto), uint64(len(c.list)))
 	for _, o := range c.list {
 		if b = appendUints(b, uint64(o.Origin)); inputs > 1 {
 			b = appendUints(b, uint64(o.Input))
@@ -131,8 +132,8 @@ func (c *clocks) append(b []byte, inputs int) []byte {
 }
 
 func (c *clocks) read(dec *decoder, inputs int) {
-	c.mark, c.completeUpto = dec.int(), dec.int()
-	c.floor = c.mark
+	c.combinedWatermark, c.completeUpto = dec.int(), dec.int()
+	c.floor = c.combinedWatermark
 	for range dec.count() {
 		o := sourceClock{Source: Source{Origin: clock.Origin(dec.uint())}}
 		if inputs > 1 {
@@ -146,9 +147,9 @@ func (c *clocks) read(dec *decoder, inputs int) {
 	}
 }
 
-// appendVersion2Fields appends what version 1 states lack: floor | began | for each origin: whether it is idle.
+// appendVersion2Fields appends the fields that version 1 states lack: floor | firstUpto | for each origin: whether it is idle.
 func (c *clocks) appendVersion2Fields(b []byte) []byte {
-	b = binary.AppendVarint(binary.AppendVarint(b, c.floor), c.began)
+	b = binary.AppendVarint(binary.AppendVarint(b, c.floor), c.firstUpto)
 	for _, o := range c.list {
 		b = appendBool(b, o.idle)
 	}
@@ -156,7 +157,7 @@ func (c *clocks) appendVersion2Fields(b []byte) []byte {
 }
 
 func (c *clocks) readVersion2Fields(dec *decoder) {
-	c.floor, c.began = dec.int(), dec.int()
+	c.floor, c.firstUpto = dec.int(), dec.int()
 	for i := range c.list {
 		c.list[i].idle = dec.bool()
 	}

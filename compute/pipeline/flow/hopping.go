@@ -16,7 +16,7 @@ import (
 //	closedSpace -> a groupPosition before which all is emitted
 type hoppingWindow struct {
 	windowBase
-	previews       previews
+	previews       previews // tracks the provisional (early) results of open windows
 	panes          state.Timers
 	panesPerWindow int64     // the number of panes in a window
 	pane           group     // a buffer
@@ -87,7 +87,8 @@ func (o *hoppingWindow) nextWindow(at *groupPosition) (panes []int64) {
 	return panes
 }
 
-// eachGroup visits the groups of a window from a position on, and moves the position. It returns false if the step became full first.
+// eachGroup visits the groups of a window, starting from the position at, which it advances. It returns false if the step (one
+// transaction) reaches its size limits first.
 func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(cells []*rangeCursor)) (done bool) {
 	prefixes := make([][]byte, len(panes))
 	for i, pane := range panes {
@@ -173,7 +174,7 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 }
 
 // combine returns an aggregate over the items of several panes, without copying their cells.
-func (o *hoppingWindow) combine(f function, panes []items) value.Value {
+func (o *hoppingWindow) combine(f aggregateFunc, panes []items) value.Value {
 	var all []value.Value
 	add := func(v value.Value) bool {
 		all = append(all, v)
@@ -182,7 +183,7 @@ func (o *hoppingWindow) combine(f function, panes []items) value.Value {
 	var sets [][]byte
 	for _, s := range panes {
 		if f.storage == inList {
-			s.each(&o.operatorBase, inList, add)
+			s.forEach(&o.operatorBase, inList, add)
 		} else if s.count > 0 {
 			sets = append(sets, slices.Clone(s.prefix(&o.operatorBase)))
 		}

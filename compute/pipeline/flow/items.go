@@ -8,12 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is a cell of the state table:
+// items is a handle to the values of an aggregate that grows with its input, such as distinctCount. Each value is one entry
+// (cell) of the state table:
 //
 //	a set:  itemSpace | id | JSON     -> how often it was added, in a sliding window
 //	a list: itemSpace | id | position -> JSON
 //
-// A set does not use aggregate.Multiset, because language 1 tells values apart by their text, as it does the keys of groups.
+// A set does not use aggregate.Multiset, because version 1 of the language compares values, like group keys, by their JSON text.
 type items struct {
 	id    uint64 // a sequence number; 0 before the first value
 	first int64  // the position at which a list begins
@@ -28,7 +29,7 @@ func (s *items) prefix(o *operatorBase) []byte {
 }
 
 // members returns what an argument adds to a set or list.
-func (f function) members(v value.Value) []value.Value {
+func (f aggregateFunc) members(v value.Value) []value.Value {
 	if f.unnests {
 		return v.Items()
 	}
@@ -36,7 +37,7 @@ func (f function) members(v value.Value) []value.Value {
 }
 
 // growth estimates the bytes of the new cells that an argument needs.
-func (s *items) growth(o *operatorBase, f function, v value.Value) (size int) {
+func (s *items) growth(o *operatorBase, f aggregateFunc, v value.Value) (size int) {
 	for _, member := range f.members(v) {
 		if f.accepts(v) && (f.storage == inList || !s.contains(o, member)) {
 			size += member.Memory() + 2
@@ -82,8 +83,8 @@ func (s *items) push(o *operatorBase, v value.Value) {
 	s.count++
 }
 
-// each visits the values until visit returns false.
-func (s *items) each(o *operatorBase, in storageKind, visit func(value.Value) bool) {
+// forEach visits the values until visit returns false.
+func (s *items) forEach(o *operatorBase, in storageKind, visit func(value.Value) bool) {
 	if s.count == 0 {
 		return
 	}
@@ -97,7 +98,7 @@ func (s *items) each(o *operatorBase, in storageKind, visit func(value.Value) bo
 
 // copyFrom adds the values of other to s. In a list, they go to the end.
 func (s *items) copyFrom(o *operatorBase, in storageKind, other items) {
-	other.each(o, in, func(v value.Value) bool {
+	other.forEach(o, in, func(v value.Value) bool {
 		if in == inSet {
 			s.insert(o, v)
 		} else {
@@ -134,12 +135,12 @@ func (s *items) clear(o *operatorBase) {
 }
 
 // result returns the value of the aggregate. A list that exceeds the memory of a row fails that row.
-func (s *items) result(o *operatorBase, f function) value.Value {
+func (s *items) result(o *operatorBase, f aggregateFunc) value.Value {
 	if f.storage == inSet && !f.unnests {
 		return value.Int(s.count)
 	}
 	var all []value.Value
-	s.each(o, f.storage, func(v value.Value) bool {
+	s.forEach(o, f.storage, func(v value.Value) bool {
 		all = append(all, v)
 		return o.r.env.Grow(listItemSize(v)) == nil
 	})

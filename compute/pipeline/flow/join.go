@@ -16,13 +16,14 @@ const maxScanned = 10_000
 // documentWork is what a document counts towards maxStepWork, since its fields are read as well.
 const documentWork = 10
 
-// joinTables gives joins access to documents, including those that the current step has written.
+// joinTables gives stream-table joins access to documents, including those written by the current step (one call of Run.Do, and one transaction).
 type joinTables struct {
 	find       func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	stepWrites map[string]value.Value // documents that the step has written, by table and key; null for removed ones
-	// written indexes the keys of stepWrites by table and field, then by the value of the field. scanned caches the documents of tables without an index.
-	written map[string]map[string]map[string]bool
-	scanned map[string]tableScan
+	// writtenKeysByField indexes the keys of stepWrites by table and field, then by the field's value. scanned caches the documents
+	// of tables without an index.
+	writtenKeysByField map[string]map[string]map[string]bool
+	scanned            map[string]tableScan
 }
 
 // joinTable adds the fields of documents to a row.
@@ -43,7 +44,7 @@ func (r *Run) joinTable(queryIndex int, row []value.Value, m eventMeta) {
 			continue
 		}
 		if matches++; matches > maxJoinMatches {
-			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make the condition after ON narrower", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
+			r.fail(fmt.Errorf("a row of %s matches more than %d documents of %s: make the condition after ON narrower", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 			return
 		}
 		r.filterRow(queryIndex, joined, m)
@@ -79,7 +80,7 @@ func (r *Run) joinCandidates(q *query, row []value.Value) (out []value.Value) {
 	}
 	prefix := j.Table.Target + "/"
 	stored := r.storedCandidates(q, row, wanted)
-	keys := r.tables.written[prefix+j.Field][string(value.AppendKey(nil, wanted))]
+	keys := r.tables.writtenKeysByField[prefix+j.Field][string(value.AppendKey(nil, wanted))]
 	if len(r.tables.stepWrites) == 0 {
 		return stored
 	}
@@ -104,7 +105,7 @@ func byKey(a, b value.Value) int {
 	return cmp.Compare(x.Str(), y.Str())
 }
 
-// storedCandidates returns the documents in the fabric that a row can match: their join field has the given value.
+// storedCandidates returns the stored documents whose join field equals wanted.
 func (r *Run) storedCandidates(q *query, row []value.Value, wanted value.Value) (out []value.Value) {
 	j := q.Join
 	if j.Periods != nil {
@@ -121,7 +122,7 @@ func (r *Run) storedCandidates(q *query, row []value.Value, wanted value.Value) 
 		})
 		if indexed || err != nil {
 			if len(out) > maxJoinMatches && err == nil { // the others were not examined
-				err = fmt.Errorf("more than %d documents of %s have one %s: let the condition after ON begin with a field that fewer of them share", maxJoinMatches, j.Table.Name, j.Field)
+				err = fmt.Errorf("more than %d documents of %s have the same %s: let the condition after ON begin with a field that fewer of them share", maxJoinMatches, j.Table.Name, j.Field)
 			}
 			r.fail(err)
 			return out
@@ -153,7 +154,7 @@ func (t *joinTables) scan(table, field string) tableScan {
 		return count <= maxScanned && size <= maxStepBytes
 	})
 	if count > maxScanned || size > maxStepBytes {
-		all.err = fmt.Errorf("%s is too large for a join without an index: create an index on %s, or name the _key after ON", table, cmp.Or(field, "a field, write after ON what it is equal to"))
+		all.err = fmt.Errorf("%s is too large for a join without an index: create an index on %s, or name the _key after ON", table, cmp.Or(field, "a field that ON tests for equality"))
 	}
 	return all
 }
@@ -207,7 +208,7 @@ func recordWrite(r *Run, row *Row) {
 		doc = before
 	}
 	if r.tables.stepWrites == nil {
-		r.tables.stepWrites, r.tables.written = map[string]value.Value{}, map[string]map[string]map[string]bool{}
+		r.tables.stepWrites, r.tables.writtenKeysByField = map[string]value.Value{}, map[string]map[string]map[string]bool{}
 	}
 	r.tables.stepWrites[table+"/"+key] = doc
 	for _, field := range lookupFields {
@@ -215,10 +216,10 @@ func recordWrite(r *Run, row *Row) {
 			continue
 		}
 		encoded := fieldMapKey(doc, field)
-		all := r.tables.written[table+"/"+field]
+		all := r.tables.writtenKeysByField[table+"/"+field]
 		if all == nil {
 			all = map[string]map[string]bool{}
-			r.tables.written[table+"/"+field] = all
+			r.tables.writtenKeysByField[table+"/"+field] = all
 		}
 		if all[encoded] == nil {
 			all[encoded] = map[string]bool{}

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestJoinsByAnyField counts rows in documents that are found by a field which is no key, in steps of random lengths: the documents of a step are not
-// stored before it ends. A loop counts the same. Joins see what a row has changed.
+// TestJoinsByAnyField updates, deletes and joins documents by a non-key field, and compares the results with a naive model.
+// Events come in steps (transactions) of random length. Documents are stored only when a step ends, so joins must see its
+// pending writes.
 func TestJoinsByAnyField(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:placement('one') CREATE STREAM s (machine LONG, more LONG); CREATE TABLE counts (machine LONG, n LONG);
@@ -48,8 +49,8 @@ INSERT INTO above SELECT s.machine AS machine, c.machine AS other FROM counts AS
 			}
 			out := run.Do(&flow.Step{Events: events, Find: findIn(tables), Random: rnd.Uint64})
 			for _, row := range out.Rows {
-				if doc := parsed(t, string(row.Text)); row.Into.Table {
-					keep(tables, row.Change, doc)
+				if doc := mustParse(t, string(row.Text)); row.Into.Table {
+					applyTableChange(tables, row.Change, doc)
 				} else {
 					got = append(got, row.Into.Name+string(row.Text))
 				}
@@ -65,8 +66,8 @@ INSERT INTO above SELECT s.machine AS machine, c.machine AS other FROM counts AS
 	}
 }
 
-// keep does to the documents what a row of a table says.
-func keep(tables map[string]value.Value, change pipeline.Change, doc value.Value) {
+// applyTableChange applies an output row for a table to the documents.
+func applyTableChange(tables map[string]value.Value, change pipeline.Change, doc value.Value) {
 	key, _ := doc.Get("_key")
 	switch change {
 	case pipeline.Remove:
@@ -80,7 +81,7 @@ func keep(tables map[string]value.Value, change pipeline.Change, doc value.Value
 	}
 }
 
-// TestLargeTablesNeedAnIndex joins with more documents than a step reads.
+// Without an index, a join with more documents than a step may scan fails for each event.
 func TestLargeTablesNeedAnIndex(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); CREATE TABLE t (k LONG); INSERT INTO o SELECT t.k AS k FROM s JOIN t ON t.k == s.k;`).New()
@@ -96,7 +97,7 @@ func TestLargeTablesNeedAnIndex(t *testing.T) {
 	}
 }
 
-// TestJoinsLookAtAllDocuments wants a few of those that have one value. An index gives more than a row may look at, so it is a fault and no row less.
+// If an index returns more documents than one row may examine, the join reports a fault instead of silently omitting matches.
 func TestJoinsLookAtAllDocuments(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); CREATE TABLE t (k LONG, n LONG); INSERT INTO o SELECT t.n AS n FROM s JOIN t ON t.k == s.k AND t.n > 9990;`).New()

@@ -31,8 +31,8 @@ const (
 
 // link refers to a buffered row.
 type link struct {
-	number uint64 // rises in the order of arrival; 0 for no row
-	expiry int64  // the watermark at which the cell is deleted; it never rises along a list
+	number uint64 // increases in arrival order; 0 for no row
+	expiry int64  // the watermark at which the row is deleted; it never increases along a list
 }
 
 func (l link) append(b []byte) []byte {
@@ -72,7 +72,7 @@ func (o *joinBuffer) expiryOf(side int, at int64) int64 {
 }
 
 func (o *joinBuffer) lengthKey(side int) []byte {
-	return o.appendPart(append(o.key(lengthSpace), byte(side)))
+	return o.appendPartitionKey(append(o.key(lengthSpace), byte(side)))
 }
 
 func (o *joinBuffer) rowKey(side int, at link) []byte {
@@ -101,8 +101,8 @@ func (o *joinBuffer) putHeads(scope []byte, heads [2]link) {
 	o.table.Put(o.headKey(scope), o.cell)
 }
 
-// follow reads the row that a link refers to, unless it has expired.
-func (o *joinBuffer) follow(side int, at link) (x bufferedRow, found bool) {
+// followLink reads the row that a link refers to, unless it has expired.
+func (o *joinBuffer) followLink(side int, at link) (x bufferedRow, found bool) {
 	if at.number == 0 || !o.isCountBased(side) && at.expiry <= o.watermark {
 		return x, false
 	}
@@ -121,14 +121,14 @@ func (o *joinBuffer) insert(side int, heads [2]link, fields []byte, m eventMeta)
 		o.insertCounted(&x, heads)
 		return x.number
 	}
-	// A row that is a little out of order goes to the head too, and takes the later expiry of the row that it links to.
-	// It is inserted behind only those rows that are more than slack ahead, because their expiry would keep it for too long.
+	// A row that is slightly out of order still goes to the head, and inherits the later expiry of its successor. It is inserted
+	// after any rows that are more than slack ahead of it, because inheriting their expiry would keep it too long.
 	x.link = link{o.r.nextSequence(), o.expiryOf(side, m.Time)}
 	var newer bufferedRow
 	slack := max(o.q.StreamJoin.Sides[side].Size, o.r.plan.Program.Lateness)
 	x.next = o.seek(side, x.next, saturatingAdd(m.Time, slack))
 	for limit := saturatingAdd(x.expiry, slack); x.next.number != 0 && x.next.expiry > limit; {
-		ahead, found := o.follow(side, x.next)
+		ahead, found := o.followLink(side, x.next)
 		if x.next = ahead.next; found {
 			newer = ahead
 		}
@@ -160,7 +160,7 @@ func (o *joinBuffer) insertCounted(x *bufferedRow, heads [2]link) {
 	heads[x.side] = x.link
 	o.putHeads(o.scope, heads)
 	length := uint64(o.q.StreamJoin.Sides[x.side].Size)
-	if oldest, found := o.follow(x.side, link{number: x.number - min(x.number, length)}); found {
+	if oldest, found := o.followLink(x.side, link{number: x.number - min(x.number, length)}); found {
 		o.table.Delete(o.rowKey(x.side, oldest.link))
 		o.unlink(&oldest)
 	}

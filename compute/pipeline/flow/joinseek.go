@@ -2,10 +2,11 @@ package flow
 
 import "sort"
 
-// shortcuts are skip pointers into the lists of a joinBuffer. Without them, each row of a backlog would scan all newer rows of its key, which pile up while
-// its origin is cut off. They are not stored, and losing them only costs time.
+// shortcuts are skip pointers into the linked lists of a joinBuffer. Without them, each row of a backlog would scan all newer
+// rows with its key, which pile up while the publishing location is unreachable. They are not stored, and losing them only
+// costs time.
 type shortcuts struct {
-	byScope [2]map[string][]shortcut // for each side, in the order of the list
+	byScope [2]map[string][]shortcut // for each side, by encoded join key (scope), in list order
 	count   int
 	expiry  int64 // the watermark at which all their rows have expired
 }
@@ -31,7 +32,7 @@ func (s *shortcuts) set(side int, scope []byte, list []shortcut) {
 	s.byScope[side][string(scope)], s.expiry = list, max(s.expiry, list[0].expiry)
 }
 
-// adjustForInsert lowers the bound earliest of the shortcuts that skip over a new row.
+// adjustForInsert lowers shortcut.earliest in the shortcuts that skip over the new row x.
 func (s *shortcuts) adjustForInsert(x *bufferedRow) {
 	list := s.byScope[x.side][string(x.scope)]
 	first := sort.Search(len(list), func(i int) bool { return list[i].expiry <= x.expiry })
@@ -51,7 +52,7 @@ func (o *joinBuffer) seek(side int, head link, after int64) link {
 		last = list[len(list)-1]
 	}
 	passed := 0
-	for x, found := o.follow(side, last.link); found && x.Time > after; x, found = o.follow(side, x.next) {
+	for x, found := o.followLink(side, last.link); found && x.Time > after; x, found = o.followLink(side, x.next) {
 		last = shortcut{x.link, min(last.earliest, x.Time)}
 		if passed++; passed%rowsPerShortcut == 0 && o.shortcuts.count < maxShortcuts {
 			list = append(list, last)

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestLargeResultsArriveWhole releases more rows at one moment than a step may make of one event. The run resumes from its stored state after each
-// step that gave rows, as it does after a crash.
+// TestLargeResultsArriveWhole releases more rows at once than a step (one transaction) may emit for one event. Each row must
+// arrive exactly once, although the run resumes from its stored state after each step, as after a crash.
 func TestLargeResultsArriveWhole(t *testing.T) {
 	t.Parallel()
 	const groups = 33_000
@@ -54,7 +54,7 @@ func TestLargeResultsArriveWhole(t *testing.T) {
 	}
 }
 
-// TestLengthWindowsWaitInOrder fills windows with a number of rows while an earlier one is still giving its results.
+// Count-based windows that fill while an earlier one is still emitting its results are emitted in order.
 func TestLengthWindowsWaitInOrder(t *testing.T) {
 	t.Parallel()
 	const rows = 20_000

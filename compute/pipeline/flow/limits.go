@@ -10,24 +10,28 @@ import (
 // DefaultMaxBytes is the default of Run.MaxBytes.
 const DefaultMaxBytes = 10 << 30
 
-// A step that reaches one of these limits leaves the rest for the next one.
+// These are the limits of a step: one call of Run.Do, which commits as one transaction. A step that reaches one leaves the
+// remaining work for the next step.
 const (
 	maxStepRows  = 8000
-	maxStepBytes = 16 << 20 // bytes
-	// overflowFactor is how far the last event of a step may take it beyond its limits. The result still fits into a transaction.
+	maxStepBytes = 16 << 20 // of output rows, as JSON
+	// overflowFactor is the ratio of the hard limits to these soft ones, which the last event of a step may exceed. The result
+	// still fits in a transaction.
 	overflowFactor = 4
-	// maxReleasedRows replaces overflowFactor*maxStepRows as the limit for rows that come from the state. With a version 1 state, an output rate
-	// releases them all at once. Even the largest such state holds fewer rows, and a transaction can take this many.
+	// maxReleasedRows replaces overflowFactor*maxStepRows as the hard limit for rows that were buffered in the state. With the
+	// single-record state format (version 1), an output rate releases them all at once. Even the largest such state holds fewer
+	// rows, and a transaction can hold this many.
 	maxReleasedRows = 96_000
-	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. A cell counts as cellWork of them.
+	// maxStepWork is how many rows and documents a step examines before it yields to the next pipeline. Reading a cell, an entry of
+	// the state table, counts as cellWork.
 	maxStepWork = 2_000_000
 	cellWork    = 4
-	// maxDirtyBytes is how far the last event of a step may take its dirty cells.
+	// maxDirtyBytes is the hard limit on a step's uncommitted cells.
 	maxDirtyBytes = overflowFactor * state.StepBytes
 )
 
 var (
-	errTooManyRows = fmt.Errorf("it gives more than %d rows or %d MiB at once: select shorter fields, make the windows of joins shorter, or the conditions after ON narrower",
+	errTooManyRows = fmt.Errorf("it produces more than %d rows or %d MiB at once: select shorter fields, make the windows of joins shorter, or the conditions after ON narrower",
 		overflowFactor*maxStepRows, overflowFactor*maxStepBytes>>20)
 	errTooManyCells = fmt.Errorf("it changes more than %d MiB of state at once: make the windows shorter, or let the conditions of patterns and joins compare a key", maxDirtyBytes>>20)
 	errStateFull    = errors.New("the windows of the pipeline are full: group by something with fewer values, make the windows or the lateness shorter, or place the pipeline by key")
@@ -35,13 +39,13 @@ var (
 
 // stepFull reports whether the step should end: it has reached a soft limit, has failed or has taken too long.
 func (r *Run) stepFull() bool {
-	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.texts) >= maxStepBytes || r.work >= maxStepWork ||
-		r.memory == nil && r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
+	return len(r.out.Rows)+len(r.out.Faults) >= maxStepRows || len(r.outputJSON) >= maxStepBytes || r.work >= maxStepWork ||
+		r.version1State == nil && r.table.Full() || r.Err() != nil || r.overdue != nil && r.overdue()
 }
 
 // halfwayToHardLimit reports whether the step is halfway to its hard limits.
 func (r *Run) halfwayToHardLimit() bool {
-	return len(r.out.Rows) >= overflowFactor*maxStepRows/2 || len(r.texts) >= overflowFactor*maxStepBytes/2 || r.table.DirtyBytes() >= maxDirtyBytes/2
+	return len(r.out.Rows) >= overflowFactor*maxStepRows/2 || len(r.outputJSON) >= overflowFactor*maxStepBytes/2 || r.table.DirtyBytes() >= maxDirtyBytes/2
 }
 
 // failIfOverHardLimit fails the current event if the step has exceeded its hard limits, and reports whether it has.
@@ -50,7 +54,7 @@ func failIfOverHardLimit(r *Run) bool {
 	if r.releasing {
 		limit = maxReleasedRows
 	}
-	if len(r.out.Rows) < limit && len(r.texts) < overflowFactor*maxStepBytes {
+	if len(r.out.Rows) < limit && len(r.outputJSON) < overflowFactor*maxStepBytes {
 		return false
 	}
 	r.fail(errTooManyRows)
@@ -59,7 +63,7 @@ func failIfOverHardLimit(r *Run) bool {
 
 // canWrite reports whether the step can take more dirty cells. If not, it fails the current row.
 func (r *Run) canWrite() bool {
-	if r.memory == nil && r.table.DirtyBytes() >= maxDirtyBytes {
+	if r.version1State == nil && r.table.DirtyBytes() >= maxDirtyBytes {
 		r.fail(errTooManyCells)
 		return false
 	}
@@ -68,7 +72,7 @@ func (r *Run) canWrite() bool {
 
 // hasRoom reports whether the state can grow by about this many bytes. If not, it fails the current row.
 func (r *Run) hasRoom(growth int) bool {
-	if growth > 0 && (r.table.Bytes()+int64(growth) > r.MaxBytes || r.memory != nil && !r.memory.fits(r, growth)) {
+	if growth > 0 && (r.table.Bytes()+int64(growth) > r.MaxBytes || r.version1State != nil && !r.version1State.fits(r, growth)) {
 		r.fail(errStateFull)
 		return false
 	}

@@ -21,9 +21,10 @@ type temperature struct {
 	v  float64
 }
 
-// temperatures reads eleven weeks of a real machine, and the days on which it failed. Without the data it makes a series of the same kind: a
-// reading every five minutes that wanders around 86 degrees, and falls far below for some hours when the machine fails.
-func temperatures(t *testing.T) (out []temperature, failed []string) {
+// loadTemperatures returns eleven weeks of readings from a real machine, and the days on which it failed. If the data set is
+// missing, it generates a similar series: a reading every five minutes that drifts around 86 degrees, and drops far below for
+// some hours at each failure.
+func loadTemperatures(t *testing.T) (out []temperature, failed []string) {
 	if folder, found := datatest.Find(t); found {
 		file, err := os.Open(filepath.Join(folder, "machine-temperature.csv"))
 		if err != nil {
@@ -58,11 +59,11 @@ func temperatures(t *testing.T) (out []temperature, failed []string) {
 	return out, failed
 }
 
-// TestMachineFailures plays the temperatures of a machine back through hourly averages and a pattern that finds where they fall. The result equals
-// a loop over the readings, and has the days on which the machine failed.
+// TestMachineFailures replays a machine's temperatures through hourly averages and a pattern that detects drops. The result
+// must equal a naive computation, and include the days on which the machine failed.
 func TestMachineFailures(t *testing.T) {
 	t.Parallel()
-	readings, failed := temperatures(t)
+	readings, failed := loadTemperatures(t)
 	plan := compile(t, `CREATE STREAM readings (temperature DOUBLE);
 INSERT INTO hours SELECT windowStart() AS hour, avg(temperature) AS average, min(temperature) AS least, count() AS n FROM readings WINDOW TUMBLING_TIME(1 hour);
 INSERT INTO failures SELECT b.hour AS hour, math:round(a.average * 1000) AS before, math:round(b.average * 1000) AS after, b.least AS least, b.n AS n
@@ -74,7 +75,7 @@ FROM EVERY a=hours[average >= 45] -> b=hours[average < 45] WITHIN 1 hour;`)
 		for _, r := range part {
 			events = append(events, flow.Event{Origin: 1, At: now, Time: r.at.UnixMilli(), Payload: fmt.Appendf(nil, `{"temperature": %v}`, r.v)})
 		}
-		rows, faults := do(run, 0, events...)
+		rows, faults := runStep(run, 0, events...)
 		if len(faults) > 0 {
 			t.Fatal(faults)
 		}
@@ -84,7 +85,7 @@ FROM EVERY a=hours[average >= 45] -> b=hours[average < 45] WITHIN 1 hour;`)
 			t.Fatal(err)
 		}
 	}
-	want, days := fallsOf(readings)
+	want, days := naiveTemperatureDrops(readings)
 	if !slices.Equal(got, want) || run.Late != 0 {
 		t.Errorf("%d late, and\n%s\nwant\n%s", run.Late, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -95,8 +96,8 @@ FROM EVERY a=hours[average >= 45] -> b=hours[average < 45] WITHIN 1 hour;`)
 	}
 }
 
-// fallsOf computes what the program gives.
-func fallsOf(readings []temperature) (rows, days []string) {
+// naiveTemperatureDrops computes the expected rows of TestMachineFailures, and their days.
+func naiveTemperatureDrops(readings []temperature) (rows, days []string) {
 	type hour struct {
 		at         time.Time
 		sum, least float64

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// matches holds the partial matches of a pattern, in lists by the join key that the next row must have. A list is named part |
-// join key as JSON | 0 | stage, where part is the key of PARTITION WITH.
+// matches stores the partial matches of a row pattern in the state table. They are kept in lists, indexed by the join key that
+// the next row must have. A list is named part | join key as JSON | 0 | stage, where part is the key of PARTITION WITH and a
+// stage is one element of the pattern.
 //
 //	matchSpace | list | number -> a match
 //	headSpace | list           -> how many matches it has, and a lower bound of their numbers. It saves scans, and lets scans skip old tombstones.
@@ -28,7 +29,7 @@ type matches struct {
 const (
 	matchSpace = 'm'
 	begunSpace = 'b'
-	// maxMatchBytes limits a match, which has all rows of its repeated stages.
+	// maxMatchBytes limits the size of a match, which holds every row of its repeated stages.
 	maxMatchBytes = 2 << 20
 )
 
@@ -36,20 +37,20 @@ var errLongMatch = fmt.Errorf("a match of the pattern has more than %d MiB: limi
 
 // partialMatch is a match that lacks some of its rows.
 type partialMatch struct {
-	eventMeta        // of the last row
-	first     int64  // the time of the first row
-	gap       int64  // in a branching pattern, the time from the row before the last to the last; 0 if it is not known
-	stage     int    // the stage that it is filling or waiting for; for a pair, the first of the two
-	taken     int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
-	latest    uint64 // in a branching pattern, the sequence number of the last row that it took
-	row       []value.Value
+	eventMeta           // of the last row
+	firstTime    int64  // the time of the first row
+	gap          int64  // in a branching pattern, the time from the row before the last to the last; 0 if it is not known
+	stage        int    // the stage that it is filling or waiting for; for a pair, the first of the two
+	taken        int    // how many rows of that stage it has; for a pair, 1 if the first stage has matched and 2 if the second has
+	lastSequence uint64 // in a branching pattern, the sequence number of the last row that it took
+	row          []value.Value
 
-	// These say where it is stored.
+	// The remaining fields locate the match in the state table.
 	list   []byte
 	number uint64
 	queue  int
 	due    int64 // the time of its timer, or never
-	size   int   // of its cell; 0 if it has none yet
+	size   int   // its stored size in bytes; 0 if it is not stored yet
 }
 
 // clone returns a copy that does not share the buffer of its row.
@@ -74,7 +75,7 @@ func newMatches(base operatorBase, queues int) matches {
 // listOf returns the name of a list of the current part, which is valid until the next call. The join key is the value of field in row;
 // first is the variable ID of row[0]. ok is false if the key is null, which matches nothing.
 func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, first int) (list []byte, ok bool) {
-	if list, ok = o.appendPart(o.list[:0]), true; field != nil {
+	if list, ok = o.appendPartitionKey(o.list[:0]), true; field != nil {
 		key := row[field.ID-first]
 		list, ok = o.q.appendKey(list, key), !key.IsNull()
 	}
@@ -85,7 +86,7 @@ func (o *matches) listOf(stage int, field *ast.Variable, row []value.Value, firs
 // emptyMatch returns a match without rows. It uses the buffer o.row.
 func (o *matches) emptyMatch(m eventMeta) partialMatch {
 	clear(o.row)
-	return partialMatch{eventMeta: m, first: m.Time, row: o.row, due: never}
+	return partialMatch{eventMeta: m, firstTime: m.Time, row: o.row, due: never}
 }
 
 func (o *matches) matchKey(list []byte, number uint64) []byte {
@@ -112,20 +113,20 @@ func (o *matches) putHead(list []byte, count, lowest uint64) {
 func (o *matches) read(list []byte, number uint64, cell []byte) partialMatch {
 	dec, p := o.decode(cell), partialMatch{row: o.row, list: list, number: number, size: len(cell)}
 	p.eventMeta = dec.meta()
-	p.first, p.due, p.gap = p.Time+dec.int(), p.Time+dec.int(), int64(dec.uint())
+	p.firstTime, p.due, p.gap = p.Time+dec.int(), p.Time+dec.int(), int64(dec.uint())
 	stage, queue := dec.uint(), dec.uint()
 	if stage >= uint64(len(o.q.stages)) || queue >= uint64(len(o.queues)) {
 		dec.fail()
 		return p
 	}
-	p.stage, p.queue, p.taken, p.latest = int(stage), int(queue), int(dec.uint()), dec.uint()
+	p.stage, p.queue, p.taken, p.lastSequence = int(stage), int(queue), int(dec.uint()), dec.uint()
 	dec.row(p.row[:len(p.row)-1])
 	return p
 }
 
 // readByName reads a match by its name, and makes its key of PARTITION WITH the current one.
 func (o *matches) readByName(name []byte) partialMatch {
-	_, rest := cutJSON(o.enterPart(name))
+	_, rest := cutJSON(o.restorePartitionKey(name))
 	dec := o.decode(rest)
 	dec.ordered() // the stage
 	list := name[:len(name)-len(dec.b)]
@@ -141,8 +142,8 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 			o.queues[queue].Insert(due, p.name(), nil)
 		}
 	}
-	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.first-p.Time), p.due-p.Time)
-	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.latest), p.row[:len(p.row)-1])
+	o.cell = binary.AppendVarint(binary.AppendVarint(appendMeta(o.cell[:0], p.eventMeta), p.firstTime-p.Time), p.due-p.Time)
+	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.lastSequence), p.row[:len(p.row)-1])
 	if key := o.matchKey(p.list, p.number); p.size == 0 {
 		o.table.Insert(key, o.cell)
 	} else { // the table does not remember all cells of a long scan
@@ -173,7 +174,7 @@ func (o *matches) addToList(p *partialMatch, list []byte) {
 	p.list, p.number, p.size = list, o.r.nextSequence(), 0
 	count, lowest := o.head(list)
 	o.putHead(list, count+1, cmp.Or(lowest, p.number))
-	o.setBegun(list)
+	o.markStarted(list)
 }
 
 func (o *matches) remove(p *partialMatch) {
@@ -211,33 +212,33 @@ func (o *matches) eachMatch(list []byte, visit func(p *partialMatch)) {
 	}
 }
 
-// begun reports whether the one match of a pattern without EVERY has begun, and in which list it was last.
-func (o *matches) begun() (list []byte, begun bool) {
+// startedMatch reports whether the single match of a pattern without EVERY has begun, and returns the last list that held it.
+func (o *matches) startedMatch() (list []byte, begun bool) {
 	if o.q.Pattern.Every {
 		return nil, false
 	}
-	return o.table.Get(o.appendPart(o.key(begunSpace)))
+	return o.table.Get(o.appendPartitionKey(o.key(begunSpace)))
 }
 
-func (o *matches) setBegun(list []byte) {
+func (o *matches) markStarted(list []byte) {
 	if !o.q.Pattern.Every {
-		o.table.Put(o.appendPart(o.key(begunSpace)), list)
+		o.table.Put(o.appendPartitionKey(o.key(begunSpace)), list)
 	}
 }
 
 // allowRestart lets a pattern without EVERY begin another match.
 func (o *matches) allowRestart() {
 	if !o.q.Pattern.Every {
-		o.table.Delete(o.appendPart(o.key(begunSpace)))
+		o.table.Delete(o.appendPartitionKey(o.key(begunSpace)))
 	}
 }
 
-// canBegin reports whether a match can begin, after expire has had the chance to drop the one that prevents it.
+// canBegin reports whether a new match can begin. It first calls expire, which may drop an existing match that is in the way.
 func (o *matches) canBegin(expire func(p *partialMatch)) bool {
-	list, begun := o.begun()
+	list, begun := o.startedMatch()
 	if begun {
 		o.eachMatch(list, expire)
-		_, begun = o.begun()
+		_, begun = o.startedMatch()
 	}
 	return !begun
 }
@@ -247,12 +248,12 @@ func (o *matches) timeout(p *partialMatch) int64 {
 	if o.q.Pattern.Within == 0 {
 		return never
 	}
-	return saturatingAdd(p.first, o.q.Pattern.Within+1)
+	return saturatingAdd(p.firstTime, o.q.Pattern.Within+1)
 }
 
 // fireTimers calls expire for the matches whose timers are due.
 func (o *matches) fireTimers(expire func(p *partialMatch)) (done bool) {
-	for i := range o.queues { // timeouts come last, because a match can get one when it moves on
+	for i := range o.queues { // the timeout queue fires last, because a match that passes a NOT ... FOR can get a new timeout
 		done = o.queues[(i+1)%len(o.queues)].Fire(o.watermark, func(_ int64, name, _ []byte) bool {
 			p := o.readByName(name)
 			if o.r.stepFull() {
@@ -282,9 +283,9 @@ func (o *matches) deadline() int64 {
 	return earliest
 }
 
-// tooLate reports whether a row comes too late to be a part of a match.
-func (q *query) tooLate(p *partialMatch, at int64) bool {
-	return q.Pattern.Within > 0 && at-p.first > q.Pattern.Within
+// exceedsWithin reports whether the time at is past the WITHIN limit of a match.
+func (q *query) exceedsWithin(p *partialMatch, at int64) bool {
+	return q.Pattern.Within > 0 && at-p.firstTime > q.Pattern.Within
 }
 
 // expiryInterval is how often, in event time, the matches of a pattern are expired; 0 for never.

@@ -38,7 +38,7 @@ func (o *operatorBase) mergeScan(prefixes [][]byte, start []byte, visit func(key
 	}
 }
 
-// rangeCursor is a position in the cells that have a prefix. It reads them in chunks, because a scan of the table cannot be suspended.
+// rangeCursor iterates over the state table's entries (cells) with a prefix. It reads them in chunks, because a table scan cannot be suspended.
 type rangeCursor struct {
 	index     int // among the ranges
 	prefix    []byte

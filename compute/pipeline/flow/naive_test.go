@@ -16,13 +16,14 @@ type naiveRow struct {
 	right    bool // it belongs to the second input of its query
 }
 
-// naiveQuery is a query over the streams $ and t, with its meaning. eval gets the rows of both, and returns rows of one time in their order.
+// naiveQuery is a query with its reference implementation. In text, $ stands for the first input, and t is the second. eval
+// gets the rows of both, and must return rows with equal times in their final order.
 type naiveQuery struct {
 	text string
 	eval func(rows []naiveRow) []naiveRow
 }
 
-// apply evaluates a query. Its results rank after all messages.
+// apply evaluates a query. Among rows with equal times, its results sort after all input messages.
 func (q naiveQuery) apply(left, right []naiveRow) []naiveRow {
 	rows := slices.Concat(left, right)
 	for i := range rows {
@@ -47,12 +48,13 @@ func unary(text string, eval func([]naiveRow) []naiveRow) naiveQuery {
 
 const (
 	naiveKeys = 3
+	// mixTotals is a SELECT list that combines several aggregates into one checksum.
 	mixTotals = "k, (count() + 3 * sum(v) + 5 * first(v) + 7 * last(v) + 11 * min(v) + 13 * distinctCount(v)) % 9973 AS v FROM $ "
-	// mixLists is the same by way of aggregates that are lists.
+	// mixLists computes the same checksum with aggregates that return lists.
 	mixLists = "k, (count() + 3 * sum(v) + 5 * list:get(list:collect(v), 0) + 7 * last(v) + 11 * min(v) + 13 * list:size(unionSet(list:create(v)))) % 9973 AS v FROM $ "
 )
 
-// groupRow returns the row of mixTotals for a key, if it has any of the rows.
+// groupRow returns the result of mixTotals for the key k, or nil if no row has that key.
 func groupRow(rows []naiveRow, k, at int64) []naiveRow {
 	if rows = where(rows, func(x naiveRow) bool { return x.k == k }); len(rows) == 0 {
 		return nil
@@ -71,7 +73,7 @@ func groupRows(rows []naiveRow, at int64) (out []naiveRow) {
 	return out
 }
 
-// inPeriods evaluates each period of time.
+// inPeriods applies eval to each time window of the given size. A window starts every hop milliseconds.
 func inPeriods(size, hop int64, eval func(rows []naiveRow, last int64) []naiveRow) func([]naiveRow) []naiveRow {
 	return func(rows []naiveRow) (out []naiveRow) {
 		for end := hop; len(rows) > 0 && end-size <= rows[len(rows)-1].at; end += hop {
@@ -114,13 +116,14 @@ func naiveSessions(rows []naiveRow) (out []naiveRow) {
 	return out
 }
 
-func allAt(rows []naiveRow, at int64) (out []naiveRow) {
+func withTime(rows []naiveRow, at int64) (out []naiveRow) {
 	for _, x := range rows {
 		out = append(out, naiveRow{at: at, k: x.k, v: x.v})
 	}
 	return out
 }
 
+// mixPair is a SELECT list that combines the rows a and b of a join or pattern into one checksum.
 const mixPair = "coalesce(a.k, b.k) AS k, (coalesce(a.v, 17) * 101 + coalesce(b.v, 19)) % 9973 AS v FROM "
 
 // pairRow returns the row of mixPair.
@@ -187,7 +190,7 @@ func naivePattern(text string, complete func(a naiveRow, later []naiveRow) (b na
 	}}
 }
 
-// nthPartner finds a later row of the second input with the same key.
+// nthPartner finds the nth later row of the second input with the same key.
 func nthPartner(n int) func(naiveRow, []naiveRow) (naiveRow, bool) {
 	return func(a naiveRow, later []naiveRow) (naiveRow, bool) {
 		if later = where(later, func(x naiveRow) bool { return x.right && x.k == a.k }); len(later) >= n {
@@ -225,11 +228,11 @@ func naiveQueries() []naiveQuery {
 		unary(mixTotals+"WINDOW SLIDING_TIME(50 ms) GROUP BY k", naiveSliding(unlimited, 50)),
 		unary(mixTotals+"WINDOW SLIDING_LENGTH(5) GROUP BY k", naiveSliding(5, unlimited)),
 		unary(mixTotals+"WINDOW SESSION(40 ms) GROUP BY k", naiveSessions),
-		unary("k, v FROM $ OUTPUT ALL EVERY 3 EVENTS", inBatches(3, allAt)),
+		unary("k, v FROM $ OUTPUT ALL EVERY 3 EVENTS", inBatches(3, withTime)),
 		unary("k, v FROM $ OUTPUT FIRST EVERY 30 ms", inPeriods(30, 30, func(rows []naiveRow, _ int64) []naiveRow { return rows[:min(1, len(rows))] })),
-		unary("k, v FROM $ OUTPUT LAST EVERY 30 ms", inPeriods(30, 30, func(rows []naiveRow, at int64) []naiveRow { return allAt(rows[max(0, len(rows)-1):], at) })),
+		unary("k, v FROM $ OUTPUT LAST EVERY 30 ms", inPeriods(30, 30, func(rows []naiveRow, at int64) []naiveRow { return withTime(rows[max(0, len(rows)-1):], at) })),
 		unary(mixTotals+"GROUP BY k OUTPUT ALL EVERY 30 ms", func(rows []naiveRow) []naiveRow {
-			return inPeriods(30, 30, allAt)(naiveSliding(unlimited, unlimited)(rows))
+			return inPeriods(30, 30, withTime)(naiveSliding(unlimited, unlimited)(rows))
 		}),
 		naiveJoin("", 40, 20), naiveJoin("", 30, 0), naiveJoin("LEFT", 0, 20), naiveJoin("FULL OUTER", 21, 11),
 		naiveQuery{mixPair + "$ WINDOW SLIDING_LENGTH(2) AS a LEFT JOIN t WINDOW SLIDING_LENGTH(2) AS b ON a.k == b.k", naiveLengthJoin},

@@ -14,7 +14,7 @@ import (
 func evaluate(t *testing.T, expression string) string {
 	t.Helper()
 	run := compile(t, "CREATE STREAM s (n LONG, missing OBJECT); INSERT INTO o SELECT "+expression+" AS y FROM s;").New()
-	rows, faults := do(run, 0, event(1, `{"n": 2}`))
+	rows, faults := runStep(run, 0, event(1, `{"n": 2}`))
 	if len(rows) != 1 {
 		t.Fatalf("%s gives %q, with the faults %v", expression, rows, faults)
 	}
@@ -91,6 +91,7 @@ func TestMissingFieldsInQueries(t *testing.T) {
 	}
 }
 
+// In SET, a missing field does not turn a running total into null.
 func TestSetKeepsATotal(t *testing.T) {
 	t.Parallel()
 	got := runOverMissing(t, "UPDATE totals SET total = totals.total + c * 2 ON totals._key == k SELECT k, c FROM s")
@@ -99,6 +100,7 @@ func TestSetKeepsATotal(t *testing.T) {
 	}
 }
 
+// A SET expression that depends only on a missing field of the event stores null.
 func TestSetInventsNoValue(t *testing.T) {
 	t.Parallel()
 	got := runOverMissing(t, "UPDATE totals SET total = c * 1.8 + 32 ON totals._key == k SELECT k, c FROM s[n == 1]")
@@ -107,6 +109,7 @@ func TestSetInventsNoValue(t *testing.T) {
 	}
 }
 
+// The null checks that the compiler adds to calls do not make ordinary nesting exceed the expression size limit. Exponential growth is still refused.
 func TestGuardsDoNotCountTowardsTheSizeLimit(t *testing.T) {
 	t.Parallel()
 	if got := evaluate(t, "str:equalsIgnoreCase(str:replaceFirst(str:replaceFirst(str:replaceFirst('aaa', 'a', 'b'), 'a', 'b'), 'a', 'b'), 'BBB')"); got != "true" {

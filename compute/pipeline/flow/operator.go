@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// operator is a stateful part of a query. Its state is its cells and its watermark; its other fields are buffers.
-// Queries form no cycles, so a row that an operator emits never comes back to it.
+// operator is a stateful part of a query. Its state is its watermark and its cells, the entries of the state table under its
+// prefix; its other fields are buffers. Queries form no cycles, so an operator never receives a row that it has emitted.
 type operator interface {
 	// processRow handles one input row, which is valid during the call. For a pattern or join, port is the streamReader.stage.
 	processRow(port int, row []value.Value, m eventMeta)
-	// advance does what is due at the operator's watermark. It returns false if the step became full first.
+	// advance fires the timers that are due at the operator's watermark. It returns false if the step (one transaction) reaches its size limits first.
 	advance() (done bool)
 	// deadline returns a lower bound of the watermark at which advance emits a row, or never.
 	deadline() int64
@@ -62,22 +62,22 @@ func (o *operatorBase) key(space byte) []byte {
 	return append(append(o.keyBuffer[:0], o.prefix...), space)
 }
 
-// timers returns the timers that have a key space to themselves.
+// timers returns the timer queue that occupies the given key space.
 func (o *operatorBase) timers(space ...byte) state.Timers {
 	return state.NewTimers(o.table, slices.Concat(o.prefix, space))
 }
 
-// appendPart appends the current key of PARTITION WITH, which is empty for other queries.
-func (o *operatorBase) appendPart(key []byte) []byte {
+// appendPartitionKey appends the current key of PARTITION WITH, which is empty for other queries.
+func (o *operatorBase) appendPartitionKey(key []byte) []byte {
 	if o.q.isPartitioned() {
-		key = append(key, o.r.part...)
+		key = append(key, o.r.partitionKey...)
 	}
 	return append(key, 0)
 }
 
-// enterPart is the inverse of appendPart: it makes the beginning of a key the current key of PARTITION WITH.
-func (o *operatorBase) enterPart(key []byte) (rest []byte) {
-	o.r.part, rest = cutJSON(key)
+// restorePartitionKey is the inverse of appendPartitionKey: it makes the start of key the current key of PARTITION WITH, and returns the rest.
+func (o *operatorBase) restorePartitionKey(key []byte) (rest []byte) {
+	o.r.partitionKey, rest = cutJSON(key)
 	return rest
 }
 
@@ -92,8 +92,8 @@ func (o *operatorBase) scan(prefix, from []byte, visit func(key, cell []byte) bo
 // decode returns a decoder whose failure fails the step.
 func (o *operatorBase) decode(cell []byte) decoder { return decoder{cell, &o.r.damaged} }
 
-// wake asks for a call of advance before the next event, even if the watermark stays.
-func (o *operatorBase) wake() { o.pending, o.r.woken = true, true }
+// wake schedules a call of advance before the next event, even if the watermark does not move.
+func (o *operatorBase) wake() { o.pending, o.r.advanceRequested = true, true }
 
 // raiseWatermark moves the operator's watermark, given that of its inputs.
 func (o *operatorBase) raiseWatermark(watermark int64) {
@@ -111,14 +111,15 @@ func (o *operatorBase) firstTimer(timers state.Timers) int64 {
 	return floor(saturatingAdd(max(at, saturatingAdd(o.watermark, 1)), o.interval-1), o.interval)
 }
 
-// chain holds the operators of a query. Each is nil if the query does not need it, and a reorder buffer stands in for the first one.
+// chain holds the operators of a query. Each is nil if the query does not need it. If the query reorders rows, the field of its
+// first operator holds the reorder buffer that wraps it.
 type chain struct {
-	id     uint64   // stays the same when the program is deployed again; 0 for a query without state
-	source operator // a pattern, or a join of streams
-	window operator
-	rate   operator
-	all    []operator // in the order in which rows pass them
-	part   []byte     // a buffer for Run.part
+	id           uint64   // stays the same when the program is deployed again; 0 for a query without state
+	source       operator // a pattern, or a join of streams
+	window       operator
+	rate         operator
+	all          []operator // in the order in which rows pass them
+	partitionKey []byte     // a buffer for Run.partitionKey
 }
 
 // prefix returns the beginning of all keys of the query.
@@ -127,7 +128,7 @@ func (c *chain) prefix() []byte { return binary.AppendUvarint(nil, c.id) }
 // build creates the operators.
 func (c *chain) build(r *Run, q *query) {
 	switch {
-	case q.branches:
+	case q.isBranching:
 		c.source = newBranchingPattern(newOperatorBase(r, q, sourceSlot))
 	case q.Pattern != nil:
 		c.source = newPattern(newOperatorBase(r, q, sourceSlot))

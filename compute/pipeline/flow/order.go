@@ -8,13 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// inOrderMs is the largest gap to the following event at which MergeTimes trusts Event.Time without decoding the payload.
+// maxTrustedGapMillis is the largest gap to the following event at which MergeTimes trusts Event.Time without decoding the payload.
 // Even if such an event is invalid, its time does not delay the events behind it.
-const inOrderMs = 100
+const maxTrustedGapMillis = 100
 
-// MergeTimes returns a time for each waiting event of one input. The caller takes next from the input whose first time is
-// the earliest, so that the backlog of one stream does not make that of another late. All times are 0 if the program
-// needs its events in the order of publication.
+// MergeTimes returns a sort key for each waiting event of one input. The caller merges its inputs by these times, earliest
+// first, so that the backlog of one stream does not make the events of another late. All times are 0 if the program needs its
+// events in publication order.
 func (p *Plan) MergeTimes(events []Event) []int64 {
 	times := make([]int64, len(events))
 	if len(events) == 0 || !p.mergesByEventTime() {
@@ -25,14 +25,14 @@ func (p *Plan) MergeTimes(events []Event) []int64 {
 	for i := len(events) - 1; i >= 0; i-- {
 		e := &events[i]
 		at, ok := e.Time, true
-		if input.Time >= 0 || at == 0 || at > min(following, e.At) || saturatingAdd(at, inOrderMs) < following {
+		if input.Time >= 0 || at == 0 || at > min(following, e.At) || saturatingAdd(at, maxTrustedGapMillis) < following {
 			at, ok = e.clockTime(input, row)
 		}
 		if !ok {
 			times[i] = math.MinInt64
 			continue
 		}
-		// A single recent event, or any number without a time of their own, must not hold back the old ones behind them.
+		// Old events must not be delayed by a single recent event ahead of them, or by any number of events without an event time.
 		if times[i] = min(at, following); at < e.At {
 			following = at
 		}
@@ -54,7 +54,7 @@ func (p *Plan) mergesByEventTime() bool {
 	return false
 }
 
-// clockTime returns the time to which an event would move its clock, or false for none. It overwrites row.
+// clockTime returns the time to which an event would advance its source's event-time clock, or false if it would not. It overwrites row.
 func (e *Event) clockTime(input *pipeline.Stream, row []value.Value) (int64, bool) {
 	if e.Time == 0 && input.Time < 0 { // this saves decoding most messages twice
 		return e.At, true

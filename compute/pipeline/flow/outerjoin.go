@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In language 2, an outer join emits a null-padded row only when no partner can arrive any more. Until its first partner
-// arrives, a row of an outer side has this cell:
+// In version 2 of the pipeline language, an outer join emits a null-padded row only once no matching row (partner) can still
+// arrive. Until its first partner arrives, a row of an outer side has this entry in the state table, where part is the key of
+// PARTITION WITH:
 //
 //	unmatchedSpace: a timer (when it leaves its window, part | side | link.number) -> depth | fields
 //
@@ -23,7 +24,7 @@ func (o *streamJoin) unmatchedTimer(side int, number uint64, at int64) (due int6
 	if due = never; !o.isCountBased(side) {
 		due = o.expiryOf(side, at)
 	}
-	return due, appendOrdered(append(o.appendPart(o.keyBuffer[:0]), byte(side)), number)
+	return due, appendOrdered(append(o.appendPartitionKey(o.keyBuffer[:0]), byte(side)), number)
 }
 
 // trackPartners updates the unmatched rows after the current row has found its partners. number is 0 if that row is not buffered.
@@ -63,14 +64,14 @@ func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 	o.r.isolateFaults(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
 }
 
-// advance emits the rows whose windows have passed without a partner. Like other results of windows they get the last millisecond as their time,
-// so later queries need not wait for them.
+// advance emits the rows that have left their windows without a partner. Like other window results, they carry the window's
+// last millisecond as their time, so downstream queries need not wait for them.
 func (o *streamJoin) advance() bool {
 	return o.unmatched.Fire(o.watermark, func(due int64, key, cell []byte) bool {
 		if o.r.stepFull() {
 			return false
 		}
-		dec := o.decode(o.enterPart(key))
+		dec := o.decode(o.restorePartitionKey(key))
 		o.emitUnmatched(int(dec.byte()&1), bytes.Clone(cell), due-1)
 		return true
 	}) && o.joinBuffer.advance()

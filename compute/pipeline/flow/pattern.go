@@ -7,10 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pattern matches stages of one row each. A partial match is in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence)
-// that ends before the match times out, the match is also in the stage's timer queue, which the watermark fires.
-// A row for the next stage that is later than the period ends the absence without waiting for the watermark.
-// It finds the matches of its part (its key of PARTITION WITH) through a second timer:
+// pattern is the operator for simple row patterns, in which each element (stage) matches exactly one row. A partial match is
+// stored in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence) that ends before the match times
+// out, the match is also in the stage's timer queue, which the watermark fires. A row for the next stage whose time is past the
+// period ends the absence without waiting for the watermark. A second timer indexes such matches by part, the key of PARTITION
+// WITH:
 //
 //	absenceSpace | stage | part: a timer (the end of the period, list | number)
 type pattern struct{ matches }
@@ -23,8 +24,8 @@ func newPattern(base operatorBase) *pattern { return &pattern{newMatches(base, l
 // ... FOR is exempt if that period ends in time, because it may only be waiting for the watermark.
 func (q *query) cannotComplete(p *partialMatch, stage int, at int64) bool {
 	absent := q.Pattern.Stages[stage].Absent
-	complete := absent > 0 && stage == len(q.Pattern.Stages)-1 && !q.tooLate(p, p.Time+absent)
-	return q.tooLate(p, at) && !complete
+	complete := absent > 0 && stage == len(q.Pattern.Stages)-1 && !q.exceedsWithin(p, p.Time+absent)
+	return q.exceedsWithin(p, at) && !complete
 }
 
 func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
@@ -69,7 +70,7 @@ func (o *pattern) begin(row []value.Value, m eventMeta) {
 		}
 	})
 	if p := o.emptyMatch(m); canBegin && o.extend(&p, row) && o.r.rowErr == nil {
-		o.setBegun(nil)
+		o.markStarted(nil)
 		if o.advanceStage(&p); o.r.rowErr != nil {
 			o.allowRestart()
 		}
@@ -108,25 +109,25 @@ func (o *pattern) storeWaiting(p *partialMatch, list []byte) {
 	} else {
 		o.put(p, 0, o.timeout(p))
 	}
-	if o.hasSecondTimer(p) {
+	if o.hasAbsenceTimer(p) {
 		o.absenceTimers(p.stage).Insert(p.due, p.name(), nil)
 	}
 }
 
-func (o *pattern) hasSecondTimer(p *partialMatch) bool {
+func (o *pattern) hasAbsenceTimer(p *partialMatch) bool {
 	return p.queue > 0 && p.stage < len(o.q.stages)-1
 }
 
 func (o *pattern) absenceTimers(stage int) state.Timers {
-	return o.timers(o.appendPart(appendOrdered([]byte{absenceSpace}, uint64(stage)))...)
+	return o.timers(o.appendPartitionKey(appendOrdered([]byte{absenceSpace}, uint64(stage)))...)
 }
 
 // removeWaiting undoes storeWaiting.
 func (o *pattern) removeWaiting(p *partialMatch) {
-	if o.hasSecondTimer(p) {
+	if o.hasAbsenceTimer(p) {
 		timers := o.absenceTimers(p.stage)
 		timers.Cancel(p.due, p.name())
-		// This moves the lower bound of the part's timers on, and deletes it after the last one.
+		// Fire nothing: this only advances the stored lower bound of the timers, and deletes it when no timer is left.
 		timers.Fire(p.due, func(int64, []byte, []byte) bool { return false })
 	}
 	o.remove(p)
@@ -140,7 +141,7 @@ func (o *pattern) drop(p *partialMatch) {
 
 // passAbsences advances the current part's matches whose NOT ... FOR period has ended by the time at.
 func (o *pattern) passAbsences(stage int, at int64) {
-	part := o.r.part
+	part := o.r.partitionKey
 	o.absenceTimers(stage).Fire(at, func(end int64, name, _ []byte) bool {
 		p := o.readByName(name)
 		if !o.r.canWrite() {
@@ -151,7 +152,7 @@ func (o *pattern) passAbsences(stage int, at int64) {
 		o.r.isolateFaults(p.Depth, func() { o.advanceStage(&p) })
 		return true
 	})
-	o.r.part = part
+	o.r.partitionKey = part
 }
 
 // advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.

@@ -10,30 +10,29 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestPatternsEqualAPlainComputation looks for pairs in random events, a step for each few of them with restarts in between, and compares with
-// a loop over all pairs.
+// TestPatternsEqualAPlainComputation matches pairs in random events, with restarts in between, and compares the result with a loop over all pairs.
 func TestPatternsEqualAPlainComputation(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM s (k STRING, v LONG, id LONG);
 INSERT INTO pairs SELECT a.id AS a, b.id AS b, b.k AS k FROM EVERY a=s[v > 5] -> b=s[v < 3 AND k == a.k] WITHIN 2 sec;`)
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
-		type one struct {
+		type inputEvent struct {
 			at   int64
 			k    string
 			v    int
 			used bool
 		}
-		var all []one
+		var all []inputEvent
 		at := int64(1_000_000)
 		for range rnd.IntN(100) {
 			at += rnd.Int64N(500)
-			all = append(all, one{at: at, k: string(rune('a' + rnd.IntN(2))), v: rnd.IntN(10)})
+			all = append(all, inputEvent{at: at, k: string(rune('a' + rnd.IntN(2))), v: rnd.IntN(10)})
 		}
 		run := plan.New()
 		var got, want []string
 		for i, e := range all {
-			rows, faults := do(run, 0, event(e.at, fmt.Sprintf(`{"k": %q, "v": %d, "id": %d}`, e.k, e.v, i)))
+			rows, faults := runStep(run, 0, event(e.at, fmt.Sprintf(`{"k": %q, "v": %d, "id": %d}`, e.k, e.v, i)))
 			if len(faults) > 0 {
 				t.Fatal(faults)
 			}
@@ -67,24 +66,24 @@ INSERT INTO open SELECT a.door AS door, eventTimestamp() AS at FROM EVERY (a=s[s
 		at          int64
 		door, state string
 	}{{1000, "a", "open"}, {2000, "b", "open"}, {9000, "a", "closed"}, {12_000, "c", "open"}} {
-		rows, _ := do(run, 0, event(e.at, fmt.Sprintf(`{"door": %q, "state": %q}`, e.door, e.state)))
+		rows, _ := runStep(run, 0, event(e.at, fmt.Sprintf(`{"door": %q, "state": %q}`, e.door, e.state)))
 		got = append(got, rows...)
 		run, _ = plan.Resume(run.State())
 	}
 	if len(got) > 0 || run.MillisUntilDue() == 0 {
 		t.Errorf("too early: %q, %d", got, run.MillisUntilDue())
 	}
-	rows, _ := do(run, 18_000)
+	rows, _ := runStep(run, 18_000)
 	if want := []string{`open{"at":18000,"door":"b"}`}; !slices.Equal(rows, want) {
 		t.Errorf("%q", rows)
 	}
-	rows, _ = do(run, 40_000)
+	rows, _ = runStep(run, 40_000)
 	if want := []string{`open{"at":28000,"door":"c"}`}; !slices.Equal(rows, want) || run.MillisUntilDue() != 0 || len(run.State()) > 100 {
 		t.Errorf("%q, then %d", rows, run.MillisUntilDue())
 	}
 }
 
-// TestRowsAfterAnAbsence has rows that come when the absence at the end of a pattern is over, and before that is certain: they change nothing of the match.
+// A row that arrives after a pattern's final absence period, but before the watermark has passed it, does not affect the match.
 func TestRowsAfterAnAbsence(t *testing.T) {
 	t.Parallel()
 	for pattern, want := range map[string]string{
@@ -94,7 +93,7 @@ func TestRowsAfterAnAbsence(t *testing.T) {
 		"a=s[v > 0] -> NOT s[v == 0] FOR 1 sec WITHIN 1 sec":        `o{"v":1}`,
 	} {
 		run := compile(t, `CREATE STREAM s (v LONG); INSERT INTO o SELECT a.v AS v FROM `+pattern+`;`).New()
-		rows, faults := do(run, 9000, event(1000, `{"v": 1}`), event(2100, `{"v": 2}`), event(3200, `{"v": 0}`))
+		rows, faults := runStep(run, 9000, event(1000, `{"v": 1}`), event(2100, `{"v": 2}`), event(3200, `{"v": 0}`))
 		if got := strings.Join(rows, " "); got != want || len(faults) > 0 {
 			t.Errorf("%s gives %q %v, want %q", pattern, got, faults, want)
 		}
@@ -109,7 +108,7 @@ INSERT INTO up SELECT a.v AS a, b.v AS b, c.v AS c FROM a=s -> b=s[v > a.v] -> c
 	for i, v := range []int{3, 1, 5, 4, 7, 1, 2, 3} {
 		events = append(events, event(int64(i+1), fmt.Sprintf(`{"v": %d}`, v)))
 	}
-	if rows, _ := do(run, 0, events...); !slices.Equal(rows, []string{`up{"a":3,"b":5,"c":7}`}) {
+	if rows, _ := runStep(run, 0, events...); !slices.Equal(rows, []string{`up{"a":3,"b":5,"c":7}`}) {
 		t.Errorf("%q", rows)
 	}
 }

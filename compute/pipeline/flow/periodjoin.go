@@ -14,7 +14,8 @@ const KeysAfter = "_key >"
 // The key of an aggregation's document begins with pipeline.PeriodPrefix. That prefix plus periodEnd sorts after all keys of the period.
 const periodEnd = "~"
 
-// periodDocuments returns the stored documents of an aggregation that a row matches. ok is false if the table cannot be read by key.
+// periodDocuments returns the documents of a CREATE AGGREGATION table, one per period and group, that a row joins with. ok is
+// false if the table cannot be read by key range.
 func (q *query) periodDocuments(r *Run, row []value.Value) (out []value.Value, ok bool) {
 	values := make([]value.Value, len(q.periods))
 	for i, eval := range q.periods {
@@ -39,7 +40,7 @@ func (q *query) periodDocuments(r *Run, row []value.Value) (out []value.Value, o
 			out = append(out, doc)
 		}
 		if len(out) > maxJoinMatches {
-			r.fail(fmt.Errorf("a row of %s meets more than %d documents of %s: make WITHIN shorter, or the unit after PER longer", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
+			r.fail(fmt.Errorf("a row of %s matches more than %d documents of %s: make WITHIN shorter, or the unit after PER longer", q.Join.Stream.Name, maxJoinMatches, q.Join.Table.Name))
 		}
 		return r.rowErr == nil
 	}

@@ -37,8 +37,8 @@ type query struct {
 	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
-	branches       bool            // its pattern needs the operator branchingPattern
-	common         *ast.Variable   // the field by which branching matches are indexed
+	isBranching    bool            // its pattern needs the operator branchingPattern
+	commonField    *ast.Variable   // the field by which branching matches are indexed
 	sides          [2]closure.Test // the filter of each joined stream; nil for none
 	downstream     []streamReader  // the readers of Into
 	number         int             // its index in Plan.queries
@@ -197,7 +197,7 @@ func hashClauses(h io.Writer, number int, q *pipeline.Query) {
 type streamReader struct {
 	query, stage int
 	partitionKey closure.Eval   // computes the key of PARTITION WITH; nil when a row keeps its key
-	faults       []streamReader // the readers of the stream's Faults
+	faults       []streamReader // the readers of the stream's error stream, pipeline.Stream.Faults
 }
 
 // These values of streamReader.stage mark readers that are not a single stage of a pattern.
@@ -343,8 +343,8 @@ func (q *query) compileKey(input *closure.Compiler, source *pipeline.Query) (err
 }
 
 func (q *query) compilePattern(input *closure.Compiler, p *pipeline.Pattern) (err error) {
-	if q.branches = isBranching(p); q.branches {
-		q.common = commonField(p)
+	if q.isBranching = isBranching(p); q.isBranching {
+		q.commonField = commonField(p)
 	}
 	q.stages = make([]closure.Test, len(p.Stages))
 	for i := range p.Stages {

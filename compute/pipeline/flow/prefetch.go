@@ -8,7 +8,8 @@ import (
 const (
 	// A prefetch decodes events a second time, so it runs only if there was more than one cache miss in this many events.
 	eventsPerMiss = 8
-	// A step prefetches for twice as many events as the last one took, or for this many if that is more. The limit bounds wasted work if the step ends early.
+	// A step (one call of Run.Do) prefetches for twice as many events as the previous step consumed, but at least this many. The
+	// limit bounds wasted work if the step ends early.
 	minPrefetchEvents = 4096
 )
 
@@ -18,20 +19,21 @@ type missCount struct {
 	events uint64
 }
 
-// prefetcher is an operator that can tell which cell a row needs first.
+// prefetcher is an operator that can predict which entry (cell) of the state table a row reads first.
 type prefetcher interface {
 	// firstKey returns the key of that cell, or nil. The key is valid until the operator's next call.
 	firstKey(port int, row []value.Value, at int64) []byte
 }
 
-// prefetch loads the cells that events will need from the operators that read them directly, so that cache misses are read in key order.
+// prefetch loads the cells that the events will need, so that cache misses are read in key order. It covers only the operators
+// that read an input directly.
 func (r *Run) prefetch(events []Event) {
 	if len(events) < 2 {
 		return
 	}
 	before := r.lastPrefetch
 	r.lastPrefetch = missCount{r.table.Misses(), r.Events}
-	if r.memory != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
+	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
 		return
 	}
 	var keys keyList
@@ -77,7 +79,7 @@ func (reader *streamReader) collectKeys(r *Run, input int, events []Event, keys 
 		}
 		r.rowErr, r.allocated = nil, 0
 		at, hasRow, err := events[i].decode(r.plan.Inputs[input], row)
-		if err != nil || !hasRow || reader.partitionKey != nil && !reader.enterPart(r, row) {
+		if err != nil || !hasRow || reader.partitionKey != nil && !reader.setPartitionKey(r, row) {
 			continue
 		}
 		if reader.stage != asInput || q.filter == nil || q.filter(r.env, row) {

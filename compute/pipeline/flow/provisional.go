@@ -26,7 +26,7 @@ type Revision struct {
 	ID   string // identifies the query, window and group; unique within the partition
 }
 
-// previewer is a window that can emit provisional rows.
+// previewer is a window that can emit provisional rows, or previews: early results while an unreachable location holds back the watermark.
 type previewer interface {
 	// preview emits provisional rows, once for each group, for the windows that the watermark mark would close. It returns false if
 	// the step reached its size limits first.
@@ -85,7 +85,7 @@ func (p *groupPosition) skipTo(window int64) {
 	}
 }
 
-// position reads the groupPosition that is the only cell of a key space. Without that cell, its window is unset.
+// position reads the groupPosition that is stored as the only entry of a key space. If there is none, its window is the constant unset.
 func (o *operatorBase) position(space byte) groupPosition {
 	cell, found := o.table.Get(o.key(space))
 	if dec := o.decode(cell); found {
@@ -165,9 +165,9 @@ func retraction(key []byte, cell decoder) Row {
 
 // withStepText copies the text of a row to the buffer of the step, where it counts towards the step's size.
 func withStepText(r *Run, row Row) Row {
-	start := len(r.texts)
-	r.texts = append(r.texts, row.Text...)
-	row.Text = slices.Clip(r.texts[start:])
+	start := len(r.outputJSON)
+	r.outputJSON = append(r.outputJSON, row.Text...)
+	row.Text = slices.Clip(r.outputJSON[start:])
 	return row
 }
 

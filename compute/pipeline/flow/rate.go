@@ -36,12 +36,12 @@ type rate struct{ operatorBase }
 const indexSpace = 'n'
 
 func (o *rate) indexKey(period int64, group []byte) []byte {
-	return append(o.appendPart(state.AppendTime(o.key(indexSpace), period)), group...)
+	return append(o.appendPartitionKey(state.AppendTime(o.key(indexSpace), period)), group...)
 }
 
-// admit adds a row to a period. The caller stores cell under the sequence number. Both are nil if the row is dropped.
+// admit assigns a row to a period. It returns the row's sequence number and encoding, which the caller stores. Both are nil if the row is dropped.
 func (o *rate) admit(period int64, row []value.Value, m eventMeta) (number, cell []byte) {
-	kind, x := o.q.Rate.Kind, delayedRow{o.r.group, m, row}
+	kind, x := o.q.Rate.Kind, delayedRow{o.r.groupKey, m, row}
 	if kind != pipeline.RateAll {
 		number, _ = o.table.Get(o.indexKey(period, x.group))
 	}
@@ -110,7 +110,7 @@ func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 		o.table.Put(o.batches.memberKey(b, number), cell)
 	}
 	if b.last = m.Time; o.r.rowErr == nil {
-		o.batches.mustReleaseAtOnce = o.r.memory != nil // a version 1 state has no form for a period that is partly emitted
+		o.batches.mustReleaseAtOnce = o.r.version1State != nil // the single-record state format (version 1) cannot represent a partly emitted period
 		o.batches.countRow(b, o.q.Rate.Every)
 	} else if number != nil {
 		o.batches.store(b)
@@ -146,7 +146,7 @@ func (o *timeRate) processRow(_ int, row []value.Value, m eventMeta) {
 }
 
 func (o *timeRate) put(end int64, number, cell []byte) {
-	if key := append(o.appendPart(o.keyBuffer[:0]), number...); o.q.Rate.Kind == pipeline.RateAll {
+	if key := append(o.appendPartitionKey(o.keyBuffer[:0]), number...); o.q.Rate.Kind == pipeline.RateAll {
 		o.rows.Insert(end, key, cell)
 	} else {
 		o.rows.Set(end, key, cell)
@@ -158,7 +158,7 @@ func (o *timeRate) put(end int64, number, cell []byte) {
 
 // scheduleSnapshot sets the timer for a snapshot of the current part. A period with rows requires one. For the others, see nextSnapshot.
 func (o *timeRate) scheduleSnapshot(end int64, required bool) {
-	key := append(o.appendPart(o.keyBuffer[:0]), snapshotNumber)
+	key := append(o.appendPartitionKey(o.keyBuffer[:0]), snapshotNumber)
 	if _, found := o.rows.Get(end, key); required || !found {
 		o.rows.Set(end, key, appendBool(nil, required))
 	}
@@ -167,8 +167,8 @@ func (o *timeRate) scheduleSnapshot(end int64, required bool) {
 // maxRepeatedSnapshots keeps a single very old event from causing a snapshot for every period since then.
 const maxRepeatedSnapshots = 10_000
 
-// nextSnapshot returns the first period without rows, from end on, that gets a snapshot. Language 1 skips to the watermark, so its
-// results depend on how far that jumps.
+// nextSnapshot returns the first empty period, at or after end, that gets a snapshot. Version 1 of the language skips to the
+// watermark, so its results depend on how far the watermark jumps.
 func (o *timeRate) nextSnapshot(end int64) int64 {
 	if o.q.language2 && saturatingAdd(end, maxRepeatedSnapshots*o.interval) >= o.watermark {
 		return end
@@ -177,12 +177,12 @@ func (o *timeRate) nextSnapshot(end int64) int64 {
 }
 
 func (o *timeRate) latestKey(group []byte) []byte {
-	return append(o.appendPart(o.key(groupSpace)), group...)
+	return append(o.appendPartitionKey(o.key(groupSpace)), group...)
 }
 
 // mustPause is Run.stepFull, but always false for SNAPSHOT in a version 1 state, which cannot represent a partly emitted snapshot.
 func (o *timeRate) mustPause() bool {
-	return o.r.stepFull() && (o.r.memory == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
+	return o.r.stepFull() && (o.r.version1State == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
 }
 
 func (o *timeRate) advance() bool {
@@ -190,7 +190,7 @@ func (o *timeRate) advance() bool {
 		if o.mustPause() {
 			return false
 		}
-		if bytes.Equal(o.enterPart(key), []byte{snapshotNumber}) {
+		if bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) {
 			return o.snapshot(end, key, cell)
 		}
 		if group := o.unindex(end, cell); o.q.Rate.Kind == pipeline.RateSnapshot {
@@ -224,7 +224,7 @@ func (o *timeRate) snapshot(end int64, key, timer []byte) (done bool) {
 		return done
 	})
 	next := saturatingAdd(end, o.interval)
-	if !o.q.language2 { // language 2 skips when the timer fires, because only then it knows that the period has no rows
+	if !o.q.language2 { // language 2 skips when the timer fires, because only then is the period known to be empty
 		next = o.nextSnapshot(next)
 	}
 	if done && next > end {

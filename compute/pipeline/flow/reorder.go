@@ -26,7 +26,7 @@ func (e *Event) appendID(b []byte) []byte {
 	return b
 }
 
-// rowID is the id of the row that is being passed to the readers of a stream. That of an event is encoded only if an operator needs it.
+// rowID is the id of the row that is being passed to the readers of a stream. For an input event, it is encoded only when an operator needs it.
 type rowID struct {
 	event   *Event
 	encoded []byte
@@ -39,7 +39,8 @@ func (id rowID) append(b []byte) []byte {
 	return append(b, id.encoded...)
 }
 
-// reorderBuffer holds the rows for the first operator of a query until the watermark has passed them, and releases them by time and id.
+// reorderBuffer holds the rows for the first operator of a query until the watermark has passed them, and releases them by time
+// and id. Each row is stored with the operator's input (port), its eventMeta.Depth and its key of PARTITION WITH (part):
 //
 //	a timer (time, id | sequence number) -> port | depth | part | fields
 type reorderBuffer struct {
@@ -68,13 +69,13 @@ func (c *chain) addReorderBuffer(r *Run, q *query) {
 func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 	switch late := m.Time < o.watermark; {
 	case o.r.rowErr != nil:
-	case o.r.version1 || late && !o.q.language2: // no row is late for a pattern of language 1
+	case o.r.version1 || late && !o.q.language2: // the version 1 state format has no reorder buffer, and language 1 never drops late rows here
 		o.next.processRow(port, row, m)
-	case port != asInput && o.q.ports[port] == nil: // the first port of a stream has buffered the row for all
+	case port != asInput && o.q.ports[port] == nil: // the stream feeds several ports, and the first has already buffered the row
 	case late:
 		o.r.countLate()
 	default:
-		o.cell = appendRow(o.appendPart(append(binary.AppendVarint(o.cell[:0], int64(port)), m.Depth)), row[:len(row)-1])
+		o.cell = appendRow(o.appendPartitionKey(append(binary.AppendVarint(o.cell[:0], int64(port)), m.Depth)), row[:len(row)-1])
 		if o.r.hasRoom(len(o.cell)) {
 			o.rows.Insert(m.Time, appendOrdered(o.r.rowID.append(o.keyBuffer[:0]), o.r.nextSequence()), o.cell)
 		}
@@ -98,7 +99,7 @@ func (o *reorderBuffer) release(at int64, cell []byte) {
 	r, dec := o.r, o.decode(cell)
 	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}
 	part := dec.b
-	for o.row, dec.b = o.row[:0], o.enterPart(part); len(dec.b) > 0; {
+	for o.row, dec.b = o.row[:0], o.restorePartitionKey(part); len(dec.b) > 0; {
 		o.row = append(o.row, dec.value())
 	}
 	o.row = append(o.row, value.Int(at))
@@ -108,11 +109,11 @@ func (o *reorderBuffer) release(at int64, cell []byte) {
 	}
 	for i := 0; i < len(readers) && r.Err() == nil; i++ {
 		r.isolateFaults(m.Depth, func() {
-			r.group, r.rowID = nil, rowID{encoded: o.q.rowID}
+			r.groupKey, r.rowID = nil, rowID{encoded: o.q.rowID}
 			if o.next.processRow(readers[i].stage, o.row, m); r.rowErr != nil && readers[i].faults != nil {
 				readers[i].sendToFaultStream(r, o.row, m)
 			}
-			if r.rowErr != nil { // the fault cannot name the message any more
+			if r.rowErr != nil { // the original message is no longer known, so describe the row
 				r.rowErr = fmt.Errorf("%w; the row is %.1000s at %d", r.rowErr, value.OwnItems(o.row[:len(o.row)-1]), at)
 			}
 		})

@@ -15,9 +15,9 @@ import (
 // Event is a message of the input. Times are Unix milliseconds.
 type Event struct {
 	Input   int          // the number of its stream in Plan.Inputs
-	Origin  clock.Origin // the incarnation of the location that published it
+	Origin  clock.Origin // the replica id of the location that published it
 	At      int64        // when it was published
-	Count   uint16       // the logical part of its stamp; At, Count, Origin and Index are the id of the message
+	Count   uint16       // the logical counter of its hybrid timestamp; At, Count, Origin and Index identify the message
 	Index   uint32       // its place in its batch
 	Time    int64        // the event time; 0 for At
 	Depth   uint8        // how many pipelines it has passed through
@@ -27,7 +27,7 @@ type Event struct {
 
 func (e *Event) source() Source { return Source{e.Input, e.Origin} }
 
-// Step is the input of one call of Run.Do.
+// Step is the input of one call of Run.Do: a batch of events whose effects commit in one transaction.
 type Step struct {
 	Events []Event
 	Now    int64         // the time that functions see
@@ -64,7 +64,7 @@ type eventMeta struct {
 	Depth uint8 // the greatest Event.Depth of the events that produced the row
 }
 
-// Fault is an event that could not be processed, or a row that could not be made. For a row, Event is -1.
+// Fault reports an event that could not be processed, or a result row that could not be computed. Event is an index in Step.Events, or -1 for a row.
 type Fault struct {
 	Event int
 	Err   error
@@ -73,8 +73,8 @@ type Fault struct {
 
 // Result is the output of a step.
 type Result struct {
-	// Taken is how many events the step has consumed. A full step leaves the rest for the next one. More reports that a next step is needed, even without
-	// events.
+	// Taken is how many events the step has consumed. A step that reaches its size limits leaves the rest for the next one. More
+	// reports that another step is needed, even without events.
 	Taken  int
 	More   bool
 	Rows   []Row
@@ -91,43 +91,44 @@ type Counts struct {
 // Run is the state of a program for one partition of its input. It belongs to one goroutine.
 type Run struct {
 	Counts
-	// MaxBytes limits the size of the cells. Rows that need more are faults, since waiting would stop the watermark that frees space.
+	// MaxBytes limits the total size of the state table's entries (cells). A row that needs more becomes a Fault, because waiting
+	// would stall the watermark that frees space.
 	MaxBytes int64
 
-	plan     *Plan
-	table    *state.Table
-	memory   *memoryState // nil unless the state is stored as a single record (format version 1)
-	version1 bool         // the run is limited to what that format can hold: one watermark for all queries, and no reorder buffers
-	clocks   clocks
-	chains   []chain // the operators of each query
-	nextFire []int64 // when each trigger fires next; 0 for a new one
-	sequence uint64  // see nextSequence
-	lastID   uint64  // the highest chain.id so far
-	untilDue int64   // how far the clocks have to advance until an operator may emit a row, or never
-	woken    bool    // see operatorBase.wake
-	damaged  bool    // a cell is missing or cannot be decoded
+	plan             *Plan
+	table            *state.Table
+	version1State    *memoryState // nil unless the state is stored as a single record (format version 1)
+	version1         bool         // the run is limited to what that format can hold: one watermark for all queries, and no reorder buffers
+	clocks           clocks
+	chains           []chain // the operators of each query
+	nextFire         []int64 // when each trigger fires next; 0 for a new one
+	sequence         uint64  // see nextSequence
+	lastID           uint64  // the highest chain.id so far
+	untilDue         int64   // how far the clocks have to advance until an operator may emit a row, or never
+	advanceRequested bool    // see operatorBase.wake
+	damaged          bool    // a cell is missing or cannot be decoded
 
-	part       []byte // the current key of PARTITION WITH, as JSON
-	group      []byte // the keys of the group whose row is on its way to an output rate
-	rowID      rowID
-	previewing bool // the current row is provisional, so other queries do not get it
-	now        int64
-	eventLate  bool // the current event came late
-	tables     joinTables
-	env        *closure.Env
-	rowErr     error // the first error of the current event or row
-	allocated  int   // bytes that functions have allocated for it
-	work       int   // rows and documents that the step has examined for joins and patterns
-	out        *Result
-	write      func(*Row) error // Step.Write
-	overdue    func() bool      // Step.Overdue
+	partitionKey []byte // the current key of PARTITION WITH, as JSON
+	groupKey     []byte // the GROUP BY values of the row that is being passed to an output rate
+	rowID        rowID
+	previewing   bool // the current row is provisional, so other queries do not get it
+	now          int64
+	eventLate    bool // the current event came late
+	tables       joinTables
+	env          *closure.Env
+	rowErr       error // the first error of the current event or row
+	allocated    int   // bytes that functions have allocated for it
+	work         int   // rows and documents that the step has examined for joins and patterns
+	out          *Result
+	write        func(*Row) error // Step.Write
+	overdue      func() bool      // Step.Overdue
 	// releasing is true while the run emits rows that were buffered in its state.
 	releasing  bool
-	texts      []byte          // the JSON text of the step's rows
+	outputJSON []byte          // the JSON text of the step's rows
 	inputRows  [][]value.Value // a row buffer for each input
 	outputRows [][]value.Value // a row buffer for each query
 
-	lastPrefetch missCount // when a step last chose whether to prefetch
+	lastPrefetch missCount // the counters as of the last decision whether to prefetch
 }
 
 // maxEventMemory limits what functions allocate for one event, or for one row of a window.
@@ -164,8 +165,8 @@ func (r *Run) Do(s *Step) Result {
 	var out Result
 	r.beginStep(s, &out)
 	out.More = !removeDropped(r) || !r.process(s)
-	if r.updateDeadline(); r.memory != nil {
-		r.memory.commit()
+	if r.updateDeadline(); r.version1State != nil {
+		r.version1State.commit()
 	}
 	r.Events += uint64(out.Taken)
 	r.Rows += uint64(len(out.Rows))
@@ -183,7 +184,7 @@ func (r *Run) process(s *Step) (done bool) {
 	r.prefetch(s.Events)
 	for out := r.out; ; out.Taken++ {
 		r.rowErr, r.allocated = nil, 0
-		if r.woken && !r.advance() {
+		if r.advanceRequested && !r.advance() {
 			return false
 		}
 		if out.Taken == len(s.Events) {
@@ -203,7 +204,7 @@ func (r *Run) process(s *Step) (done bool) {
 		return true
 	}
 	r.clocks.advanceIdle(s.Upto, s.Unread)
-	r.clocks.retire(s.Closed, s.Unread)
+	r.clocks.dropClosedOrigins(s.Closed, s.Unread)
 	return r.advance() && s.preview(r)
 }
 
@@ -211,7 +212,7 @@ func (r *Run) process(s *Step) (done bool) {
 func (r *Run) beginStep(s *Step, out *Result) {
 	r.out, r.tables.find, r.write, r.now, r.work = out, s.Find, s.Write, s.Now, 0
 	r.overdue = s.Overdue
-	r.texts = make([]byte, 0, len(r.texts)+len(r.texts)/8) // a new buffer, because earlier rows still point into the old one
+	r.outputJSON = make([]byte, 0, len(r.outputJSON)+len(r.outputJSON)/8) // a new buffer, because earlier rows still point into the old one
 	grow := func(bytes int) error {
 		if r.allocated += bytes; r.allocated <= maxEventMemory {
 			return nil
@@ -265,9 +266,9 @@ func (r *Run) fanOut(readers []streamReader, row []value.Value, m eventMeta) {
 // deliver passes a row to one reader of its stream.
 func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 	if reader.partitionKey != nil {
-		before := r.part
-		defer func() { r.part = before }()
-		if !reader.enterPart(r, row) {
+		before := r.partitionKey
+		defer func() { r.partitionKey = before }()
+		if !reader.setPartitionKey(r, row) {
 			return
 		}
 	}
@@ -283,23 +284,23 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 	}
 }
 
-// enterPart makes the key of a row the current key of PARTITION WITH. It returns false when the row has none.
-func (reader *streamReader) enterPart(r *Run, row []value.Value) bool {
+// setPartitionKey makes the key of a row the current key of PARTITION WITH. It returns false when the row has none.
+func (reader *streamReader) setPartitionKey(r *Run, row []value.Value) bool {
 	key, c := reader.partitionKey(r.env, row), &r.chains[reader.query]
-	c.part = r.plan.queries[reader.query].appendKey(c.part[:0], key)
-	r.part = c.part
+	c.partitionKey = r.plan.queries[reader.query].appendKey(c.partitionKey[:0], key)
+	r.partitionKey = c.partitionKey
 	return !key.IsNull() && r.rowErr == nil
 }
 
 // isolateFaults calls do to emit a row that was buffered in the state. A failure is a fault of that row, not of the current event.
 func (r *Run) isolateFaults(depth uint8, do func()) {
-	failed, grown, releasing, part := r.rowErr, r.allocated, r.releasing, r.part
+	outerErr, allocated, releasing, part := r.rowErr, r.allocated, r.releasing, r.partitionKey
 	r.rowErr, r.allocated, r.releasing = nil, 0, true
 	do()
 	if r.rowErr != nil {
 		r.out.Faults = append(r.out.Faults, Fault{-1, r.rowErr, depth})
 	}
-	r.rowErr, r.allocated, r.releasing, r.part = failed, grown, releasing, part
+	r.rowErr, r.allocated, r.releasing, r.partitionKey = outerErr, allocated, releasing, part
 }
 
 // filterRow applies the filter of a query to a row of its input, and passes the row on to the window or the output.
@@ -312,7 +313,7 @@ func (r *Run) filterRow(queryIndex int, row []value.Value, m eventMeta) {
 		r.chains[queryIndex].window.processRow(asInput, row, m)
 		return
 	}
-	r.group = nil
+	r.groupKey = nil
 	r.output(queryIndex, row, m)
 }
 
@@ -336,12 +337,12 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 		if failIfOverHardLimit(r) {
 			return
 		}
-		start := len(r.texts)
-		r.texts = q.emit(r.env, row, r.texts)
+		start := len(r.outputJSON)
+		r.outputJSON = q.emit(r.env, row, r.outputJSON)
 		if r.rowErr != nil {
 			return
 		}
-		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.texts[start:len(r.texts):len(r.texts)], eventMeta: m})
+		r.out.Rows = append(r.out.Rows, Row{Into: q.Into, Change: q.Change, Text: r.outputJSON[start:len(r.outputJSON):len(r.outputJSON)], eventMeta: m})
 		added := &r.out.Rows[len(r.out.Rows)-1]
 		if q.Into.Table && r.write != nil {
 			added.Refused = r.write(added)

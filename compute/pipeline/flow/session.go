@@ -7,15 +7,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sessionWindow aggregates the rows of a group until a gap of Window.Size. An in-order row touches one cell, that of the
-// group's latest session. Below, scope is the encoded group key.
+// sessionWindow aggregates the rows of a group until a gap of Window.Size. An in-order row touches only one entry (cell) of the
+// state table: the group's latest session. Below, scope is the encoded group key.
 //
 //	groupSpace | scope         -> the latest session
 //	earlierSpace | scope | end -> another session that is still open
 //	expirySpace: a timer (end, scope) for each session. That of a latest session may be too early, and is set again when it fires.
 type sessionWindow struct {
 	windowBase
-	ends   state.Timers
+	expiry state.Timers
 	latest session // a buffer
 }
 
@@ -29,7 +29,7 @@ type session struct {
 
 func newSessionWindow(g windowBase) *sessionWindow {
 	g.interval = g.q.closeInterval()
-	return &sessionWindow{windowBase: g, ends: g.timers(expirySpace)}
+	return &sessionWindow{windowBase: g, expiry: g.timers(expirySpace)}
 }
 
 // end returns when a session ends, given the time of its last row.
@@ -67,7 +67,7 @@ func (o *sessionWindow) put(key []byte, s *session) {
 // schedule stores a session and sets its timer. The session must not have one yet.
 func (o *sessionWindow) schedule(s *session, isLatest bool) {
 	s.timer = o.end(s.last)
-	if o.ends.Insert(s.timer, o.scope, nil); isLatest {
+	if o.expiry.Insert(s.timer, o.scope, nil); isLatest {
 		o.put(o.groupKey(), s)
 	} else {
 		o.put(o.earlierKey(s.timer), s)
@@ -85,13 +85,13 @@ func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	latest := &o.latest
 	switch found := o.get(o.groupKey(), latest); {
 	case found && m.Time < latest.start:
-		o.takeOutOfOrder(m)
+		o.addOutOfOrder(m)
 	case found && o.withinGap(latest, m.Time):
 		if o.extend(latest, m, false) {
 			o.put(o.groupKey(), latest)
 		}
 	case o.begin(m, true) && found:
-		o.ends.Cancel(latest.timer, o.scope)
+		o.expiry.Cancel(latest.timer, o.scope)
 		o.schedule(latest, false)
 	}
 }
@@ -116,8 +116,8 @@ func (o *sessionWindow) extend(s *session, m eventMeta, isNew bool) bool {
 	return true
 }
 
-// takeOutOfOrder adds a row that precedes the latest session. If it is near two sessions, it merges them.
-func (o *sessionWindow) takeOutOfOrder(m eventMeta) {
+// addOutOfOrder adds a row that precedes the latest session. If it is near two sessions, it merges them.
+func (o *sessionWindow) addOutOfOrder(m eventMeta) {
 	var near []*session
 	o.scan(o.earlierPrefix(), state.AppendTime(nil, m.Time+1), func(_, cell []byte) bool {
 		s := &session{}
@@ -140,7 +140,7 @@ func (o *sessionWindow) takeOutOfOrder(m eventMeta) {
 		return
 	}
 	for _, s := range near {
-		if o.ends.Cancel(s.timer, o.scope); s != &o.latest {
+		if o.expiry.Cancel(s.timer, o.scope); s != &o.latest {
 			o.table.Delete(o.earlierKey(s.timer))
 		}
 		if s != merged {
@@ -151,8 +151,8 @@ func (o *sessionWindow) takeOutOfOrder(m eventMeta) {
 	o.schedule(merged, isLatest)
 }
 
-// canMerge reports whether merging two sessions fits in one step. If not, it fails the current row.
-// For each aggregate that stores values, a merge moves those of the session that has fewer.
+// canMerge reports whether merging two sessions fits in one transaction. If not, it fails the current row. For each aggregate
+// that stores its values, a merge moves the smaller of the two sets or lists.
 func (o *sessionWindow) canMerge(earlier, later *session) bool {
 	size := 0
 	for i := range earlier.aggregates {
@@ -160,7 +160,7 @@ func (o *sessionWindow) canMerge(earlier, later *session) bool {
 		if earlier.aggregates[i].items.count < moved.items.count {
 			moved = &earlier.aggregates[i]
 		}
-		moved.items.each(&o.operatorBase, moved.storage, func(v value.Value) bool {
+		moved.items.forEach(&o.operatorBase, moved.storage, func(v value.Value) bool {
 			size += listItemSize(v)
 			return size < maxDirtyBytes
 		})
@@ -173,7 +173,7 @@ func (o *sessionWindow) canMerge(earlier, later *session) bool {
 
 // advance emits the sessions that have ended, in order of their ends and keys.
 func (o *sessionWindow) advance() bool {
-	return o.ends.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
+	return o.expiry.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
 		if o.r.stepFull() {
 			return false
 		}
@@ -196,4 +196,4 @@ func (o *sessionWindow) advance() bool {
 	})
 }
 
-func (o *sessionWindow) deadline() int64 { return o.firstTimer(o.ends) }
+func (o *sessionWindow) deadline() int64 { return o.firstTimer(o.expiry) }

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// deviceEvents returns one event for each device, in no order of their keys.
+// deviceEvents returns one event for each device, in shuffled key order.
 func deviceEvents(devices int, at, v int64, padding string) (events []flow.Event) {
 	for i := range devices {
 		events = append(events, event(at, fmt.Sprintf(`{"p":1,"k":"%d%s","v":%d}`, i*7919%devices, padding, v)))
@@ -18,7 +18,8 @@ func deviceEvents(devices int, at, v int64, padding string) (events []flow.Event
 	return events
 }
 
-// TestClosingTakesManySteps releases more rows at one moment than a step can take; at full size, more than a transaction can.
+// TestClosingTakesManySteps releases more rows at once than one step (a batch with its own commit) can emit. At full size they
+// exceed even the limit of a transaction.
 func TestClosingTakesManySteps(t *testing.T) {
 	t.Parallel()
 	devices := testsize.Of(8100, 100_000)
@@ -30,13 +31,13 @@ func TestClosingTakesManySteps(t *testing.T) {
 		"k FROM s GROUP BY k OUTPUT SNAPSHOT EVERY 1 min",
 		"a.k AS k FROM EVERY a=s -> NOT s[k == a.k] FOR 1 min",
 	} {
-		run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT "+query+";"), nil)
+		run := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT "+query+";"), nil)
 		rows := run.do(70_000, events...)
 		if distinct := len(slices.Compact(slices.Sorted(slices.Values(rows)))); len(rows) != devices || distinct != devices || len(run.faults) > 0 {
 			t.Errorf("%s: %d rows, %d distinct, %d faults", query, len(rows), distinct, len(run.faults))
 		}
-		if run.steps < 2 || run.mostDirty > 2*state.StepBytes || len(run.Header()) > 100 {
-			t.Errorf("%s: %d steps of up to %d bytes, and a header of %d", query, run.steps, run.mostDirty, len(run.Header()))
+		if run.steps < 2 || run.peakDirtyBytes > 2*state.StepBytes || len(run.Header()) > 100 {
+			t.Errorf("%s: %d steps of up to %d bytes, and a header of %d", query, run.steps, run.peakDirtyBytes, len(run.Header()))
 		}
 	}
 }
@@ -44,7 +45,7 @@ func TestClosingTakesManySteps(t *testing.T) {
 func TestTenMinuteJoin(t *testing.T) {
 	t.Parallel()
 	devices := testsize.Of(3000, 100_000)
-	run := onCells(t, compile(t, mixedStream+`INSERT INTO o SELECT a.k AS k
+	run := newCellRun(t, compile(t, mixedStream+`INSERT INTO o SELECT a.k AS k
 FROM s[v == 1] WINDOW SLIDING_TIME(10 min) AS a JOIN s[v == 2] WINDOW SLIDING_TIME(10 min) AS b ON a.k == b.k;`), nil)
 	run.do(0, deviceEvents(devices, 1, 1, "")...)
 	rows := run.do(endOfTime, deviceEvents(devices, 600_000, 2, "")...)
@@ -53,7 +54,7 @@ FROM s[v == 1] WINDOW SLIDING_TIME(10 min) AS a JOIN s[v == 2] WINDOW SLIDING_TI
 	}
 }
 
-// TestOneEventTouchesFewCells has many groups, many keys of PARTITION WITH, or many rows in one window.
+// One event reads and writes few cells (state entries), even with many groups, many keys of PARTITION WITH, or many rows in one window.
 func TestOneEventTouchesFewCells(t *testing.T) {
 	t.Parallel()
 	for _, query := range []string{
@@ -67,12 +68,12 @@ func TestOneEventTouchesFewCells(t *testing.T) {
 		"k FROM s GROUP BY k OUTPUT LAST EVERY 1 hour",
 	} {
 		for _, key := range []string{"p", "k"} {
-			run := onCells(t, compile(t, mixedStream+"PARTITION WITH ("+key+" OF s) BEGIN INSERT INTO o SELECT "+query+"; END;"), nil)
+			run := newCellRun(t, compile(t, mixedStream+"PARTITION WITH ("+key+" OF s) BEGIN INSERT INTO o SELECT "+query+"; END;"), nil)
 			run.do(1000, deviceEvents(300, 1, 1, "")...)
-			run.store.gets, run.store.scanned, run.written = nil, 0, 0
+			run.store.gets, run.store.scanned, run.cellsWritten = nil, 0, 0
 			run.reopen()
 			run.do(0, deviceEvents(1, 600_000, 1, "")...)
-			if touched := len(run.store.gets) + run.store.scanned + run.written; touched > 20 {
+			if touched := len(run.store.gets) + run.store.scanned + run.cellsWritten; touched > 20 {
 				t.Errorf("%s by %s: %d reads and writes", query, key, touched)
 			}
 		}
@@ -81,17 +82,17 @@ func TestOneEventTouchesFewCells(t *testing.T) {
 
 func TestCacheMissesAreReadInKeyOrder(t *testing.T) {
 	t.Parallel()
-	run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM s GROUP BY k;"), nil)
+	run := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n FROM s GROUP BY k;"), nil)
 	run.do(0, deviceEvents(50, 1, 1, "x")...)
 	run.store.gets = nil
-	if run.do(0, deviceEvents(50, 1, 1, "")...); len(run.store.gets) != 1+50 || !slices.IsSorted(run.store.gets) { // the first looks for dropped queries
+	if run.do(0, deviceEvents(50, 1, 1, "")...); len(run.store.gets) != 1+50 || !slices.IsSorted(run.store.gets) { // the first read checks for dropped queries
 		t.Errorf("%q", run.store.gets)
 	}
 }
 
 func TestFullStateRefusesOnlyNewCells(t *testing.T) {
 	t.Parallel()
-	run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n, distinctCount(v) AS d FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;"), nil)
+	run := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT count() AS n, distinctCount(v) AS d FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;"), nil)
 	known := event(1, `{"k":"a","v":1}`)
 	run.do(0, known)
 	run.MaxBytes = run.store.Bytes()
@@ -105,15 +106,15 @@ func TestRedeploymentRewritesNothing(t *testing.T) {
 	t.Parallel()
 	query := func(into string) string { return "INSERT INTO " + into + " SELECT count() AS n FROM s GROUP BY k;" }
 	before, after := compile(t, mixedStream+query("lost")+query("kept")), compile(t, mixedStream+query("kept")+query("added"))
-	run := onCells(t, before, nil)
+	run := newCellRun(t, before, nil)
 	run.do(0, deviceEvents(200, 1, 1, "")...)
 	adopted, err := after.OpenFrom(before, run.table, run.Header())
 	if err != nil {
 		t.Fatal(err)
 	}
-	run.Run, run.plan, run.written = adopted, after, 0
-	if run.do(0); run.written > 0 || run.store.Len() != 200 {
-		t.Errorf("%d cells were written, and %d are left", run.written, run.store.Len())
+	run.Run, run.plan, run.cellsWritten = adopted, after, 0
+	if run.do(0); run.cellsWritten > 0 || run.store.Len() != 200 {
+		t.Errorf("%d cells were written, and %d are left", run.cellsWritten, run.store.Len())
 	}
 	run.reopen()
 	if rows := run.do(0, deviceEvents(1, 2, 1, "")...); !slices.Equal(rows, []string{`kept{"n":2}`, `added{"n":1}`}) {
@@ -121,12 +122,12 @@ func TestRedeploymentRewritesNothing(t *testing.T) {
 	}
 }
 
-// TestDamagedCellsFailTheStep cuts off all values.
+// TestDamagedCellsFailTheStep empties every stored value, and expects the next step to fail.
 func TestDamagedCellsFailTheStep(t *testing.T) {
 	t.Parallel()
 	events := mixedEvents(1, 60)
 	for _, program := range version1Programs() {
-		run := onCells(t, compile(t, program), nil)
+		run := newCellRun(t, compile(t, program), nil)
 		run.tamper = func(changes *state.Changes) {
 			for i := range changes.Cells {
 				changes.Cells[i].Value = []byte{}
@@ -135,7 +136,7 @@ func TestDamagedCellsFailTheStep(t *testing.T) {
 		run.do(0, events[:40]...)
 		run.table.Discard()
 		if run.Do(&flow.Step{Events: events[40:], Upto: endOfTime}); run.Err() == nil && run.store.Len() > 2 {
-			t.Errorf("%s has not noticed", program)
+			t.Errorf("%s did not detect the damaged cells", program)
 		}
 	}
 }

@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// slidingWindow emits for each row the aggregates of the window that ends with it. In a time window, the list of a group is sorted by time and keeps
-// rows until the watermark has passed their windows, because a row out of order moves the frame back.
+// slidingWindow emits, for each row, the aggregates of the window that ends with that row. In a time window, a group's rows are
+// sorted by time and kept until the watermark has passed their windows, because an out-of-order row moves the frame (the rows
+// being aggregated) back. Below, scope is the encoded group key.
 //
 //	expirySpace: a timer (when the oldest row leaves, scope) for each group
 type slidingWindow struct {
@@ -42,8 +43,8 @@ func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 
 // insert adds the current row to its group, and moves the frame (the rows being aggregated) to the window that ends with that row.
 func (o *slidingWindow) insert(m eventMeta) {
-	o.open()
-	defer o.store()
+	o.loadGroup()
+	defer o.storeGroup()
 	if o.q.ignoresTime() {
 		if o.push(m); o.size() > o.q.Window.Size {
 			o.dropOldest(o.row(o.oldest))
@@ -104,12 +105,12 @@ func (o *slidingWindow) advance() bool {
 			return false
 		}
 		o.scope = append(o.scope[:0], scope...)
-		o.open()
+		o.loadGroup()
 		x := o.row(o.oldest)
 		for ; x.id != 0 && o.leavesAt(x.Time) <= o.watermark && !o.r.stepFull(); x = o.row(x.next) {
 			o.dropOldest(x)
 		}
-		if o.store(); x.id != 0 {
+		if o.storeGroup(); x.id != 0 {
 			o.expiry.Insert(o.leavesAt(x.Time), scope, nil)
 		}
 		return true

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestStatesOfEarlierVersions goes on from what a version before joins of streams, partitions and output rates has stored. It stores the same, as
-// locations with both versions hand slices over.
+// TestStatesOfEarlierVersions resumes from a state stored by a version without stream joins, PARTITION WITH and output rates.
+// It must write the same bytes back, because locations with different versions hand partitions to each other.
 func TestStatesOfEarlierVersions(t *testing.T) {
 	t.Parallel()
 	const stored = "AUdKRO1i7YMfAwQAALAJ////////////AQEBgBmAGQAAAdAPzw8CBCJhIiwABBQAAAAABAAAAAACATEBOQQAAAADImEiAAQiYiIsAAIAgICAgICAgIJAAAAAAgAAAAABAzIuNQIAAAADImIiAAAAAAAAAgQiYSIsAtAPAAExgBkAATkEImIiLAG4FwADMi41AOgHAAAAAgQiYSIsAdAPsAkABAAAAAAABCJiIiwBuBcAAAIAAAAAAAABAAEDImIiAbgXAAADImIiAzIuNQAAAOIIAQACAyJhIgGAGQAAAyJhIgE5AAAAAyJiIgG4FwAAAyJiIgMyLjUAAAA="
@@ -28,7 +28,7 @@ INSERT INTO quiet SELECT a.k AS k FROM EVERY (a=s) -> NOT s[k == a.k] FOR 3 sec;
 	if !slices.Equal(run.State(), state) {
 		t.Errorf("it stores %s", base64.StdEncoding.EncodeToString(run.State()))
 	}
-	rows, _ := do(run, 10_000, event(1700, `{"k": "b", "v": 6}`))
+	rows, _ := runStep(run, 10_000, event(1700, `{"k": "b", "v": 6}`))
 	want := []string{`trails{"k":"b","v":4.25}`, `jumps{"k":"b","v":6}`, `sums{"k":"a","most":"a","n":2,"sum":10}`, `sums{"k":"b","most":"b","n":2,"sum":8.5}`,
 		`visits{"k":"a","n":2}`, `visits{"k":"b","n":2}`, `quiet{"k":"a"}`, `quiet{"k":"b"}`}
 	if !slices.Equal(rows, want) {

@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamJoin joins the rows of two streams. Whether two rows match depends on their times, not on which came first.
+// streamJoin is the operator for a windowed join of two streams. Whether two rows match depends on their event times, not on
+// their arrival order. The rows that a row matches are its partners.
 type streamJoin struct {
 	joinBuffer
 	unmatched state.Timers // see outerjoin.go
@@ -42,7 +43,7 @@ func (o *streamJoin) fieldsOf(side int) []value.Value {
 // which matches nothing.
 func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 	s := &o.q.StreamJoin.Sides[side]
-	if o.scope = o.appendPart(o.scope[:0]); s.JoinField == nil {
+	if o.scope = o.appendPartitionKey(o.scope[:0]); s.JoinField == nil {
 		return true
 	}
 	key := row[s.JoinField.ID-s.First]
@@ -88,7 +89,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 		r.filterRow(o.q.number, o.joined, m)
 	}
 	o.emitDisplaced(side, number, m.Time)
-	clear(o.partners) // they would keep the memory of the step alive
+	clear(o.partners) // drop the references, so that the rows' memory can be freed
 }
 
 // fill puts a buffered row into the joined row.
@@ -104,7 +105,7 @@ func (o *streamJoin) findPartners(side int, head link, at int64) {
 		head = o.seek(1-side, head, saturatingAdd(at, own.Size))
 	}
 	for next := head; o.r.rowErr == nil && (o.isCountBased(1-side) || next.expiry > at); {
-		x, found := o.follow(1-side, next)
+		x, found := o.followLink(1-side, next)
 		if !found {
 			break
 		}
@@ -115,7 +116,7 @@ func (o *streamJoin) findPartners(side int, head link, at int64) {
 			o.partners = append(o.partners, x)
 		}
 		if len(o.partners) > maxJoinMatches {
-			o.r.fail(fmt.Errorf("a row of %s meets more than %d rows of %s: make the window shorter, or the condition after ON narrower", own.From.Name, maxJoinMatches, other.From.Name))
+			o.r.fail(fmt.Errorf("a row of %s matches more than %d rows of %s: make the window shorter, or the condition after ON narrower", own.From.Name, maxJoinMatches, other.From.Name))
 		}
 	}
 	slices.SortFunc(o.partners, byArrival)
@@ -125,7 +126,7 @@ func byArrival(a, b bufferedRow) int { return cmp.Compare(a.number, b.number) }
 
 // inWindow reports whether a new row and a buffered row of the other side are close enough in time.
 func (o *streamJoin) inWindow(own, other *pipeline.Side, at, bufferedAt int64) bool {
-	if bufferedAt == at && own.Kind == pipeline.Sliding && o.q.language2 { // otherwise it would matter which came first
+	if bufferedAt == at && own.Kind == pipeline.Sliding && o.q.language2 { // otherwise the result would depend on arrival order
 		return true
 	}
 	if bufferedAt <= at {

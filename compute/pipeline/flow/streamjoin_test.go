@@ -18,21 +18,21 @@ func TestJoinsEqualAPlainComputation(t *testing.T) {
 INSERT INTO out SELECT x.id AS a, y.id AS b FROM a[id % 7 != 0] WINDOW SLIDING_TIME(2 sec) AS x JOIN b WINDOW SLIDING_TIME(500 ms) AS y ON x.k == y.k AND x.id != y.id + 1;`)
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
-		type one struct {
+		type inputEvent struct {
 			input, id int
 			at        int64
 			k         string
 		}
-		var all []one
+		var all []inputEvent
 		at := int64(1_000_000)
 		for id := range rnd.IntN(120) {
 			at += rnd.Int64N(100)
-			all = append(all, one{rnd.IntN(2), id, at - rnd.Int64N(900), string(rune('a' + rnd.IntN(3)))})
+			all = append(all, inputEvent{rnd.IntN(2), id, at - rnd.Int64N(900), string(rune('a' + rnd.IntN(3)))})
 		}
 		run := plan.New()
 		var got, want []string
 		for i, e := range all {
-			rows, faults := do(run, 0, flow.Event{Input: e.input, Origin: 1, At: at, Time: e.at, Payload: fmt.Appendf(nil, `{"k": %q, "id": %d}`, e.k, e.id)})
+			rows, faults := runStep(run, 0, flow.Event{Input: e.input, Origin: 1, At: at, Time: e.at, Payload: fmt.Appendf(nil, `{"k": %q, "id": %d}`, e.k, e.id)})
 			if len(faults) > 0 {
 				t.Fatal(faults)
 			}
@@ -57,13 +57,13 @@ INSERT INTO out SELECT x.id AS a, y.id AS b FROM a[id % 7 != 0] WINDOW SLIDING_T
 		if slices.Sort(want); !slices.Equal(got, want) || run.Late > 0 {
 			t.Fatalf("seed %d: %d late\n%s\nwant\n%s", seed, run.Late, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-		if do(run, at+100_000); len(run.State()) > 100 {
+		if runStep(run, at+100_000); len(run.State()) > 100 {
 			t.Fatalf("seed %d: %d bytes are left", seed, len(run.State()))
 		}
 	}
 }
 
-// TestLateEventsAreNamed has an event that is late for one query, and none for another.
+// A step reports the index of an event that is late for one query. A query without a window still processes it.
 func TestLateEventsAreNamed(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (v LONG); INSERT INTO all SELECT v FROM s; INSERT INTO sums SELECT sum(v) AS v FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
@@ -73,7 +73,7 @@ func TestLateEventsAreNamed(t *testing.T) {
 	}
 }
 
-// TestManyRowsAreDivided closes a window with many groups and goes on with the other events in the next steps.
+// Windows with many groups close over several steps (transactions), each with a bounded number of rows.
 func TestManyRowsAreDivided(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); INSERT INTO n SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`).New()
@@ -96,7 +96,7 @@ func TestManyRowsAreDivided(t *testing.T) {
 	}
 }
 
-// TestLongWorkIsDivided compares each row with thousands of others.
+// A join that compares each row with thousands of others is split into several steps.
 func TestLongWorkIsDivided(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); INSERT INTO o SELECT x.k AS k FROM s WINDOW SLIDING_TIME(1 min) AS x JOIN s AS y ON x.k + 2999 == y.k;`).New()

@@ -22,7 +22,7 @@ func TestSourcesReadTopics(t *testing.T) {
 		"topic.field = 'f'":                                       "v v/a v/b/speed v/c/speed/max v/d/door",
 		"type = 'mqtt', topic = 'v/a'":                            "forged",
 	} {
-		rows, faults := do(compile(t, "CREATE SOURCE v WITH ("+options+") (f STRING); INSERT INTO o SELECT f FROM v;").New(), 0, events...)
+		rows, faults := runStep(compile(t, "CREATE SOURCE v WITH ("+options+") (f STRING); INSERT INTO o SELECT f FROM v;").New(), 0, events...)
 		if got := strings.NewReplacer(`o{"f":"`, "", `"}`, "").Replace(strings.Join(rows, " ")); got != want || len(faults) > 0 {
 			t.Errorf("%s gives %s %v, want %s", options, got, faults, want)
 		}
@@ -50,6 +50,7 @@ func TestMistakesInTopicsOfSources(t *testing.T) {
 	}
 }
 
+// Partitioning by key uses the whole MQTT topic. It is refused if topics that share the value of a field could land in different partitions.
 func TestPlacementByKeyRefusesFieldsThatItWouldSplit(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

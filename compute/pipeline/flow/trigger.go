@@ -18,7 +18,7 @@ const firedAtStart = math.MaxInt64
 
 // fireTriggers emits the rows of the triggers that are due. Of several missed times only the last one fires.
 func fireTriggers(r *Run, now int64) {
-	r.clocks.triggered, r.rowID = now, rowID{encoded: []byte{triggerRow}}
+	r.clocks.triggeredUpto, r.rowID = now, rowID{encoded: []byte{triggerRow}}
 	for i := range r.plan.triggers {
 		t, next := &r.plan.triggers[i], &r.nextFire[i]
 		at, due := now, true
@@ -28,7 +28,7 @@ func fireTriggers(r *Run, now int64) {
 		case t.stream.Trigger.Start:
 			*next = firedAtStart
 		case *next > now:
-			*next = min(*next, t.stream.Trigger.At.Next(now)) // an earlier program may have had another schedule
+			*next = min(*next, t.stream.Trigger.At.Next(now)) // a previous deployment may have had a different schedule
 			continue
 		case *next == 0: // the trigger is new
 			*next, r.out.Fired = t.stream.Trigger.At.Next(now), true
@@ -37,7 +37,7 @@ func fireTriggers(r *Run, now int64) {
 			at, due = t.stream.Trigger.At.Latest(*next-1, now)
 			*next = t.stream.Trigger.At.Next(now)
 		}
-		if !due { // next came from the schedule of an earlier program
+		if !due { // next came from the schedule of a previous deployment
 			continue
 		}
 		r.out.Fired = true

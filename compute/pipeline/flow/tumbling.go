@@ -13,7 +13,7 @@ import (
 //	groupSpace | end | scope -> group
 type tumblingWindow struct {
 	windowBase
-	previews previews
+	previews previews // tracks the provisional (early) results of open windows
 	groups   state.Timers
 	cron     cronPeriods
 	calendar *calendar // nil if the bounds of all windows follow from the query
@@ -59,7 +59,7 @@ func (o *tumblingWindow) windowKey(end int64) []byte {
 func (o *tumblingWindow) start(end int64, scope []byte) int64 {
 	start, _ := o.cron.period(o.q, end-1)
 	if o.calendar != nil {
-		o.enterPart(scope)
+		o.restorePartitionKey(scope)
 		start, _ = o.calendar.start(end)
 	}
 	return start

@@ -9,11 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestRowsHeldBackAreOfTheirProgram gives a program whose rows have another field between, or whose rate is that of another query, a state of before.
+// A state with rows buffered by an output rate is refused by a program whose rows have other fields, or whose rate belongs to another query.
 func TestRowsHeldBackAreOfTheirProgram(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (a LONG); INSERT INTO last SELECT a FROM s OUTPUT LAST EVERY 1 sec; INSERT INTO all SELECT a FROM s;`).New()
-	do(run, 0, event(5, `{"a": 1}`))
+	runStep(run, 0, event(5, `{"a": 1}`))
 	for _, next := range []string{
 		`CREATE STREAM s (a LONG, b LONG, c LONG); INSERT INTO last SELECT a, b, c FROM s OUTPUT LAST EVERY 1 sec; INSERT INTO all SELECT a FROM s;`,
 		`CREATE STREAM s (a LONG); INSERT INTO last SELECT a FROM s; INSERT INTO all SELECT count() AS a FROM s OUTPUT LAST EVERY 1 sec;`,
@@ -24,12 +24,12 @@ func TestRowsHeldBackAreOfTheirProgram(t *testing.T) {
 		if errors.Is(err, flow.ErrState) {
 			continue
 		}
-		rows, _ := do(resumed, 20_000)
-		t.Errorf("%s\ntook the state of another program, and gives %q", next, rows)
+		rows, _ := runStep(resumed, 20_000)
+		t.Errorf("%s\naccepted the state of another program, and gives %q", next, rows)
 	}
 }
 
-// TestTriggersThatChange gives a trigger another time, and keeps the rest of the state.
+// A trigger whose schedule has changed follows the new schedule after resuming from the old state.
 func TestTriggersThatChange(t *testing.T) {
 	t.Parallel()
 	program := func(at string) *flow.Plan {
@@ -48,7 +48,7 @@ func TestTriggersThatChange(t *testing.T) {
 				t.Fatal(err)
 			}
 			if after != times[2] && run.MillisUntilDue() == 0 {
-				t.Errorf("%s after %s: nobody looks for the next row", after, before)
+				t.Errorf("%s after %s: no wake-up is scheduled for the next row", after, before)
 			}
 			rows := 0
 			for now := int64(1001); now < 4000; now += 500 {
@@ -61,7 +61,7 @@ func TestTriggersThatChange(t *testing.T) {
 	}
 }
 
-// TestOneEventGivesSoMuch joins a long text with many rows.
+// The output of one event is bounded: joining a long text with many rows ends in an error for that event.
 func TestOneEventGivesSoMuch(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM a (x LONG); CREATE STREAM b (text STRING);
@@ -82,14 +82,14 @@ INSERT INTO out SELECT a.x AS x, b.text AS text FROM a WINDOW SLIDING_LENGTH(100
 	}
 }
 
-// TestKeysOfLastRowsCount fills the last rows of a stream, which are kept in their order by their keys.
+// A join's length window stores the keys of its rows to keep their order. They count towards the state limit, also after a restart.
 func TestKeysOfLastRowsCount(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM a (k STRING); CREATE STREAM b (k STRING);
 INSERT INTO out SELECT a.k AS k FROM a WINDOW SLIDING_LENGTH(100000) JOIN b ON a.k == b.k;`)
 	run := plan.New()
 	one := event(5, `{"k": "`+strings.Repeat("k", 1000)+`"}`)
-	do(run, 0, slices.Repeat([]flow.Event{one}, 3000)...)
+	runStep(run, 0, slices.Repeat([]flow.Event{one}, 3000)...)
 	state := run.State()
 	if len(state) > flow.MaxStateBytes*11/10 || run.Faults == 0 {
 		t.Errorf("the state has %d bytes, and %d rows were refused", len(state), run.Faults)
@@ -98,7 +98,7 @@ INSERT INTO out SELECT a.k AS k FROM a WINDOW SLIDING_LENGTH(100000) JOIN b ON a
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, faults := do(again, 0, one); len(faults) != 1 {
+	if _, faults := runStep(again, 0, one); len(faults) != 1 {
 		t.Error("after a restart there is room for another row")
 	}
 }

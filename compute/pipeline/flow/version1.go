@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// A version 1 state holds a whole partition in one record. Fabrics use it as long as one of their locations runs a release without state tables.
+// Version 1 is the older state format, which holds a whole partition in one record. A fabric uses it as long as one of its
+// locations runs a release without state tables. Operators always work on table entries (cells), so the record is imported into
+// an in-memory table and exported again:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks
 //	| all windows | all patterns | all branching patterns | all joins of streams | all output rates | for each trigger: its next time
@@ -37,7 +39,7 @@ type memoryState struct {
 	table      *state.Table
 	stateBytes int64 // the length of the state when it was last encoded
 	tableBytes int64 // the smallest size of the table since then
-	freed      int64 // by how much the table has shrunk to that size
+	freed      int64 // the bytes that the table has freed since the state was last encoded
 }
 
 // New returns a run without state that keeps its cells in memory, within MaxStateBytes.
@@ -46,17 +48,18 @@ func (p *Plan) New() *Run {
 	return r
 }
 
-// NewTrial is New for a run that is never stored. It has the timing of a run on a state table, and its inputs are idle as soon as they end.
+// NewTrial is like New, for a trial run that is never stored. Its watermarks and reordering work as they do with a state table,
+// and its inputs become idle as soon as they are drained.
 func (p *Plan) NewTrial() *Run {
 	r := p.New()
 	r.version1, r.clocks.idleAfter = false, 0
 	return r
 }
 
-// Resume is New, continuing from a State of this program.
+// Resume is like New, but continues from a record that Run.State has returned for this program.
 func (p *Plan) Resume(stored []byte) (*Run, error) { return openInMemory(stored, p.Open) }
 
-// Adopt is Resume for the State of another program; see OpenFrom.
+// Adopt is like Resume, for the record of a previous version of the program; see OpenFrom.
 func (p *Plan) Adopt(previous *Plan, stored []byte) (*Run, error) {
 	return openInMemory(stored, func(table *state.Table, stored []byte) (*Run, error) { return p.OpenFrom(previous, table, stored) })
 }
@@ -72,7 +75,7 @@ func openInMemory(stored []byte, open func(*state.Table, []byte) (*Run, error)) 
 	if err != nil {
 		return nil, err
 	}
-	r.memory, r.version1 = m, !r.plan.Program.NeedsCells()
+	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells()
 	return r, nil
 }
 
@@ -109,7 +112,7 @@ func (r *Run) version1Operators() []version1Operator {
 				windows = append(windows, o)
 			case base.slot == rateSlot:
 				rates = append(rates, o)
-			case base.q.branches:
+			case base.q.isBranching:
 				branchings = append(branchings, o)
 			case base.q.Pattern != nil:
 				patterns = append(patterns, o)
@@ -130,7 +133,7 @@ func (r *Run) State() []byte {
 		reader.chains[i].build(reader, &r.plan.queries[i])
 		reader.chains[i].readWatermarks(newDecoder(r.chains[i].appendWatermarks(nil)))
 	}
-	b := r.clocks.append(r.appendHead(version1), len(r.plan.Inputs))
+	b := r.clocks.append(r.appendPrefixAndCounts(version1), len(r.plan.Inputs))
 	for _, o := range reader.version1Operators() {
 		sections := o.exportSections()
 		if !o.base().q.isPartitioned() {
@@ -145,13 +148,13 @@ func (r *Run) State() []byte {
 	for _, at := range r.nextFire {
 		b = binary.AppendVarint(b, at)
 	}
-	if m := r.memory; m != nil {
+	if m := r.version1State; m != nil {
 		m.stateBytes, m.tableBytes, m.freed = int64(len(b)), m.table.Bytes(), 0
 	}
 	return b
 }
 
-// importVersion1 reads a state from its clocks on.
+// importVersion1 reads the rest of a version 1 state, starting at its clocks.
 func (r *Run) importVersion1(dec *decoder) {
 	r.clocks.read(dec, len(r.plan.Inputs))
 	r.buildNewChains()
@@ -162,13 +165,13 @@ func (r *Run) importVersion1(dec *decoder) {
 		}
 		for ; parts > 0 && !*dec.failed; parts-- {
 			if o.q.isPartitioned() {
-				r.part = dec.keyText()
+				r.partitionKey = dec.keyText()
 			}
 			mark := dec.int()
 			op.importSection(dec, mark)
 			highest = max(highest, mark)
 		}
-		o.watermark, o.pending = highest, true // the state may be from the middle of closing
+		o.watermark, o.pending = highest, true // the state may have been stored while windows were still closing
 	}
 	for i := range r.nextFire {
 		r.nextFire[i] = dec.int()
@@ -242,10 +245,10 @@ func (d *decoder) lists(element func(key []byte)) {
 	}
 }
 
-// eachCell visits the cells of a key space whose keys begin with a part, and sets Run.part for each.
+// eachCell visits the cells of a key space whose keys begin with a key of PARTITION WITH, and sets Run.partitionKey for each.
 func (o *operatorBase) eachCell(space byte, visit func(rest, cell []byte)) {
 	o.scan(o.key(space), nil, func(key, cell []byte) bool {
-		visit(o.enterPart(key), cell)
+		visit(o.restorePartitionKey(key), cell)
 		return true
 	})
 }

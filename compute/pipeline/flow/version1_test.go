@@ -24,7 +24,7 @@ func digestRows(rows []string) string {
 	return fmt.Sprintf("%d:%x", len(rows), h.Sum64())
 }
 
-// version1Samples returns, for each of version1Programs, the state that commit 13e341f3 stored and a digest of the rows that it then gave.
+// version1Samples returns, for each of version1Programs, the state that commit 13e341f3 stored and a digest of the rows that it emitted afterwards.
 func version1Samples(t testing.TB) (states [][]byte, digests []string) {
 	text, err := os.ReadFile("testdata/version1.txt")
 	if err != nil {
@@ -41,6 +41,7 @@ func version1Samples(t testing.TB) (states [][]byte, digests []string) {
 	return states, digests
 }
 
+// Programs resume from states in format version 1, a single record, both in that format and after conversion to cells (key-value pairs).
 func TestVersion1StatesGoOn(t *testing.T) {
 	t.Parallel()
 	states, digests := version1Samples(t)
@@ -48,8 +49,8 @@ func TestVersion1StatesGoOn(t *testing.T) {
 	for i, program := range version1Programs() {
 		plan := compile(t, program)
 		pattern := plan.Program.Queries[0].Pattern
-		corrected := pattern != nil && pattern.Stages[len(pattern.Stages)-1].Absent > 0 // on cells it sorts the following events
-		if got := digestRows(onCells(t, plan, states[i]).inRandomSteps(1, events)); (got != digests[i]) != corrected {
+		corrected := pattern != nil && pattern.Stages[len(pattern.Stages)-1].Absent > 0 // on cells, such a pattern sorts its events by time, so its rows differ
+		if got := digestRows(newCellRun(t, plan, states[i]).processInRandomSteps(1, events)); (got != digests[i]) != corrected {
 			t.Errorf("%s on cells: %s, want %s", program, got, digests[i])
 		}
 		var all []string
@@ -59,10 +60,10 @@ func TestVersion1StatesGoOn(t *testing.T) {
 			if err != nil {
 				t.Fatal(program, err)
 			}
-			rows, _ := do(run, 0, step...)
+			rows, _ := runStep(run, 0, step...)
 			all, stored = append(all, rows...), run.State()
 		}
-		if got := digestRows(append(all, onCells(t, plan, stored).do(endOfTime)...)); got != digests[i] {
+		if got := digestRows(append(all, newCellRun(t, plan, stored).do(endOfTime)...)); got != digests[i] {
 			t.Errorf("%s in version 1: %s, want %s", program, got, digests[i])
 		}
 	}
@@ -76,7 +77,7 @@ func FuzzOpen(f *testing.F) {
 		plans = append(plans, compile(f, program))
 		f.Add(uint8(i), states[i])
 	}
-	f.Add(uint8(0), onCells(f, plans[0], states[0]).Header())
+	f.Add(uint8(0), newCellRun(f, plans[0], states[0]).Header())
 	f.Fuzz(func(t *testing.T, program uint8, stored []byte) {
 		table := state.NewTable(state.NewCache(0), 0)
 		table.Begin(&state.Memory{})
@@ -85,7 +86,7 @@ func FuzzOpen(f *testing.F) {
 			t.Error("a refused state has left cells")
 		}
 		if err == nil {
-			do(run, endOfTime, mixedEvents(2, 5)...)
+			runStep(run, endOfTime, mixedEvents(2, 5)...)
 		}
 	})
 }

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// In the older single-record state format (version1.go), the operators that buffer rows have these sections:
+// This file converts the operators that buffer rows to and from the older single-record state format (version1.go). Each
+// operator has one section per part (key of PARTITION WITH):
 //
 //	pattern:           watermark | begun | for each stage, join keys: key, matches: first, last - first, depth, fields, a null
 //	branching pattern: watermark | begun | join keys: key, matches: first, last - first, depth, stage, taken, fields
@@ -21,14 +22,14 @@ func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partial
 		lists []autoMap[encodedList]
 	}
 	var parts autoMap[section]
-	o.eachCell(begunSpace, func(_, _ []byte) { parts.entry(o.r.part).begun = true })
+	o.eachCell(begunSpace, func(_, _ []byte) { parts.entry(o.r.partitionKey).begun = true })
 	o.eachCell(matchSpace, func(rest, cell []byte) {
 		key, _ := cutJSON(rest)
-		s, p := parts.entry(o.r.part), o.read(nil, 0, cell)
+		s, p := parts.entry(o.r.partitionKey), o.read(nil, 0, cell)
 		if s.begun = true; s.lists == nil {
 			s.lists = make([]autoMap[encodedList], stages)
 		}
-		s.lists[min(p.stage, stages-1)].entry(key).add(appendRest(append(appendTimes(nil, p.first, p.Time), p.Depth), &p))
+		s.lists[min(p.stage, stages-1)].entry(key).add(appendRest(append(appendTimes(nil, p.firstTime, p.Time), p.Depth), &p))
 	})
 	return parts.sections(o.q, func(s *section) []byte {
 		b := appendBool(binary.AppendVarint(nil, o.watermark), s.begun)
@@ -42,14 +43,14 @@ func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partial
 // importMatches is the inverse of exportMatches. readRest reads the rest of a match, and stores it.
 func (o *matches) importMatches(dec *decoder, stages int, readRest func(p *partialMatch, list []byte)) {
 	if dec.bool() {
-		o.setBegun(nil)
+		o.markStarted(nil)
 	}
 	for stage := range stages {
 		dec.lists(func(key []byte) {
 			p := o.emptyMatch(eventMeta{})
-			p.first, p.Time = dec.times()
+			p.firstTime, p.Time = dec.times()
 			p.Depth, p.stage = dec.byte(), stage
-			readRest(&p, appendOrdered(append(append(o.appendPart(nil), key...), 0), uint64(stage)))
+			readRest(&p, appendOrdered(append(append(o.appendPartitionKey(nil), key...), 0), uint64(stage)))
 		})
 	}
 }
@@ -92,7 +93,7 @@ func (o *streamJoin) exportSections() map[string][]byte {
 	o.eachCell(headSpace, func(_, cell []byte) {
 		dec := o.decode(cell)
 		for i := range 2 {
-			for x, found := o.follow(i, dec.link()); found; x, found = o.follow(i, x.next) {
+			for x, found := o.followLink(i, dec.link()); found; x, found = o.followLink(i, x.next) {
 				all = append(all, x)
 			}
 		}
@@ -119,7 +120,7 @@ func (o *streamJoin) exportSections() map[string][]byte {
 func (o *streamJoin) importSection(dec *decoder, _ int64) {
 	for side := range 2 {
 		insert := func(key []byte, x *bufferedRow) {
-			o.scope = append(o.appendPart(o.scope[:0]), key...)
+			o.scope = append(o.appendPartitionKey(o.scope[:0]), key...)
 			o.insert(side, o.heads(o.scope), x.fields, x.eventMeta)
 		}
 		counted := map[string][]bufferedRow{}
@@ -185,7 +186,7 @@ func (o *rowRate) exportSections() map[string][]byte {
 	o.eachCell(openSpace, func(_, cell []byte) {
 		dec := o.decode(cell)
 		b := dec.batch()
-		rows := parts.entry(o.r.part).period(int64(b.rows))
+		rows := parts.entry(o.r.partitionKey).period(int64(b.rows))
 		o.scan(o.batches.memberKey(b, nil), nil, func(_, cell []byte) bool {
 			rows.add(cell)
 			return true
@@ -209,11 +210,11 @@ func (o *rowRate) importSection(dec *decoder, _ int64) {
 func (o *timeRate) exportSections() map[string][]byte {
 	var parts autoMap[rateSection]
 	o.eachTimer(rowSpace, func(end int64, key, cell []byte) {
-		if !bytes.Equal(o.enterPart(key), []byte{snapshotNumber}) {
-			parts.entry(o.r.part).period(end - o.interval).add(cell)
+		if !bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) {
+			parts.entry(o.r.partitionKey).period(end - o.interval).add(cell)
 		}
 	})
-	o.eachCell(groupSpace, func(_, cell []byte) { parts.entry(o.r.part).latest.add(cell) })
+	o.eachCell(groupSpace, func(_, cell []byte) { parts.entry(o.r.partitionKey).latest.add(cell) })
 	return parts.sections(o.q, o.encodeSection)
 }
 

@@ -57,22 +57,22 @@ func (o *windowBase) exportGroup(b []byte, g *group) []byte {
 
 func (t *aggregateState) exportTo(b []byte, o *operatorBase) []byte {
 	var (
-		whole         int64
+		integerSum    int64
 		first, second float64
-		kept          value.Value
+		storedValue   value.Value
 		values        []value.Value
 	)
-	t.items.each(o, t.storage, func(v value.Value) bool { values = append(values, v); return true })
+	t.items.forEach(o, t.storage, func(v value.Value) bool { values = append(values, v); return true })
 	count := t.accumulator.Count() + t.items.count
 	switch sum, deviations := t.accumulator.Moments(); {
 	case count == 0:
 	case t.storage == inList:
-		kept, values = value.OwnItems(values), nil
+		storedValue, values = value.OwnItems(values), nil
 	case t.kind == aggregate.StdDev:
 		first, second = sum.Float64()/float64(count), deviations
 	case t.numeric:
 		if n, isInteger := sum.Value().Int64(); isInteger {
-			whole = n
+			integerSum = n
 			sum.Add(value.Int(n), -1)
 		}
 		if first = sum.Float64(); !math.IsInf(first, 0) {
@@ -80,10 +80,10 @@ func (t *aggregateState) exportTo(b []byte, o *operatorBase) []byte {
 			second = sum.Float64()
 		}
 	case !t.kind.Invertible():
-		kept = t.accumulator.Result()
+		storedValue = t.accumulator.Result()
 	}
-	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, count), whole), math.Float64bits(first), math.Float64bits(second))
-	b = appendUints(appendValue(b, kept), uint64(len(values)))
+	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, count), integerSum), math.Float64bits(first), math.Float64bits(second))
+	b = appendUints(appendValue(b, storedValue), uint64(len(values)))
 	for _, v := range values {
 		b = appendText(b, v.String())
 	}
@@ -91,25 +91,25 @@ func (t *aggregateState) exportTo(b []byte, o *operatorBase) []byte {
 }
 
 func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
-	count, whole := dec.int(), dec.int()
-	first, second, kept := math.Float64frombits(dec.uint()), math.Float64frombits(dec.uint()), dec.value()
+	count, integerSum := dec.int(), dec.int()
+	first, second, storedValue := math.Float64frombits(dec.uint()), math.Float64frombits(dec.uint()), dec.value()
 	var sum aggregate.ExactSum
 	switch {
 	case count <= 0 || t.storage == inSet:
 	case t.storage == inList:
-		for _, v := range kept.Items() {
+		for _, v := range storedValue.Items() {
 			t.items.push(o, v)
 		}
 	case t.kind == aggregate.StdDev:
 		sum.AddFloat(first * float64(count))
 		t.accumulator = aggregate.FromMoments(t.kind, count, sum, second)
 	case t.numeric:
-		sum.AddInt(whole)
+		sum.AddInt(integerSum)
 		sum.AddFloat(first)
 		sum.AddFloat(second)
 		t.accumulator = aggregate.FromMoments(t.kind, count, sum, 0)
 	default:
-		t.accumulator.Add(kept, count)
+		t.accumulator.Add(storedValue, count)
 	}
 	for range dec.count() {
 		t.items.insert(o, dec.value())
@@ -117,7 +117,7 @@ func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
 }
 
 func (o *windowBase) importScope(keys []byte) {
-	o.scope = append(append(o.appendPart(o.scope[:0]), keys...), 0)
+	o.scope = append(append(o.appendPartitionKey(o.scope[:0]), keys...), 0)
 }
 
 // importGroup reads a group into the buffer.
@@ -130,7 +130,7 @@ func (o *windowBase) importGroup(dec *decoder) *group {
 	return g
 }
 
-// importGroups reads the groups of a window, and calls put with the scope set.
+// importGroups reads the groups of a window. For each, it sets o.scope and calls put with the encoded group.
 func (o *windowBase) importGroups(dec *decoder, put func(cell []byte)) {
 	for n := dec.count(); n > 0 && !*dec.failed; n-- {
 		o.importScope(dec.keyText())
@@ -150,11 +150,11 @@ func (d *decoder) skipEmpty(fields int) {
 func (o *tumblingWindow) exportSections() map[string][]byte {
 	var parts autoMap[windowSection]
 	o.eachTimer(groupSpace, func(end int64, scope, cell []byte) {
-		keys, w := o.enterPart(scope), exportedWindow{start: o.start(end, scope)}
+		keys, w := o.restorePartitionKey(scope), exportedWindow{start: o.start(end, scope)}
 		if end != w.start+o.q.Window.Size {
 			w.last = end - 1
 		}
-		s := parts.entry(o.r.part)
+		s := parts.entry(o.r.partitionKey)
 		if n := len(s.windows); n == 0 || s.windows[n-1].start != w.start {
 			s.windows = append(s.windows, w)
 		}
@@ -165,8 +165,8 @@ func (o *tumblingWindow) exportSections() map[string][]byte {
 		return o.encodeSections(parts, min(start, o.watermark))
 	}
 	o.eachTimer(expirySpace, func(end int64, part, _ []byte) {
-		if o.enterPart(part); end <= o.watermark {
-			s := parts.entry(o.r.part)
+		if o.restorePartitionKey(part); end <= o.watermark {
+			s := parts.entry(o.r.partitionKey)
 			s.closed = append(s.closed, end)
 		}
 	})
@@ -175,7 +175,7 @@ func (o *tumblingWindow) exportSections() map[string][]byte {
 
 func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
 	if o.calendar != nil && mark != math.MinInt64 {
-		o.calendar.record(math.MinInt64, mark) // all that the part has closed counts as one window
+		o.calendar.record(math.MinInt64, mark) // record all time before the watermark as one closed window
 	}
 	dec.skipEmpty(1)
 	for range dec.count() {
@@ -192,7 +192,7 @@ func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
 func (o *runningTotals) exportSections() map[string][]byte {
 	var parts autoMap[windowSection]
 	o.eachCell(groupSpace, func(keys, cell []byte) {
-		s := parts.entry(o.r.part)
+		s := parts.entry(o.r.partitionKey)
 		if s.windows == nil {
 			s.windows = []exportedWindow{{}}
 		}
@@ -210,21 +210,21 @@ func (o *runningTotals) importSection(dec *decoder, _ int64) {
 	dec.skipEmpty(2)
 }
 
-// exportSections lists the full batches of a part, and then the one that takes rows, even if it has none.
+// exportSections lists, for each key of PARTITION WITH, the full batches and then the open one, even if it is empty.
 func (o *batchWindow) exportSections() map[string][]byte {
 	var parts autoMap[windowSection]
 	export := func(cell []byte) (*windowSection, batch) {
-		s, dec := parts.entry(o.r.part), o.decode(cell)
+		s, dec := parts.entry(o.r.partitionKey), o.decode(cell)
 		b := dec.batch()
 		s.windows = append(s.windows, exportedWindow{start: b.start, last: b.last})
 		o.scan(o.batches.memberKey(b, nil), nil, func(scope, cell []byte) bool {
-			s.addGroup(&o.windowBase, o.enterPart(scope), cell)
+			s.addGroup(&o.windowBase, o.restorePartitionKey(scope), cell)
 			return true
 		})
 		return s, b
 	}
 	o.eachTimer(fullSpace, func(_ int64, part, cell []byte) {
-		o.enterPart(part)
+		o.restorePartitionKey(part)
 		export(cell)
 	})
 	o.eachCell(openSpace, func(_, cell []byte) {
@@ -258,7 +258,7 @@ func (o *slidingWindow) exportSections() map[string][]byte {
 	var parts autoMap[windowSection]
 	o.eachCell(groupSpace, func(rest, cell []byte) {
 		keys, _ := cutJSON(rest)
-		list, dec := parts.entry(o.r.part).buffers.entry(keys), o.decode(cell)
+		list, dec := parts.entry(o.r.partitionKey).buffers.entry(keys), o.decode(cell)
 		for x := o.row(dec.uint()); x.id != 0; x = o.row(x.next) {
 			o.cell = append(appendMeta(o.cell[:0], x.eventMeta), x.args...)
 			list.add(o.cell)
@@ -274,11 +274,11 @@ func (o *slidingWindow) importSection(dec *decoder, _ int64) {
 		m := dec.meta()
 		dec.row(o.args)
 		o.encoded = appendRow(o.encoded[:0], o.args)
-		if o.open(); o.oldest == 0 && !o.q.ignoresTime() {
+		if o.loadGroup(); o.oldest == 0 && !o.q.ignoresTime() {
 			o.expiry.Insert(o.leavesAt(m.Time), o.scope, nil)
 		}
 		o.push(m)
-		o.store()
+		o.storeGroup()
 	})
 	dec.skipEmpty(1)
 }
@@ -289,7 +289,7 @@ func (o *sessionWindow) exportSections() map[string][]byte {
 		keys, _ := cutJSON(rest)
 		s := &o.latest
 		o.readSession(cell, s)
-		parts.entry(o.r.part).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
+		parts.entry(o.r.partitionKey).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
 	}
 	o.eachCell(earlierSpace, export)
 	o.eachCell(groupSpace, export)

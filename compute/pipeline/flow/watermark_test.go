@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testsize"
 )
 
-// wantStep runs one step, compares its rows, and restarts the run.
+// wantStep runs one step (a batch of events), compares its rows, and restarts the run. In a step, Upto is the time up to which
+// all logs are complete, and Unread lists the sources with a backlog.
 func (c *cellRun) wantStep(step flow.Step, want string) {
 	c.t.Helper()
 	out := c.Do(&step)
@@ -36,13 +37,14 @@ func oldEvents(input int, origin clock.Origin, times ...int64) (events []flow.Ev
 }
 
 const (
-	countS    = "INSERT INTO o SELECT count() AS n FROM s WINDOW TUMBLING_TIME(1 sec);"
-	unmatched = "INSERT INTO alone SELECT b.v AS v FROM s WINDOW SLIDING_TIME(1 sec) AS a LEFT JOIN t AS b ON a.k == b.k;"
+	countQuery    = "INSERT INTO o SELECT count() AS n FROM s WINDOW TUMBLING_TIME(1 sec);"
+	leftJoinQuery = "INSERT INTO alone SELECT b.v AS v FROM s WINDOW SLIDING_TIME(1 sec) AS a LEFT JOIN t AS b ON a.k == b.k;"
 )
 
+// An input with a backlog holds back the watermark only for the queries that read it.
 func TestAnUnreadInputHoldsOnlyItsQueries(t *testing.T) {
 	t.Parallel()
-	c, unread := onCells(t, compile(t, twoStreams+countS+unmatched), nil), []flow.Source{{Input: 0, Origin: 1}, {Input: 1, Origin: 2}}
+	c, unread := newCellRun(t, compile(t, twoStreams+countQuery+leftJoinQuery), nil), []flow.Source{{Input: 0, Origin: 1}, {Input: 1, Origin: 2}}
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 100, 5000), Upto: now + day, Unread: unread}, `o{"n":1}`)
 	c.wantStep(flow.Step{Events: oldEvents(1, 2, 200), Upto: now + day, Unread: unread}, `alone{"v":1}`)
 	if source, ok := c.plan.HeldBy(c.Header()); !ok || source != unread[1] {
@@ -53,15 +55,16 @@ func TestAnUnreadInputHoldsOnlyItsQueries(t *testing.T) {
 
 func TestInputsBecomeIdle(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, "@App:idle('1 min') "+twoStreams+countS+unmatched), nil)
+	c := newCellRun(t, compile(t, "@App:idle('1 min') "+twoStreams+countQuery+leftJoinQuery), nil)
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 100, 5000), Upto: now}, `o{"n":1}`)
 	c.wantStep(flow.Step{Upto: now + 59_999}, ``)
 	c.wantStep(flow.Step{Upto: now + 60_000}, `o{"n":1} alone{"v":null} alone{"v":null}`)
 }
 
+// A location that has left the fabric stops holding back the watermark once its events are read.
 func TestAClosedOriginHoldsNothing(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, "@App:idle('never') "+twoStreams+countS), nil)
+	c := newCellRun(t, compile(t, "@App:idle('never') "+twoStreams+countQuery), nil)
 	c.wantStep(flow.Step{Events: append(oldEvents(0, 1, 100, 5000), oldEvents(0, 2, 200)...), Upto: now + day}, ``)
 	c.wantStep(flow.Step{Upto: now + day, Closed: []clock.Origin{2}, Unread: []flow.Source{{Origin: 2}}}, ``)
 	c.wantStep(flow.Step{Upto: now + day, Closed: []clock.Origin{2}}, `o{"n":2}`)
@@ -69,13 +72,13 @@ func TestAClosedOriginHoldsNothing(t *testing.T) {
 
 func TestRunningTotalsDoNotWait(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, twoStreams+"INSERT INTO o SELECT count() AS n FROM s;"), nil)
+	c := newCellRun(t, compile(t, twoStreams+"INSERT INTO o SELECT count() AS n FROM s;"), nil)
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 5000, 100)}, `o{"n":1} o{"n":2}`)
 }
 
 func TestALateRowJoinsTheOpenHoppingWindows(t *testing.T) {
 	t.Parallel()
-	c := onCells(t, compile(t, twoStreams+"INSERT INTO o SELECT windowStart() + count() AS n FROM s WINDOW HOPPING_TIME(2 sec, 1 sec);"), nil)
+	c := newCellRun(t, compile(t, twoStreams+"INSERT INTO o SELECT windowStart() + count() AS n FROM s WINDOW HOPPING_TIME(2 sec, 1 sec);"), nil)
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 5500), Upto: now}, ``)
 	if c.wantStep(flow.Step{Events: oldEvents(0, 1, 4500, 3500), Upto: now + day}, `o{"n":4002} o{"n":5001}`); c.Late != 2 || c.store.Len() > 0 {
 		t.Errorf("%d late, %d cells left", c.Late, c.store.Len())
@@ -85,7 +88,7 @@ func TestALateRowJoinsTheOpenHoppingWindows(t *testing.T) {
 func TestHoppingWindowsCloseOverManySteps(t *testing.T) {
 	t.Parallel()
 	keys := testsize.Of(9000, 100_000)
-	c := onCells(t, compile(t, twoStreams+"INSERT INTO o SELECT k, sum(v) AS v FROM s WINDOW HOPPING_TIME(2 sec, 1 sec) GROUP BY k;"), nil)
+	c := newCellRun(t, compile(t, twoStreams+"INSERT INTO o SELECT k, sum(v) AS v FROM s WINDOW HOPPING_TIME(2 sec, 1 sec) GROUP BY k;"), nil)
 	var events []flow.Event
 	var want []string
 	for k := range keys {
@@ -98,8 +101,8 @@ func TestHoppingWindowsCloseOverManySteps(t *testing.T) {
 	got := c.do(endOfTime)
 	slices.Sort(got)
 	// Each of the two cells of a key is written once, read by two windows and deleted.
-	if slices.Sort(want); !slices.Equal(got, want) || c.steps < 4 || c.store.Len() > 0 || c.written > 5*keys || c.store.scanned > 6*keys {
-		t.Errorf("%d rows in %d steps; cells: %d left, %d written, %d scanned", len(got), c.steps, c.store.Len(), c.written, c.store.scanned)
+	if slices.Sort(want); !slices.Equal(got, want) || c.steps < 4 || c.store.Len() > 0 || c.cellsWritten > 5*keys || c.store.scanned > 6*keys {
+		t.Errorf("%d rows in %d steps; cells: %d left, %d written, %d scanned", len(got), c.steps, c.store.Len(), c.cellsWritten, c.store.scanned)
 	}
 }
 
@@ -121,7 +124,7 @@ func TestWindowsFollowTheirZone(t *testing.T) {
 		}
 		plan := compile(t, twoStreams+"INSERT INTO o SELECT windowStart() AS a, eventTimestamp() + count() AS b FROM s WINDOW "+c.window+";")
 		var got []string
-		for _, row := range onCells(t, plan, nil).do(2*now, event(at.UnixMilli(), `{}`)) {
+		for _, row := range newCellRun(t, plan, nil).do(2*now, event(at.UnixMilli(), `{}`)) {
 			var start, end int64
 			if _, err := fmt.Sscanf(row, `o{"a":%d,"b":%d}`, &start, &end); err != nil {
 				t.Fatal(err)
@@ -139,7 +142,7 @@ func TestPatternsOfLanguage1OutOfOrder(t *testing.T) {
 	const pair = "a=s[v == 0] -> b=s[v == 1] -> c=s[v == 2] AND d=s[v == 3]"
 	for _, c := range []struct {
 		pattern string
-		times   []int64 // in the order of arrival, which v counts
+		times   []int64 // event times in arrival order; v is the index
 		matches int
 	}{
 		{pair, []int64{10, 20, 40, 30}, 1},
@@ -147,12 +150,12 @@ func TestPatternsOfLanguage1OutOfOrder(t *testing.T) {
 		{"a=s[v == 1] -> NOT s[v == 0] FOR 1 sec", []int64{20, 10}, 0},
 		{"a=s[v == 1] -> NOT s[v == 0] FOR 1 sec", []int64{9000, 10}, 1},
 	} {
-		run := onCells(t, compile(t, mixedStream+"INSERT INTO o SELECT a.v AS v FROM "+c.pattern+";"), nil)
+		run := newCellRun(t, compile(t, mixedStream+"INSERT INTO o SELECT a.v AS v FROM "+c.pattern+";"), nil)
 		var events []flow.Event
 		for i, at := range c.times {
-			events = append(events, timed(10_000, at, fmt.Sprintf(`{"v":%d}`, i)))
+			events = append(events, timedEvent(10_000, at, fmt.Sprintf(`{"v":%d}`, i)))
 		}
-		if rows := run.inRandomSteps(1, events); len(rows) != c.matches {
+		if rows := run.processInRandomSteps(1, events); len(rows) != c.matches {
 			t.Errorf("%s at %v: %q", c.pattern, c.times, rows)
 		}
 	}
@@ -160,11 +163,11 @@ func TestPatternsOfLanguage1OutOfOrder(t *testing.T) {
 
 func TestAnAddedInputGetsItsIdleTime(t *testing.T) {
 	t.Parallel()
-	const program = "@App:idle('1 min') " + twoStreams + countS
-	c := onCells(t, compile(t, program), nil)
+	const program = "@App:idle('1 min') " + twoStreams + countQuery
+	c := newCellRun(t, compile(t, program), nil)
 	c.wantStep(flow.Step{Upto: now - day}, ``)
 	c.wantStep(flow.Step{Upto: now - 1}, ``)
-	c.redeploy(program + unmatched)
+	c.redeploy(program + leftJoinQuery)
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 100, 5000), Upto: now}, `o{"n":1}`)
 	c.wantStep(flow.Step{Events: oldEvents(1, 1, 200), Upto: now + 59_999}, `alone{"v":1}`)
 }

@@ -23,7 +23,7 @@ func Explain(err error) (cause, next string) {
 	case is(syscall.ENOSPC):
 		return "the disk is full", "free room"
 	case is(syscall.EROFS):
-		return "the file system is read-only", "mount it writable (if it was before, dmesg says why it is not now)"
+		return "the file system is read-only", "mount it writable (if it used to be writable, see dmesg for the cause)"
 	case errors.Is(err, fs.ErrPermission):
 		return "this user may not write there", "make the user that runs the location its owner"
 	case is(syscall.ENOTDIR):
@@ -36,8 +36,8 @@ func Explain(err error) (cause, next string) {
 	return "", ""
 }
 
-// TryRoom checks that a file of the given size fits, by creating and removing it.
-func TryRoom(f FS, name string, size int64) error {
+// CheckSpace checks that a file of the given size fits, by creating and removing it.
+func CheckSpace(f FS, name string, size int64) error {
 	file, err := f.Create(name, category)
 	if err != nil {
 		return err

@@ -14,7 +14,8 @@ type Waker struct {
 	fd   int
 }
 
-// After replaces the next wake-up. The caller first sets its own timer to d. If the system refuses, that timer is only less punctual.
+// After schedules a wake-up in d, replacing any earlier one. The caller first sets its own timer to d. If the system call
+// fails, that timer still fires, only less punctually.
 func (w *Waker) After(d time.Duration) {
 	if w.file == nil {
 		fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)

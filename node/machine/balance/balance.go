@@ -27,7 +27,7 @@ type Move struct {
 	To      string
 }
 
-// A move closes the connections of its fabrics, so it must be worth that.
+// A move closes the connections of its fabrics, so it must pass these thresholds to be worthwhile.
 const (
 	minBusy  = 0.5    // a machine below this keeps its fabrics
 	minGain  = 0.1    // both machines must end up this far below the present load of the source

@@ -9,7 +9,7 @@ import (
 
 func machine(name string, cores, busy float64, weights ...float64) Machine {
 	m := Machine{Name: name, Cores: cores, Busy: busy}
-	for i, w := range weights { // a negative weight is that of a fabric that must stay
+	for i, w := range weights { // a negative weight marks a fabric that cannot be moved
 		m.Fabrics = append(m.Fabrics, Fabric{fmt.Sprint(name, i), math.Abs(w), w >= 0})
 	}
 	return m
@@ -35,7 +35,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// Under a steady load the moves end, and none raises the highest load.
+// Under a steady load rebalancing terminates, and no move raises the highest load.
 func TestPlansSettle(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
@@ -44,11 +44,11 @@ func TestPlansSettle(t *testing.T) {
 		for i := range weights {
 			weights[i] = 2 * random.ExpFloat64() / float64(len(weights))
 		}
-		fabrics, at, peak := machine("f", 0, 0, weights...).Fabrics, map[string]int{}, math.Inf(1)
+		fabrics, machineOf, peak := machine("f", 0, 0, weights...).Fabrics, map[string]int{}, math.Inf(1)
 		for round := 0; ; round++ {
 			machines, highest := []Machine{machine("0", 4, 0), machine("1", 4, 0), machine("2", 4, 0)}, 0.0
 			for _, f := range fabrics {
-				m := &machines[at[f.ID]]
+				m := &machines[machineOf[f.ID]]
 				m.Busy, m.Fabrics = m.Busy+f.Weight, append(m.Fabrics, f)
 				highest = max(highest, m.Busy)
 			}
@@ -60,7 +60,7 @@ func TestPlansSettle(t *testing.T) {
 				break
 			}
 			for _, id := range move.Fabrics {
-				at[id] = int(move.To[0] - '0')
+				machineOf[id] = int(move.To[0] - '0')
 			}
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Batcher lets concurrent callers share the runs of a function. It runs one at a time.
+// Batcher coalesces concurrent calls of a function into shared runs. At most one run is in progress at a time.
 type Batcher struct {
 	ctx context.Context
 	do  func(context.Context) error

@@ -27,7 +27,7 @@ type RemoteError string
 
 func (e RemoteError) Error() string { return string(e) }
 
-// Conn is one end of a connection. Handle and Listen come before Start; the other methods are safe for concurrent use.
+// Conn is one end of a connection. Call Handle and Listen before Start; the other methods are safe for concurrent use.
 type Conn struct {
 	network     net.Conn
 	clock       env.Clock

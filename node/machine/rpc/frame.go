@@ -55,16 +55,16 @@ func appendFrame(out []byte, h header, name string, body []byte) (frames, rest [
 // message is a completely received message. Its consumer joins the chunks, so that the copying does not delay the read loop.
 type message struct {
 	header
-	earlier [][]byte
-	last    []byte
+	earlierChunks [][]byte
+	lastChunk     []byte
 }
 
 func (m message) body() []byte {
-	if m.earlier == nil {
-		return m.last
+	if m.earlierChunks == nil {
+		return m.lastChunk
 	}
-	body := bytes.Join(append(m.earlier, m.last), nil)
-	clear(m.earlier) // frees the chunks while the handler runs
+	body := bytes.Join(append(m.earlierChunks, m.lastChunk), nil)
+	clear(m.earlierChunks) // frees the chunks while the handler runs
 	return body
 }
 
@@ -98,18 +98,18 @@ func (r *frameReader) next() (m message, name []byte, err error) {
 		if fields[1] > 1 || length > chunkBytes || continues && length < chunkBytes {
 			return m, nil, errMalformed
 		}
-		if m.earlier = r.partial[m.header]; len(m.earlier) >= maxBodyBytes/chunkBytes {
+		if m.earlierChunks = r.partial[m.header]; len(m.earlierChunks) >= maxBodyBytes/chunkBytes {
 			return m, nil, errTooLarge
 		}
-		name, m.last = r.scratch[:fields[2]], make([]byte, length)
+		name, m.lastChunk = r.scratch[:fields[2]], make([]byte, length)
 		if _, err := io.ReadFull(r.from, name); err != nil {
 			return m, nil, err
 		}
-		if _, err := io.ReadFull(r.from, m.last); err != nil {
+		if _, err := io.ReadFull(r.from, m.lastChunk); err != nil {
 			return m, nil, err
 		}
 		if continues {
-			r.partial[m.header] = append(m.earlier, m.last)
+			r.partial[m.header] = append(m.earlierChunks, m.lastChunk)
 			continue
 		}
 		delete(r.partial, m.header)

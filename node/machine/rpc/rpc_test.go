@@ -25,7 +25,7 @@ func (c slowConn) Write(data []byte) (int, error) {
 
 func echo(_ context.Context, body []byte) ([]byte, error) { return body, nil }
 
-// withPair runs a test in virtual time, with two ends that have not started.
+// withPair runs a test in virtual time with both ends of a connection. The test must start them.
 func withPair(t *testing.T, test func(t *testing.T, a, b *Conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		left, right := net.Pipe()
@@ -113,6 +113,7 @@ func TestNotificationsAreNotOvertaken(t *testing.T) {
 	})
 }
 
+// A small call completes while a large one is being sent, and cancelling the large one drops its unsent chunks.
 func TestLargeCallIsOvertakenAndWithdrawn(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, b *Conn) {
@@ -178,6 +179,7 @@ func TestLongQueueCloses(t *testing.T) {
 	})
 }
 
+// Callers that arrive during a run of the batched function do not get its result: they share the next run.
 func TestBatcherSharesOnlyLaterRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -206,7 +208,7 @@ func TestBatcherSharesOnlyLaterRuns(t *testing.T) {
 	})
 }
 
-// sampleFrame is what machines of other versions send and expect.
+// sampleFrame pins the wire format, which machines that run other versions send and expect.
 const sampleFrame = "\x03\x00\x01\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x02mhi"
 
 func TestFrames(t *testing.T) {
@@ -229,7 +231,7 @@ func FuzzFrameReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := newFrameReader(bytes.NewReader(data))
 		for m, name, err := r.next(); err == nil; m, name, err = r.next() {
-			if frame, _ := appendFrame(nil, m.header, string(name), m.last); !bytes.Contains(data, frame) || len(m.body()) > len(data) {
+			if frame, _ := appendFrame(nil, m.header, string(name), m.lastChunk); !bytes.Contains(data, frame) || len(m.body()) > len(data) {
 				t.Fatalf("the input lacks the frame %q", frame)
 			}
 		}

@@ -87,8 +87,8 @@ func (o *outbox) cancelTransfer(h header) {
 	}
 }
 
-// take exchanges the buffer of the last write for that of the next, which is empty if the queue is. Each write lets one
-// chunk of a transfer join the queue.
+// take returns the next buffer to write, which is empty if the queue is, and recycles spare, the buffer of the previous write.
+// Each call also moves one chunk of a large transfer into the queue.
 func (o *outbox) take(spare []byte) (frames []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -137,7 +137,7 @@ func (z *Zone) RuleAt(ms int64) Rule {
 	return r
 }
 
-// Location returns the zone as the standard library has it.
+// Location returns the zone as a *time.Location.
 func (z *Zone) Location() *time.Location {
 	if z == nil {
 		return time.UTC

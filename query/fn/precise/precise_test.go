@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/fn/precise"
 )
 
-// TestRoots takes roots whose exponents doubles hold exactly. A third is not among them: 64 to the power 1/3 is less than 4.
+// TestRoots checks roots whose exponents are exact in float64. 1/3 is not exact: 64 to that power is less than 4.
 func TestRoots(t *testing.T) {
 	t.Parallel()
 	for _, root := range []int{2, 4, 8, 16} {
@@ -25,7 +25,7 @@ func TestRoots(t *testing.T) {
 	}
 }
 
-// TestWholePowers holds powers to exact arithmetic.
+// TestWholePowers compares integer powers with arbitrary-precision arithmetic.
 func TestWholePowers(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))

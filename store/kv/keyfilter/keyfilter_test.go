@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// source has the keys below a number.
-type source struct {
+// fakeStore holds key(0) to key(keys-1). They are all in one space: a key prefix for which a Set builds one filter.
+type fakeStore struct {
 	keys       int
 	size       int64
 	duringScan func() error
@@ -20,9 +20,9 @@ type source struct {
 
 func key(i int) []byte { return fmt.Append(nil, "one space:", i) }
 
-func (s *source) Size(_, _ []byte) (int64, error) { return s.size, nil }
+func (s *fakeStore) Size(_, _ []byte) (int64, error) { return s.size, nil }
 
-func (s *source) Scan(_, _ []byte) (kv.Iterator, error) {
+func (s *fakeStore) Scan(_, _ []byte) (kv.Iterator, error) {
 	it := &iterator{left: s.keys}
 	if s.duringScan != nil {
 		it.err = s.duringScan()
@@ -40,49 +40,50 @@ func (i *iterator) Next() bool   { i.left--; return i.left >= 0 && i.err == nil 
 func (i *iterator) Key() []byte  { return key(i.left) }
 func (i *iterator) Close() error { return i.err }
 
-func (s *source) insert(set *Set) {
+func (s *fakeStore) insert(set *Set) {
 	set.BeginWrite(slices.Values([]kv.Operation{{Key: key(s.keys)}}))
 	s.keys++
 	set.EndWrite()
 }
 
-func (s *source) check(t *testing.T, set *Set, filtered bool) {
+// checkFilter checks that set reports no existing key as absent, and that it detects nearly all missing keys if and only if filtered is set.
+func (s *fakeStore) checkFilter(t *testing.T, set *Set, filtered bool) {
 	t.Helper()
 	for i := range s.keys {
 		if set.Absent(key(i)) {
-			t.Fatalf("key %d of %d is denied", i, s.keys)
+			t.Fatalf("key %d of %d is reported as absent", i, s.keys)
 		}
 	}
-	denied := 0
+	reportedAbsent := 0
 	for i := range 1000 {
 		if set.Absent(key(s.keys + i)) {
-			denied++
+			reportedAbsent++
 		}
 	}
-	if filtered != (denied > 950) || set.Absent([]byte("another space")) || set.Absent([]byte("one")) {
-		t.Fatalf("%d of 1000 absent keys are denied, or one of another space", denied)
+	if filtered != (reportedAbsent > 950) || set.Absent([]byte("another space")) || set.Absent([]byte("one")) {
+		t.Fatalf("%d of 1000 missing keys are reported as absent, or a key of another space is", reportedAbsent)
 	}
 }
 
 func TestFilterHasKeysFromBeforeDuringAndAfterItsScan(t *testing.T) {
 	t.Parallel()
-	s := &source{keys: 100}
+	s := &fakeStore{keys: 100}
 	set := New(s, 1<<20)
 	s.duringScan = func() error {
 		s.insert(set)
-		s.check(t, set, false)
+		s.checkFilter(t, set, false)
 		return nil
 	}
 	set.build(Space(key(0)))
 	for range 2 * firstLayerWords * keysPerWord {
 		s.insert(set)
 	}
-	s.check(t, set, true)
+	s.checkFilter(t, set, true)
 }
 
 func TestScanWaitsForRunningWrites(t *testing.T) {
 	t.Parallel()
-	s, built := new(source), make(chan struct{})
+	s, built := new(fakeStore), make(chan struct{})
 	set := New(s, 1<<20)
 	set.BeginWrite(slices.Values([]kv.Operation{{Key: key(0)}}))
 	go func() {
@@ -96,13 +97,13 @@ func TestScanWaitsForRunningWrites(t *testing.T) {
 	s.keys++
 	set.EndWrite()
 	<-built
-	s.check(t, set, true)
+	s.checkFilter(t, set, true)
 }
 
 func TestIncompleteFilterIsDropped(t *testing.T) {
 	t.Parallel()
 	const fit, budget = firstLayerWords * keysPerWord, 16 * firstLayerWords
-	for name, s := range map[string]*source{
+	for name, s := range map[string]*fakeStore{
 		"the scan fails":        {keys: 10, duringScan: func() error { return io.ErrUnexpectedEOF }},
 		"the scan has no room":  {keys: fit + 1000},
 		"a write finds no room": {keys: fit},
@@ -113,22 +114,23 @@ func TestIncompleteFilterIsDropped(t *testing.T) {
 			for range 1000 {
 				s.insert(set)
 			}
-			s.check(t, set, false)
+			s.checkFilter(t, set, false)
 		})
 	}
 }
 
+// A filter is built only after enough lookups have missed to justify a scan of that size.
 func TestFailedLookupsPayForTheScan(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &source{keys: 10, size: 2 * minMisses * bytesPerMiss}
+		s := &fakeStore{keys: 10, size: 2 * minMisses * bytesPerMiss}
 		set := New(s, 1<<20)
 		for _, filtered := range []bool{false, true} {
 			for range minMisses {
 				set.Missed(key(-1))
 			}
 			synctest.Wait()
-			s.check(t, set, filtered)
+			s.checkFilter(t, set, filtered)
 		}
 	})
 }
@@ -137,7 +139,7 @@ func TestSpaceThatOverflowsIsNotScannedUntilItShrinks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		scans := 0
-		s := &source{keys: 2 * firstLayerWords * keysPerWord, size: 1000, duringScan: func() error { scans++; return nil }}
+		s := &fakeStore{keys: 2 * firstLayerWords * keysPerWord, size: 1000, duringScan: func() error { scans++; return nil }}
 		set := New(s, 16*firstLayerWords)
 		miss := func() {
 			for range 3 * minMisses {
@@ -150,14 +152,14 @@ func TestSpaceThatOverflowsIsNotScannedUntilItShrinks(t *testing.T) {
 		}
 		s.keys, s.size = 10, 10
 		miss()
-		s.check(t, set, true)
+		s.checkFilter(t, set, true)
 	})
 }
 
 func TestSpaceThatOverflowsBeforeItHasASizeIsScannedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := new(source)
+		s := new(fakeStore)
 		set := New(s, 16*firstLayerWords)
 		for _, s.keys = range []int{2 * firstLayerWords * keysPerWord, 10} {
 			for range minMisses {
@@ -165,6 +167,6 @@ func TestSpaceThatOverflowsBeforeItHasASizeIsScannedAgain(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		s.check(t, set, true)
+		s.checkFilter(t, set, true)
 	})
 }

@@ -1,6 +1,6 @@
 package kvtest
 
-// AllKeys makes a record cache take every key.
+// AllKeys selects every key for caching in a record cache.
 type AllKeys struct{}
 
 // Contains implements recordcache.Keys.

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
+// Compactions that fail on a corrupt sstable are retried with backoff, which must not delay reads, writes or Close.
 func TestRetriesOverADamagedTablePause(t *testing.T) {
 	t.Parallel()
 	for part, offset := range map[string]int{"data": 10, "footer": -1} {
@@ -21,12 +22,12 @@ func TestRetriesOverADamagedTablePause(t *testing.T) {
 func checkRetries(t *testing.T, damageAt int) {
 	const tooMany = 100
 	o := small(disk.Memory())
-	for range 2 { // each start turns the log into a table of level 0, and two of those are compacted
+	for range 2 { // each Open flushes the WAL to a level-0 table, and two of those trigger a compaction
 		db := open(t, "store", o)
-		putBrief(t, db, 0, 3)
-		shut(t, db)
+		putSmallBatches(t, db, 0, 3)
+		mustClose(t, db)
 	}
-	edit(t, o.FS, "*.sst", flipAt(damageAt))
+	editNewestFile(t, o.FS, "*.sst", flipAt(damageAt))
 	var failures atomic.Int64
 	spinning := make(chan struct{})
 	o.OnWarning = func(error) {
@@ -49,8 +50,8 @@ func checkRetries(t *testing.T, damageAt int) {
 			t.Error("a scan has read the damaged table")
 		}
 	}
-	putBrief(t, db, 3, 4)
-	if shut(t, db); time.Since(began) > 0 {
+	putSmallBatches(t, db, 3, 4)
+	if mustClose(t, db); time.Since(began) > 0 {
 		t.Errorf("a read, a write and Close have waited for %v", time.Since(began))
 	}
 }

@@ -18,7 +18,7 @@ func BatchBytes(b kv.Batch) ([]byte, error) {
 	if concrete.err != nil {
 		return nil, concrete.err
 	}
-	return bytes.Clone(concrete.made().Repr()), nil
+	return bytes.Clone(concrete.made().Repr()), nil // made returns the underlying Pebble batch, creating it if needed
 }
 
 // TakeBatch is BatchBytes for a batch that is applied elsewhere. It releases the batch, which then counts as applied.

@@ -41,7 +41,7 @@ func TestBatchTravelsAsBytes(t *testing.T) {
 	}
 	for name, b := range map[string]kv.Batch{"taken": taken, "invalid": invalid, "foreign": struct{ kv.Batch }{}} {
 		if _, err := pebble.TakeBatch(b); err == nil {
-			t.Errorf("the %s batch has bytes", name)
+			t.Errorf("TakeBatch accepted the %s batch", name)
 		}
 	}
 	if _, err := db.BatchOf([]byte("short")); !errors.Is(err, kv.ErrCorrupt) {

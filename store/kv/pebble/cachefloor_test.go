@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// Memtables are charged to the block cache. Even when open iterators pin many of them, part of the cache must remain for blocks.
 func TestHeldMemtablesLeaveRoomForBlocks(t *testing.T) {
 	t.Parallel()
 	const cacheBytes, memtableBytes, keys, valueBytes = 4 << 20, 1 << 20, 1400, 4000
@@ -28,14 +29,14 @@ func TestHeldMemtablesLeaveRoomForBlocks(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = holder.Close() })
 	}
-	most := int64(0) // a compaction evicts the blocks of its tables at any time
+	peakCacheBytes := int64(0) // a compaction evicts the blocks of its tables at any time
 	for i := range keys {
 		if _, found, err := db.Get(key(i)); !found {
 			t.Fatal(i, err)
 		}
-		most = max(most, db.Metrics().CacheBytes)
+		peakCacheBytes = max(peakCacheBytes, db.Metrics().CacheBytes)
 	}
-	if most < cacheBytes/16 || most > cacheBytes/2 {
-		t.Errorf("the cache had at most %d bytes, want about a quarter of %d", most, cacheBytes)
+	if peakCacheBytes < cacheBytes/16 || peakCacheBytes > cacheBytes/2 {
+		t.Errorf("the cache had at most %d bytes, want about a quarter of %d", peakCacheBytes, cacheBytes)
 	}
 }

@@ -52,7 +52,7 @@ func CheckKeys(dir string, o Options) error {
 	if err == nil {
 		_, _, err = loadRing(o, dir, version)
 	}
-	return mark(err)
+	return mark(err) // mark classifies the error as one of package kv
 }
 
 // saveKeysAndFormat prepares a store for writing. It saves the keys first, so that they are on disk before the format

@@ -22,8 +22,8 @@ import (
 
 const marker = "the-marker-that-nobody-may-read"
 
-// mark writes batches with the marker in keys and values, more than a memtable holds.
-func mark(t *testing.T, db kv.DB, from, to int) {
+// putMarked writes one large batch for each i in [from, to), with the marker in its key and value.
+func putMarked(t *testing.T, db kv.DB, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
 		b := db.NewBatch()
@@ -38,7 +38,8 @@ func mark(t *testing.T, db kv.DB, from, to int) {
 	}
 }
 
-func marked(t *testing.T, db kv.DB, want int) {
+// expectMarkedKeys checks that db holds exactly want keys, all written by putMarked.
+func expectMarkedKeys(t *testing.T, db kv.DB, want int) {
 	t.Helper()
 	it, err := db.Scan(nil, nil)
 	if err != nil {
@@ -56,8 +57,8 @@ func marked(t *testing.T, db kv.DB, want int) {
 	}
 }
 
-// legible lists the files of a folder with the marker in plain text.
-func legible(t *testing.T, f disk.FS, dir string) (out []string) {
+// plaintextFiles lists the files in dir that contain the marker unencrypted.
+func plaintextFiles(t *testing.T, f disk.FS, dir string) (out []string) {
 	t.Helper()
 	names, err := f.List(dir)
 	if err != nil {
@@ -65,7 +66,7 @@ func legible(t *testing.T, f disk.FS, dir string) (out []string) {
 	}
 	for _, name := range names {
 		data, err := disk.ReadFile(f, f.PathJoin(dir, name), 64<<20)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the store removes what it does not need any more
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the store may delete obsolete files meanwhile
 			t.Fatal(err)
 		}
 		if bytes.Contains(data, []byte(marker)) {
@@ -75,8 +76,8 @@ func legible(t *testing.T, f disk.FS, dir string) (out []string) {
 	return out
 }
 
-// settled waits until nothing is left to be rewritten.
-func settled(t *testing.T, db *pebble.DB) {
+// awaitRewrite waits until the background rewrite of files after a change of encryption keys has finished.
+func awaitRewrite(t *testing.T, db *pebble.DB) {
 	t.Helper()
 	select {
 	case <-db.Rewritten():
@@ -84,26 +85,26 @@ func settled(t *testing.T, db *pebble.DB) {
 		t.Fatal("files are still being rewritten")
 	}
 	if _, left := db.Encryption(); left != 0 {
-		t.Errorf("%d bytes are left", left)
+		t.Errorf("%d bytes remain to be rewritten", left)
 	}
 }
 
-func shut(t *testing.T, db kv.DB) {
+func mustClose(t *testing.T, db kv.DB) {
 	t.Helper()
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestFirstKeyAndBack takes a store from plain text to a key, to another key, and back to plain text.
+// TestFirstKeyAndBack encrypts a plaintext store, rotates its key, and decrypts it again.
 func TestFirstKeyAndBack(t *testing.T) {
 	t.Parallel()
 	f, other := disk.Memory(), encrypted.NewKey()
 	db := open(t, "store", small(f))
-	mark(t, db, 0, 20)
-	shut(t, db)
-	if len(legible(t, f, "store")) == 0 {
-		t.Fatal("the marker is not in a plain store: the test sees nothing")
+	putMarked(t, db, 0, 20)
+	mustClose(t, db)
+	if len(plaintextFiles(t, f, "store")) == 0 {
+		t.Fatal("the marker is not found even in a plaintext store, so the test proves nothing")
 	}
 	format := func() string {
 		text, err := disk.ReadFile(f, "store/"+pebble.FormatFile, 10)
@@ -114,24 +115,24 @@ func TestFirstKeyAndBack(t *testing.T) {
 	}
 	for i, step := range []struct{ keys, format string }{{testKey, "6"}, {other + "\n" + testKey, "6"}, {other, "6"}, {"none\n" + other, "5"}} {
 		db = open(t, "store", keyed(f, step.keys))
-		mark(t, db, 20+i, 21+i)
-		settled(t, db)
-		if got := legible(t, f, "store"); step.format == "6" && len(got) > 0 {
+		putMarked(t, db, 20+i, 21+i)
+		awaitRewrite(t, db)
+		if got := plaintextFiles(t, f, "store"); step.format == "6" && len(got) > 0 {
 			t.Errorf("step %d: the marker is in %v", i, got)
 		}
-		marked(t, db, 21+i)
+		expectMarkedKeys(t, db, 21+i)
 		if err := db.Checkpoint("copy" + step.format + fmt.Sprint(i)); err != nil {
 			t.Fatal(err)
 		}
-		shut(t, db)
+		mustClose(t, db)
 		if format() != step.format {
 			t.Errorf("step %d: format %s", i, format())
 		}
 	}
-	for _, dir := range []string{"store", "copy53"} { // a copy in plain text wants no key either
+	for _, dir := range []string{"store", "copy53"} { // a checkpoint of the decrypted store needs no key either
 		db = open(t, dir, small(f))
-		marked(t, db, 24)
-		shut(t, db)
+		expectMarkedKeys(t, db, 24)
+		mustClose(t, db)
 	}
 }
 
@@ -142,14 +143,14 @@ func TestEarlierFormatsAreRaised(t *testing.T) {
 		was, want string
 	}{{small(disk.Memory()), "3\n", "5\n"}, {locked(disk.Memory()), "4\n", "6\n"}} {
 		db, name := open(t, "store", c.options), "store/"+pebble.FormatFile
-		mark(t, db, 0, 2)
-		shut(t, db)
+		putMarked(t, db, 0, 2)
+		mustClose(t, db)
 		if err := disk.WriteAtomic(c.options.FS, name, []byte(c.was)); err != nil {
 			t.Fatal(err)
 		}
 		db = open(t, "store", c.options)
-		marked(t, db, 2)
-		shut(t, db)
+		expectMarkedKeys(t, db, 2)
+		mustClose(t, db)
 		if text, err := disk.ReadFile(c.options.FS, name, 10); err != nil || string(text) != c.want {
 			t.Errorf("format %q became %q, %v", c.was, text, err)
 		}
@@ -159,12 +160,12 @@ func TestEarlierFormatsAreRaised(t *testing.T) {
 func TestWrongKey(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
-	db := open(t, "store", locked(f))
-	mark(t, db, 0, 2)
+	db := open(t, "store", locked(f)) // locked returns options that encrypt with testKey
+	putMarked(t, db, 0, 2)
 	if err := db.Checkpoint("copy"); err != nil {
 		t.Fatal(err)
 	}
-	shut(t, db)
+	mustClose(t, db)
 	for _, dir := range []string{"store", "copy"} {
 		for name, o := range map[string]pebble.Options{"no key": small(f), "another key": keyed(f, encrypted.NewKey())} {
 			if _, err := pebble.Open(dir, o); !errors.Is(err, kv.ErrKey) {
@@ -172,16 +173,16 @@ func TestWrongKey(t *testing.T) {
 			}
 		}
 		db := open(t, dir, locked(f))
-		marked(t, db, 2)
-		shut(t, db)
-		if got := legible(t, f, dir); len(got) > 0 {
+		expectMarkedKeys(t, db, 2)
+		mustClose(t, db)
+		if got := plaintextFiles(t, f, dir); len(got) > 0 {
 			t.Errorf("%s: the marker is in %v", dir, got)
 		}
 	}
 }
 
-// TestCrashWhileOpening fails the disk from each of its operations on while a plain store with logs is opened, with its first key
-// as well, and then loses what was not synced: the store opens and has everything.
+// TestCrashWhileOpening fails the disk at each operation in turn while a plaintext store with WAL files is opened, with and
+// without a first encryption key. After unsynced data is dropped, the store must reopen with all its keys.
 func TestCrashWhileOpening(t *testing.T) {
 	t.Parallel()
 	for name, options := range map[string]func(disk.FS) pebble.Options{"plain": small, "encrypted": locked} {
@@ -189,29 +190,31 @@ func TestCrashWhileOpening(t *testing.T) {
 			t.Parallel()
 			source := disk.Memory()
 			db := open(t, "store", small(source))
-			mark(t, db, 0, 10)
-			shut(t, db)
+			putMarked(t, db, 0, 10)
+			mustClose(t, db)
 			k := int64(0)
-			for openRun(t, source, k, options) {
+			for crashDuringOpen(t, source, k, options) {
 				k++
 			}
 			if k < 30 {
-				t.Errorf("%d operations failed: the test saw too little", k)
+				t.Errorf("%d operations failed: too few for a meaningful test", k)
 			}
 		})
 	}
 }
 
-func openRun(t *testing.T, source disk.FS, k int64, options func(disk.FS) pebble.Options) (hit bool) {
+// crashDuringOpen opens a copy of source on a disk that fails from operation k on, crashes it, and checks recovery. It reports
+// whether the fault was reached.
+func crashDuringOpen(t *testing.T, source disk.FS, k int64, options func(disk.FS) pebble.Options) (hit bool) {
 	t.Helper()
-	below := vfs.NewCrashableMem()
-	if ok, err := vfs.Clone(source, below, "store", "store", vfs.CloneSync); err != nil || !ok {
+	crashable := vfs.NewCrashableMem()
+	if ok, err := vfs.Clone(source, crashable, "store", "store", vfs.CloneSync); err != nil || !ok {
 		t.Fatalf("clone: %v %v", ok, err)
 	}
-	if err := disk.SyncDir(below, "/"); err != nil {
+	if err := disk.SyncDir(crashable, "/"); err != nil {
 		t.Fatal(err)
 	}
-	faults := disk.NewFault(below)
+	faults := disk.NewFault(crashable)
 	faults.FailFrom(k, syscall.EIO)
 	o, warned := options(faults), make(chan struct{}, 100)
 	o.OnWarning = func(error) { warned <- struct{}{} }
@@ -222,35 +225,35 @@ func openRun(t *testing.T, source disk.FS, k int64, options func(disk.FS) pebble
 		}
 		_ = db.Close() // on a disk that may be broken
 	}
-	crashed := below.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(k%2) * 50, RNG: rand.New(rand.NewPCG(uint64(k), 1))})
+	crashed := crashable.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(k%2) * 50, RNG: rand.New(rand.NewPCG(uint64(k), 1))})
 	again := open(t, "store", options(crashed))
-	marked(t, again, 10)
-	settled(t, again)
-	shut(t, again)
-	if got := legible(t, crashed, "store"); o.Keys != nil && len(got) > 0 {
+	expectMarkedKeys(t, again, 10)
+	awaitRewrite(t, again)
+	mustClose(t, again)
+	if got := plaintextFiles(t, crashed, "store"); o.Keys != nil && len(got) > 0 {
 		t.Errorf("fault %d: the marker is in %v", k, got)
 	}
 	return faults.Failed() > 0
 }
 
-// TestCrashWhileRotating fails the disk from each of its operations on while a store gets another key, and then loses what was not
-// synced. When it had opened, the new key alone opens it, else both do; and everything is there.
+// TestCrashWhileRotating fails the disk at successive operations during a key rotation, and then drops unsynced data. If Open
+// had succeeded, the new key alone must reopen the store; otherwise both keys must. No data may be lost.
 func TestCrashWhileRotating(t *testing.T) {
 	t.Parallel()
 	source, other := disk.Memory(), encrypted.NewKey()
 	db := open(t, "store", locked(source))
-	mark(t, db, 0, 10)
-	shut(t, db)
+	putMarked(t, db, 0, 10)
+	mustClose(t, db)
 	opened := 0
 	for k, hit := int64(0), true; hit; k += 2 {
-		below := vfs.NewCrashableMem()
-		if ok, err := vfs.Clone(source, below, "store", "store", vfs.CloneSync); err != nil || !ok {
+		crashable := vfs.NewCrashableMem()
+		if ok, err := vfs.Clone(source, crashable, "store", "store", vfs.CloneSync); err != nil || !ok {
 			t.Fatalf("clone: %v %v", ok, err)
 		}
-		if err := disk.SyncDir(below, "/"); err != nil {
+		if err := disk.SyncDir(crashable, "/"); err != nil {
 			t.Fatal(err)
 		}
-		faults := disk.NewFault(below)
+		faults := disk.NewFault(crashable)
 		faults.FailFrom(k, syscall.EIO)
 		o, warned, keys := keyed(faults, other+"\n"+testKey), make(chan struct{}, 100), other+"\n"+testKey
 		o.OnWarning = func(error) { warned <- struct{}{} }
@@ -263,22 +266,23 @@ func TestCrashWhileRotating(t *testing.T) {
 			keys = other
 			opened++
 		}
-		crashed := below.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(k/2%2) * 50, RNG: rand.New(rand.NewPCG(uint64(k), 1))})
+		crashed := crashable.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(k/2%2) * 50, RNG: rand.New(rand.NewPCG(uint64(k), 1))})
 		again, err := pebble.Open("store", keyed(crashed, keys))
 		if err != nil {
 			t.Fatalf("fault %d, opened %d times: %v", k, opened, err)
 		}
-		marked(t, again, 10)
-		settled(t, again)
-		shut(t, again)
+		expectMarkedKeys(t, again, 10)
+		awaitRewrite(t, again)
+		mustClose(t, again)
 		hit = faults.Failed() > 0
 	}
 	if opened < 5 {
-		t.Errorf("opened %d times: the test saw too little", opened)
+		t.Errorf("opened %d times: too few for a meaningful test", opened)
 	}
 }
 
-// TestForget removes a group from the store and its data key from the ring: a copy of its tables that was made before says nothing.
+// TestForget checks crypto-shredding. Forget removes a group (a key range with its own data key) and drops that key from the
+// key ring, so that earlier copies of the group's tables become unreadable.
 func TestForget(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
@@ -325,7 +329,7 @@ func TestForget(t *testing.T) {
 		if n := len(strings.Fields(kvtest.Dump(t, db, nil, nil))); n != 8 {
 			t.Errorf("%d keys are left of 8", n)
 		}
-		shut(t, db)
+		mustClose(t, db)
 		if again == 0 {
 			db = open(t, "store", locked(f))
 		}
@@ -338,20 +342,20 @@ func TestForget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	closed, legible := 0, 0
+	unreadable, readable := 0, 0
 	for name, text := range copies {
 		if err := disk.WriteAtomic(f, "store/copy-"+name, text); err != nil {
 			t.Fatal(err)
 		}
 		if file, err := encrypted.New(f, ring).Open("store/copy-" + name); errors.Is(err, encrypted.ErrKey) {
-			closed++
+			unreadable++
 		} else if err != nil || file.Close() != nil {
 			t.Errorf("%s: %v", name, err)
 		} else {
-			legible++
+			readable++
 		}
 	}
-	if closed == 0 || legible == 0 {
-		t.Errorf("%d tables cannot be read and %d can, want some of each", closed, legible)
+	if unreadable == 0 || readable == 0 {
+		t.Errorf("%d tables cannot be read and %d can, want some of each", unreadable, readable)
 	}
 }

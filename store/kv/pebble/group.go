@@ -14,11 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Groups returns the group of a key, and the exclusive end of the contiguous range of that group's keys, or nil if the range is
-// unbounded. The group is empty for keys that belong to none.
-//
-// An encrypted store keeps each group in separate tables with their own data key, so that Forget can destroy it. The
-// write-ahead log is encrypted with a key that all groups share.
+// Groups divides the keys of a store into encryption groups, such as one per fabric. It returns the group of a key, and the
+// exclusive end of the contiguous range of that group's keys, or nil if the range is unbounded. The group is empty for keys
+// that belong to none. An encrypted store keeps each group in separate tables with their own data key, so that Forget can
+// destroy it (crypto-shredding). The write-ahead log is encrypted with a key that all groups share.
 type Groups func(key []byte) (group string, end []byte)
 
 // groupOfTable returns the group of a newly written table, and fails while the table is incomplete. A table that spans several groups, because it was
@@ -98,14 +97,14 @@ func (d *DB) Forget(lower, upper []byte) error {
 	if d.encryption.ring == nil || d.Groups == nil {
 		return nil
 	}
-	if err := d.enter(); err != nil {
+	if err := d.enter(); err != nil { // keeps the store open until leave
 		return err
 	}
 	defer d.leave()
 	if d.readOnly != nil {
 		return d.readOnly
 	}
-	err := d.guard.load.unthrottled(d.db.Flush) // without a flush, Pebble defers the removal
+	err := d.guard.load.runUnthrottled(d.db.Flush) // without a flush, Pebble defers the removal
 	if err == nil {
 		write := d.records.BeginWrite(slices.Values([]kv.Operation{{Kind: kv.OpDeleteRange, Key: lower, Value: upper}}))
 		err = d.db.Excise(context.Background(), pebble.KeyRange{Start: lower, End: upper})
@@ -130,7 +129,7 @@ func (d *DB) KeyedGroups() ([]string, error) {
 	if d.readOnly != nil {
 		return nil, d.readOnly
 	}
-	if err := d.guard.load.unthrottled(d.db.Flush); err != nil {
+	if err := d.guard.load.runUnthrottled(d.db.Flush); err != nil {
 		return nil, mark(err)
 	}
 	return d.encryption.ring.Groups(), nil

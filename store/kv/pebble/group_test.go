@@ -9,6 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// In an encrypted store, each group (a key range; here, all keys with the same first byte) has its own data key. Deleting a
+// range must not create data keys for the empty groups in it.
 func TestDeleteGroupsMakesNoKeysForEmptyGroups(t *testing.T) {
 	t.Parallel()
 	db := open(t, "store", locked(vfs.NewMem()))

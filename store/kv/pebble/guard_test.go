@@ -17,7 +17,7 @@ func (slowFile) Write(p []byte) (int, error) { return len(p), nil }
 func (slowFile) Sync() error                 { time.Sleep(time.Second); return nil }
 func (slowFile) SyncData() error             { time.Sleep(time.Second); return nil }
 
-// TestSyncsOfTheLogAreTimed: commits wait for the log, so syncs of other files do not count.
+// TestSyncsOfTheLogAreTimed checks that the sync metrics cover only the WAL, which is the file that commits wait for.
 func TestSyncsOfTheLogAreTimed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestSyncsOfTheLogAreTimed(t *testing.T) {
 	})
 }
 
-// TestTablesArePaced: writers of tables yield, and that of the log, which commits wait for, does not.
+// TestTablesArePaced checks that sstable writes yield the processor, and that WAL writes, which commits wait for, do not.
 func TestTablesArePaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

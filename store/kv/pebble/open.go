@@ -66,6 +66,8 @@ func unusableFolderError(dir string, err error) error {
 	return mark(fmt.Errorf("folder %s cannot be used: %w", dir, err))
 }
 
+// openLocked checks the format, the keys, and the ends of the write-ahead log and manifest, and then opens Pebble. mark
+// classifies errors as those of package kv.
 func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	version, err := readFormat(o.FS, dir)
 	if err != nil {
@@ -102,7 +104,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	} else if err != nil {
 		return nil, mark(err)
 	}
-	d.guard.arm()
+	d.guard.arm() // from now on, a fatal disk error is reported
 	return d, nil
 }
 
@@ -116,7 +118,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 		d.encryption.files = encrypted.New(o.FS, ring)
 		if o.Groups != nil && !o.Keys.Plain() {
 			d.Groups = o.Groups
-			d.encryption.files.Group(isTable, d.Groups.groupOfTable)
+			d.encryption.files.SetGrouping(isTable, d.Groups.groupOfTable)
 		}
 		d.encryption.shouldRewrite = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
 	}
@@ -202,7 +204,7 @@ func checkFreeSpace(f disk.FS, dir string, need int64) error {
 	if usage, err := f.GetDiskUsage(dir); err == nil && usage.AvailBytes < uint64(need) {
 		return fmt.Errorf("%w: %d KiB are free, and opening the store needs %d KiB: free room", kv.ErrFull, usage.AvailBytes>>10, need>>10)
 	}
-	if err := disk.TryRoom(f, f.PathJoin(dir, spaceProbeFile), need); err != nil {
+	if err := disk.CheckSpace(f, f.PathJoin(dir, spaceProbeFile), need); err != nil {
 		return unusableFolderError(dir, err)
 	}
 	return nil

@@ -17,8 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// failing is a disk with a store of three batches that are in its log alone, and on which what fails picks fails.
-func failing(t *testing.T, fails func(disk.Op) error) (f *disk.Fault, begin, end func()) {
+// newFaultyDisk returns a disk with a closed store whose three batches are only in the WAL. Between calls of begin and end,
+// each disk operation fails with the error that inject returns, if any.
+func newFaultyDisk(t *testing.T, inject func(disk.Op) error) (f *disk.Fault, begin, end func()) {
 	t.Helper()
 	f = disk.NewFault(disk.Memory())
 	var on atomic.Bool
@@ -26,7 +27,7 @@ func failing(t *testing.T, fails func(disk.Op) error) (f *disk.Fault, begin, end
 		if !on.Load() {
 			return nil
 		}
-		return fails(op)
+		return inject(op)
 	})
 	db := open(t, "store", small(f))
 	for i := range 3 {
@@ -40,24 +41,23 @@ func failing(t *testing.T, fails func(disk.Op) error) (f *disk.Fault, begin, end
 	return f, func() { on.Store(true) }, func() { on.Store(false) }
 }
 
-func grows(op disk.Op) bool {
+func needsSpace(op disk.Op) bool {
 	return op.Kind == "write" || op.Kind == "create" || op.Kind == "preallocate"
 }
 
-// TestOpenOnFullDisk opens a store where there is no room: it is read-only, and opened once more when there is room it
-// takes batches.
+// TestOpenOnFullDisk checks that a store opens read-only on a full disk, and accepts writes when it is reopened with free space.
 func TestOpenOnFullDisk(t *testing.T) {
 	t.Parallel()
 	for name, fails := range map[string]func(disk.Op) error{
 		"nothing fits": func(op disk.Op) error {
-			if grows(op) {
+			if needsSpace(op) {
 				return syscall.ENOSPC
 			}
 			return nil
 		},
-		// The disk fills while the store is being opened: the library then writes one table after another.
+		// The disk fills up during Open, and Pebble keeps retrying with new sstables.
 		"tables do not fit": func(op disk.Op) error {
-			if grows(op) && strings.HasSuffix(op.Path, ".sst") {
+			if needsSpace(op) && strings.HasSuffix(op.Path, ".sst") {
 				return syscall.EDQUOT
 			}
 			return nil
@@ -65,9 +65,9 @@ func TestOpenOnFullDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, begin, end := failing(t, fails)
+			f, begin, end := newFaultyDisk(t, fails)
 			o := small(f)
-			o.OnFatal = func(err error) { t.Errorf("told that the store died: %v", err) }
+			o.OnFatal = func(err error) { t.Errorf("OnFatal was called: %v", err) }
 			begin()
 			for range 2 {
 				db := open(t, "store", o)
@@ -80,16 +80,16 @@ func TestOpenOnFullDisk(t *testing.T) {
 				if err := db.Checkpoint("copy"); !errors.Is(err, kv.ErrFull) {
 					t.Errorf("a checkpoint of a read-only store: %v", err)
 				}
-				prefix(t, db, 3, 3)
+				prefix(t, db, 3, 3) // exactly the three batches must be readable
 				if err := db.Close(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			noTables(t, f)
+			expectNoTables(t, f)
 			end()
 			db := open(t, "store", o)
 			if err := errors.Join(db.ReadOnly(), db.Room(), put(db, 3)); err != nil {
-				t.Fatalf("with room again: %v", err)
+				t.Fatalf("after space was freed: %v", err)
 			}
 			prefix(t, db, 4, 4)
 			if err := db.Close(); err != nil {
@@ -99,14 +99,14 @@ func TestOpenOnFullDisk(t *testing.T) {
 	}
 }
 
-// TestOpeningUndone: where only the first of the tables finds room that opening makes of the logs, it goes again.
+// Open flushes the WAL to several sstables. If only the first one fits on the disk, it must be removed again.
 func TestOpeningUndone(t *testing.T) {
 	t.Parallel()
 	f := disk.NewFault(disk.Memory())
 	o := small(f)
 	o.MemtableBytes = 64 << 20
 	db := open(t, "store", o)
-	const batches = 160 // of 64 KiB; a table ends at 8 MiB
+	const batches = 160 // 64 KiB each; a table holds up to 8 MiB
 	for i := range batches {
 		if err := put(db, i); err != nil {
 			t.Fatal(err)
@@ -120,7 +120,7 @@ func TestOpeningUndone(t *testing.T) {
 		if op.Kind == "create" && strings.HasSuffix(op.Path, ".sst") {
 			tables++
 		}
-		if tables > 1 && grows(op) {
+		if tables > 1 && needsSpace(op) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -133,7 +133,7 @@ func TestOpeningUndone(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	noTables(t, f)
+	expectNoTables(t, f)
 	f.Plan(nil)
 	db = open(t, "store", o)
 	prefix(t, db, batches, batches)
@@ -142,8 +142,8 @@ func TestOpeningUndone(t *testing.T) {
 	}
 }
 
-// noTables checks that a store on a full disk was left without tables.
-func noTables(t *testing.T, f disk.FS) {
+// expectNoTables checks that neither an sstable nor the file that probes for free space was left on a full disk.
+func expectNoTables(t *testing.T, f disk.FS) {
 	t.Helper()
 	names, err := f.List("store")
 	if err != nil {
@@ -156,10 +156,10 @@ func noTables(t *testing.T, f disk.FS) {
 	}
 }
 
-// TestOpenOnBrokenDisk: a table that cannot be written for another reason than room fails the opening.
+// TestOpenOnBrokenDisk checks that Open fails if an sstable cannot be written for a reason other than lack of space.
 func TestOpenOnBrokenDisk(t *testing.T) {
 	t.Parallel()
-	f, begin, end := failing(t, func(op disk.Op) error {
+	f, begin, end := newFaultyDisk(t, func(op disk.Op) error {
 		if op.Kind == "sync" && strings.HasSuffix(op.Path, ".sst") {
 			return syscall.EIO
 		}
@@ -177,7 +177,7 @@ func TestOpenOnBrokenDisk(t *testing.T) {
 	}
 }
 
-// TestNoStoreOnFullDisk: what is not there cannot be made on a full disk, nor does half of it stay.
+// TestNoStoreOnFullDisk checks that creating a store on a full disk fails, and leaves no partial store that blocks a retry.
 func TestNoStoreOnFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"create", "write"} {
@@ -198,10 +198,10 @@ func TestNoStoreOnFullDisk(t *testing.T) {
 	}
 }
 
-// narrow is a disk that has room for one file of 5 MiB.
-type narrow struct{ disk.FS }
+// nearlyFullFS is a disk with 5 MiB free, or none while the file SELVEDGE-ROOM exists.
+type nearlyFullFS struct{ disk.FS }
 
-func (f narrow) GetDiskUsage(string) (vfs.DiskUsage, error) {
+func (f nearlyFullFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	usage := vfs.DiskUsage{AvailBytes: 5 << 20}
 	if _, err := f.Stat("store/SELVEDGE-ROOM"); err == nil {
 		usage.AvailBytes = 0
@@ -209,10 +209,10 @@ func (f narrow) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return usage, nil
 }
 
-// TestRoomIsGivenBack: the file that takes room for a moment does not fill the disk when its process was killed.
+// SELVEDGE-ROOM is a temporary file that probes for free space. One that a killed process left behind must not make the disk count as full.
 func TestRoomIsGivenBack(t *testing.T) {
 	t.Parallel()
-	f := narrow{disk.Memory()}
+	f := nearlyFullFS{disk.Memory()}
 	if err := open(t, "store", small(f)).Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestRoomIsGivenBack(t *testing.T) {
 	}
 }
 
-// TestPreallocationIsAHint: a log that finds no room for all it may need takes what fits.
+// TestPreallocationIsAHint checks that writes succeed even if there is no space to preallocate the WAL.
 func TestPreallocationIsAHint(t *testing.T) {
 	t.Parallel()
 	f := disk.NewFault(disk.Real())
@@ -248,41 +248,41 @@ func TestPreallocationIsAHint(t *testing.T) {
 	}
 }
 
-// lockless is a disk that gives no locks, or none now.
-type lockless struct {
+// lockErrorFS is a disk whose Lock always fails with err.
+type lockErrorFS struct {
 	disk.FS
 	err error
 }
 
-func (l lockless) Lock(string) (io.Closer, error) { return nil, l.err }
+func (l lockErrorFS) Lock(string) (io.Closer, error) { return nil, l.err }
 
-// TestLockErrors tells "another process" from all else that can be wrong with the lock file.
+// TestLockErrors checks that Open distinguishes a lock that is already held from other failures of the lock file.
 func TestLockErrors(t *testing.T) {
 	t.Parallel()
-	opening := func(err error) error { return &os.PathError{Op: "open", Path: "store/LOCK", Err: err} }
+	openError := func(err error) error { return &os.PathError{Op: "open", Path: "store/LOCK", Err: err} }
 	for name, c := range map[string]struct {
-		err  error
-		held bool
-		says string
+		err      error
+		held     bool
+		wantText string
 	}{
 		"another process":       {syscall.EAGAIN, true, ""},
 		"another process, old":  {syscall.EACCES, true, ""},
 		"this process":          {errors.New("lock held by current process"), true, ""},
-		"no permission":         {opening(syscall.EACCES), false, "make the user that runs the location its owner"},
-		"read-only":             {opening(syscall.EROFS), false, "mount it writable"},
-		"no room":               {opening(syscall.ENOSPC), false, "free room"},
-		"no quota":              {opening(syscall.EDQUOT), false, "raise the quota"},
-		"no folder":             {opening(syscall.ENOENT), false, "make the folder"},
+		"no permission":         {openError(syscall.EACCES), false, "make the user that runs the location its owner"},
+		"read-only":             {openError(syscall.EROFS), false, "mount it writable"},
+		"no room":               {openError(syscall.ENOSPC), false, "free room"},
+		"no quota":              {openError(syscall.EDQUOT), false, "raise the quota"},
+		"no folder":             {openError(syscall.ENOENT), false, "make the folder"},
 		"network without locks": {syscall.ENOLCK, false, "turn locks on"},
 		"no locks at all":       {syscall.EOPNOTSUPP, false, "turn locks on"},
-		"broken":                {opening(syscall.EIO), false, "store/LOCK: input/output error"},
+		"broken":                {openError(syscall.EIO), false, "store/LOCK: input/output error"},
 	} {
-		_, err := pebble.Open("store", small(lockless{disk.Memory(), c.err}))
-		if errors.Is(err, kv.ErrLocked) != c.held || !errors.Is(err, c.err) || !strings.Contains(err.Error(), c.says) {
+		_, err := pebble.Open("store", small(lockErrorFS{disk.Memory(), c.err}))
+		if errors.Is(err, kv.ErrLocked) != c.held || !errors.Is(err, c.err) || !strings.Contains(err.Error(), c.wantText) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if errors.Is(err, kv.ErrFull) != disk.IsFull(c.err) {
-			t.Errorf("%s is marked wrongly: %v", name, err)
+			t.Errorf("%s is misclassified with respect to ErrFull: %v", name, err)
 		}
 	}
 	file := filepath.Join(t.TempDir(), "file")

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// TestPacer writes a table in virtual time. It yields at every block while that is cheap, and keeps a share of the time when it is not.
+// TestPacer simulates writing an sstable in virtual time. The pacer yields the processor at every block while yields are short,
+// and less often when they are long, so that the writer keeps a share of the time.
 func TestPacer(t *testing.T) {
 	t.Parallel()
 	const blocks, perBlock = 1000, 20 * time.Microsecond

@@ -39,7 +39,7 @@ type Purge struct {
 // for all older snapshots and iterators of the store. After readerTimeout it fails, and says what it waited for.
 func (p Purge) Run(ctx context.Context) error {
 	d := p.Store
-	if err := d.enter(); err != nil {
+	if err := d.enter(); err != nil { // keeps the store open until leave
 		return err
 	}
 	defer d.leave()
@@ -72,6 +72,7 @@ func (p Purge) pollUntil(ctx context.Context, what string, done func() (bool, er
 	}
 }
 
+// awaitReaders is pollUntil with readerTimeout, for a condition that older snapshots or iterators can delay.
 func (p Purge) awaitReaders(ctx context.Context, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, readerTimeout)
 	defer cancel()
@@ -149,15 +150,15 @@ func (p Purge) rewriteTables(ctx context.Context) error {
 			return false, err
 		}
 		var ranges []Range
-		inside := false
+		hasStaleOverlap := false
 		for _, t := range slices.Concat(levels...) {
 			file, overlaps := uint64(t.BackingSSTNum), p.overlaps(&t)
 			stale[file] = stale[file] || first && (overlaps || t.Virtual)
-			if inside = inside || stale[file] && overlaps; stale[file] && !overlaps {
+			if hasStaleOverlap = hasStaleOverlap || stale[file] && overlaps; stale[file] && !overlaps {
 				ranges = append(ranges, Range{t.Smallest.UserKey, slices.Concat(t.Largest.UserKey, []byte{0})})
 			}
 		}
-		if first = false; inside {
+		if first = false; hasStaleOverlap {
 			ranges = append(ranges, p.Ranges...)
 		}
 		if len(ranges) == 0 {

@@ -16,33 +16,34 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// purgedStore has a canary as the first key of range b, in its last level, and another one in that key's value.
-type purgedStore struct {
+// purgeFixture tests Purge, which removes all traces of deleted keys from the store's files. fill plants two canaries (strings
+// to search the files for) in the last LSM level: the first key of the range b, and its value.
+type purgeFixture struct {
 	testing.TB
 	db *pebble.DB
 }
 
-func (s purgedStore) purge(ctx context.Context) error {
+func (s purgeFixture) purge(ctx context.Context) error {
 	return pebble.Purge{Store: s.db, Ranges: []pebble.Range{{Lower: []byte("b"), Upper: []byte("c")}}}.Run(ctx)
 }
 
-func (s purgedStore) must(err error) {
+func (s purgeFixture) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s purgedStore) apply(fill func(kv.Batch)) {
+func (s purgeFixture) apply(fill func(kv.Batch)) {
 	b := s.db.NewBatch()
 	fill(b)
 	s.must(s.db.ApplyUnsynced(b))
 }
 
-func (s purgedStore) compact() { s.must(s.db.Compact([]byte("a"), []byte("z"))) }
+func (s purgeFixture) compact() { s.must(s.db.Compact([]byte("a"), []byte("z"))) }
 
-func (s purgedStore) fill() {
-	for range 3 { // leaves logs for reuse, with the canaries far from their beginnings
+func (s purgeFixture) fill() {
+	for range 3 { // leaves WAL files for recycling, with the canaries far from their start
 		s.apply(func(b kv.Batch) {
 			for i := range 100 {
 				b.Set(fmt.Appendf(nil, "%c%03d", 'b'+i%2, i), []byte(strings.Repeat("kept ", 100)))
@@ -53,7 +54,8 @@ func (s purgedStore) fill() {
 	}
 }
 
-func (s purgedStore) canaries() string {
+// findCanaries lists the files that contain a canary, each followed by "key" or "val".
+func (s purgeFixture) findCanaries() string {
 	found, err := canary.SearchIn(s.db.Files(), "store", "key-canary", strings.Repeat("value-canary", 20))
 	s.must(err)
 	var files []string
@@ -66,10 +68,10 @@ func (s purgedStore) canaries() string {
 func TestPurgeLeavesNothingInAnyFile(t *testing.T) {
 	t.Parallel()
 	deleteKey := func(b kv.Batch) { b.Delete([]byte("b-key-canary")) }
-	removals := map[string]func(purgedStore){
-		"key":   func(s purgedStore) { s.apply(deleteKey) },
-		"range": func(s purgedStore) { s.apply(func(b kv.Batch) { b.DeleteRange([]byte("b"), []byte("c")) }) },
-		"kept in the last level for a snapshot": func(s purgedStore) {
+	removals := map[string]func(purgeFixture){
+		"key":   func(s purgeFixture) { s.apply(deleteKey) },
+		"range": func(s purgeFixture) { s.apply(func(b kv.Batch) { b.DeleteRange([]byte("b"), []byte("c")) }) },
+		"kept in the last level for a snapshot": func(s purgeFixture) {
 			snapshot := s.db.Snapshot()
 			s.apply(deleteKey)
 			s.compact()
@@ -78,16 +80,16 @@ func TestPurgeLeavesNothingInAnyFile(t *testing.T) {
 	}
 	for name, remove := range removals {
 		for _, o := range []pebble.Options{small(disk.Memory()), locked(disk.Memory())} {
-			s := purgedStore{t, open(t, "store", o)}
+			s := purgeFixture{t, open(t, "store", o)}
 			s.fill()
 			for _, want := range []string{".sst key", ".sst val", ".log val", "MANIFEST"} {
-				if got := s.canaries(); !strings.Contains(got, want) {
+				if got := s.findCanaries(); !strings.Contains(got, want) {
 					t.Errorf("%s: before the purge, the search misses %q: %s", name, want, got)
 				}
 			}
 			remove(s)
 			s.must(s.purge(t.Context()))
-			if got := s.canaries(); got != "" {
+			if got := s.findCanaries(); got != "" {
 				t.Errorf("%s: the purge leaves %s", name, got)
 			}
 			kvtest.Put(t, s.db, "b-later", "1")
@@ -110,7 +112,7 @@ func TestPurgeLeavesNothingInAnyFile(t *testing.T) {
 func TestPurgeWaitsForReaders(t *testing.T) {
 	t.Parallel()
 	for _, iterator := range []bool{false, true} {
-		s := purgedStore{t, open(t, "store", small(disk.Memory()))}
+		s := purgeFixture{t, open(t, "store", small(disk.Memory()))}
 		s.fill()
 		var reader io.Closer
 		if iterator {
@@ -121,11 +123,11 @@ func TestPurgeWaitsForReaders(t *testing.T) {
 		s.apply(func(b kv.Batch) { b.Delete([]byte("b-key-canary")) })
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		if err := s.purge(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("a purge beside an older reader returns %v", err)
+			t.Errorf("a purge while an older reader is open returns %v", err)
 		}
 		cancel()
 		s.must(errors.Join(reader.Close(), s.purge(t.Context())))
-		if got := s.canaries(); got != "" {
+		if got := s.findCanaries(); got != "" {
 			t.Errorf("the purge leaves %s", got)
 		}
 		s.must(s.db.Close())

@@ -31,8 +31,8 @@ const (
 
 // recordScan is the result of scanning a log or a manifest.
 type recordScan struct {
-	intact           int64 // bytes that Pebble reads: whole records, their padding and the end mark of a closed log
-	used             int64 // bytes up to the last data of this log; zeros may follow, or in a reused file data of an earlier log
+	intactBytes      int64 // bytes that Pebble reads: whole records, their padding and the end mark of a closed log
+	usedBytes        int64 // bytes up to the last data of this log; zeros may follow, or in a reused file data of an earlier log
 	laterRecords     int   // valid records after the first invalid chunk
 	invalidWasSynced bool  // a later record shows that the invalid chunk had been synced
 	size             int64
@@ -50,11 +50,11 @@ type chunk struct {
 // recordScanner reads one file block by block.
 type recordScanner struct {
 	recordScan
-	number        uint32 // the log's file number; 0 for a manifest
-	table         *crc32.Table
-	invalidOffset int64  // offset of the first invalid chunk, -1 before it
-	closed        bool   // the log's end mark was found
-	pending       uint64 // becomes minUnflushedLog when the current record is complete
+	number              uint32 // the log's file number; 0 for a manifest
+	table               *crc32.Table
+	invalidOffset       int64  // offset of the first invalid chunk, -1 before it
+	closed              bool   // the log's end mark was found
+	pendingUnflushedLog uint64 // becomes minUnflushedLog when the current record is complete
 }
 
 // scanRecords reads a log with the given number, or a manifest with the number 0.
@@ -77,7 +77,7 @@ func scanRecords(f disk.FS, name string, number uint32) (_ recordScan, err error
 		}
 	}
 	if s.closed {
-		s.size = s.used
+		s.size = s.usedBytes
 	}
 	return s.recordScan, nil
 }
@@ -89,18 +89,18 @@ func (s *recordScanner) readChunks(block []byte) (at int) {
 		c, valid := s.parseChunk(rest)
 		switch {
 		case s.isEndMark(rest):
-			c, s.closed = chunk{size: recycledHeaderBytes, last: s.intact == s.used}, true
+			c, s.closed = chunk{size: recycledHeaderBytes, last: s.intactBytes == s.usedBytes}, true
 		case !valid && len(block) == blockBytes && s.isPadding(rest):
-			c = chunk{size: len(rest), last: s.intact == s.used}
+			c = chunk{size: len(rest), last: s.intactBytes == s.usedBytes}
 		case !valid:
 			s.markInvalid(rest, s.size+int64(at))
 			return at
 		case s.number == 0 && c.first:
-			s.pending = max(s.pending, unflushedLog(rest[manifestHeaderBytes:c.size]))
+			s.pendingUnflushedLog = max(s.pendingUnflushedLog, unflushedLog(rest[manifestHeaderBytes:c.size]))
 		}
 		at += c.size
-		if s.used = s.size + int64(at); c.last {
-			s.intact, s.minUnflushedLog = s.used, s.pending
+		if s.usedBytes = s.size + int64(at); c.last {
+			s.intactBytes, s.minUnflushedLog = s.usedBytes, s.pendingUnflushedLog
 		}
 		if s.closed {
 			return len(block)
@@ -138,19 +138,19 @@ func (s *recordScanner) markInvalid(rest []byte, offset int64) {
 		}
 		size = min(size, logHeaderBytes+int(binary.LittleEndian.Uint16(rest[4:])))
 	}
-	s.used = offset + int64(size)
+	s.usedBytes = offset + int64(size)
 }
 
 // searchChunks tries every offset after the first invalid chunk for a valid one.
 func (s *recordScanner) searchChunks(block []byte, at int) {
 	for ; at < len(block) && !s.closed; at++ {
 		if s.isEndMark(block[at:]) {
-			s.used, s.closed = s.size+int64(at+recycledHeaderBytes), true
+			s.usedBytes, s.closed = s.size+int64(at+recycledHeaderBytes), true
 		} else if c, valid := s.parseChunk(block[at:]); valid {
 			if c.first {
 				s.laterRecords++
 			}
-			s.used, s.invalidWasSynced = s.size+int64(at+c.size), s.invalidWasSynced || c.syncedOffset > s.invalidOffset
+			s.usedBytes, s.invalidWasSynced = s.size+int64(at+c.size), s.invalidWasSynced || c.syncedOffset > s.invalidOffset
 			at += c.size - 1
 		}
 	}

@@ -16,7 +16,7 @@ func TestDiskBytesIncludePreallocatedLogs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	for round := range 3 { // each has another log
+	for round := range 3 { // each flush starts a new WAL file
 		if err := db.db.Flush(); err != nil {
 			t.Fatal(err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// slowRemoval is a disk that keeps removed tables, and calls a function once before a table is opened.
-type slowRemoval struct {
+// keepTablesFS is a disk that ignores the removal of sstables, and calls beforeOpen once before the next one is opened.
+type keepTablesFS struct {
 	disk.FS
 	beforeOpen atomic.Pointer[func()]
 }
 
-func (f *slowRemoval) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+func (f *keepTablesFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	if strings.HasSuffix(name, ".sst") {
 		if call := f.beforeOpen.Swap(nil); call != nil {
 			(*call)()
@@ -26,19 +26,19 @@ func (f *slowRemoval) Open(name string, options ...vfs.OpenOption) (vfs.File, er
 	return f.FS.Open(name, options...)
 }
 
-func (f *slowRemoval) Remove(name string) error {
+func (f *keepTablesFS) Remove(name string) error {
 	if strings.HasSuffix(name, ".sst") {
 		return nil
 	}
 	return f.FS.Remove(name)
 }
 
-// TestScrubIgnoresForgottenTables destroys the key of a table after Scrub has listed it.
+// TestScrubIgnoresForgottenTables destroys the encryption key of an sstable after Scrub has listed it. That must not be reported as damage.
 func TestScrubIgnoresForgottenTables(t *testing.T) {
 	t.Parallel()
-	f := &slowRemoval{FS: disk.Memory()}
+	f := &keepTablesFS{FS: disk.Memory()}
 	db := open(t, "store", locked(f))
-	defer shut(t, db)
+	defer mustClose(t, db)
 	b := db.NewBatch()
 	b.Set([]byte("a1"), []byte("kept"))
 	b.Set([]byte("b1"), []byte("forgotten"))

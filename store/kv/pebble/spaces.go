@@ -91,7 +91,7 @@ func (s *busySpaces) upperCompression() *sstable.CompressionProfile {
 	return sstable.SnappyCompression
 }
 
-// spans makes Pebble end a table at each boundary of a busy space or of a group. Groups may be nil.
+// spans makes Pebble end a table at each boundary of a busy space or of an encryption group. groups may be nil.
 func (s *busySpaces) spans(groups Groups) pebble.SpanPolicyFunc {
 	return func(start []byte) (policy pebble.SpanPolicy, end []byte, err error) {
 		if groups != nil {

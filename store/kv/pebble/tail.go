@@ -179,14 +179,14 @@ func (c *tailCheck) checkLog() error {
 	s, read, err := c.scan(c.log)
 	switch {
 	case !read:
-	case s.intact < c.clean.LogBytes:
-		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: it was closed with %d bytes, of which %d can be read", ErrLogDamaged, c.clean.LogBytes, s.intact)})
+	case s.intactBytes < c.clean.LogBytes:
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: it was closed with %d bytes, of which %d can be read", ErrLogDamaged, c.clean.LogBytes, s.intactBytes)})
 	case s.invalidWasSynced:
-		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d was synced and cannot be read", ErrLogDamaged, s.intact)})
-	case c.checkpoint && s.size > s.intact:
-		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d cannot be read, and a backup has only whole records", ErrLogDamaged, s.intact)})
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d was synced and cannot be read", ErrLogDamaged, s.intactBytes)})
+	case c.checkpoint && s.size > s.intactBytes:
+		c.damage = append(c.damage, Damage{c.log, fmt.Errorf("%w: the record at offset %d cannot be read, and a backup has only whole records", ErrLogDamaged, s.intactBytes)})
 	case c.reusesLogs:
-		c.recordTail(c.log, s, s.used)
+		c.recordTail(c.log, s, s.usedBytes)
 	default:
 		c.recordTail(c.log, s, s.size)
 	}
@@ -235,9 +235,9 @@ func (c *tailCheck) checkManifest() error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil // Pebble refuses this, unless the store's creation was interrupted: see removeOrphanedMarkers
 	case !read:
-	case s.intact < c.clean.ManifestBytes || s.laterRecords > 0 || s.size > s.intact && c.isLogMissing(s.minUnflushedLog):
+	case s.intactBytes < c.clean.ManifestBytes || s.laterRecords > 0 || s.size > s.intactBytes && c.isLogMissing(s.minUnflushedLog):
 		// A crash cannot explain this: each record is synced before the next is written and before the logs that it covers are deleted.
-		c.damage = append(c.damage, Damage{c.manifest, fmt.Errorf("the manifest is damaged: the record at offset %d cannot be read", s.intact)})
+		c.damage = append(c.damage, Damage{c.manifest, fmt.Errorf("the manifest is damaged: the record at offset %d cannot be read", s.intactBytes)})
 	default:
 		c.recordTail(c.manifest, s, s.size)
 	}
@@ -255,8 +255,8 @@ func (c *tailCheck) isLogMissing(number uint64) bool {
 
 // recordTail records the unreadable bytes before end as a Tail. It does not change the file.
 func (c *tailCheck) recordTail(name string, s recordScan, end int64) {
-	if end > s.intact {
-		c.tails = append(c.tails, Tail{File: name, Offset: s.intact, Bytes: end - s.intact, Records: s.laterRecords})
+	if end > s.intactBytes {
+		c.tails = append(c.tails, Tail{File: name, Offset: s.intactBytes, Bytes: end - s.intactBytes, Records: s.laterRecords})
 	}
 }
 
@@ -291,8 +291,8 @@ func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
 	if err != nil {
 		return err
 	}
-	if c.log == log && copied.intact < logBytes {
-		damage := Damage{log, fmt.Errorf("%w: %d bytes were written, of which %d can be read", ErrLogDamaged, logBytes, copied.intact)}
+	if c.log == log && copied.intactBytes < logBytes {
+		damage := Damage{log, fmt.Errorf("%w: %d bytes were written, of which %d can be read", ErrLogDamaged, logBytes, copied.intactBytes)}
 		d.reportDamage(damage)
 		return damage
 	}
@@ -304,7 +304,7 @@ func (d *DB) markCheckpoint(dir, log string, logBytes int64) error {
 	if err != nil {
 		return err
 	}
-	return writeCleanFile(d.disk, dir, cleanState{c.log, copied.intact, c.manifest, info.Size(), earlier})
+	return writeCleanFile(d.disk, dir, cleanState{c.log, copied.intactBytes, c.manifest, info.Size(), earlier})
 }
 
 func writeCleanFile(f disk.FS, dir string, state cleanState) error {
@@ -333,7 +333,7 @@ func (c *tailCheck) trimLog() (recordScan, error) {
 	name := c.files.PathJoin(c.dir, c.log)
 	number, _ := logNumber(c.log)
 	s, err := scanRecords(c.files, name, number)
-	if err != nil || s.size == s.intact {
+	if err != nil || s.size == s.intactBytes {
 		return s, err
 	}
 	in, err := c.files.Open(name)
@@ -344,7 +344,7 @@ func (c *tailCheck) trimLog() (recordScan, error) {
 	if err != nil {
 		return s, errors.Join(err, in.Close())
 	}
-	if _, err = io.CopyN(out, in, s.intact); err == nil {
+	if _, err = io.CopyN(out, in, s.intactBytes); err == nil {
 		err = out.Sync()
 	}
 	if err = errors.Join(err, in.Close(), out.Close()); err != nil {
@@ -380,12 +380,12 @@ func DiscardDamagedLog(dir string, o Options) (_ Tail, err error) {
 		return Tail{}, err
 	}
 	if c.clean.Log == "" {
-		return Tail{c.log, s.intact, s.used - s.intact, s.laterRecords}, removeCleanFile(d.disk, d.dir)
+		return Tail{c.log, s.intactBytes, s.usedBytes - s.intactBytes, s.laterRecords}, removeCleanFile(d.disk, d.dir)
 	}
 	if c.clean.Log != c.log {
 		s = recordScan{} // the file is missing
 	}
-	tail := Tail{c.clean.Log, s.intact, max(s.used, c.clean.LogBytes) - s.intact, s.laterRecords}
-	c.clean.LogBytes = s.intact
+	tail := Tail{c.clean.Log, s.intactBytes, max(s.usedBytes, c.clean.LogBytes) - s.intactBytes, s.laterRecords}
+	c.clean.LogBytes = s.intactBytes
 	return tail, writeCleanFile(d.disk, d.dir, c.clean) // CleanFile still protects the manifest
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// forBothKinds runs a test with a store in plain text and with an encrypted one.
-func forBothKinds(t *testing.T, test func(t *testing.T, options func(disk.FS) pebble.Options)) {
+// forPlainAndEncrypted runs a test with the options of a plaintext store, and with those of an encrypted one.
+func forPlainAndEncrypted(t *testing.T, test func(t *testing.T, options func(disk.FS) pebble.Options)) {
 	t.Helper()
 	for name, options := range map[string]func(disk.FS) pebble.Options{"plain": small, "encrypted": locked} {
 		t.Run(name, func(t *testing.T) {
@@ -25,8 +25,8 @@ func forBothKinds(t *testing.T, test func(t *testing.T, options func(disk.FS) pe
 	}
 }
 
-// putBrief applies the batches from one number to before another, each with a sync of its own.
-func putBrief(t *testing.T, db kv.DB, from, to int) {
+// putSmallBatches writes key(i) with a short value for each i in [from, to), each in its own synced batch.
+func putSmallBatches(t *testing.T, db kv.DB, from, to int) {
 	t.Helper()
 	for i := from; i < to; i++ {
 		b := db.NewBatch()
@@ -41,18 +41,19 @@ func putBrief(t *testing.T, db kv.DB, from, to int) {
 	}
 }
 
-// withTableAndLog opens a store with 20 batches in a table and 20 in the log.
+// withTableAndLog opens a store with 20 batches in an sstable and 20 in the WAL.
 func withTableAndLog(t *testing.T, o pebble.Options) *pebble.DB {
 	t.Helper()
 	db := open(t, "store", o)
-	putBrief(t, db, 0, 20)
+	putSmallBatches(t, db, 0, 20)
 	if err := db.Compact(key(0), key(20)); err != nil {
 		t.Fatal(err)
 	}
-	putBrief(t, db, 20, 40)
+	putSmallBatches(t, db, 20, 40)
 	return db
 }
 
+// cloneOf copies dir of source to the folder "store" of a new in-memory disk.
 func cloneOf(t *testing.T, source disk.FS, dir string) disk.FS {
 	t.Helper()
 	f := disk.Memory()
@@ -62,8 +63,8 @@ func cloneOf(t *testing.T, source disk.FS, dir string) disk.FS {
 	return f
 }
 
-// newest returns the path of the last file of the store that matches a pattern.
-func newest(t *testing.T, f disk.FS, pattern string) string {
+// newestFile returns the path of the last file of the store that matches a pattern.
+func newestFile(t *testing.T, f disk.FS, pattern string) string {
 	t.Helper()
 	names, err := f.List("store")
 	names = slices.DeleteFunc(names, func(name string) bool { matches, _ := path.Match(pattern, name); return !matches })
@@ -73,10 +74,10 @@ func newest(t *testing.T, f disk.FS, pattern string) string {
 	return "store/" + slices.Max(names)
 }
 
-// edit replaces the content of the newest file that matches a pattern.
-func edit(t *testing.T, f disk.FS, pattern string, change func([]byte) []byte) {
+// editNewestFile replaces the content of the newest file that matches a pattern.
+func editNewestFile(t *testing.T, f disk.FS, pattern string, change func([]byte) []byte) {
 	t.Helper()
-	name := newest(t, f, pattern)
+	name := newestFile(t, f, pattern)
 	data, err := disk.ReadFile(f, name, 64<<20)
 	if err == nil {
 		err = disk.WriteAtomic(f, name, change(data))
@@ -94,11 +95,11 @@ func flipAt(offset int) func([]byte) []byte {
 	}
 }
 
-func wantRefusal(t *testing.T, what string, o pebble.Options) {
+func wantCorruptOnOpen(t *testing.T, what string, o pebble.Options) {
 	t.Helper()
 	db, err := pebble.Open("store", o)
 	if err == nil {
-		shut(t, db)
+		mustClose(t, db)
 	}
 	if !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("%s: opening gives %v, want corruption", what, err)
@@ -107,72 +108,73 @@ func wantRefusal(t *testing.T, what string, o pebble.Options) {
 
 func TestDamageAfterCleanStopIsRefused(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		source := disk.Memory()
 		db := withTableAndLog(t, options(source))
 		if err := db.Checkpoint("copy"); err != nil {
 			t.Fatal(err)
 		}
-		shut(t, db)
+		mustClose(t, db)
 		changes := map[string]func([]byte) []byte{"first byte": flipAt(0), "first record": flipAt(106), "last record": flipAt(-14), "last byte": flipAt(-1),
 			"half": func(b []byte) []byte { return b[:len(b)/2] }, "emptied": func([]byte) []byte { return nil }}
 		for _, dir := range []string{"store", "copy"} {
 			for _, pattern := range []string{"*.log", "MANIFEST-*"} {
 				for name, change := range changes {
 					f := cloneOf(t, source, dir)
-					edit(t, f, pattern, change)
-					wantRefusal(t, dir+" "+pattern+" "+name, options(f))
+					editNewestFile(t, f, pattern, change)
+					wantCorruptOnOpen(t, dir+" "+pattern+" "+name, options(f))
 				}
 			}
 			for _, pattern := range []string{"*.log", "marker.manifest.*"} {
 				f := cloneOf(t, source, dir)
-				if err := f.Remove(newest(t, f, pattern)); err != nil {
+				if err := f.Remove(newestFile(t, f, pattern)); err != nil {
 					t.Fatal(err)
 				}
-				wantRefusal(t, dir+" without "+pattern, options(f))
+				wantCorruptOnOpen(t, dir+" without "+pattern, options(f))
 			}
 			db := open(t, dir, options(source))
-			prefix(t, db, 40, 40)
-			shut(t, db)
+			prefix(t, db, 40, 40) // all 40 batches must be present
+			mustClose(t, db)
 		}
 	})
 }
 
 func TestDamageOfSyncedRecordsIsRefusedAfterCrash(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		source := disk.Memory()
 		db := withTableAndLog(t, options(source))
-		defer shut(t, db)
+		defer mustClose(t, db)
 		for pattern, offset := range map[string]int{"*.log": 110, "MANIFEST-*": 10} {
 			f := crashCopy(t, source)
-			edit(t, f, pattern, flipAt(offset))
-			wantRefusal(t, pattern, options(f))
+			editNewestFile(t, f, pattern, flipAt(offset))
+			wantCorruptOnOpen(t, pattern, options(f))
 		}
 	})
 }
 
-// The last record of the manifest puts the writes of a log into a table. Without the record, they exist only while that log does.
+// The last manifest record says that a WAL file was flushed to an sstable. If that record is damaged and the WAL file is
+// already deleted, the writes are lost, so Open must fail.
 func TestDamagedFlushRecordIsRefusedAfterCrash(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		source := disk.Memory()
 		db := open(t, "store", options(source))
-		putBrief(t, db, 0, 20)
-		shut(t, db)
-		flushed := newest(t, source, "*.log")
+		putSmallBatches(t, db, 0, 20)
+		mustClose(t, db)
+		flushed := newestFile(t, source, "*.log")
 		db = open(t, "store", options(source))
-		defer shut(t, db)
+		defer mustClose(t, db)
 		f := crashCopy(t, source)
 		if err := f.Remove(flushed); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			t.Fatal(err)
 		}
-		edit(t, f, "MANIFEST-*", flipAt(-5))
-		wantRefusal(t, "the last record", options(f))
+		editNewestFile(t, f, "MANIFEST-*", flipAt(-5))
+		wantCorruptOnOpen(t, "the last record", options(f))
 	})
 }
 
-// crashCopy copies the files of an open store that is idle. It may still delete obsolete files.
+// crashCopy simulates a crash by copying the files of an open, idle store. The store may delete obsolete files meanwhile.
 func crashCopy(t *testing.T, source disk.FS) disk.FS {
 	t.Helper()
 	f := disk.Memory()

@@ -31,8 +31,8 @@ func (l *writeLoad) logged(bytes int, now time.Duration) {
 	l.lastCommit.Store(int64(now))
 }
 
-// unthrottled runs a flush at full speed, because its caller waits.
-func (l *writeLoad) unthrottled(flush func() error) error {
+// runUnthrottled runs a flush at full speed, because its caller waits.
+func (l *writeLoad) runUnthrottled(flush func() error) error {
 	l.flushWaiters.Add(1)
 	defer l.flushWaiters.Add(-1)
 	return flush()

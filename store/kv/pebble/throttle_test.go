@@ -8,14 +8,15 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
+// An sstable writer sleeps between bursts to leave the processor to requests, but not if there are no commits or if it would fall behind.
 func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
 	t.Parallel()
 	const start, written = time.Hour, 1 << 20
 	for name, c := range map[string]struct {
-		logged  int
-		after   time.Duration
-		backlog int64
-		want    bool
+		walBytes int
+		elapsed  time.Duration
+		backlog  int64
+		want     bool
 	}{
 		"beside light writes": {1000, burstLength, 0, true},
 		"within a burst":      {1000, burstLength / 2, 0, false},
@@ -28,9 +29,9 @@ func TestTableWriterSleepsOnlyWhileItKeepsUp(t *testing.T) {
 		load.logged(100*written, 0)
 		table.shouldSleep(&load, 0, start)
 		table.resume(start)
-		load.logged(c.logged, start)
+		load.logged(c.walBytes, start)
 		load.flushBacklog.Store(c.backlog)
-		if got := table.shouldSleep(&load, written, start+c.after); got != c.want {
+		if got := table.shouldSleep(&load, written, start+c.elapsed); got != c.want {
 			t.Errorf("%s: sleeps is %v, want %v", name, got, c.want)
 		}
 	}
@@ -40,7 +41,7 @@ func TestAwaitedFlushDoesNotSleep(t *testing.T) {
 	t.Parallel()
 	var load writeLoad
 	var writer throttle
-	_ = load.unthrottled(func() error {
+	_ = load.runUnthrottled(func() error {
 		if writer.shouldSleep(&load, 1000, 0) {
 			t.Error("the writer sleeps while a caller waits")
 		}

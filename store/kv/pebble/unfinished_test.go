@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// TestUnfinishedStore opens a folder in which a crash has left the name of the first manifest and not the manifest, and one that has
-// lost the manifest of a store with data.
+// TestUnfinishedStore checks two folders whose manifest is missing. One is from a crash during creation, which left only the
+// marker that names the first manifest, and must open. The other has data, and must be refused.
 func TestUnfinishedStore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -23,10 +23,10 @@ func verify(t *testing.T, o pebble.Options) pebble.Report {
 
 func TestTornRecordIsDiscardedAndReported(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		source := disk.Memory()
 		running := withTableAndLog(t, options(source))
-		defer shut(t, running)
+		defer mustClose(t, running)
 		for _, c := range []struct {
 			pattern string
 			change  func([]byte) []byte
@@ -37,29 +37,29 @@ func TestTornRecordIsDiscardedAndReported(t *testing.T) {
 			{"MANIFEST-*", func(b []byte) []byte { return append(b, 1, 2, 3) }, 40},
 		} {
 			f := crashCopy(t, source)
-			name := path.Base(newest(t, f, c.pattern))
-			edit(t, f, c.pattern, c.change)
+			name := path.Base(newestFile(t, f, c.pattern))
+			editNewestFile(t, f, c.pattern, c.change)
 			r := verify(t, options(f))
 			db := open(t, "store", options(f))
-			prefix(t, db, c.batches, c.batches)
+			prefix(t, db, c.batches, c.batches) // exactly the first c.batches batches must be present
 			if got := db.Discarded(); len(got) != 1 || got[0].File != name || got[0].Records != 0 || !slices.Equal(got, r.Tails) || r.Clean || r.Err() != nil {
 				t.Errorf("%s: discarded %v, verified %+v", name, got, r)
 			}
-			shut(t, db)
+			mustClose(t, db)
 		}
 	})
 }
 
-// Logs are reused, so the newest one has records of an earlier one behind its own.
+// WAL files are recycled, so stale records follow the current ones. They must not be reported as a discarded tail.
 func TestIntactStoreDiscardsNothing(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		source := disk.Memory()
 		running := open(t, "store", options(source))
-		defer shut(t, running)
+		defer mustClose(t, running)
 		for round := range 6 {
 			count := 300 - 50*round
-			putBrief(t, running, 0, count)
+			putSmallBatches(t, running, 0, count)
 			for i, f := range []disk.FS{crashCopy(t, source), source} {
 				dir := "store"
 				if i == 1 {
@@ -72,7 +72,7 @@ func TestIntactStoreDiscardsNothing(t *testing.T) {
 				if prefix(t, db, 300, 300); len(db.Discarded()) > 0 {
 					t.Errorf("round %d, %s: discarded %v", round, dir, db.Discarded())
 				}
-				shut(t, db)
+				mustClose(t, db)
 			}
 			if err := running.Compact(key(0), key(300)); err != nil {
 				t.Fatal(err)
@@ -81,27 +81,28 @@ func TestIntactStoreDiscardsNothing(t *testing.T) {
 	})
 }
 
+// CleanFile records file lengths at a clean shutdown. A stale one must not make the store look damaged.
 func TestCleanFileOfAnEarlierStopIsIgnored(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
-	shut(t, withTableAndLog(t, small(f)))
+	mustClose(t, withTableAndLog(t, small(f)))
 	earlier, err := disk.ReadFile(f, "store/"+pebble.CleanFile, 1<<10)
 	if err != nil {
 		t.Fatal(err)
 	}
-	shut(t, open(t, "store", small(f)))
-	edit(t, f, pebble.CleanFile, func([]byte) []byte { return earlier }) // as a version that does not know it leaves it
+	mustClose(t, open(t, "store", small(f)))
+	editNewestFile(t, f, pebble.CleanFile, func([]byte) []byte { return earlier }) // as left by an older version, which does not update this file
 	db := open(t, "store", small(f))
 	prefix(t, db, 40, 40)
-	shut(t, db)
+	mustClose(t, db)
 }
 
 func TestDiscardDamagedLogKeepsEarlierWrites(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := disk.Memory()
-		shut(t, withTableAndLog(t, options(f)))
-		edit(t, f, "*.log", flipAt(-200)) // the second last batch
+		mustClose(t, withTableAndLog(t, options(f)))
+		editNewestFile(t, f, "*.log", flipAt(-200)) // the second last batch
 		if r := verify(t, options(f)); !errors.Is(r.Err(), pebble.ErrLogDamaged) {
 			t.Fatalf("verified %+v", r)
 		}
@@ -110,33 +111,33 @@ func TestDiscardDamagedLogKeepsEarlierWrites(t *testing.T) {
 		}
 		db := open(t, "store", options(f))
 		prefix(t, db, 38, 38)
-		shut(t, db)
+		mustClose(t, db)
 	})
 }
 
 func TestVerifyFindsDamageAnywhereInATable(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := disk.Memory()
 		db := withTableAndLog(t, options(f))
 		if _, err := pebble.Verify(t.Context(), "store", options(f), nil); !errors.Is(err, kv.ErrLocked) {
 			t.Errorf("verifying an open store: %v", err)
 		}
-		shut(t, db)
+		mustClose(t, db)
 		if r := verify(t, options(f)); r.Err() != nil || !r.Clean || r.Tables != 1 || len(r.Tails) > 0 {
 			t.Fatalf("verified %+v", r)
 		}
-		name := newest(t, f, "*.sst")
+		name := newestFile(t, f, "*.sst")
 		info, err := f.Stat(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for offset := 0; offset < int(info.Size()); offset += 59 {
-			edit(t, f, "*.sst", flipAt(offset))
+			editNewestFile(t, f, "*.sst", flipAt(offset))
 			if r := verify(t, options(f)); len(r.Damage) != 1 || r.Damage[0].File != path.Base(name) {
 				t.Errorf("byte %d of %d: verified %+v", offset, info.Size(), r)
 			}
-			edit(t, f, "*.sst", flipAt(offset))
+			editNewestFile(t, f, "*.sst", flipAt(offset))
 		}
 		if err := f.Remove(name); err != nil {
 			t.Fatal(err)
@@ -149,11 +150,11 @@ func TestVerifyFindsDamageAnywhereInATable(t *testing.T) {
 
 func TestReadsAndScrubReportDamagedTables(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := disk.Memory()
-		shut(t, withTableAndLog(t, options(f)))
-		name := path.Base(newest(t, f, "*.sst"))
-		edit(t, f, name, flipAt(110))
+		mustClose(t, withTableAndLog(t, options(f)))
+		name := path.Base(newestFile(t, f, "*.sst"))
+		editNewestFile(t, f, name, flipAt(110))
 		for how, find := range map[string]func(*pebble.DB) bool{
 			"read":  func(db *pebble.DB) bool { _, _, err := db.Get(key(1)); return errors.Is(err, kv.ErrCorrupt) },
 			"scrub": func(db *pebble.DB) bool { return db.Scrub(t.Context()) == nil },
@@ -167,7 +168,7 @@ func TestReadsAndScrubReportDamagedTables(t *testing.T) {
 			if d := <-reported; d.File != name {
 				t.Errorf("%s reports %v", how, d)
 			}
-			shut(t, db)
+			mustClose(t, db)
 		}
 	})
 }
@@ -176,8 +177,8 @@ func TestBackupRefusesALogThatIsDamagedOnDisk(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
 	db := withTableAndLog(t, small(f))
-	defer shut(t, db)
-	log, err := f.OpenReadWrite(newest(t, f, "*.log"), "")
+	defer mustClose(t, db)
+	log, err := f.OpenReadWrite(newestFile(t, f, "*.log"), "")
 	if err == nil {
 		_, err = log.WriteAt([]byte("oops"), 500)
 		err = errors.Join(err, log.Close())

@@ -38,7 +38,7 @@ func wantValue(t *testing.T, r kv.Reader, key []byte, want string) {
 	}
 }
 
-// awaitFilter looks up an absent key until its space has a filter.
+// awaitFilter looks up an absent key until the store has built a key filter for its space (key prefix).
 func awaitFilter(t *testing.T, db *DB, absent []byte) {
 	for !db.filters.Absent(absent) {
 		wantValue(t, db, absent, "")
@@ -89,6 +89,7 @@ func TestKeyFilterHidesNothing(t *testing.T) {
 	wantValue(t, db, later, "3")
 }
 
+// Sstables are split at the boundaries of heavily written key prefixes (busy spaces), and of key ranges that have their own encryption key (groups).
 func TestTablesEndAtBusySpacesAndGroups(t *testing.T) {
 	t.Parallel()
 	db := openInMemory(t)

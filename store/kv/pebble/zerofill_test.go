@@ -13,27 +13,28 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// zeroFillCommits is enough small commits to make the store fill its WAL with zeros ahead of the writes.
 const zeroFillCommits = 420
 
-// withBusyLog opens a store whose second log has many small commits.
+// withBusyLog opens a store whose second WAL file has many small commits.
 func withBusyLog(t *testing.T, o pebble.Options) *pebble.DB {
 	t.Helper()
 	o.MemtableBytes = 1 << 20
 	db := withTableAndLog(t, o)
-	putBrief(t, db, 40, zeroFillCommits)
+	putSmallBatches(t, db, 40, zeroFillCommits)
 	return db
 }
 
 func endsWithZeros(t *testing.T, f disk.FS) bool {
 	t.Helper()
-	log, err := disk.ReadFile(f, newest(t, f, "*.log"), 1<<20)
+	log, err := disk.ReadFile(f, newestFile(t, f, "*.log"), 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return bytes.HasSuffix(log, make([]byte, 100))
 }
 
-// expectCommits opens a store, and looks for its first commits.
+// expectCommits opens a store, checks that its first commits are present, and returns the file tails that recovery discarded.
 func expectCommits(t *testing.T, o pebble.Options, commits int) (discarded []pebble.Tail) {
 	t.Helper()
 	db := open(t, "store", o)
@@ -48,7 +49,7 @@ func expectCommits(t *testing.T, o pebble.Options, commits int) (discarded []peb
 
 func TestZeroFilledLogOpensWhole(t *testing.T) {
 	t.Parallel()
-	forBothKinds(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
+	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := vfs.NewCrashableMem()
 		db := withBusyLog(t, options(f))
 		if filled, plain := endsWithZeros(t, f), options(f).Keys == nil; filled != plain {
@@ -89,7 +90,7 @@ func TestZerosOverSyncedRecordsAreDamage(t *testing.T) {
 	db := withBusyLog(t, small(f))
 	defer db.Close()
 	crashed := cloneOf(t, f, "store")
-	edit(t, crashed, "*.log", func(log []byte) []byte { clear(log[40<<10 : 44<<10]); return log })
+	editNewestFile(t, crashed, "*.log", func(log []byte) []byte { clear(log[40<<10 : 44<<10]); return log })
 	if _, err := pebble.Open("store", small(crashed)); !errors.Is(err, pebble.ErrLogDamaged) {
 		t.Errorf("opening gives %v", err)
 	}
@@ -100,17 +101,17 @@ func TestFirstLogIsNotZeroFilled(t *testing.T) {
 	f := disk.Memory()
 	db := open(t, "store", pebble.Options{FS: f})
 	defer db.Close()
-	if putBrief(t, db, 0, zeroFillCommits); endsWithZeros(t, f) {
+	if putSmallBatches(t, db, 0, zeroFillCommits); endsWithZeros(t, f) {
 		t.Error("a log with short headers ends with zeros")
 	}
 }
 
-// noRoomAhead is a disk on which files can only be appended to.
-type noRoomAhead struct{ disk.FS }
+// appendOnlyFS is a disk on which appends succeed, but WriteAt, and so zero-filling, fails with ENOSPC.
+type appendOnlyFS struct{ disk.FS }
 
 type appendOnlyFile struct{ disk.File }
 
-func (f noRoomAhead) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (f appendOnlyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.Create(name, c)
 	return appendOnlyFile{file}, err
 }
@@ -120,7 +121,7 @@ func (appendOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, syscall.EN
 func TestCommitsGoOnWithoutRoomForZeros(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
-	if err := withBusyLog(t, small(noRoomAhead{f})).Close(); err != nil {
+	if err := withBusyLog(t, small(appendOnlyFS{f})).Close(); err != nil {
 		t.Fatal(err)
 	}
 	expectCommits(t, small(f), zeroFillCommits)
@@ -133,7 +134,7 @@ func TestZeroFilledLogsRotateAndAreReused(t *testing.T) {
 	defer db.Close()
 	const step = 1500
 	for done := zeroFillCommits + step; done < 12*step; done += step {
-		putBrief(t, db, done-step, done)
+		putSmallBatches(t, db, done-step, done)
 		expectCommits(t, small(f.CrashClone(vfs.CrashCloneCfg{})), done)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 )
 
-// model is a store whose readers and writers advance one step at a time.
+// model pairs a cached Store with a map of the true contents. Its readers and writers are lists of steps, which the test interleaves at random.
 type model struct {
 	Store
 	t     *testing.T
@@ -20,18 +20,18 @@ type model struct {
 	state map[string][]byte
 }
 
-func (m *model) key() []byte { return []byte{byte(m.rng.IntN(12))} }
+func (m *model) randomKey() []byte { return []byte{byte(m.rng.IntN(12))} }
 
-func (m *model) writer() []func() {
+func (m *model) writerSteps() []func() {
 	batch := make([]kv.Operation, 1+m.rng.IntN(3))
 	for i := range batch {
 		switch m.rng.IntN(12) {
 		case 0:
-			batch[i] = kv.Operation{Kind: kv.OpDeleteRange, Key: m.key(), Value: m.key()}
+			batch[i] = kv.Operation{Kind: kv.OpDeleteRange, Key: m.randomKey(), Value: m.randomKey()}
 		case 1:
-			batch[i] = kv.Operation{Kind: kv.OpDelete, Key: m.key()}
+			batch[i] = kv.Operation{Kind: kv.OpDelete, Key: m.randomKey()}
 		default:
-			batch[i] = kv.Operation{Key: m.key(), Value: bytes.Repeat(m.key(), m.rng.IntN(110))}
+			batch[i] = kv.Operation{Key: m.randomKey(), Value: bytes.Repeat(m.randomKey(), m.rng.IntN(110))}
 		}
 	}
 	var write Version
@@ -52,11 +52,11 @@ func (m *model) apply(batch []kv.Operation) {
 	}
 }
 
-func (m *model) reader() []func() {
+func (m *model) readerSteps() []func() {
 	var version Version
 	var snapshot map[string][]byte
 	read := func() {
-		key := m.key()
+		key := m.randomKey()
 		want, exists := snapshot[string(key)]
 		got, found, _ := m.Get(key, version, func() ([]byte, bool, error) { return bytes.Clone(want), exists, nil })
 		if found != exists || !bytes.Equal(got, want) {
@@ -79,9 +79,9 @@ func TestInterleavedReadersSeeTheirSnapshots(t *testing.T) {
 				actors[i][0]()
 				actors[i] = actors[i][1:]
 			case rng.IntN(2) == 0:
-				actors[i] = m.writer()
+				actors[i] = m.writerSteps()
 			default:
-				actors[i] = m.reader()
+				actors[i] = m.readerSteps()
 			}
 		}
 		if m := cache.Metrics(); m.Hits < 1000 {
@@ -90,6 +90,7 @@ func TestInterleavedReadersSeeTheirSnapshots(t *testing.T) {
 	}
 }
 
+// read looks up key, loading value on a miss, and reports whether the cache had it.
 func read(s Store, key, value string) (hit bool) {
 	hit = true
 	_, _, _ = s.Get([]byte(key), s.Version(), func() ([]byte, bool, error) {
@@ -120,6 +121,7 @@ func TestFullCacheKeepsItsSizeAndAdmitsHotKeys(t *testing.T) {
 	}
 }
 
+// A value that is deleted or overwritten, or whose store is closed, is wiped from the cache's memory.
 func TestNoCopySurvives(t *testing.T) {
 	t.Parallel()
 	key := []byte("key")

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/kvtest"
 )
 
+// An insert (a lookup that finds nothing, followed by a write) caches the new value only if it is small.
 func TestOnlySmallInsertedRecordsAreAdded(t *testing.T) {
 	t.Parallel()
 	for size, cached := range map[int]bool{100: true, maxInsertedBytes: false} {

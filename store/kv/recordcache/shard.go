@@ -26,15 +26,15 @@ type position struct{ segment, offset uint32 }
 type shard struct {
 	budget, segmentBytes int
 
-	mu           sync.Mutex
-	index        map[uint64]position // by hash
-	segments     [][]byte            // the oldest first
-	first        uint32              // the number of segments[0]
-	hits, misses int64
-	offers       uint64
-	rangeDeleted Version             // the last write that deleted a range
-	written      [stripes]Version    // by hash, the last write of any key, cached or not
-	absent       [absentSlots]uint16 // by hash, the fingerprint of the last key that the store did not have
+	mu                 sync.Mutex
+	index              map[uint64]position // by hash
+	segments           [][]byte            // the oldest first
+	first              uint32              // the number of segments[0]
+	hits, misses       int64
+	offers             uint64
+	lastRangeDelete    Version             // the last write that deleted a range
+	lastWrite          [stripes]Version    // by hash, the last write of any key, cached or not
+	absentFingerprints [absentSlots]uint16 // by hash, the fingerprint of the last key that the store did not have
 }
 
 func (s *shard) bytes() int { return len(s.segments)*s.segmentBytes + len(s.index)*indexEntryBytes }
@@ -72,7 +72,7 @@ func (s *shard) get(k hashedKey, reader Version) (value []byte, hit bool) {
 func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slot, fingerprint := &s.absent[k.hash%absentSlots], uint16(k.hash>>16); !found && *slot != fingerprint {
+	if slot, fingerprint := &s.absentFingerprints[k.hash%absentSlots], uint16(k.hash>>16); !found && *slot != fingerprint {
 		*slot = fingerprint
 		return
 	}
@@ -80,7 +80,7 @@ func (s *shard) offer(k hashedKey, value []byte, found bool, reader Version) {
 	if s.full() && !shouldAdmit(k.hash, s.offers) {
 		return
 	}
-	minVersion := max(s.written[k.hash%stripes], s.rangeDeleted)
+	minVersion := max(s.lastWrite[k.hash%stripes], s.lastRangeDelete)
 	if _, taken := s.index[k.hash]; !taken && minVersion <= reader {
 		s.add(k, value, found, minVersion)
 	}
@@ -93,8 +93,8 @@ func shouldAdmit(hash, count uint64) bool { return ((hash^count)*goldenRatio>>32
 func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	uncontended := max(s.written[k.hash%stripes], s.rangeDeleted) <= visible // no running write has touched the key
-	s.written[k.hash%stripes] = max(s.written[k.hash%stripes], write)
+	uncontended := max(s.lastWrite[k.hash%stripes], s.lastRangeDelete) <= visible // no running write has touched the key
+	s.lastWrite[k.hash%stripes] = max(s.lastWrite[k.hash%stripes], write)
 	switch r := s.find(k); {
 	case r == nil:
 		if uncontended && s.admitsInsert(k, op) {
@@ -113,7 +113,7 @@ func (s *shard) apply(k hashedKey, op kv.Operation, write, visible Version) {
 // admitsInsert reports whether an operation sets a small record that was just found absent, and there is room without an eviction.
 // Such records are mostly entries of key-value collections, whose next write has to read them.
 func (s *shard) admitsInsert(k hashedKey, op kv.Operation) bool {
-	if op.Kind != kv.OpSet || recordSize(k.key, op.Value) > maxInsertedBytes || s.full() || s.absent[k.hash%absentSlots] != uint16(k.hash>>16) {
+	if op.Kind != kv.OpSet || recordSize(k.key, op.Value) > maxInsertedBytes || s.full() || s.absentFingerprints[k.hash%absentSlots] != uint16(k.hash>>16) {
 		return false
 	}
 	_, taken := s.index[k.hash]
@@ -170,7 +170,7 @@ func (s *shard) remove(r record) {
 func (s *shard) removeRange(store uint64, lower, upper []byte, write Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rangeDeleted = max(s.rangeDeleted, write)
+	s.lastRangeDelete = max(s.lastRangeDelete, write)
 	for _, segment := range s.segments {
 		for r := record(segment); len(r) > 0; r = r[r.size():] {
 			if r.store() == store && bytes.Compare(r.key(), lower) >= 0 && (upper == nil || bytes.Compare(r.key(), upper) < 0) {

@@ -20,10 +20,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk"
 )
 
-// Match is a canary in a file.
+// Match is an occurrence of a canary (a marker string that the test has written) in a file.
 type Match struct{ File, Canary string }
 
-// Search returns the matches in a folder and below it. The store may be running; the search starts again when it deletes a file.
+// Search returns the matches in a folder and its subfolders. The store may be running; if it deletes a file meanwhile, the search restarts.
 func Search(folder string, canaries ...string) ([]Match, error) {
 	return SearchIn(disk.Real(), folder, canaries...)
 }

@@ -8,7 +8,7 @@
 //   - the data keys of a folder, in its file SELVEDGE-KEYS (Ring), which seal
 //   - one key for each file, in the 96 bytes before its content.
 //
-// To seal is to encrypt and authenticate. Files can form groups (FS.Group), such as the tables of one fabric. Each group has its own
+// To seal is to encrypt and authenticate. Files can form groups (FS.SetGrouping), such as the tables of one fabric. Each group has its own
 // data key, so that Ring.Forget can make one group unreadable.
 //
 // When the location's current key changes, SELVEDGE-KEYS is rewritten and new files get new data keys. Files with old

@@ -26,30 +26,30 @@ func keysOf(t *testing.T, text string) *encrypted.Keys {
 	return k
 }
 
-// begin makes a folder with a new ring.
-func begin(t *testing.T, below disk.FS, keys string) *encrypted.FS {
+// createFS creates an encrypted folder with a new key ring. The ring holds the files' data keys, wrapped by the given master keys.
+func createFS(t *testing.T, raw disk.FS, keys string) *encrypted.FS {
 	t.Helper()
-	if err := below.MkdirAll(dir, 0o700); err != nil {
+	if err := raw.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ring := encrypted.NewRing(below, dir, keysOf(t, keys))
+	ring := encrypted.NewRing(raw, dir, keysOf(t, keys))
 	if err := ring.Save(); err != nil {
 		t.Fatal(err)
 	}
-	return encrypted.New(below, ring)
+	return encrypted.New(raw, ring)
 }
 
-// again opens a folder that has a ring.
-func again(t *testing.T, below disk.FS, keys string) *encrypted.FS {
+// reopenFS opens a folder that already has a key ring.
+func reopenFS(t *testing.T, raw disk.FS, keys string) *encrypted.FS {
 	t.Helper()
-	ring, saved, err := encrypted.LoadRing(below, dir, keysOf(t, keys))
+	ring, saved, err := encrypted.LoadRing(raw, dir, keysOf(t, keys))
 	if err == nil && !saved {
 		err = ring.Save()
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return encrypted.New(below, ring)
+	return encrypted.New(raw, ring)
 }
 
 func write(t *testing.T, f disk.FS, name string, pieces ...[]byte) {
@@ -83,8 +83,8 @@ func read(t *testing.T, f disk.FS, name string) []byte {
 // TestFilesReadAsWritten writes pieces of random sizes and reads at random offsets.
 func TestFilesReadAsWritten(t *testing.T) {
 	t.Parallel()
-	below := disk.Memory()
-	f := begin(t, below, encrypted.NewKey())
+	raw := disk.Memory()
+	f := createFS(t, raw, encrypted.NewKey())
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 20 {
 		var want []byte
@@ -103,7 +103,7 @@ func TestFilesReadAsWritten(t *testing.T) {
 		if info, err := f.Stat(dir + "/x"); err != nil || info.Size() != int64(len(want)) {
 			t.Errorf("size of %d bytes: %v %v", len(want), info, err)
 		}
-		if len(want) > 16 && bytes.Contains(read(t, below, dir+"/x"), want[:16]) {
+		if len(want) > 16 && bytes.Contains(read(t, raw, dir+"/x"), want[:16]) {
 			t.Error("the disk has plain text")
 		}
 		file, err := f.Open(dir + "/x")
@@ -124,12 +124,12 @@ func TestFilesReadAsWritten(t *testing.T) {
 	}
 }
 
-// TestNoKeyStreamTwice writes the same text to files of one name, in every way there is: what the disk holds is never the same,
-// and no file is written at a place that was written before.
+// TestNoKeyStreamTwice checks that no key stream is reused. Rewriting a file with the same plaintext never repeats a ciphertext
+// block, and writes in place are refused.
 func TestNoKeyStreamTwice(t *testing.T) {
 	t.Parallel()
-	below := disk.Memory()
-	f := begin(t, below, encrypted.NewKey())
+	raw := disk.Memory()
+	f := createFS(t, raw, encrypted.NewKey())
 	text, seen := bytes.Repeat([]byte("the same text. "), 20), map[string]bool{}
 	for i := range 50 {
 		if i%2 == 1 {
@@ -146,7 +146,7 @@ func TestNoKeyStreamTwice(t *testing.T) {
 		} else {
 			write(t, f, dir+"/x", text)
 		}
-		data := read(t, below, dir+"/x")
+		data := read(t, raw, dir+"/x")
 		for at := len(data) - len(text); at+16 <= len(data); at += 16 {
 			if seen[string(data[at:at+16])] {
 				t.Fatal("a block is on disk twice")
@@ -167,11 +167,11 @@ func TestNoKeyStreamTwice(t *testing.T) {
 	}
 }
 
-// TestFailedWriteIsTheLast: the bytes may be on disk, so their part of the key stream is used up.
+// After a failed write, all later writes to the file fail: the bytes may be on disk, so their part of the key stream is used up.
 func TestFailedWriteIsTheLast(t *testing.T) {
 	t.Parallel()
 	faults := disk.NewFault(disk.Memory())
-	f := begin(t, faults, encrypted.NewKey())
+	f := createFS(t, faults, encrypted.NewKey())
 	file, err := f.Create(dir+"/x", "test")
 	if err != nil {
 		t.Fatal(err)
@@ -189,17 +189,16 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 	}
 }
 
-// TestRotation changes the key of the location: old files stay readable without the old key, and when they are rewritten the
-// old data keys go.
+// TestRotation rotates the master key. Old files stay readable without the old key, and their data keys are dropped once the files are rewritten.
 func TestRotation(t *testing.T) {
 	t.Parallel()
-	below, first, second := disk.Memory(), encrypted.NewKey(), encrypted.NewKey()
-	write(t, begin(t, below, first), dir+"/old.sst", []byte("an old text"))
-	if _, _, err := encrypted.LoadRing(below, dir, keysOf(t, second)); !errors.Is(err, encrypted.ErrKey) {
+	raw, first, second := disk.Memory(), encrypted.NewKey(), encrypted.NewKey()
+	write(t, createFS(t, raw, first), dir+"/old.sst", []byte("an old text"))
+	if _, _, err := encrypted.LoadRing(raw, dir, keysOf(t, second)); !errors.Is(err, encrypted.ErrKey) {
 		t.Errorf("another key: %v", err)
 	}
-	again(t, below, second+"\n"+first)
-	f := again(t, below, second) // the old key is not needed any more
+	reopenFS(t, raw, second+"\n"+first)
+	f := reopenFS(t, raw, second) // the old key is not needed any more
 	write(t, f, dir+"/new.sst", []byte("a new text"))
 	reading, err := f.Open(dir + "/old.sst")
 	if err != nil {
@@ -210,52 +209,52 @@ func TestRotation(t *testing.T) {
 	if err != nil || len(stale) != 1 || stale[0].Name != dir+"/old.sst" {
 		t.Fatalf("to be rewritten: %v %v", stale, err)
 	}
-	keys := bytes.Count(read(t, below, dir+"/"+encrypted.RingFile), []byte("sealed"))
-	before := read(t, below, dir+"/old.sst")
+	keys := bytes.Count(read(t, raw, dir+"/"+encrypted.RingFile), []byte("sealed"))
+	before := read(t, raw, dir+"/old.sst")
 	if err := f.Rewrite(context.Background(), stale[0].Name); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.DropUnusedKeys(); err != nil {
 		t.Fatal(err)
 	}
-	if now := bytes.Count(read(t, below, dir+"/"+encrypted.RingFile), []byte("sealed")); keys != 2 || now != 1 {
+	if now := bytes.Count(read(t, raw, dir+"/"+encrypted.RingFile), []byte("sealed")); keys != 2 || now != 1 {
 		t.Errorf("%d data keys, and %d without the old ones", keys, now)
 	}
 	if text, err := io.ReadAll(reading); err != nil || string(text) != "an old text" {
-		t.Errorf("who reads a file that is rewritten: %q %v", text, err)
+		t.Errorf("a reader that was opened before the rewrite: %q %v", text, err)
 	}
 	if got := read(t, f, dir+"/old.sst"); string(got) != "an old text" {
 		t.Errorf("after rewriting: %q", got)
 	}
-	write(t, below, dir+"/stolen.sst", before)
+	write(t, raw, dir+"/stolen.sst", before)
 	if _, err := f.Open(dir + "/stolen.sst"); !errors.Is(err, encrypted.ErrKey) {
 		t.Errorf("a file whose data key is gone: %v", err)
 	}
 }
 
-// TestRewriteSparesTheRemoved: a file that goes while it is rewritten does not come back.
+// TestRewriteSparesTheRemoved checks that Rewrite does not recreate a file that was removed.
 func TestRewriteSparesTheRemoved(t *testing.T) {
 	t.Parallel()
-	below := disk.Memory()
-	f := begin(t, below, encrypted.NewKey())
-	write(t, below, dir+"/x.sst", []byte("plain"))
+	raw := disk.Memory()
+	f := createFS(t, raw, encrypted.NewKey())
+	write(t, raw, dir+"/x.sst", []byte("plain"))
 	if err := f.Remove(dir + "/x.sst"); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Rewrite(context.Background(), dir+"/x.sst"); err != nil {
 		t.Error(err)
 	}
-	if names, err := below.List(dir); err != nil || strings.Join(names, " ") != encrypted.RingFile {
+	if names, err := raw.List(dir); err != nil || strings.Join(names, " ") != encrypted.RingFile {
 		t.Errorf("there are %v, %v", names, err)
 	}
 }
 
-// TestRewriteSparesTheUnfinished: a table has no header before it is whole, and is not plain text for that.
+// A table has no encryption header until it is complete. It must not be mistaken for a plaintext file and rewritten.
 func TestRewriteSparesTheUnfinished(t *testing.T) {
 	t.Parallel()
-	f := begin(t, disk.Memory(), encrypted.NewKey())
+	f := createFS(t, disk.Memory(), encrypted.NewKey())
 	all := func(string) bool { return true }
-	f.Group(all, func(io.ReaderAt, int64) (string, error) { return "a", nil })
+	f.SetGrouping(all, func(io.ReaderAt, int64) (string, error) { return "a", nil })
 	file, err := f.Create(dir+"/x", "test")
 	if err != nil {
 		t.Fatal(err)
@@ -283,16 +282,17 @@ func TestRewriteSparesTheUnfinished(t *testing.T) {
 	}
 }
 
-// TestForgottenGroupMayComeBack: a file that a group gets after its data key was destroyed outlives the end of other groups.
+// A group is a set of files that share data keys, which Forget destroys. A file that is added to a forgotten group stays
+// readable when another group is forgotten.
 func TestForgottenGroupMayComeBack(t *testing.T) {
 	t.Parallel()
-	below := disk.Memory()
-	if err := below.MkdirAll(dir, 0o700); err != nil {
+	raw := disk.Memory()
+	if err := raw.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ring := encrypted.NewRing(below, dir, keysOf(t, encrypted.NewKey()))
-	f := encrypted.New(below, ring)
-	f.Group(func(string) bool { return true }, func(content io.ReaderAt, _ int64) (string, error) {
+	ring := encrypted.NewRing(raw, dir, keysOf(t, encrypted.NewKey()))
+	f := encrypted.New(raw, ring)
+	f.SetGrouping(func(string) bool { return true }, func(content io.ReaderAt, _ int64) (string, error) {
 		first := make([]byte, 1)
 		_, err := content.ReadAt(first, 0)
 		return string(first), err
@@ -332,17 +332,17 @@ func TestParseKeys(t *testing.T) {
 	}
 }
 
-// TestDamagedHeader flips each byte of a file's header: it is told, or the file is one in plain text.
+// TestDamagedHeader flips a bit in each byte of a file's header. A read must either fail or treat the file as unencrypted.
 func TestDamagedHeader(t *testing.T) {
 	t.Parallel()
-	below := disk.Memory()
-	f := begin(t, below, encrypted.NewKey())
+	raw := disk.Memory()
+	f := createFS(t, raw, encrypted.NewKey())
 	write(t, f, dir+"/x", []byte("text"))
-	whole := read(t, below, dir+"/x")
+	whole := read(t, raw, dir+"/x")
 	for i := range len(whole) - len("text") {
 		damaged := bytes.Clone(whole)
 		damaged[i] ^= 1
-		write(t, below, dir+"/x", damaged)
+		write(t, raw, dir+"/x", damaged)
 		data, err := disk.ReadFile(f, dir+"/x", 1000)
 		if err == nil && !bytes.Equal(data, damaged) {
 			t.Errorf("byte %d: %q", i, data)
@@ -352,8 +352,8 @@ func TestDamagedHeader(t *testing.T) {
 
 func TestCloseWritesDeferredHeader(t *testing.T) {
 	t.Parallel()
-	f := begin(t, disk.Memory(), encrypted.NewKey())
-	f.Group(func(string) bool { return true }, func(io.ReaderAt, int64) (string, error) { return "a", nil })
+	f := createFS(t, disk.Memory(), encrypted.NewKey())
+	f.SetGrouping(func(string) bool { return true }, func(io.ReaderAt, int64) (string, error) { return "a", nil })
 	file, err := f.Create(dir+"/x", "test")
 	if err != nil {
 		t.Fatal(err)
@@ -374,7 +374,7 @@ func (failingStat) Stat(string) (vfs.FileInfo, error) { return nil, io.ErrNoProg
 
 func TestOpenReadWriteKeepsFileIfStatFails(t *testing.T) {
 	t.Parallel()
-	f := begin(t, failingStat{disk.Memory()}, encrypted.NewKey())
+	f := createFS(t, failingStat{disk.Memory()}, encrypted.NewKey())
 	write(t, f, dir+"/x", []byte("kept"))
 	_, err := f.OpenReadWrite(dir+"/x", "test")
 	if got := string(read(t, f, dir+"/x")); got != "kept" || !errors.Is(err, io.ErrNoProgress) {

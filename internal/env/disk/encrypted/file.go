@@ -73,7 +73,9 @@ func (c *fileCipher) info(i vfs.FileInfo, err error) (vfs.FileInfo, error) {
 	return sizedInfo{i, max(i.Size()-headerBytes, 0)}, nil
 }
 
-// writer is a new file, which is written sequentially. A file without content gets no header.
+// writer is a new file, which is written sequentially. Its header holds the file's own key, sealed (encrypted and
+// authenticated) with the data key of the file's group, such as the tables of one fabric. A file without content gets no
+// header.
 type writer struct {
 	vfs.File
 	fs          *FS
@@ -120,11 +122,11 @@ func (w *writer) Write(p []byte) (int, error) {
 // writeHeader writes the header, or reserves its space until the file's group is known.
 func (w *writer) writeHeader() error {
 	var h header
-	if w.fs.groupOf == nil || !w.fs.grouped(w.name) {
+	if w.fs.groupOf == nil || !w.fs.hasGroup(w.name) {
 		w.fs.ring.sealing.RLock()
 		defer w.fs.ring.sealing.RUnlock()
 		var err error
-		if h, err = w.fs.ring.sealFile(w.key, ""); err != nil {
+		if h, err = w.fs.ring.sealFileKey(w.key, ""); err != nil {
 			return err
 		}
 		w.sealed = true
@@ -133,9 +135,9 @@ func (w *writer) writeHeader() error {
 	return err
 }
 
-// seal writes the header that writeHeader deferred. A file that is synced before it is complete has no group yet, so the
-// next sync tries again.
-func (w *writer) seal() error {
+// writeDeferredHeader writes the header for which writeHeader only reserved space. If the file is synced before it is complete,
+// its group is still unknown, so the next sync tries again.
+func (w *writer) writeDeferredHeader() error {
 	if w.sealed || w.size == 0 {
 		return nil
 	}
@@ -146,7 +148,7 @@ func (w *writer) seal() error {
 	}
 	w.fs.ring.sealing.RLock()
 	defer w.fs.ring.sealing.RUnlock()
-	h, err := w.fs.ring.sealFile(w.key, group)
+	h, err := w.fs.ring.sealFileKey(w.key, group)
 	if err != nil {
 		return err
 	}
@@ -180,7 +182,7 @@ func (w *writer) ReadAt(p []byte, off int64) (int, error) { return w.c.readAt(w.
 
 // Sync implements vfs.File.
 func (w *writer) Sync() error {
-	if err := w.seal(); err != nil {
+	if err := w.writeDeferredHeader(); err != nil {
 		return err
 	}
 	return w.File.Sync()
@@ -188,7 +190,7 @@ func (w *writer) Sync() error {
 
 // SyncData implements vfs.File.
 func (w *writer) SyncData() error {
-	if err := w.seal(); err != nil {
+	if err := w.writeDeferredHeader(); err != nil {
 		return err
 	}
 	return w.File.SyncData()
@@ -208,7 +210,7 @@ func (w *writer) Close() error {
 	if w.writeErr != nil {
 		return w.File.Close()
 	}
-	return errors.Join(w.seal(), w.File.Close())
+	return errors.Join(w.writeDeferredHeader(), w.File.Close())
 }
 
 // Stat implements vfs.File.

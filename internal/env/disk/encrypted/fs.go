@@ -16,11 +16,11 @@ import (
 type FS struct {
 	disk.FS
 	ring *Ring
-	// grouped reports whether a file belongs to a group. groupOf finds the group, and fails while the file is
-	// incomplete. The files of a group share a data key. Both are nil if there are no groups.
-	grouped func(name string) bool
-	groupOf func(content io.ReaderAt, size int64) (string, error)
-	mu      struct {
+	// A group is a set of files that share a data key, such as the tables of one fabric. hasGroup reports whether a file belongs to
+	// a group. groupOf finds the group, and fails while the file is incomplete. Both are nil if there are no groups.
+	hasGroup func(name string) bool
+	groupOf  func(content io.ReaderAt, size int64) (string, error)
+	mu       struct {
 		sync.Mutex
 		reading map[string]map[*reader]bool
 		writing map[string]*writer // by current name
@@ -34,13 +34,13 @@ func New(underlying disk.FS, ring *Ring) *FS {
 	return f
 }
 
-// Group assigns data keys by group of files. It must be called before the file system is used.
-func (f *FS) Group(grouped func(name string) bool, groupOf func(content io.ReaderAt, size int64) (string, error)) {
-	f.grouped, f.groupOf = grouped, groupOf
+// SetGrouping assigns data keys by group of files. It must be called before the file system is used.
+func (f *FS) SetGrouping(grouped func(name string) bool, groupOf func(content io.ReaderAt, size int64) (string, error)) {
+	f.hasGroup, f.groupOf = grouped, groupOf
 }
 
 // Plaintext reports whether new files are written in plain text, which is how a folder is decrypted.
-func (f *FS) Plaintext() bool { return f.ring.location.plain }
+func (f *FS) Plaintext() bool { return f.ring.locationKeys.plain }
 
 // Create implements vfs.FS.
 func (f *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -51,7 +51,7 @@ func (f *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 func (f *FS) create(name, final string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f.trackRename(name, "")
 	file, err := f.FS.Create(name, c)
-	if err != nil || f.ring.location.plain {
+	if err != nil || f.ring.locationKeys.plain {
 		return file, err
 	}
 	w := newWriter(f, file, final)
@@ -137,7 +137,7 @@ func (f *FS) cipherOf(file io.ReaderAt) (*fileCipher, error) {
 	if err != nil || !encrypted {
 		return nil, err
 	}
-	key, err := f.ring.openFile(&h)
+	key, err := f.ring.openFileKey(&h)
 	if err != nil {
 		return nil, err
 	}

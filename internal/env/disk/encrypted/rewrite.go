@@ -162,7 +162,7 @@ func (f *FS) IsAllPlaintext(dir string) (bool, error) {
 // DropUnusedKeys deletes the data keys that no file of the folder needs: rotated keys, and those of removed groups.
 func (f *FS) DropUnusedKeys() error {
 	needed, err := f.keysInUse()
-	if err != nil || !f.ring.retire(needed) {
+	if err != nil || !f.ring.markUnusedAsOld(needed) {
 		return err
 	}
 	f.ring.waitForHeaders()
@@ -172,7 +172,7 @@ func (f *FS) DropUnusedKeys() error {
 	if err := disk.SyncDir(f.FS, f.ring.dir); err != nil { // a crash must not bring back a file whose key is dropped
 		return err
 	}
-	return f.ring.drop(needed)
+	return f.ring.dropOldKeys(needed)
 }
 
 // keysInUse returns the numbers of the data keys that files use.

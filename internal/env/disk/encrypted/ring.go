@@ -24,9 +24,9 @@ const maxRingFileBytes = 64 << 20
 // Ring is the key ring of a folder. It holds the data keys, which seal (encrypt and authenticate) the keys of single files, and
 // are themselves sealed by the location's key.
 type Ring struct {
-	disk     disk.FS
-	dir      string
-	location *Keys
+	disk         disk.FS
+	dir          string
+	locationKeys *Keys
 	// sealing is read-locked from the choice of a file's data key until its header is written.
 	sealing sync.RWMutex
 	mu      struct {
@@ -41,7 +41,7 @@ type Ring struct {
 // dataKey seals the keys of files.
 type dataKey struct {
 	secret []byte
-	group  string // the group of files that use it; empty for none
+	group  string // the set of files that use it, such as the tables of one fabric; empty for none
 	old    bool   // not used for new files
 }
 
@@ -67,7 +67,7 @@ func (d dataRecord) additionalData() []byte {
 
 // NewRing makes a ring for a folder that has no encrypted files. Nothing is written before Save.
 func NewRing(f disk.FS, dir string, location *Keys) *Ring {
-	r := &Ring{disk: f, dir: dir, location: location}
+	r := &Ring{disk: f, dir: dir, locationKeys: location}
 	r.mu.next, r.mu.keys, r.mu.forgotten = 1, map[uint32]dataKey{}, map[uint32]bool{}
 	return r
 }
@@ -84,7 +84,7 @@ func LoadRing(f disk.FS, dir string, location *Keys) (r *Ring, upToDate bool, er
 	for _, stored := range record.Keys {
 		key, known := location.find(stored.Under)
 		if !known {
-			return nil, false, fmt.Errorf("%w: it is encrypted with key %s, and given are %s", ErrKey, stored.Under, strings.Join(location.Names(), ", "))
+			return nil, false, fmt.Errorf("%w: it is encrypted with key %s, but the given keys are %s", ErrKey, stored.Under, strings.Join(location.Names(), ", "))
 		}
 		secret, err := key.open(stored.Sealed, stored.additionalData())
 		if err != nil || len(secret) != keyBytes {
@@ -137,7 +137,7 @@ func (r *Ring) SaveTo(dir string) error {
 // write must be called with r.mu held, so that an older state never replaces a newer one.
 func (r *Ring) write(dir string) error {
 	record := ringRecord{Version: ringVersion, Next: r.mu.next}
-	locationKey := r.location.list[0]
+	locationKey := r.locationKeys.list[0]
 	for _, number := range slices.Sorted(maps.Keys(r.mu.keys)) {
 		key := r.mu.keys[number]
 		stored := dataRecord{Number: number, Under: locationKey.name, Group: key.group, Old: key.old}
@@ -165,7 +165,7 @@ func (r *Ring) currentKey(group string) (number uint32, secret []byte, err error
 	r.mu.keys[number] = dataKey{secret: random(keyBytes), group: group}
 	if err := r.write(r.dir); err != nil {
 		delete(r.mu.keys, number)
-		return 0, nil, fmt.Errorf("a new data key: %w", err)
+		return 0, nil, fmt.Errorf("saving a new data key: %w", err)
 	}
 	return number, r.mu.keys[number].secret, nil
 }
@@ -181,8 +181,8 @@ func (r *Ring) secret(number uint32) (secret []byte, known bool) {
 func (r *Ring) isCurrent(number uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.location.plain || number == 0 {
-		return r.location.plain == (number == 0)
+	if r.locationKeys.plain || number == 0 {
+		return r.locationKeys.plain == (number == 0)
 	}
 	key, known := r.mu.keys[number]
 	return !known || !key.old // a file whose data key is gone cannot be rewritten
@@ -246,9 +246,9 @@ func (r *Ring) Hold() (release func() error) {
 	}
 }
 
-// retire marks as old the group keys that no file needs, and reports whether the ring has any old key. A group that still
+// markUnusedAsOld marks as old the group keys that no file needs, and reports whether the ring has any old key. A group that still
 // exists gets a new key with its next file.
-func (r *Ring) retire(needed map[uint32]bool) (anyOld bool) {
+func (r *Ring) markUnusedAsOld(needed map[uint32]bool) (anyOld bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for number, key := range r.mu.keys {
@@ -264,8 +264,8 @@ func (r *Ring) waitForHeaders() {
 	defer r.sealing.Unlock()
 }
 
-// drop forgets the old data keys that no file needs, unless the folder is being copied.
-func (r *Ring) drop(needed map[uint32]bool) error {
+// dropOldKeys forgets the old data keys that no file needs, unless the folder is being copied.
+func (r *Ring) dropOldKeys(needed map[uint32]bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mu.copiesInProgress > 0 {
@@ -302,8 +302,8 @@ func isHeader(b []byte) bool { return len(b) >= headerBytes && string(b[:keyNumb
 
 func (h *header) number() uint32 { return binary.BigEndian.Uint32(h[keyNumberOffset:]) }
 
-// sealFile makes the header of a file with a key. It is called with sealing held.
-func (r *Ring) sealFile(key []byte, group string) (h header, err error) {
+// sealFileKey builds a file header that holds the file's key, sealed with its group's data key. The caller holds r.sealing.
+func (r *Ring) sealFileKey(key []byte, group string) (h header, err error) {
 	number, secret, err := r.currentKey(group)
 	if err != nil {
 		return h, err
@@ -315,8 +315,8 @@ func (r *Ring) sealFile(key []byte, group string) (h header, err error) {
 	return h, nil
 }
 
-// openFile returns the key of a file.
-func (r *Ring) openFile(h *header) ([]byte, error) {
+// openFileKey decrypts the key of a file from its header.
+func (r *Ring) openFileKey(h *header) ([]byte, error) {
 	secret, known := r.secret(h.number())
 	if !known {
 		return nil, fmt.Errorf("%w: it is encrypted with data key %d, which %s does not have", ErrKey, h.number(), RingFile)

@@ -20,8 +20,8 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// rehearsal is the dry run of a plan on an in-memory copy of its fabric that has no data.
-type rehearsal struct {
+// dryRun runs a plan on an in-memory copy of its fabric that has no data.
+type dryRun struct {
 	plan *plan
 	copy *target
 	// uncopied has the objects that the API would now refuse to create, such as a function whose secret was removed, or a
@@ -29,11 +29,11 @@ type rehearsal struct {
 	uncopied map[definition.Object]bool
 }
 
-// rehearse runs the steps on a copy of the fabric without its data, and adds what fails to the problems.
-func (p *plan) rehearse(ctx context.Context) error {
+// checkByDryRun runs the steps on a copy of the fabric without its data, and adds what fails to the problems.
+func (p *plan) checkByDryRun(ctx context.Context) error {
 	live := p.target
 	runnerEnv := live.runnerEnv()
-	runner := &rehearsalRunner{}
+	runner := &dryRunRunner{}
 	tenantLimits, queryLimits := live.service.LimitsOf(live.call.Tenant)
 	machine := env.Env{Clock: runnerEnv.Clock, Rand: runnerEnv.Rand}
 	copied, err := openScratch(ctx, live.call.Tenant, live.call.FabricName, live.service.Local(), api.Config{Env: machine, Functions: runner, Limits: live.service.Limits(),
@@ -43,8 +43,8 @@ func (p *plan) rehearse(ctx context.Context) error {
 		return err
 	}
 	defer copied.close()
-	t := &target{service: copied.service, call: copied.rootCall(), rehearsal: true, runOperation: func(_, _ string, verb func() error) error { return verb() }}
-	r := &rehearsal{plan: p, copy: t, uncopied: map[definition.Object]bool{}}
+	t := &target{service: copied.service, call: copied.rootCall(), isDryRun: true, runOperation: func(_, _ string, verb func() error) error { return verb() }}
+	r := &dryRun{plan: p, copy: t, uncopied: map[definition.Object]bool{}}
 	if p.have.usesRegions() || p.want.usesRegions() {
 		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.self.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
 	}
@@ -52,7 +52,7 @@ func (p *plan) rehearse(ctx context.Context) error {
 	r.copyObjects(ctx)
 	copied.regions.reset(live.regions().List())
 
-	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin()
+	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin() // Home exempts the operator from the tenant's limits
 	t.runOperation = func(id, _ string, verb func() error) error {
 		if err := live.admit(id); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (p *plan) rehearse(ctx context.Context) error {
 }
 
 // copyObjects gives the empty copy the objects of the real fabric.
-func (r *rehearsal) copyObjects(ctx context.Context) {
+func (r *dryRun) copyObjects(ctx context.Context) {
 	p, t := r.plan, r.copy
 	t.copying = true
 	defer func() { t.copying = false }()
@@ -98,8 +98,8 @@ func (r *rehearsal) copyObjects(ctx context.Context) {
 	}
 }
 
-// trySteps stops after the first phase with a problem, because later phases build on it.
-func (r *rehearsal) trySteps(ctx context.Context) error {
+// trySteps runs the plan's steps on the copy. It stops after the first phase with a problem, because later phases build on it.
+func (r *dryRun) trySteps(ctx context.Context) error {
 	p, t := r.plan, r.copy
 	for i, s := range p.steps {
 		if len(p.problems) > 0 && s.phase != p.steps[i-1].phase {
@@ -125,15 +125,15 @@ func (r *rehearsal) trySteps(ctx context.Context) error {
 }
 
 // checkOutcome refuses a plan that leaves the copy different from the definition, or that adds a dangling reference.
-func (r *rehearsal) checkOutcome(ctx context.Context) error {
+func (r *dryRun) checkOutcome(ctx context.Context) error {
 	p, t := r.plan, r.copy
 	after, err := t.read(ctx)
 	if err != nil {
 		return err
 	}
 	residual := newPlan(t, after, p.want, nil)
-	residual.leftElsewhere = p.leftElsewhere
-	maps.Copy(after.implicit, p.leftElsewhere) // roles may name them
+	residual.remoteLeftovers = p.remoteLeftovers
+	maps.Copy(after.autoCreated, p.remoteLeftovers) // roles may name them
 	residual.planObjects(ctx)
 	for _, s := range residual.steps {
 		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] { // the pipelines of the copy lack their locations
@@ -155,11 +155,11 @@ func (r *rehearsal) checkOutcome(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// rehearsalRunner accepts all code until real is set, so that copying a fabric loads none of its functions.
-type rehearsalRunner struct{ real program.Runner }
+// dryRunRunner accepts all code until real is set, so that copying a fabric loads none of its functions.
+type dryRunRunner struct{ real program.Runner }
 
 // Run implements program.Runner.
-func (r *rehearsalRunner) Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
+func (r *dryRunRunner) Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
 	if r.real == nil {
 		return quickjs.Result{}, nil
 	}
@@ -167,7 +167,7 @@ func (r *rehearsalRunner) Run(ctx context.Context, f *sandbox.Function, event []
 }
 
 // Compile implements program.Runner.
-func (r *rehearsalRunner) Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error) {
+func (r *dryRunRunner) Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error) {
 	if r.real == nil {
 		return typescript.Compiled{Code: source}, nil
 	}
