@@ -9,7 +9,7 @@ import (
 )
 
 // SecureSibling runs the TLS handshake between two machines of this location; dialled is true at the client's end. It refuses
-// machines of other locations, which must not get access to all fabrics of this one. It closes conn when it fails.
+// machines of other locations, which must not see the fabrics that they do not hold. It closes conn when it fails.
 func (id *Identity) SecureSibling(ctx context.Context, conn net.Conn, dialled bool) (*tls.Conn, error) {
 	secured := tls.Server(conn, id.server())
 	if dialled {

@@ -117,8 +117,8 @@ func (l *followerLink) announceRoute(change routeChange) {
 	_ = l.conn.Notify(topicRoute, body) // the next connection gets all routes
 }
 
-// reportInterval is the pause between two polls of a follower. The pause grows by that much for every fabricsPerInterval
-// fabrics, so that polling many fabrics costs no more than polling a few.
+// reportInterval is the pause between two polls of a follower, and so how old the owner's view of a delegated fabric's replication may be.
+// The pause grows by that much for every fabricsPerInterval fabrics, so that polling many fabrics costs no more than polling a few.
 const (
 	reportInterval     = 250 * time.Millisecond
 	fabricsPerInterval = 25

@@ -34,7 +34,7 @@ type placement struct {
 
 func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
 
-// choose sets the locations of a listing to names, or to all current locations if names is empty.
+// choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
 func (p placement) choose(ctx context.Context, l *listing.Listing, names []string) error {
 	planet := everywhere(p.node)
 	l.Everywhere = api.IsEverywhere(names)

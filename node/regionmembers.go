@@ -16,7 +16,7 @@ import (
 
 // The locations that hold a region (see regionDirectory) are a subset of those that hold its parent fabric: a location joins
 // the parent first, and leaves it last. To "hand over" a region is to send its other members all local commits before leaving.
-// A value of type named identifies a fabric by its id, tenant and name.
+// The type "named" identifies a fabric by its id, tenant and name.
 
 // hasParent reports whether this location has a complete copy of a region's parent. It is true for fabrics that are not regions.
 func (d *regionDirectory) hasParent(l listing.Listing) bool {

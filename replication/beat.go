@@ -15,8 +15,7 @@ const (
 // most of its traffic.
 const minBusyBatches = 5
 
-// beats is the state of the beats to one neighbour. A Beat is the compact heartbeat of a fabric with planned links, where each member
-// links to only a few neighbours. It carries claims, the members' summaries of their progress (claims.go).
+// beats is the state of the beats to one neighbour. A Beat carries claims, the members' summaries of their progress (claims.go).
 type beats struct {
 	peerInterval  int64 // milliseconds within which the peer promised its next beat
 	ownInterval   int64 // milliseconds within which this location promised the peer its next beat

@@ -51,8 +51,8 @@ type Options struct {
 	// Layout is the member "csv" of the JSON file that describes an exported collection. With it CSV is read exactly as it was written.
 	Layout *Layout
 
-	// Review enables the warnings of type Review, such as for misspelled field names. Fields lists the field names that the target
-	// collection already has, for comparison.
+	// Review passes the rows to a Review and adds its warnings, such as for misspelled field names. Fields lists the field names that
+	// the target collection already has, for comparison.
 	Review bool
 	Fields []string
 

@@ -200,8 +200,8 @@ func hasReminderResult(v *fabric.View, s clock.Stamp) bool {
 	return found
 }
 
-// checkDelivery checks that m is not delivered early or twice, and does not overtake an earlier undelayed message with the same
-// key. It compares only messages of one origin, whose order is the same at every location.
+// checkDelivery checks that m is not delivered early or twice. If m is undelayed, it must not overtake an earlier undelayed message
+// with the same key. It compares only messages of one origin, whose order is the same at every location.
 func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.Message, done func(clock.Stamp) bool) {
 	if done(m.Stamp) || m.Due > k.s.wall() {
 		k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.s.wall())

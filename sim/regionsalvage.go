@@ -58,7 +58,8 @@ func (v *salvager) step() bool {
 	return false
 }
 
-// collect adds the unreplicated writes of earlier incarnations to file and queue, once the eviction has fixed where their logs end.
+// collect adds the unreplicated writes of earlier incarnations to file, once the eviction has fixed where their logs end.
+// It queues those that are to be committed again.
 func (v *salvager) collect() {
 	ledger := v.s.w.ledger
 	if _, closed := ledger.End(v.self); !closed && v.self != 0 {

@@ -12,8 +12,8 @@ import (
 // hashesPerStep is the number of hashed values that count as one step.
 const hashesPerStep = 8
 
-// uniqueItems replaces the library's implementation of that keyword, whose hash ignores signs and array boundaries, so that it
-// may compare all pairs of items.
+// uniqueItems replaces the library's implementation of that keyword. The library's hash ignores signs and array boundaries, so
+// collisions can make it compare all pairs of items.
 type uniqueItems struct{ rule *Rule }
 
 // Validate implements jsonschema.SchemaExt.

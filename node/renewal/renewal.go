@@ -53,7 +53,7 @@ func New(cfg Config) *Keeper { return &Keeper{cfg: cfg} }
 
 // Source describes a certificate that is loaded from files.
 type Source struct {
-	Of    string   // such as "clients" or "locations"
+	Of    string   // its audience, such as "clients" or "locations"
 	Key   string   // the configuration key
 	Files []string // the first one has the certificate
 	// Take installs the contents of the files, or returns why it cannot.

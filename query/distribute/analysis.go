@@ -23,9 +23,9 @@ type analysis struct {
 	position       map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
 	policies       map[string]region.Policy
 	names          map[string]bool // the variable names in use
-	nextVariableID int             // the next ID
-	err            error           // the first refusal
-	cutErr         error           // why the query cannot be split, although it may run unchanged in a single region
+	nextVariableID int
+	err            error // the first refusal
+	cutErr         error // why the query cannot be split, although it may run unchanged in a single region
 }
 
 func (a *analysis) fail(err error) { a.err = cmp.Or(a.err, err) }

@@ -256,7 +256,7 @@ func (d *dataflow) reads(n Node) varSet {
 	return out
 }
 
-// addReads is addUses for expressions whose subqueries have been planned.
+// addReads is ast.AddUses for expressions whose subqueries have been planned.
 func (d *dataflow) addReads(out varSet, e ast.Expr) {
 	var declared varSet
 	found := varSet{}

@@ -15,7 +15,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-var errPageSize = errors.New("its size differs from the declared size")
+var errPageSize = errors.New("it does not have the size that it declares")
 
 // decompressor decompresses pages, never beyond the size that they declare.
 type decompressor struct{ zstd *zstd.Decoder }

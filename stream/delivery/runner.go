@@ -153,7 +153,7 @@ func (s *runner) deliver() error {
 		if err != nil {
 			return errors.Join(err, s.machine.Fail(d.ID, storeRetryDelay))
 		}
-		if _, unacked := s.machine.Holder(d.ID); found && unacked { // otherwise it is deleted, or its last consumer has acknowledged it after all
+		if _, unacked := s.machine.Holder(d.ID); found && unacked { // otherwise the stream has deleted it, or its last consumer has acknowledged it after all
 			s.deadLetters = append(s.deadLetters, m)
 		}
 		if err := s.machine.Done(d.ID); err != nil {

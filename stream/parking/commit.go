@@ -186,8 +186,7 @@ func (w *commitBuilder) parkMessage(u subscription.Unfinished) error {
 	return nil
 }
 
-// updateRecalled stores the new attempt count, due time and queue of a recalled message, one that has returned from parking to the
-// window. Its copy is not rewritten.
+// updateRecalled stores the new attempt count, due time and queue of a recalled message. Its copy is not rewritten.
 func (w *commitBuilder) updateRecalled(u subscription.Unfinished, old entry) {
 	e := old
 	if u.Failed != e.failed {

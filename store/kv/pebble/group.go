@@ -16,7 +16,9 @@ import (
 
 // Groups divides the keys of a store into encryption groups, such as one per fabric. It returns the group of a key, and the
 // exclusive end of the contiguous range of that group's keys, or nil if the range is unbounded. The group is empty for keys
-// that belong to none. An encrypted store keeps each group in separate tables with their own data key, so that Forget can
+// that belong to none.
+//
+// An encrypted store keeps each group in separate tables with their own data key, so that Forget can
 // destroy it (crypto-shredding). The write-ahead log is encrypted with a key that all groups share.
 type Groups func(key []byte) (group string, end []byte)
 
