@@ -21,7 +21,7 @@ const maxGenerators = 48
 type DepsLookup func(entry clock.Row) (clock.Vector, bool)
 
 // CompactBatch encodes a batch for the wire, with each entry's dependencies reduced to its generators. past has the dependencies of the
-// preceding entry, b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if seenBy does not know one of
+// preceding entry, b.After. An entry keeps its full dependencies if it has too many generators, if they save nothing, or if depsOf does not know one of
 // them.
 func CompactBatch(b *Batch, past Past, depsOf DepsLookup) []byte {
 	dst := appendBatchHead(nil, b.Origin, b.After, len(b.Entries))

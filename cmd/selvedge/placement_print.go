@@ -24,8 +24,8 @@ type placementResult struct {
 	Median           float64           `json:"medianMilliseconds"`
 	P99              float64           `json:"p99Milliseconds"`
 	Locations        []plannedLocation `json:"locations"`
-	Next             *nextLocation     `json:"next,omitempty"` // the best city for one more location
-	FarPlaces        int               `json:"farPlaces"`      // places with users beyond LimitMs; Far lists the slowest
+	Next             *nextLocation     `json:"next,omitempty"`
+	FarPlaces        int               `json:"farPlaces"` // places with users beyond LimitMs; Far lists the slowest
 	Far              []farUsers        `json:"farthest"`
 	UnknownUsers     float64           `json:"usersOfUnknownPlaces,omitempty"`
 	UnknownPlaces    []string          `json:"unknownPlaces,omitempty"`

@@ -95,7 +95,7 @@ func (w *writer) addPending(key string, text []byte) {
 
 func (w *writer) Pending() (rows, bytes int) { return len(w.pending), w.pendingBytes }
 
-// Failure skips the failed document or group if each row depends on only one (Plan.HasSourceKeys). In other queries a missing
+// Failure skips the failed document or group of a simple query (Plan.HasSourceKeys). In other queries a missing
 // row could make further ones wrong, so a failure switches the view to full refreshes.
 func (w *writer) Failure(f circuit.Failure) error {
 	label := "the document " + f.Collection + "/" + f.Key

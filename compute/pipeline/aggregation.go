@@ -118,7 +118,7 @@ func (c *checker) readAggregation(p *parser) {
 	if c.aggregations == nil {
 		c.aggregations = map[string]*aggregation{}
 	}
-	c.aggregations[a.text], c.usesNewerSyntax = a, true // older releases cannot run an extended program
+	c.aggregations[a.text], c.usesNewerSyntax = a, true
 }
 
 func (a *aggregation) readOptions(p *parser, c *checker) {

@@ -89,7 +89,7 @@ func (p *parser) annotation(c *checker) {
 }
 
 // annotate applies an annotation. For an invalid one it returns a hint that says what is valid. Annotations that older releases
-// reject set c.extended.
+// reject set c.usesNewerSyntax.
 func (c *checker) annotate(annotation, option, text string) (hint string) {
 	if strings.EqualFold(annotation, "info") || strings.EqualFold(annotation, "name") { // the name of a query
 		return ""

@@ -68,7 +68,8 @@ func commaList(setting string) (items []string) {
 	return items
 }
 
-// applyKafkaOption applies an option of a Kafka source or sink, if known. hint is empty on success, and otherwise says what to write instead.
+// applyKafkaOption applies an option of a Kafka source or sink. known reports whether it is one. hint is empty on success, and
+// otherwise says what to write instead.
 func (k *Connector) applyKafkaOption(isSource bool, option, setting string) (hint string, known bool) {
 	switch {
 	case slices.Contains(kafkaTuning, option):

@@ -74,7 +74,7 @@ func (s *Stream) applySinkOption(option, setting string) (hint string, known boo
 		return "", false
 	case "key":
 		if s.form != formSink && s.form != formStream || s.Sink.Kind != "" {
-			return "only streams and stream sinks can have a key", true
+			return "only streams, stream sinks and Kafka sinks can have a key", true
 		}
 		s.keyName = setting
 	case "event.time":

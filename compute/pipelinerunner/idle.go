@@ -35,8 +35,8 @@ func (r *partitionRun) idleTimeLeft() time.Duration {
 	return left
 }
 
-// hasMessages reports whether the partition may have unread messages in the input. It records the batches that belong to other
-// partitions in skippedUpto, so that each is examined only once.
+// hasMessages reports whether the partition may have unread messages in the input. It advances skippedUpto past the batches of
+// other partitions, so that each is examined only once.
 func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
 	c, err := inputStream(v, in.name)
 	if err != nil || c.ID() != in.streamID || in.consumed.Index != math.MaxUint32 {

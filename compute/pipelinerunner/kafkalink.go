@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	maxLinkRecords = 5000    // the maximum number of records in a batch
+	maxLinkRecords = 5000    // the number of records at which a batch ends
 	maxLinkBytes   = 2 << 20 // the size at which a batch ends
 
 	ownerCheckInterval    = time.Second      // how often a link checks who owns its partition

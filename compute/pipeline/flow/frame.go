@@ -36,7 +36,7 @@ type linkedRow struct {
 
 func (f aggregateFunc) isMinOrMax() bool { return f.kind == aggregate.Min || f.kind == aggregate.Max }
 
-// loadGroup loads the group that o.scope, the encoded group key, identifies.
+// loadGroup loads the group that o.scope identifies.
 func (o *frames) loadGroup() {
 	o.oldest, o.first, o.last, o.depths = 0, 0, 0, o.depths[:0]
 	cell, found := o.table.Get(o.groupKey())

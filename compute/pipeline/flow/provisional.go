@@ -28,7 +28,7 @@ type Revision struct {
 
 // previewer is a window that can emit provisional rows, or previews: early results while an unreachable location holds back the watermark.
 type previewer interface {
-	// preview emits provisional rows, once for each group, for the windows that the watermark mark would close. It returns false if
+	// preview emits provisional rows, once for each group, for the windows that a watermark at mark would close. It returns false if
 	// the step reached its size limits first.
 	preview(mark int64) (done bool)
 }

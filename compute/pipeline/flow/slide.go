@@ -41,7 +41,7 @@ func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-// insert adds the current row to its group, and moves the frame (the rows being aggregated) to the window that ends with that row.
+// insert adds the current row to its group, and moves the frame to the window that ends with that row.
 func (o *slidingWindow) insert(m eventMeta) {
 	o.loadGroup()
 	defer o.storeGroup()
