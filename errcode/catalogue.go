@@ -103,7 +103,7 @@ const (
 	QueryVariable         Code = "query-variable-name"
 	QueryRedeclared       Code = "query-variable-redeclared"
 	QueryUnknownVariable  Code = "query-variable-unknown"
-	QueryTooManyParts     Code = "query-too-many-collections" // too many collections
+	QueryTooManyParts     Code = "query-too-many-collections" // the parts are collections
 	QueryNesting          Code = "query-nesting"
 	QueryUnknownFunction  Code = "query-function-unknown"
 	QueryArgumentNumber   Code = "query-function-arguments"

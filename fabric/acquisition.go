@@ -26,8 +26,8 @@ func (ps *Promises) PrepareGrants(wallMs int64) (*Prepared, error) {
 	return ps.prepareGrants(wallMs, false, Outage{})
 }
 
-// prepareGrants is like PrepareGrants, but skips unreachable requesters. With inOrder it runs under the sequencer's lock and
-// also sees the writes of the open group commit.
+// prepareGrants is like PrepareGrants, but skips unreachable requesters. With inOrder the caller holds the sequencer's lock,
+// and it also sees the writes of the open group commit.
 func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
 	p := ps.core.begin(wallMs, inOrder) // p.seen is the state that p is prepared against, and p.seen.self is this location
 	c := constraintCheck{ps.core, p}

@@ -58,7 +58,7 @@ type commitPipeline struct {
 	outages    atomic.Pointer[Outage] // the unreachable locations, as replication last reported them
 
 	withdrawals          sync.WaitGroup // goroutines that withdraw ownership requests
-	sequenced, persisted chan struct{}  // closed when the goroutines sequence and persist, respectively, have exited
+	sequenced, persisted chan struct{}  // closed when the goroutines that run sequence and persist, respectively, have exited
 }
 
 // inFlightGroup is a group on its way to disk and the requests that wait for it.

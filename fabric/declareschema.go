@@ -17,7 +17,7 @@ type SchemaDeclaration struct {
 }
 
 // Check validates the schema and returns its text, as ParseSchema does. A rule that is new to the collection is also refused if
-// the validator would ignore one of its keywords, or if some location cannot compile it.
+// the validator would ignore one of its keywords (except in a restore), or if some location cannot compile it.
 func (d SchemaDeclaration) Check(ctx context.Context, f *Fabric) (string, error) {
 	text, err := ParseSchema(d.Schema)
 	if err != nil || text == "" {

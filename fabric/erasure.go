@@ -21,7 +21,7 @@ const (
 	repliesCollection = "_functionreplies"
 )
 
-// Erasure deletes the data of some data subjects (persons) from a region, a child fabric that only some locations (its members) hold.
+// Erasure deletes the data of some data subjects from a region, a child fabric that only some locations (its members) hold.
 // It identifies a subject by its record key, a hash (region.RecordKey), because the name must be erased too.
 //
 // Documents are removed by commits (Removals). Each member deletes everything else by itself, without a log entry (Sweep, Purge).

@@ -27,7 +27,7 @@ type followedBatch struct {
 	heads            []*sequencer.Head // shared with the core until hasEntries is set
 	hasEntries       bool              // the batch has log entries
 	hasRemoteEntries bool              // some entries are from other locations, and are not marks (see isMark)
-	ahead            bool              // the next value of published.ahead: entries of other locations were applied after the last local one
+	ahead            bool              // the next value of published.ahead: remote entries other than marks were applied after the last local one
 	records          []changelog.Record
 
 	stateOps  []kv.Operation    // changes to the state records that a core keeps in memory

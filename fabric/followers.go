@@ -159,7 +159,7 @@ func Mark(ctx context.Context, system *Fabric) error {
 		return fl.refusal()
 	}
 	// The caller may have applied a group commit that is not published here yet, so this waits for the open one.
-	ahead := false // whether entries of other locations were applied after the last local entry
+	ahead := false // whether remote entries other than marks (see isMark) were applied after the last local entry
 	system.pipeline.betweenGroups(func(core *Core) { ahead = core.seq.Ahead() })
 	if !ahead {
 		return system.Failure()

@@ -13,8 +13,9 @@ import (
 
 // RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers.
 // Records are for cases with too many readers for stored positions (PositionWrite), and with state that changes too often for
-// documents. Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups. The
-// caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are reserved for
+// documents. Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups.
+//
+// The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are reserved for
 // HoldKey. If a transaction both removes and stores a key, the key is stored.
 type RecordWrite struct {
 	Key  string

@@ -42,7 +42,7 @@ const maxCountedReferences = 100
 // enforceReferences checks the references of the changed documents and adds the consequences: a removed document that references kept
 // visible disappears with the last of them, and orphans (documents hidden because their parent is gone) reappear with their parent.
 func (p *Prepared) enforceReferences(c *Core) error {
-	if !p.linked { // the transaction writes no collection that has references
+	if !p.linked { // the transaction writes no collection at either end of a reference
 		return nil
 	}
 	v := newVisibility(c, func(dkey []byte) ([]byte, error) { return c.get(p, dkey) },

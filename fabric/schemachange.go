@@ -29,7 +29,7 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 			case err != nil || coll == nil:
 				return err
 			case dropped:
-				b.Record(coll) // remembers only the name and generation
+				b.Record(coll) // keeps only the name, the generation and the Definition
 			default:
 				b.Add(coll)
 			}

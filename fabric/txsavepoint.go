@@ -20,7 +20,7 @@ type Savepoint struct {
 
 type savedDocument struct {
 	content writing
-	written *inTx // the transaction's own view of the document; nil if it had not written it
+	written *inTx // the transaction's own view of the document; nil if the transaction had not written it
 }
 
 // Savepoint records the state of a transaction. The caller ends it with Release.

@@ -88,7 +88,7 @@ func (d *Definition) outboxStart() int64 {
 }
 
 // DeclareOutbox creates the outbox subscription for a definition that was just stored. The sender would do that only after some
-// seconds. It remains the fallback, because a program can also be replaced during a network partition.
+// seconds, but remains the fallback, because a program can also be replaced during a network partition.
 func (d *Definition) DeclareOutbox(ctx context.Context, env compute.Env) {
 	if !d.HasOutbox() || !d.Scope.Includes(env.Fabric) {
 		return

@@ -42,8 +42,8 @@ type TrialFault struct {
 }
 
 // TrialInput is what a trial runs a program with.
-type TrialInput struct { // for a trial in a region (child fabric): the parent's snapshot, with its tables; may be nil
-	Parent    *fabric.View // has the global tables of a region; may be nil
+type TrialInput struct {
+	Parent    *fabric.View // for a trial in a region (child fabric): the parent's snapshot, with its tables; may be nil
 	Messages  []TrialMessage
 	Documents value.Value // arrays by table; joins find them in place of the stored documents with the same key
 	View      *fabric.View

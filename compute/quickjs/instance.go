@@ -63,7 +63,7 @@ type Instance struct {
 	jobContext                                         uint32 // the engine writes here after each job; a job can reallocate buffer
 	bufferCapacity                                     uint32 // in bytes
 	stack                                              [6]uint64
-	memory                                             int // in bytes
+	memory                                             int // the current memory limit, in bytes
 	current                                            callState
 	rejections                                         rejections
 	globals                                            globalsBridge

@@ -19,7 +19,7 @@ type Answer struct {
 
 // Errors of Send can wrap one of these.
 var (
-	ErrRetryable = errors.New("the request will be retried")     // the same request may succeed later
+	ErrRetryable = errors.New("the request can be retried")      // the same request may succeed later
 	ErrPermanent = errors.New("the request will not be retried") // the receiver has answered, and a repeat would not help
 )
 

@@ -20,7 +20,7 @@ const (
 	kindHostReply                 // to the child: the reply to kindHostCall
 	kindCancel                    // to the child: the caller is gone
 	kindHostCall                  // from the child: a host call with its method and arguments
-	kindKeepalive                 // from the child: a keepalive; the function is running and can be interrupted
+	kindKeepalive                 // from the child: the function is running and can be interrupted
 	kindDone                      // from the child: see encodeDone
 	kindCompile                   // to the child: an empty key, name, an empty export, TypeScript; the value of kindDone is a compilation
 	kindModule                    // like kindCall, for a WebAssembly module

@@ -35,7 +35,7 @@ type Process struct {
 	clock   env.Clock
 	log     *slog.Logger
 	slots   callSlots
-	actions []*actionProcess // they share slots; mu guards their calls and lastOwner
+	actions []*actionProcess // they use the slots above; mu guards their calls and lastOwner
 
 	mu         sync.Mutex
 	active     *subprocess // nil if no process runs

@@ -14,7 +14,7 @@ type chunkEntry struct {
 	collection uint32
 	keyOffset  uint32
 	keyLength  uint16 // 0 if the change is to a collection's document count
-	truncated  bool   // the key was truncated
+	truncated  bool   // only the first wholeKey bytes of the key are stored
 }
 
 // successor returns an empty chunk with room for slightly longer keys than those of k.

@@ -23,7 +23,7 @@ const (
 )
 
 // Cache keeps the committed cells (key-value pairs) of many tables, and is safe for concurrent use. Records are appended to
-// segments, and the oldest segment is evicted whole. Neither the segments nor the index hold pointers, so the garbage collector
+// segments, and the oldest segment is evicted whole. Neither the segments nor the index holds pointers, so the garbage collector
 // does not scan them.
 type Cache struct {
 	mu           sync.Mutex

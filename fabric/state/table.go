@@ -17,8 +17,8 @@ const (
 	treeDegree      = 16
 )
 
-// Table is a state table as its writer sees it: the committed cells, overlaid with the changes of the current step
-// (transaction). It belongs to one goroutine.
+// Table is a state table as its writer sees it: the committed cells, overlaid with the changes of the current step.
+// It belongs to one goroutine.
 //
 // It copies the keys and values that it is given. Reads return no error: after a failure they find nothing, and Err reports it.
 type Table struct {

@@ -33,7 +33,7 @@ func isAuditableParameter(parameter string) bool {
 	return false
 }
 
-// auditTarget returns the collection and the name of the object that a request acted on. It takes them from the path. The name
+// auditTarget returns the collection and the name of the object that a request acted on. It takes them from the URL. The name
 // of a newly created object comes from the body fields listed in operation.Names, if the whole body has been read.
 func (q *request) auditTarget() (collection, name string) {
 	var names []string

@@ -29,9 +29,9 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
-// ignoredViewProperties returns a warning for each property of a materialized view, other than its query, that a request tried to change.
+// ignoredViewProperties returns a warning for each property of a materialized query, other than the query itself, that a request tried to change.
 func ignoredViewProperties(body value.Value, c *api.CollectionInfo) (warnings []string) {
-	if c.Upkeep == nil { // not a materialized view
+	if c.Upkeep == nil { // not a materialized query
 		return nil
 	}
 	properties := value.Object(collectionMembers(c)...)

@@ -157,7 +157,7 @@ func (d *dispatch) abort() {
 const workPerByte = 20 * time.Nanosecond
 
 // finishVisit unregisters the request from the routing table, and reports its estimated load. A write spends most of its time
-// waiting for its commit, so its size is used instead.
+// waiting for its commit, so its size counts instead of its duration.
 func (d *dispatch) finishVisit(q *request) {
 	switch op := q.api.Operation; {
 	case q.call.Fabric == nil:

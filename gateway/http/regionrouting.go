@@ -77,7 +77,7 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
 }
 
-// regionRelay carries requests to and from the locations that hold a region: a child database for rows that only they may store.
+// regionRelay carries requests to and from the locations that hold a region.
 type regionRelay struct {
 	server *Server
 	scopes *api.Scopes

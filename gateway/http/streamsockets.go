@@ -65,7 +65,7 @@ func (q *request) ensureTopic() error {
 	return err
 }
 
-// readFrames passes frames to handle, in a new goroutine, until the connection ends or handle fails. Both cancel connCtx.
+// readFrames passes frames to handle, in a new goroutine, until the connection ends or handle fails. Either cancels connCtx.
 // closedCleanly waits for connCtx to end, and reports whether the client sent a close frame.
 func (r *socketClient) readFrames(ctx context.Context, maxBytes int64, handle func(text []byte) error) (connCtx context.Context, closedCleanly func() bool) {
 	connCtx, cancel := context.WithCancel(ctx)

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectRequest is a request to move or erase data subjects. As in the GDPR, a data subject is a person. Its rows are stored
+// subjectRequest is a request to move or erase data subjects. As in the GDPR, a data subject is a person. Their rows are stored
 // in the region that the path names.
 type subjectRequest struct {
 	*request

@@ -140,7 +140,7 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
 	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
-		return false // from other streams, a leading wildcard matches only messages published over MQTT
+		return false // a leading wildcard gets only what the default stream would hold without this one: messages published over MQTT
 	case stream == DefaultStream && sub.primaryStream != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
 		return false // the publisher may have lacked permission for the topic's own stream
 	}

@@ -193,7 +193,8 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 		in := messages[0]
 		_, reason := n.redactForLog(in, err)
 		n.server.log.Debug("a message of an MQTT client was refused", "client", n.clientID, "stream", in.message.Stream, "error", reason)
-		// By default an MQTT 3 bridge publishes its connection state. Drop that message silently, because a refusal would close the connection.
+		// By default an MQTT 3 bridge publishes its connection state. If it lacks the right, drop that message silently, because a refusal
+		// would close the connection.
 		if in.ignored = n.version < 5 && codeOf(err) == packets.ErrNotAuthorized && in.message.Key == bridgeStateTopic(n.clientID); !in.ignored {
 			in.refusal = err
 		}

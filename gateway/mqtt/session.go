@@ -22,7 +22,7 @@ type session struct {
 	attachment    *attachment // delays a move of the fabric to another machine; nil on a single machine
 	in            *bufio.Reader
 	version       byte
-	clientID      string        // the client id
+	clientID      string
 	key           string        // its key in Server.sessions
 	name          string        // its name among the subscriptions of streams
 	tag           uint64        // a hash of the key, which marks the client's messages

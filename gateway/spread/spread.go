@@ -223,7 +223,7 @@ func combinedError(parts []Part) error {
 		}
 		e.WithHelp("Repeat the request for the regions that failed. With the same `Idempotency-Key`, no row is written twice.")
 		e.Message += fmt.Sprintf("; the request failed in %s, and took effect in %s", strings.Join(failed, ", "), strings.Join(done, ", "))
-		e.InDoubt, e.RetryAfter = true, 0 // the client must not assume that it had no effect, and retry it
+		e.InDoubt, e.RetryAfter = true, 0 // the client must not retry it as if it had had no effect
 	}
 	return e
 }
