@@ -76,7 +76,7 @@ func scriptsOf(s *Service, c *Call, text string) query.Scripts {
 		Runner: s.Compute.Runner, Log: s.Compute.Log(c.Tenant, c.FabricName), Clock: s.clock})
 }
 
-// RunAs gives a call the identity and the rights of a function, until the caller calls restore. The identity is the user root, restricted (Less) to the function's roles.
+// RunAs gives a call the identity and the rights of a function, until the caller calls restore. Unless fn.RunAsCaller is set, that is the user root, limited to fn.Roles.
 func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err error) {
 	if fn.RunAsCaller { // an action (a function that can wait for other services) may get here long after its caller was checked
 		return func() {}, s.CheckRightsUnchanged(c)

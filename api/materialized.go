@@ -255,7 +255,7 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 const viewCatchUpTimeout = time.Second
 
 // awaitViews waits until the named materialized queries reflect every write that this location had applied at the time of the call. A read without a session token
-// (c.seen is empty) waits at most viewCatchUpTimeout, and then gets stale rows.
+// (c.seen is empty) waits at most viewCatchUpTimeout, and then gets the rows as they are, possibly stale.
 func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error {
 	views := viewsOf(s, c)
 	if len(names) == 0 || views == nil {

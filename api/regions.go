@@ -90,7 +90,7 @@ func (r Regions) Create(ctx context.Context, name string, settings regional.Chan
 	return orNil(admin.Create(ctx, r.ref(name), settings))
 }
 
-// check validates settings, and checks that the limits allow the number of new regions in added.
+// check validates settings, and checks that the limits leave room for new regions; added is their number.
 func (r Regions) check(settings regional.Change, added int) (regional.Admin, error) {
 	s := r.Service
 	if err := settings.Check(); err != nil {

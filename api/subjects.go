@@ -15,7 +15,7 @@ type Subjects struct {
 	Region  string
 }
 
-// Move starts moving a subject to another region, or polls a move, and returns its progress. id is from an earlier reply, or empty.
+// Move starts moving a subject to another region, unless that has begun, and returns the progress. id is from an earlier reply, or empty.
 func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value, error) {
 	source, err := s.Regions.Get(s.Region)
 	if err == nil {

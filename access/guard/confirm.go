@@ -15,7 +15,7 @@ func (t *transaction) Target(c *rows.Collection, key string) {
 	}
 }
 
-// Confirm implements rows.Transaction. It runs before an error is reported, and fails if that error may stem from stale or unsynced data.
+// Confirm implements rows.Transaction. It runs before an error is reported, and fails if that error may stem from data that is stale or not yet durable.
 func (t *transaction) Confirm(ctx context.Context, turn rows.Turn) error {
 	return t.redactError(t.inner.Confirm(ctx, turn))
 }

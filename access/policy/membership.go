@@ -19,7 +19,7 @@ type Membership struct {
 	// ID is a hash of the definition, because two roles may give one name to different memberships. It also names the bind parameter.
 	ID         string
 	Collection string
-	Where      []Term // not empty; the most selective term comes first
+	Where      []Term // not empty; the term that best tells callers apart comes first
 	Select     value.Path
 }
 

@@ -18,7 +18,7 @@ type Rights struct {
 	defaultUser   *Collection // user collections that no role names
 	defaultSystem *Collection // system collections that no role names
 	workers       map[string]Right
-	defaultWorker Right           // saved queries, functions and pipelines that no role names
+	defaultWorker Right           // workers that no role names; see Worker
 	denied        map[string]bool // by operation ID
 	maybeMisspelt []restriction   // restrictions whose collection may be misspelt
 	attributes    value.Value

@@ -107,7 +107,7 @@ func fetchUserInfo(ctx context.Context, o *oidc.Provider, token *oauth2.Token, s
 	return all, nil
 }
 
-// person builds a Person from the claims. It drops an unverified e-mail address, or fails if the address is the user name.
+// person builds a Person from the claims. An unverified e-mail address is dropped, or is an error if it serves as the user name.
 func (p *Provider) person(s claimSources) (out Person, err error) {
 	out = Person{Issuer: p.cfg.Issuer, ClientID: p.cfg.ClientID, Subject: s[0].text("sub"),
 		Name: textOf(s.find(p.cfg.User)), Email: textOf(s.find("email")), DisplayName: textOf(s.find("name"))}

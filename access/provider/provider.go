@@ -56,7 +56,7 @@ const (
 
 var (
 	// ErrUnavailable marks errors of a provider that is unreachable or misbehaves.
-	ErrUnavailable = errors.New("the identity provider does not answer")
+	ErrUnavailable = errors.New("the provider of accounts does not answer") // errcode.Fail matches this against the text of ProviderUnreachable
 	// ErrRefused marks failed authentications.
 	ErrRefused = errors.New("not signed in")
 )
@@ -103,7 +103,7 @@ func (p *Provider) random() string {
 // End exchanges the code and returns the authenticated person.
 func (p *Provider) End(ctx context.Context, a Attempt, callback Callback) (Person, error) {
 	if a.State == "" || subtle.ConstantTimeCompare([]byte(a.State), []byte(callback.State)) != 1 {
-		return Person{}, fmt.Errorf("%w: this callback matches no recent sign-in from this browser; sign in again", ErrRefused)
+		return Person{}, fmt.Errorf("%w: this callback belongs to no sign-in that this browser began recently; sign in again", ErrRefused)
 	}
 	switch callback.Error {
 	case "":
@@ -121,7 +121,7 @@ func (p *Provider) End(ctx context.Context, a Attempt, callback Callback) (Perso
 	var refused *oauth2.RetrieveError
 	switch {
 	case errors.As(err, &refused) && !isOutage(refused.Response.StatusCode):
-		return Person{}, fmt.Errorf("%w: the provider rejected the authorization code: %s %s", ErrRefused, refused.ErrorCode, refused.ErrorDescription)
+		return Person{}, fmt.Errorf("%w: the provider does not take the code: %s %s", ErrRefused, refused.ErrorCode, refused.ErrorDescription)
 	case err != nil:
 		return Person{}, fmt.Errorf("%w: asking for a token: %w", ErrUnavailable, err)
 	}

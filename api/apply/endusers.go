@@ -64,7 +64,7 @@ func coversAllCollections(r definition.Role) bool {
 	return !r.Fabric.IsNull() || hasKey(r.Collections, "*")
 }
 
-// denyCollections returns role with an explicit denial for each selected collection that other names and role does not. A
+// denyCollections returns role with an explicit denial for each selected collection that is named in other but not in role. A
 // wildcard right would otherwise expose a new collection until its restriction is stored, and a removed one until it is
 // dropped.
 func denyCollections(role, other definition.Role, selected func(collection string) bool) definition.Role {

@@ -100,7 +100,7 @@ type record struct {
 	Format   int      `json:"format"`
 	Version  string   `json:"version"`
 	Contents contents `json:"contents"` // see contents.withCodeDigests
-	// Managed lists the objects that applies have declared. The next apply removes those that it omits.
+	// Managed lists the objects that earlier applies declared. The next apply removes those that its definition omits.
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.
 	Local map[string][]definition.Object `json:"local,omitempty"`

@@ -100,7 +100,7 @@ func (k *keyRing) current(ctx context.Context, f *fabric.Fabric) *issuer.Keys {
 	return k.keys.Load()
 }
 
-// refresh starts a fetch unless one is running or has ended within interval. The timeout wait counts from the start of that
+// refresh starts a fetch unless one is running or has ended within interval. It waits for at most wait, counted from the start of that
 // fetch, so a provider that hangs delays only the first requests.
 func (k *keyRing) refresh(ctx context.Context, f *fabric.Fabric, interval, wait time.Duration) error {
 	clock := k.registry.cfg.Clock

@@ -14,7 +14,7 @@ import (
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
 	if f.Scope.Region == "" && method != "publish" {
-		return nil // the transaction itself refuses regional collections, and records their region for scripts
+		return nil // the transaction itself refuses placed collections, and records their region for scripts
 	}
 	writes, key := true, ""
 	switch method {

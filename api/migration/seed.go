@@ -21,7 +21,7 @@ import (
 // seedBatchBytes ends a batch of large documents early.
 const seedBatchBytes = 1 << 20
 
-// seedDocument is a document of an application's initial (seed) data that no deployment has inserted yet.
+// seedDocument is a document of an application's initial (seed) data that no apply has seeded yet.
 type seedDocument struct {
 	collection, key string
 	content         value.Value
@@ -36,7 +36,7 @@ func (d *seedDocument) markerKey() string {
 	return "seed:" + hex.EncodeToString(sum[:16])
 }
 
-// PendingSeed counts, by collection, the seed documents that have not been inserted yet.
+// PendingSeed counts, by collection, the documents that no apply has seeded yet, even if their keys exist.
 func PendingSeed(fab *fabric.Fabric, seed map[string][]json.RawMessage) (map[string]int, []Problem, error) {
 	pending, problems, err := findUnseeded(fab, seed)
 	counts := map[string]int{}

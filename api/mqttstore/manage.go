@@ -169,7 +169,7 @@ func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
 	return after, i >= 0
 }
 
-// countUndelivered counts the messages of a stream that the session has read but its client has not received: those in flight or deferred.
+// countUndelivered counts the messages of a stream that the session has read but its client has not acknowledged: those in flight or deferred.
 func (p *Progress) countUndelivered(in *Stream) (count int64) {
 	for i := range p.Flights {
 		if f := &p.Flights[i]; f.Stream == in.ID && !f.Released && !f.Shared {

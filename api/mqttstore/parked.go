@@ -48,7 +48,7 @@ func parkedTable(coll *fabric.Collection, session string) fabric.TableID {
 	return fabric.CollectionTable(coll, parkedPrefix+session)
 }
 
-// The sizes of the due time that begins a cell's key, and of the message index that ends it.
+// dueBytes and indexBytes are the sizes of the due time that begins a cell's key, and of the message index that ends it.
 const dueBytes, indexBytes = 8, 4
 
 func dueKey(due int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(due)) }

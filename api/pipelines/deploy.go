@@ -209,7 +209,7 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	if len(lost) == 0 {
 		return nil, nil
 	}
-	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the new program defines them differently", strings.Join(lost, ", "))
+	warning := fmt.Sprintf("the windows and totals of %s begin again, and what they hold is dropped: the new deployment cannot continue their state", strings.Join(lost, ", "))
 	if r.Restart != nil && !*r.Restart {
 		return nil, api.Fail(api.PipelineRestarts, "%s", warning)
 	}

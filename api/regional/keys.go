@@ -59,7 +59,7 @@ func (k Keys) AllStored(keys []string) []string {
 }
 
 // Written adds the region prefix to the key of a write and to the _key of its document, so that all later steps name the same
-// row. creates says that the write can create the row.
+// row. Unless the collection is sharded by _key, it does so only if the write can create the row (creates).
 func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.Value) {
 	if k.placement == nil || !creates && k.placement.ShardBy != region.KeyField {
 		return key, doc

@@ -31,7 +31,7 @@ func (f Facts) add(subject, fact string) {
 
 func (f Facts) require(subject, what string) { f.add(subject, requirementPrefix+what) }
 
-// BreakingChanges lists, sorted, the breaking changes from the recorded facts to today's.
+// BreakingChanges returns a sorted list of what would break a program that relied on the recorded facts.
 func BreakingChanges(recorded, today Facts) (breaks []string) {
 	for subject, facts := range recorded {
 		if today[subject] == nil {

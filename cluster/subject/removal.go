@@ -15,7 +15,7 @@ const (
 	maxRemovalBytes  = 32 << 20
 )
 
-// planRemovals returns the next writes that remove the documents of a data subject, whose keys begin with name. Other subjects'
+// planRemovals returns the next writes that remove the documents of the data subject called name (see belongsTo). Other subjects'
 // edges to or from those documents are removed too, and their foreign keys to them are set to null.
 func planRemovals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}

@@ -32,7 +32,7 @@ func withEndUsers(c *cobra.Command, a *app, run func(endUserCommand, []string) e
 	return a.withClientFlags(c)
 }
 
-// issuerCommand groups the issuer subcommands; holding builds a parent command that has only subcommands.
+// issuerCommand groups the issuer subcommands.
 func (e endUserCommand) issuerCommand() *cobra.Command {
 	const setExample = "  selvedge issuer set auth0 auth0.json"
 	return holding("issuer", "Manage the identity providers whose tokens a fabric trusts", setExample+"\n  selvedge issuer list",

@@ -14,7 +14,7 @@ import (
 // emptyHash is the hash of no rows.
 const emptyHash = 1
 
-// extendHash adds row hashes to the running hash of all imported rows (importState.PrefixHash). A resumed import uses it to
+// extendHash adds row hashes to the hash of the rows before the resume position (importState.PrefixHash). A resumed import uses it to
 // verify that an edited file still begins with the same rows. A hash of 0 means unknown, and stays 0.
 func extendHash(hash uint64, sums ...uint64) uint64 {
 	for _, sum := range sums {

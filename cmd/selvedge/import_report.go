@@ -24,7 +24,7 @@ type rowReport struct {
 	out             io.Writer
 	progress        *progress.Progress
 	counts          map[string]int // how often each kind of error and each hint was printed
-	warningsPrinted int            // warnings that were printed
+	warningsPrinted int
 }
 
 // printWarnings prints the reader's new warnings.
