@@ -143,7 +143,7 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	c.Done, c.Position, c.firstUnacked = nil, subscription.Position{Upto: after}, after.Number
 	if from == FromLatest {
 		c.Done = v.Vector()
-	} else if !coll.Local { // a snapshot does not renumber a local stream
+	} else if from != "" && from != FromEarliest && !coll.Local { // a snapshot does not renumber a local stream
 		c.Done, err = doneBefore(v, coll, &c.Position)
 	}
 	return err
@@ -159,28 +159,21 @@ func doneBefore(v *fabric.View, coll *fabric.Collection, p *subscription.Positio
 	if err != nil {
 		return nil, err
 	}
-	if first, _, err := v.Bounds(coll); err != nil || needed <= first {
-		return nil, err
-	}
 	done, originsLeft, size := v.Vector(), len(v.Vector()), 0
-	err = v.Batches(coll, needed, func(b fabric.Batch) bool {
-		if done.Covers(b.Stamp) { // once per origin, because its batches arrive in the order of their stamps
-			done = done.With(b.Stamp.Origin, b.Stamp.Time-1)
+	exclude := func(s clock.Stamp, number uint64) (more bool) {
+		if number >= needed && done.Covers(s) { // once per origin, because its batches come in the order of their stamps
+			done = done.With(s.Origin, s.Time-1)
 			originsLeft--
 		}
-		size += len(b.Data)
-		return originsLeft > 0 && size < seekScanBytes
-	})
-	if err != nil || originsLeft == 0 || size < seekScanBytes {
-		return done, err
+		return originsLeft > 0
 	}
-	done = nil
-	err = v.EachStamp(coll, func(s clock.Stamp, number uint64) bool {
-		if number < needed {
-			done.Raise(s.Origin, s.Time)
-		}
-		return true
+	err = v.Batches(coll, needed, func(b fabric.Batch) bool {
+		size += len(b.Data)
+		return exclude(b.Stamp, b.Number) && size < seekScanBytes
 	})
+	if err == nil && originsLeft > 0 && size >= seekScanBytes {
+		err = v.EachStamp(coll, exclude)
+	}
 	return done, err
 }
 
