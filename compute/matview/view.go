@@ -185,7 +185,8 @@ func (v *view) reconcileIndexes(ctx context.Context) error {
 	}
 	var errs error
 	for _, x := range coll.Indexes {
-		if spec, ok := wanted[x.Name]; ok && value.Identical(schema.IndexValue(spec.Normal()), schema.IndexValue(x.IndexSpec)) {
+		// An outdated definition must not replace an index that CreateIndex has built and is about to define.
+		if spec, ok := wanted[x.Name]; ok && (sameIndex(spec, x.IndexSpec) || !v.isDefined(spec)) {
 			delete(wanted, x.Name)
 		} else {
 			_, err := v.fabric.DropIndex(ctx, v.name, x.Name)
@@ -197,4 +198,14 @@ func (v *view) reconcileIndexes(ctx context.Context) error {
 		errs = errors.Join(errs, err)
 	}
 	return errs
+}
+
+// isDefined reports whether the catalogue still has this index for the view.
+func (v *view) isDefined(spec fabric.IndexSpec) bool {
+	defined, err := v.views.definitions()
+	return err == nil && slices.ContainsFunc(defined[v.name].Indexes, func(x fabric.IndexSpec) bool { return sameIndex(x, spec) })
+}
+
+func sameIndex(a, b fabric.IndexSpec) bool {
+	return value.Identical(schema.IndexValue(a.Normal()), schema.IndexValue(b.Normal()))
 }
