@@ -53,8 +53,8 @@ var encodings = []func(string) string{
 	percentEncoder(componentSet+"!'()~", "+"), // URLSearchParams
 	percentEncoder(userinfoSet, "%20"),        // URL.username and URL.password
 	percentEncoder(pathSet, "%20"),            // URL.pathname
-	percentEncoder(querySet+"'", "%20"),       // URL.search with a special scheme, such as https
-	percentEncoder(querySet, "%20"),           // URL.search with other schemes
+	percentEncoder(querySet+"'", "%20"),       // URL.search of http and https
+	percentEncoder(componentSet+"'", "%20"),   // encodeURIComponent, and then URL.search
 	percentEncoder("\"%<>[\\]^`{|}", "%20"),   // encodeURI
 	percentEncoder("\"<>`", "%20"),            // URL.hash
 }
