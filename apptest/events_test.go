@@ -32,38 +32,11 @@ func startDelayProxy(t *testing.T, port int, delay time.Duration) string {
 				_ = near.Close()
 				continue
 			}
-			go relayWithDelay(far, near, delay)
-			go relayWithDelay(near, far, delay)
+			go copyDelayed(far, near, delay)
+			go copyDelayed(near, far, delay)
 		}
 	}()
 	return l.Addr().String()
-}
-
-// relayWithDelay copies data from one connection to another with a delay.
-func relayWithDelay(to, from net.Conn, delay time.Duration) {
-	type part struct {
-		text []byte
-		at   time.Time
-	}
-	inFlight := make(chan part, 1024)
-	go func() {
-		defer close(inFlight)
-		for {
-			text := make([]byte, 64<<10)
-			n, err := from.Read(text)
-			if err != nil {
-				return
-			}
-			inFlight <- part{text[:n], time.Now().Add(delay)}
-		}
-	}()
-	for p := range inFlight {
-		wait(time.Until(p.at))
-		if _, err := to.Write(p.text); err != nil {
-			_ = from.Close()
-		}
-	}
-	_ = to.Close()
 }
 
 // shop is the cluster and the example program of docs/guides/events.md.

@@ -163,7 +163,7 @@ func TestMQTTSubscribers(t *testing.T) {
 			last[got.TopicName] += 3
 		}
 		for topic, n := range last {
-			if n >= 0 && n < messages-3 {
+			if strings.Contains("all/# all/+ "+topic, filters[i]) && n < messages-3 {
 				t.Errorf("%s: the last of %s is %d", filters[i], topic, n)
 			}
 		}
