@@ -102,7 +102,7 @@ func TestOrderedFeedsAreTheSame(t *testing.T) {
 	if rest := drainOrdered(t, b.orderedFeed(feed.Token(), "")); describeOperations(rest) != describeOperations(one[7:]) {
 		t.Errorf("after seven, b delivers\n%s", describeOperations(rest))
 	}
-	if _, err := fabric.NewOrderedReader(a.core, a.feed("now", "").Opened().String(), ""); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "another order") {
+	if _, err := fabric.NewOrderedReader(a.core, a.feed("now", "").Opened().String(), ""); fabric.CodeOf(err) != fabric.BadArgument || !strings.Contains(err.Error(), "a different order") {
 		t.Errorf("a token of another feed: %v", err)
 	}
 	if last := one[len(one)-1]; last.Changes[0].Type != "truncate" && last.Changes[0].Type != "remove" {

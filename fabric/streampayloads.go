@@ -64,7 +64,7 @@ func (m *merging) stripped(ch *codec.Change) error {
 		return err
 	}
 	if payload.Kind == codec.Cells {
-		return errors.New("the sender has already stripped the entry's state table changes from its log")
+		return errors.New("the sender has already stripped the entry's state table cells from its log")
 	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {

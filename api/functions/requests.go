@@ -58,7 +58,7 @@ func (h *functionHost) parseRequest(address string, options value.Value) (reques
 		return r, api.Fail(api.BadParameter, "db.request: %v", err)
 	}
 	if !r.Granted(h.function.Hosts) {
-		return r, api.Fail(api.Forbidden, "the function may send no requests to %s: deploy it with that in `hosts` (--host on the command line)", errcode.Quote(r.Host()))
+		return r, api.Fail(api.Forbidden, "the function may not send requests to %s: deploy it with that in `hosts` (--host on the command line)", errcode.Quote(r.Host()))
 	}
 	if r.Sign != "" && !slices.Contains(h.function.Secrets, r.Sign) {
 		return r, api.Fail(api.Forbidden, "the function may not sign with the secret %s: deploy it with that in `secrets`", errcode.Quote(r.Sign))

@@ -188,7 +188,7 @@ func (s *Sender) decodeRequest(ctx context.Context, grant *Grant, content value.
 	case grant.Function == nil:
 		return r, nil, errcode.Fail(errcode.Forbidden, "no sink of the pipeline sends requests to this host")
 	}
-	return r, nil, errcode.Fail(errcode.Forbidden, "the function may send no requests to %s any more", errcode.Quote(redactor.MaskText(r.Host())))
+	return r, nil, errcode.Fail(errcode.Forbidden, "the function may not send requests to %s any more", errcode.Quote(redactor.MaskText(r.Host())))
 }
 
 // functionError returns the error for the outcome of a function's request. If the function asked for the response, any status counts as success.

@@ -138,7 +138,7 @@ func TestErrorsOfAddedSyntax(t *testing.T) {
 		"INSERT INTO o SELECT * FROM !s":                                            "no fault stream",
 		"@sink(type = 'log') " + count:                                              "DEFINE STREAM",
 		"@sink(type = 'log') define trigger t at every 1 sec":                       "has no stream",
-		"define function sum[js] return int {}":                                     "cannot be called",
+		"define function sum[js] return int {}":                                     "cannot be named",
 		"define function f[js] return int { '}'":                                    "does not end",
 	} {
 		if _, err := pipeline.Read("CREATE STREAM s (v LONG); " + text); err == nil || !strings.Contains(err.Error(), want) {

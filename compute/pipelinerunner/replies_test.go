@@ -38,7 +38,7 @@ CREATE SINK ask WITH (type = 'query-worker', query.worker.name = 'one', sink.id 
 CREATE SOURCE got WITH (type = 'query-worker', sink.id = 'c') (n LONG);
 INSERT INTO ask SELECT n FROM s; INSERT INTO ask SELECT n FROM got;`)
 		l.publish("s", `{"n":0}`)
-		l.awaitMessages("p-faults", "may go in circles")
+		l.awaitMessages("p-faults", "may form a loop")
 	})
 }
 

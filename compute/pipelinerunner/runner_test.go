@@ -170,7 +170,7 @@ func TestLoopsThroughQuerySinksEnd(t *testing.T) {
 			CREATE SINK more WITH (type = 'query-worker', query.worker.name = 'more') (n LONG); INSERT INTO more SELECT n FROM counts;`)
 		l.query(`INSERT {_key: "a", n: 0} INTO counts`)
 		l.advance(time.Minute)
-		if faults := l.messages("p-faults"); len(faults) != 1 || !strings.Contains(faults[0], "circles") || !strings.Contains(faults[0], `"n":16`) {
+		if faults := l.messages("p-faults"); len(faults) != 1 || !strings.Contains(faults[0], "form a loop") || !strings.Contains(faults[0], `"n":16`) {
 			l.t.Errorf("faults: %v", faults)
 		}
 	})

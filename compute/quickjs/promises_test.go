@@ -41,7 +41,7 @@ func TestJobsBelongToTheirCall(t *testing.T) {
 
 func TestOversizedResultNamesItsSize(t *testing.T) {
 	t.Parallel()
-	if _, _, err := call(t, `export default () => 'x'.repeat(5e6)`, `{}`, quickjs.DefaultLimits(), &host{}); err == nil || !strings.Contains(err.Error(), "gives 5000002 bytes") {
+	if _, _, err := call(t, `export default () => 'x'.repeat(5e6)`, `{}`, quickjs.DefaultLimits(), &host{}); err == nil || !strings.Contains(err.Error(), "passes 5000002 bytes") {
 		t.Error(err)
 	}
 }

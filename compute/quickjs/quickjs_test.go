@@ -158,7 +158,7 @@ func TestLimits(t *testing.T) {
 		{`export default () => { const all = []; while (true) all.push(new Uint8Array(1 << 18)) }`, "more than 16 MiB of memory", quickjs.Memory},
 		{`export default () => 'x'.repeat(1 << 29)`, "more than 16 MiB of memory", quickjs.Memory},
 		{`export default () => new Uint8Array(1 << 30).length`, "more than 16 MiB of memory", quickjs.Memory},
-		{`export default () => 'x'.repeat(2 << 20)`, "at most 1048576 are possible", quickjs.TooLarge},
+		{`export default () => 'x'.repeat(2 << 20)`, "the limit is 1048576", quickjs.TooLarge},
 	} {
 		r, i, err := call(t, c.code, `{}`, limits, &host{})
 		var e *quickjs.Error

@@ -46,7 +46,7 @@ func TestPrograms(t *testing.T) {
 		"echo":          {wasitest.Echo(), `{"n":1}`, `{"n":1}`, ""},
 		"no result":     {wasitest.Program(nil, 0, ""), `{}`, `null`, ""},
 		"asking":        {wasitest.HostCallProgram("get", `["seats","12a"]`), `{}`, `{"asked":"get","with":["seats","12a"]}`, ""},
-		"no method":     {wasitest.HostCallProgram("source", `[]`), `{}`, "", `functions have no "source"`},
+		"no method":     {wasitest.HostCallProgram("source", `[]`), `{}`, "", `unknown host method or property "source"`},
 		"not JSON":      {wasitest.Echo(), `hello`, "", "not one JSON value: \"hello\""},
 		"too long":      {wasitest.Echo(), `"` + strings.Repeat("x", 200) + `"`, "", "more than 100 bytes"},
 		"failing":       {wasitest.Failing("seat 12a\nis taken\n"), `{}`, "", "is taken (exit code 3)"},

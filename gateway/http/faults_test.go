@@ -85,7 +85,7 @@ func TestSinkThatCanSendNoRowIsRefused(t *testing.T) {
 		return `CREATE STREAM s (k STRING); CREATE SINK web WITH (type = 'http', publisher.url = 'https://shop.example/{{k}}', ` + options + `) (k STRING); INSERT INTO web SELECT k FROM s;`
 	}
 	for _, options := range []string{`headers = 'Idempotency-Key: x'`, `headers = 'webhook-id: x', sign.secret = 'key'`} {
-		if got := w.bad(400, 30081, "PUT", base+"/pipelines/p", `{"text":"`+program(options)+`"}`).String(); !strings.Contains(got, "can send no row") {
+		if got := w.bad(400, 30081, "PUT", base+"/pipelines/p", `{"text":"`+program(options)+`"}`).String(); !strings.Contains(got, "cannot send any row") {
 			t.Errorf("%s: %s", options, got)
 		}
 	}

@@ -55,7 +55,7 @@ func TestActionFetch(t *testing.T) {
 		first:                      `["POST 00ff key",false]`,
 		first + "?status=303&to=/": `["GET  key",true]`,
 		first + "?status=307&to=http://" + second:    `["POST 00ff ",true]`,
-		first + "?status=307&to=http://" + ungranted: "has redirected: the function may send no requests to",
+		first + "?status=307&to=http://" + ungranted: "has redirected: the function may not send requests to",
 		ungranted:          "on the command line) (line 3",
 		first + "?large":   "more than 4194304 bytes",
 		first + "?endless": "TimeoutError",

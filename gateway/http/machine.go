@@ -85,9 +85,8 @@ func (q *request) getTenantDatacenters() error {
 	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacentersValue()))))
 }
 
-// setSpotDatacenter refuses a request of the compatible API that is not implemented.
 func (q *request) setSpotDatacenter() error {
-	return later("spot locations come with strong collections in a later version")
+	return later("there are no spot locations: declare a strong collection to give its documents one writing location")
 }
 
 func (q *request) datacentersValue() value.Value {

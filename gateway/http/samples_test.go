@@ -18,7 +18,7 @@ type sample struct {
 	header                      []string
 	needs                       operation.Right                         // the permission on the shop's collections that the request's content requires
 	writeKind                   string                                  // "update" or "replace", if it changes an existing document
-	fails                       bool                                    // fails even for root: not implemented, or not applicable to this fixture
+	fails                       bool                                    // fails even for root: the server always refuses it, or it does not apply to this fixture
 	tenantWide                  bool                                    // only unrestricted callers may apply it to another user's resource
 	otherFabric                 bool                                    // targets a fabric in which no party has roles
 	setup                       func(m *matrix, p *matrixCaller) string // creates the resource, and returns its id
