@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cost is the coordination that one promise (a constraint that a collection
-// declares) currently needs when this location writes a document.
+// Cost tells a user whether one constraint of a collection, such as a unique key, makes a write at this location wait for another location. Most writes commit
+// locally, but a constraint can need the consent of the location that owns the document or value. The API calls constraints promises, and that owner the home.
 type Cost struct {
 	Collection   string // set for a query; empty for a single document
 	Promise      string // as in strong or unique(email), or the path of a bounded counter

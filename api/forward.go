@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Routing specifies how a request can be forwarded while its fabric is being copied to this location: see package
-// forwarding.
+// Routing says whether a request may be forwarded to another location, and whether it already was. A location forwards while it is still copying the fabric, or
+// when the request is for a region that it does not store. A region is a geo-partition of a fabric. See package forwarding.
 type Routing struct {
 	Forwardable bool   // the request has a Codec that can encode it for another location
 	Forwarded   bool   // another location has forwarded it to this one

@@ -37,7 +37,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return err
 	}
 	c.followed = need == routing.NeedReadable && r.Visit.Followed
-	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort // try the query on the replica, and forward it if that fails
+	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort // try the query on the read replica; if that fails, the fabric's machine runs it
 	var err error
 	if needsFabric {
 		err = s.Begin(ctx, c, e)
@@ -49,12 +49,12 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 		return r.Detour
 	}
 	if r.Operation.Machine == operation.OnOwnerRecalling {
-		r.Visit.Leave()
+		r.Visit.Leave() // the operation may move the fabric back to the leader, and that move must not wait for it
 	}
 	return err
 }
 
-// chooseOnMachine chooses the request's region on a machine whose copy of the parent fabric may be read-only.
+// chooseOnMachine chooses the request's region, a geo-partition of the fabric, on a machine that may have only a read replica of the fabric.
 func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err error) {
 	r := s.request
 	c, e := r.Call, r.Envelope
@@ -132,7 +132,7 @@ func (r *Request) admitSpeculative(ctx context.Context) error {
 	return r.service.tenants.BeginSpeculative(ctx, &r.Call.work, r.Call.Tenant, r.Operation.Class)
 }
 
-// acceptSpeculative counts a query that this machine is about to answer.
+// acceptSpeculative counts a query that succeeded on the read replica. Counting it earlier would count a forwarded query twice.
 func (r *Request) acceptSpeculative() error {
 	c := r.Call
 	if err := c.work.Accept(); err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Declarations checks, awaits and describes the constraints (promises) and indexes of a collection where its rows are: in the fabric of a call,
-// or, for a placed collection, in that fabric's regions (child fabrics that only some locations hold).
+// Declarations validates new constraints of a collection, and tracks constraints and indexes until they are ready. A placed collection is geo-partitioned: the
+// fabric has only its definition, so Declarations asks the regions, the child fabrics that store its rows. Names say promise for constraint.
 type Declarations struct{ regions *placed.Definitions }
 
 func openDeclarations(cfg *Config) Declarations {
@@ -19,7 +19,7 @@ func (Declarations) parent(c *Call) placed.Parent {
 	return placed.Parent{Tenant: c.Tenant, Fabric: c.FabricName}
 }
 
-// Check refuses new constraints that existing documents violate. For a placed collection (DefinitionOnly in the parent) it also refuses new bounded counters on fields in use.
+// Check refuses new constraints that existing documents violate. For a placed collection it also refuses new bounded counters on fields in use.
 func (d Declarations) Check(ctx context.Context, c *Call, name string, change fabric.Properties) error {
 	if coll, ok := c.Fabric.Collection(name); ok && coll.DefinitionOnly() {
 		return d.regions.Check(ctx, d.parent(c), coll, change)

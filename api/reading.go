@@ -29,8 +29,8 @@ func (s strongStore) Begin(ctx context.Context) (rows.Transaction, error) {
 	return t, nil
 }
 
-// readRequirement is what a read must wait for before it opens its snapshot, in addition to the wait in Service.Begin. It comes
-// from the request's consistency level, or else from the collection's default.
+// readRequirement is the barrier that a read passes before it opens its snapshot, as set by the request's consistency level or the collection's default. In a
+// strong collection only one location, the home, may write a document, so a linearizable read first catches up with that location.
 type readRequirement struct {
 	strong            bool           // the read must see every write that was acknowledged before the request
 	homes             []clock.Origin // the home (sole writing location) of each strong document that is read; nil for all locations
@@ -47,8 +47,8 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 		(d.maxAge == 0 || other.maxAge > 0 && other.maxAge <= d.maxAge)
 }
 
-// awaitReadable waits until this location can serve documents of a collection at the request's consistency level: those with the given keys, or all if there are
-// none. Every operation that reads documents calls it before it opens a snapshot.
+// awaitReadable waits until this location can serve the given keys of a collection, or all if there are none, at the request's consistency level. Every operation
+// that reads documents calls it before it opens a snapshot, in addition to the wait in Service.Begin.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
 	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // an open transaction (c.joined) checks its own snapshot
 		return err

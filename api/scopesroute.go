@@ -39,7 +39,7 @@ type scopeChoice struct {
 // errForwardToMember makes Request.runOrForward send the request to a member: a location that stores its region.
 var errForwardToMember = errors.New("the request runs at a member of its region")
 
-// scopeRouter chooses the scope of one request.
+// scopeRouter chooses the scope of one request from its header, key or body, and enforces the region's data residency policy, Info.Outside.
 type scopeRouter struct {
 	*Scopes
 	request *Request
@@ -245,7 +245,7 @@ func (s scopeRouter) applyPolicy() error {
 	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // the parent's machine remembers the idempotency keys
 }
 
-// choosePublic is choose for the caller of a public function.
+// choosePublic is choose for an unauthenticated call of a public function.
 func (s scopeRouter) choosePublic() error {
 	c, e := s.request.Call, s.request.Envelope
 	if strings.Contains(e.Fabric, ".") {

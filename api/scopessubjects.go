@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// This file refuses or delays reads of a data subject (a person's rows in a region) that is moving, moved or erased. Package fabric checks writes.
+// A data subject is one person's rows in a region, a geo-partition of a fabric. It can be erased, or moved to another region. Package fabric checks its writes.
 
 const (
 	subjectMoveTimeout = 5 * time.Second // how long a request is retried while its subject moves
@@ -28,10 +28,10 @@ func (s *Scopes) sleepBeforeRetry(ctx context.Context) bool {
 	return env.Sleep(ctx, s.service.clock, scopeRetryInterval) == nil
 }
 
-// runVerb runs the request's handler, and retries it while it fails because a data subject is moving.
+// runVerb runs the request's handler. It refuses a data subject that was moved or erased, and retries for up to subjectMoveTimeout while one is moving.
 func (s scopeRouter) runVerb(verb Verb) error {
 	r := s.request
-	if r.Call.parent == nil {
+	if r.Call.parent == nil { // the request does not run in a region
 		return verb(r.context(), r)
 	}
 	for end := s.service.Monotonic() + subjectMoveTimeout; ; {
@@ -126,7 +126,7 @@ func refusePlaced(f *fabric.Fabric, collection string) error {
 	return nil
 }
 
-// checkScope refuses a collection that a transaction cannot use in its scope.
+// checkScope refuses a collection that an open transaction cannot use. A transaction writes one scope: the parent fabric or one region.
 func (j *joined) checkScope(collection string, write bool) error {
 	coll, stored := j.state.Tx().View().Collection(collection)
 	if j.scope.Region == "" && stored && coll.Placement != nil {

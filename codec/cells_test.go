@@ -43,6 +43,8 @@ func TestCellsSample(t *testing.T) {
 	}
 }
 
+// A log is a hash chain. Stripping replaces an entry's state table writes, or its messages, with their size and hash. The hash
+// of the entry must stay the same, so that the chain still verifies.
 func TestStrippedCellsKeepTheChainHash(t *testing.T) {
 	t.Parallel()
 	data, _ := hex.DecodeString(sampleCells)

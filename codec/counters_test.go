@@ -33,7 +33,8 @@ func (w *model) counted(key string, rec []byte) error {
 	return nil
 }
 
-// A bounded counter keeps its value through folding, which discards a document's merge metadata once all locations have its writes.
+// The model applies random writes at several simulated locations. A bounded counter must keep its value through folding, which
+// discards a document's merge metadata once all locations have its writes.
 func TestBoundedCountersOutliveFolding(t *testing.T) {
 	t.Parallel()
 	for seed := range modelSeeds(testsize.Of(18, 60)) {

@@ -84,8 +84,8 @@ func reduceToGenerators(previous, current clock.Vector, depsOf DepsLookup) (cloc
 	return reduced, count < len(advanced) && rebuilt.Equal(current)
 }
 
-// Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the dependencies of the
-// previous entry. If seenBy does not know a generator, Expand returns false and leaves reduced invalid.
+// Expand completes the dependencies of a compact entry in place. reduced is the result of Coded.Decode, and previous holds the
+// dependencies of the previous entry. If depsOf does not know a generator, Expand returns false and leaves reduced invalid.
 func Expand(previous, reduced clock.Vector, depsOf DepsLookup) bool {
 	generatorRows := make([]clock.Row, 0, maxGenerators)
 	forEachAdvanced(previous, reduced, func(i int, _ clock.Time) { generatorRows = append(generatorRows, reduced[i]) })

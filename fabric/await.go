@@ -8,7 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// RecallResult says which of the writes that a session has seen still exist at a location, and which were lost.
+// RecallResult says which of the writes that a client session has seen still exist at a location, and which were lost. A
+// session carries a version vector in its token, so that it gets causal consistency at any location. Each row of the vector has
+// an origin, the replica id of a writer, and the time up to which the session has seen that writer's log. Writes are lost if,
+// for example, their location is evicted before it has replicated them.
 type RecallResult struct {
 	// Seen is the part of the session's version vector that still exists. It goes into the session's next token.
 	Seen clock.Vector

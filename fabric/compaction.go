@@ -9,7 +9,7 @@ import (
 // Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the highest stamp,
 // so all locations keep the same one. Each message is compacted once, when it expires.
 
-// resetCompaction starts, restarts or ends compaction after a truncation or a change of the declaration.
+// resetCompaction starts, restarts or ends compaction after a truncation or a change of the stream's settings.
 func (k *retentionRound) resetCompaction(head messages.Head) error {
 	k.core.deleteSpace(k.log.LastMessages())
 	head.Since, head.Compacted, head.EmptyHorizon = k.coll.Stream.Compact, messages.Position{}, messages.EmptyHorizon{}
@@ -17,11 +17,13 @@ func (k *retentionRound) resetCompaction(head messages.Head) error {
 	return k.finish()
 }
 
-// compactionRound deletes superseded messages from a bounded range of one stream, in one commit.
+// compactionRound deletes superseded messages from a bounded range of one stream, in one commit. As in Kafka, an empty message
+// is the tombstone of its key. It must stay while an older message of that key can still arrive from another location;
+// head.EmptyHorizon records when it may go.
 type compactionRound struct {
 	*retentionRound
 	messages.Compaction
-	head    messages.Head
+	head    messages.Head // the stream's progress of retention and compaction, as this round will store it
 	deleted int64
 }
 

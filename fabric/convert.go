@@ -13,9 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Index entries of an older format are converted in place if package index can recognize them. Few entries differ between the formats, and a
-// unique index stays enforced during the conversion. Concurrent writes use the new format, so a scanned range stays converted and
-// an interrupted scan can start again.
+// The older index format rounded integers to float64, so neighbours beyond 2^53 could share a key. Such entries are converted
+// in place if package index can recognize them. Few entries differ between the formats, and a unique index stays enforced
+// during the conversion. Concurrent writes use the new format, so a scanned range stays converted and an interrupted scan can
+// start again.
 
 const (
 	// maxConvertScan is how many entries one round of upkeep (background maintenance) examines.

@@ -8,7 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Declaration is a request's change to the promises of a collection, which are the constraints that it declares.
+// Declaration is a request's change to the constraints of a collection, which the code calls promises. A request has two
+// options for them: "strong" lets only one location at a time write each document, and "invariants" lists unique keys, checks,
+// foreign keys and fields that only increase. This file refuses the combinations that cannot be enforced while several
+// locations write concurrently.
 type Declaration = schema.Declaration
 
 // Declare parses the "strong" and "invariants" of a request as a declaration by this location. A nil argument changes nothing.
@@ -49,22 +52,23 @@ const (
 	maxCheckBytes = 4096 // per predicate
 )
 
-// checkNewPromises validates the promises of a new collection and adds the options that they imply to spec.
-func checkNewPromises(s *schema.Schema, spec *CollectionSpec, declarations map[string]value.Value) error {
+// checkNewPromises validates the constraints of a new collection and adds the options that they imply to spec. mergeRules has
+// the CRDT type of each field that declares one.
+func checkNewPromises(s *schema.Schema, spec *CollectionSpec, mergeRules map[string]value.Value) error {
 	coll := Collection{CollectionSpec: *spec}
 	coll.Promises = schema.PromisesOf(spec.Extra)
 	if coll.Promises.Empty() {
 		return nil
 	}
 	var err error
-	if coll.CRDT, err = parseDeclarations(coll.CRDT, declarations); err != nil {
+	if coll.CRDT, err = parseDeclarations(coll.CRDT, mergeRules); err != nil {
 		return err
 	}
 	spec.WaitForSync = spec.WaitForSync || coll.Promises.RequiresSync()
 	return checkPromises(s, &coll)
 }
 
-// checkChangedPromises validates the promises after a change of options and adds the options that they imply to props.
+// checkChangedPromises validates the constraints after a change of options and adds the options that they imply to props.
 func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) error {
 	next := *c
 	if props.Declaration != nil {
@@ -177,8 +181,9 @@ func checkLastWriterWins(c *Collection, promise string, fields []string) error {
 	return nil
 }
 
-// checkReferences refuses references to missing collections, and chains that mix the two rules for concurrent removals
-// (schema.Reference.HideChild).
+// checkReferences refuses foreign keys to missing collections, and chains that mix the two conflict rules. The rule,
+// schema.Reference.HideChild, applies when one location removes a parent while another adds a child: either the child is
+// hidden, or the parent stays.
 func checkReferences(s *schema.Schema, c *Collection) error {
 	for _, r := range c.Promises.Reference {
 		to, exists := s.Collection(r.Collection)

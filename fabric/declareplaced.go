@@ -24,7 +24,7 @@ func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
 	}
 }
 
-// schemaWrite validates one write of a schema document, and adds what the write implies.
+// schemaWrite validates one write of a schema document, the replicated or local catalog entry of a collection, and adds what the write implies.
 type schemaWrite struct {
 	core  *Core
 	p     *Prepared
@@ -57,7 +57,9 @@ func (s *schemaWrite) prepare() error {
 	return nil
 }
 
-// preparePlaced converts the write to the versioned settings of a schema.Definition.
+// preparePlaced converts the write to the versioned settings of a schema.Definition. A parent and its regions have separate
+// logs, so each setting carries its own version, and the highest wins. A write from CopyDefinitions already has versions. In a
+// region, preparePlaced also records the default owner of the constraints, and when each new foreign key takes effect.
 func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	p, patch := s.p, s.write.Document
 	now := max(p.seen.now, clock.Time(s.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
@@ -99,8 +101,9 @@ func checkReferenceScope(from, to *Collection, field string) error {
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
 }
 
-// recreatePlaced repeats the creation of a placed collection, or of its copy, after the commit was lost before it replicated (see Recommit).
-// It fails if another collection has taken the name in the parent.
+// recreatePlaced repeats the creation of a placed collection, or of its copy, for a location whose membership ended before that
+// commit was replicated; see Recommit. It fails if another collection has taken the name in the parent, which the generation
+// shows: it counts how often the name has been created.
 func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		parent := s

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentKind implements collectionKind for documents, edges and key-values.
+// documentKind implements collectionKind for documents, edges and key-values. Each of them is stored as one record with its
+// JSON text and its CRDT metadata.
 type documentKind struct{}
 
 func (documentKind) declare(*CollectionSpec) error { return nil }
@@ -28,6 +29,9 @@ func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
 	return folding || expiring, err
 }
 
+// prepare applies one write to the transaction's working copy of a document. It first resolves the key, and checks the write's
+// region and preconditions. A strong document may be written only by its owning location, its home. Elsewhere prepare only
+// records that ownership is missing; the commit then acquires it and prepares the transaction again.
 func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	content, key, err := c.content(collection, &w)
 	if err != nil {
@@ -175,6 +179,7 @@ func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
 	return n, nil
 }
 
+// truncate merges a removal into every document, so that concurrent writes are resolved as for an ordinary removal.
 func (documentKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, seen clock.Vector, _ *sequencer.Prepared) error {
 	c := m.core
 	return c.eachRecord(collection.Number, func(dkey, record []byte) error {

@@ -24,8 +24,10 @@ const (
 // Erasure deletes the data of some data subjects from a region, a child fabric that only some locations (its members) hold.
 // It identifies a subject by its record key, a hash (region.RecordKey), because the name must be erased too.
 //
-// Documents are removed by commits (Removals). Each member deletes everything else by itself, without a log entry (Sweep, Purge).
-// Digests do not depend on a member's progress.
+// An erasure begins with a record in SubjectsCollection that makes writes to the subject fail. Replicated commits then remove
+// its documents; see Removals. Each member deletes everything else by itself, without a log entry: Sweep deletes messages,
+// time-series points and conflict records at once, and Purge later deletes tombstones and old log entries too. The checksums by
+// which members compare their data do not depend on a member's progress.
 type Erasure struct {
 	Subjects []string // record keys
 	Now      bool     // truncate the log at once, without waiting for its retention to pass

@@ -22,15 +22,18 @@ const (
 	maxSweepBytes   = 2 << 20
 )
 
-// sweep finds the stored data of the data subjects (persons) of an Erasure, and collects the changes that delete it.
+// sweep scans this location's store for the data of the subjects of an Erasure: persons who were erased or have moved to
+// another region. Replicated commits remove their documents, but their data also remains in messages, time series, conflict
+// records, idempotency records, tombstones and the log. A sweep collects the changes that delete it there. Purge drives it in
+// bounded rounds, and commits the changes without replicating them.
 type sweep struct {
 	core     *Core
 	reader   kv.Reader
 	set      *SubjectSet
 	final    bool              // all members have applied the removals, so tombstones and derived copies without a key are deleted too
-	closedAt clock.Time        // when the newest of the subjects' records was written
+	closedAt clock.Time        // when the last of the subjects was marked as erased or moved
 	blocked  map[string]string // what a subject waits for, by its key in SubjectsCollection
-	cut      purgeMark         // where the log will be truncated: the latest purgeMark of the subjects
+	cut      purgeMark         // the log position up to which entries may hold the subjects' data; the log will be truncated there
 	work     sequencer.Prepared
 }
 
@@ -293,7 +296,8 @@ func (s *sweep) maskIdempotencyRecord(key, data []byte) error {
 	return nil
 }
 
-// eraseTombstones deletes tombstones, including those that folding keeps for their bounded counters.
+// eraseTombstones deletes the subjects' tombstones, including those that ordinary garbage collection keeps for their bounded
+// counters. A document that cannot be deleted yet blocks its subject.
 func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	coll := scan.coll
 	return s.visitRound(scan, func(dkey, record []byte) error {

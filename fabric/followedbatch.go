@@ -16,15 +16,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// followedBatch is what one batch changes in the memory of a read-only replica (see Followers). The changes are collected before
-// the store applies the batch, and reach the core only afterwards.
+// followedBatch is what one batch of the store changes in the memory of a read-only replica; see Followers. Another machine of
+// the location commits, and this one receives only the raw key-value operations. From their keys, followedBatch works out how
+// to update the in-memory state in Core: the ends of the logs, the members, the schema, ownership and the changelog. It
+// collects the changes before the store applies the batch, and makes them only afterwards.
 type followedBatch struct {
 	follower *follower
 	core     *Core
 	err      error // the first record that could not be decoded
 	reload   bool  // the fabric is created, replaced or deleted, so the other fields do not count
 
-	heads            []*sequencer.Head // shared with the core until hasEntries is set
+	heads            []*sequencer.Head // the end of each log; shared with the core until hasEntries is set
 	hasEntries       bool              // the batch has log entries
 	hasRemoteEntries bool              // some entries are from other locations, and are not marks (see isMark)
 	ahead            bool              // the next value of published.ahead: remote entries other than marks were applied after the last local one

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// follower keeps the core of a followed fabric, a read-only replica of one that another machine runs, in sync with the store.
-// The core's own sequencer is unused.
+// follower maintains a read-only replica of a fabric that another machine of the same location runs. That machine's writes
+// reach the local store as key-value batches. The follower updates the core, the fabric's in-memory state, with each batch, and
+// opens read snapshots only between batches, so that memory and store agree. It never commits anything itself.
 type follower struct {
 	set           *Followers
 	fabric        *Fabric
@@ -134,9 +135,10 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric for a mark: a log entry without data that depends on all applied entries (see Mark).
-// That machine writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough
-// until further entries arrive.
+// mark asks the machine that runs the system fabric for a mark: a log entry without data that depends on all applied entries. A
+// commit in another fabric can then depend on all system writes seen here by naming that one entry; see Mark. That machine
+// writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough until
+// further entries arrive.
 func (fl *follower) mark(ctx context.Context) error {
 	remote := fl.remoteBatches.Load()
 	if fl.markedBatches.Load() == remote {

@@ -13,8 +13,10 @@ import (
 // location that may write a strong document.
 const homeScanLimit = 1000
 
-// HomeLocations lists the locations that may be the home of a document of a strong collection, as far as this location knows.
-// Until the strong declaration is active (see Collection.Active), every member may write.
+// HomeLocations lists the locations that may currently own a document of a strong collection, as far as this location knows.
+// These are the collection's default owner and every location to which ownership was transferred; a location that has left is
+// replaced by its successor. It lists all members while the single-writer constraint is not active yet, because any of them may
+// still write; see Collection.Active.
 func (ps *Promises) HomeLocations(coll *Collection) ([]clock.Origin, error) {
 	v := ps.fabric.View()
 	defer func() { _ = v.Close() }()

@@ -8,8 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// A hold is a local record that, like a reader's position, delays the deletion of a stream's messages from a batch number on. A
-// hold that refers to a different numbering of the batches retains all of them.
+// A hold is a local record that, like a consumer offset, keeps expired messages from a batch number on, for at most twice the
+// retention. Installing a snapshot renumbers the batches, so a hold also names the epoch of its number, Streams.Numbering. In
+// the first case both holds are current, and batches 2 and 3 stay. In the second, one hold is from another epoch, so all
+// batches stay.
 func TestHoldsKeepMessages(t *testing.T) {
 	t.Parallel()
 	for numbering, kept := range [][]string{{"2:b", "3:c"}, {"1:a", "2:b", "3:c"}} {

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Move records that a collection was renamed.
+// Move records that a collection was renamed. An upgrade renames the user collections whose names the system has since reserved.
 type Move struct{ From, To string }
 
 const (

@@ -11,8 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Outage lists the members that are known not to answer this location. It can be wrong briefly, so it decides only how long a
-// request waits and which ownership request is served first, never who owns a resource.
+// Outage lists the members that are known not to answer this location. Most requests need no other location, but some wait for
+// one: to obtain the ownership of a single-writer document, a unique value or a share of a bounded counter, or to confirm that
+// a read is current. An Outage lets them fail early. It can be wrong briefly, so it decides only how long a request waits and
+// which ownership request is served first, never who owns a resource.
 type Outage struct {
 	Unreachable []clock.Origin // members with which no log entries are exchanged, even through other locations
 	Silent      []clock.Origin // members that cannot confirm that this location has all their writes; includes the unreachable ones

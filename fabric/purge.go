@@ -12,9 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Purge is one pass that deletes this location's data of closed data subjects: persons who were erased or moved to another region.
-// It never waits: the caller makes a new pass later for the subjects that are not done.
-// Deleted data stays in the store's files until the store purges them.
+// Purge is one pass that deletes this location's remaining data of closed data subjects: persons who were erased or moved to
+// another region. Replicated commits remove their documents, but leave messages, tombstones and old log entries, which each
+// member must delete by itself. The log can be truncated only once all members have the removals and, unless Erasure.Now is
+// set, its retention has passed. A pass never waits for that: the caller makes a new pass later for the subjects that are not
+// done. Deleted data stays in the store's files until the store rewrites them.
 type Purge struct {
 	Done     []string // the subjects whose data is completely deleted
 	WaitsFor string   // why one of the remaining subjects is not done
@@ -97,7 +99,8 @@ func (p *Purge) begin(wallMs int64) (err error) {
 	return cmp.Or(records.err, err)
 }
 
-// advanceMark updates the purgeMark of a subject, and reports whether the history can be cut there.
+// advanceMark updates a subject's purgeMark, the log position up to which entries may hold its data, and reports whether the
+// log can be truncated there now.
 func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
 	mark, found, err := records.purgeMark(subject, c.pub.self)
@@ -169,8 +172,8 @@ func (p *Purge) finish() error {
 	return nil
 }
 
-// cutHistory deletes the log up to the cut. Unlike trim, it keeps no earlier entries as a base for decoding: emptyEntry makes the
-// entry at the cut self-contained.
+// cutHistory deletes the logs and the changelog up to the truncation point. Unlike ordinary log retention, it keeps no earlier
+// entries as a base for decoding: emptyEntry makes the entry at that point self-contained.
 func (p *Purge) cutHistory() error {
 	s := &p.sweep
 	c := s.core

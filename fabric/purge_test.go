@@ -104,6 +104,7 @@ func (g *purgeRegion) park(r *replica, who string) {
 	g.commit(r, fabric.Transaction{Cells: []fabric.CellsWrite{{Table: fabric.CollectionTable(chat, fabric.SessionTablePrefix+"device"), Changes: delayed}}})
 }
 
+// closeSubject marks eu:canary as erased, which is the first step of an erasure.
 func (g *purgeRegion) closeSubject() {
 	g.a.must(write(g.T, fabric.Upsert, fabric.SubjectsCollection, g.erasure.Subjects[0], `{"state":"closed"}`))
 	exchange(g.all)
@@ -120,7 +121,8 @@ func (g *purgeRegion) removeDocuments() {
 	exchange(g.all)
 }
 
-// runPurge steps p until it finishes or has to wait, and checks that no step changes the digest.
+// runPurge steps p until it finishes or has to wait. No step may change the checksum by which members compare their data,
+// because they purge at different times.
 func (g *purgeRegion) runPurge(r *replica, p *fabric.Purge) *fabric.Purge {
 	g.Helper()
 	want := g.b.digest(r.wall).Hash
@@ -133,7 +135,9 @@ func (g *purgeRegion) runPurge(r *replica, p *fabric.Purge) *fabric.Purge {
 	return p
 }
 
-// spacesWith returns the letters of the key spaces in which a text occurs.
+// spacesWith returns the letters of the key spaces in which a text occurs. Package layout defines them: c is conflicts, d
+// documents, l the log, m messages, o the changelog, p points, q pending compaction of merge metadata, v state tables and y
+// idempotency records.
 func (g *purgeRegion) spacesWith(r *replica, text string) string {
 	it, err := r.db.Scan(nil, nil)
 	if err != nil {
@@ -173,6 +177,8 @@ func (g *purgeRegion) expectPurged(r *replica) {
 	}
 }
 
+// An erasure marks the subject, removes its documents, deletes its messages and points with Sweep, and deletes the rest with
+// Purge. The name must then be in no record, and neither late dead letters nor a new member may bring it back.
 func TestPurgeLeavesNothingOfASubject(t *testing.T) {
 	t.Parallel()
 	g := newPurgeRegion(t, true)
@@ -215,6 +221,8 @@ func TestPurgeLeavesNothingOfASubject(t *testing.T) {
 	}
 }
 
+// Without Erasure.Now, a purge waits for the log retention, the "history", to pass. If it then finds a document of the subject,
+// that wait starts again. Later log entries survive the truncation.
 func TestPurgeWaitsForDocumentsAndTheHistory(t *testing.T) {
 	t.Parallel()
 	g, day := newPurgeRegion(t, false), fabric.DefaultLimits().History.AgeMs

@@ -11,8 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Recommit must know which strong (single-writer) documents a transaction depended on, or it would commit write skew. The log record lists them in
-// its local part, which is never sent or applied, as one change of the document _owners/reads:
+// A location that returns after an eviction commits its unreplicated transactions again; see Recommit. Others may have changed
+// the single-writer ("strong") documents that such a transaction read, and committing it regardless would cause write skew. Its
+// log record therefore lists these reads in its local part, which is never sent or applied, as one change of the document
+// _owners/reads:
 //
 //	[[COLLECTION, GENERATION, KEY, DIGEST], ...]
 //

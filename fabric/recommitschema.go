@@ -12,9 +12,11 @@ import (
 
 const notRepeatedMessage = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
 
-// redeclare repeats a schema change that this location had not replicated when its membership ended (see Recommit): a new collection,
-// a new index or a setting (repeatSetting). An existing collection or index with that name stays. Other changes are refused, because they
-// affect what others have written since. Promises (declared constraints) are refused too, because they name the former member as their owner.
+// redeclare repeats a schema change that this location had not replicated when it lost its membership, for example by an
+// eviction; see Recommit. d is the change of a schema document, the catalog entry of a collection. New collections and indexes
+// are created again, unless one with that name exists. Other changes are refused, because they affect what others have written
+// since. Declared constraints are refused too, because they name the former member as their owner. Geo-partitioned collections
+// are left to recreatePlaced and repeatSetting.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
 	for i := range d.ops {
 		op := &d.ops[i]
@@ -46,7 +48,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 	return "", nil
 }
 
-// splitSchemaKey returns the name and the generation from the key of a schema document.
+// splitSchemaKey returns the name and the generation from the key of a schema document. The generation counts how often the name has been created.
 func splitSchemaKey(key string) (name, generation string) {
 	at := strings.LastIndexByte(key, '/')
 	return key[:max(at, 0)], key[at+1:]

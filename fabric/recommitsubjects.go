@@ -15,7 +15,9 @@ func WritesSubjectRecord(changes []codec.Change) bool {
 	return slices.ContainsFunc(changes, func(ch codec.Change) bool { return ch.Collection == SubjectsCollection })
 }
 
-// subjectFilter takes the writes to closed (moved or erased) data subjects out of a transaction that Recommit replays.
+// subjectFilter keeps Recommit from bringing back personal data. A location that returns after an eviction commits its
+// unreplicated transactions again, but a data subject may meanwhile have been closed: erased, or moved to another region. The
+// filter takes the documents, messages and time-series points of such subjects out of a transaction.
 type subjectFilter struct {
 	fabric  *Fabric
 	view    *View

@@ -7,9 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Report is the in-memory status of a running fabric. It is sent as JSON to the machines that follow the fabric as read-only replicas.
+// Report is the in-memory status of a running fabric. In a location with several machines, one runs the fabric and others
+// follow it as read-only replicas. They receive its writes through the store, but not what it keeps only in memory, such as
+// replication progress and metrics. The report is sent to them as JSON, and Mirror applies it.
 type Report struct {
-	// Self, Line and Vector identify the copy of the fabric and the entries to which Stable and Watermark apply.
+	// Self, this location's replica id, and Line identify the copy of the fabric. Vector lists the entries that a replica must have
+	// before Stable and Watermark hold for it.
 	Self      clock.Origin
 	Line      uint32 // changes when a snapshot is installed
 	Vector    clock.Vector
@@ -17,7 +20,7 @@ type Report struct {
 	Watermark clock.Time   // the entries of all members are applied up to this time
 
 	Counters        Counters
-	Arrivals        []Arrival
+	Arrivals        []Arrival        // counts of the log entries from each location
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
 	AwaitsWatermark bool             // expired messages keep the fabric from being idle
 	Refusal         string           // why writes are refused; empty if they are not

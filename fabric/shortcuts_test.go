@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A row of a session's version vector is in transit if its entry is not applied yet but can still arrive.
+// A client session waits until a location has the writes in the session's version vector. InTransit reports whether one row of
+// that vector is worth waiting for: its write is not applied yet, but can still arrive. After the writer's eviction it cannot.
 func TestRowInTransitIsNeitherAppliedNorLost(t *testing.T) {
 	t.Parallel()
 	r, other := newReplica(t, "a", 1), newReplica(t, "b", 2)

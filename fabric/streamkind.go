@@ -179,7 +179,8 @@ func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepare
 	c.streams.arrived = append(c.streams.arrived, dropped.Number)
 }
 
-// digest hashes the messages within their retention, including those that this location has already deleted.
+// digest returns the stream's part of the checksum by which locations compare their data. It hashes the messages within their
+// retention, including those that this location has already deleted, whose tombstones keep their hashes.
 func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) (sum uint64, err error) {
 	if coll.Stream == nil {
 		return 0, nil
@@ -272,7 +273,10 @@ func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	return pass.next != 0, nil
 }
 
-// retentionRound deletes a bounded range of expired or truncated messages of one stream.
+// retentionRound deletes a bounded range of expired or truncated messages of one stream. Each location does this by itself,
+// without a log entry. The unit is the batch: the messages that one transaction published. An expired batch stays until all
+// readers have passed it, or until it is twice as old as the retention; its messages then count as skipped for the readers that
+// are behind.
 type retentionRound struct {
 	core           *Core
 	coll           *schema.Collection

@@ -13,8 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Messages that expire here are also stripped from the local log, even if another location still needs the entry. That location
-// receives the entry without them and tells its readers how many they missed.
+// A message is stored twice: in its stream and in the replication log. When it expires here, it is also stripped from the log
+// entry, even if another location still needs that entry, so that an outage does not keep expired messages on disk. That
+// location receives the entry without the messages and tells its readers how many they missed. Locations delete at different
+// times, but compare their data by checksums, called digests. A tombstone therefore keeps the hash of a deleted batch until the
+// batch has expired everywhere.
 
 // learnStrippable records permanently that all members can read strippable log entries, once their feature level shows it. New
 // members must then support them too. Until then, messages are logged in the older form and stay in the log until all locations
@@ -46,7 +49,7 @@ func hasReplicatedStreams(f *Fabric) bool {
 	return false
 }
 
-// hashBody computes the hash of the body that goes into the log's chain hash.
+// hashBody computes the hash of the body that goes into the log's hash chain. For a strippable entry it is the same with and without the messages.
 func (p *Prepared) hashBody() (err error) {
 	if !p.Strippable {
 		p.BodyHash = codec.BodyHash(p.Body)

@@ -117,8 +117,9 @@ func TestCellsInInteractiveTransactions(t *testing.T) {
 	wantCells(t, f.Core(), shared, "k=2")
 }
 
-// A processing step that only fires timers does not move its position. Its rows must still not be salvaged after an eviction,
-// because the partition's next owner fires the timers again.
+// When a location is removed by force, the transactions that only it had are salvaged: saved to a file and committed again
+// later. A stream consumer's transaction that only fires timers changes its state table but not its offset. It must still be
+// skipped, because the partition's next owner fires the timers again.
 func TestStepsWithCellsAreNotSalvaged(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)

@@ -14,9 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// CellsWrite changes the cells (key-value pairs) of a state table as part of a Transaction.
-// A replicated table needs a PartitionWrite of its subscription in the same transaction.
-// If the owner of the table is gone, even a write without changes fails, because the writer may have read a deleted table.
+// CellsWrite changes the cells (key-value pairs) of a state table, such as the keyed state of a stream consumer, as part of a
+// Transaction. A replicated table needs a PartitionWrite of its subscription in the same transaction. If the table's owner,
+// such as its subscription or collection, is gone, even a write without changes fails, because the writer may have read a
+// deleted table.
 type CellsWrite struct {
 	Table   TableID
 	Changes state.Changes

@@ -11,12 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// EachUnsent visits the transactions of this location's own log that are later than after. Recommit can read the records even when the
-// location has lost its membership and its copy of the fabric. The caller has stopped and flushed all writes.
-//
-// A record is a self-contained log record. Its local part holds the values that the transaction overwrote, as far as the
-// history has them, and its reads of strong documents (recommitreads.go). Its dependencies include this location's log only up to the given
-// time: if the location was started from an old copy of its disk, the later entries that other locations have may belong to a fork.
+// EachUnsent exports the transactions of this location's own log that are later than after, so that writes which no other
+// location has received are not lost. Recommit can commit them again from the records alone, even when the location has lost
+// its membership and its copy of the fabric. The caller has stopped and flushed all writes. The Local field of each record
+// holds the values that the transaction overwrote, as far as the retained history has them, and its reads of single-writer
+// documents (recommitreads.go). Its causal dependencies include this location's log only up to after: if the location was
+// started from an old copy of its disk, the later entries that other locations have may belong to a fork.
 func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, record []byte) error) error {
 	v := f.View()
 	defer func() { _ = v.Close() }()

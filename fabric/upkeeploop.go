@@ -15,9 +15,10 @@ const (
 	idleAloneInterval    = 10 * time.Minute // replaces idleInterval in a fabric without other members
 )
 
-// upkeepLoop runs background maintenance and renews the clock's ceiling (the durable upper bound of its stamps): often while the fabric is in use,
-// rarely while it is idle. An idle fabric has a round only when the ceiling is due. Without other members it renews nothing,
-// because no peer waits for its vouched time (the time up to which its log is complete) and the next commit renews the ceiling itself.
+// upkeepLoop runs background maintenance, often while the fabric is in use and rarely while it is idle. It also renews the
+// clock's ceiling, a durable upper bound of this location's timestamps. Peers wait for this location's closed timestamp, the
+// time up to which its log is complete, and that cannot pass the ceiling. So an idle fabric still has a round when the ceiling
+// is due. Without other members an idle fabric renews nothing: no peer waits, and the next commit renews the ceiling itself.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
 	defer f.Admission.throttle.Release()
 	failures := &upkeepFailures{cfg: &f.cfg}
@@ -98,17 +99,17 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	return idleInterval
 }
 
-// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its vouched time (see upkeepLoop).
+// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its closed timestamp (see upkeepLoop).
 func (f *Fabric) IdleAlone() bool {
 	return isAlone(f) && isIdle(f)
 }
 
-// Idle reports whether the fabric is idle, so that nothing here waits for the vouched times of any location.
+// Idle reports whether the fabric is idle, so that nothing here waits for the closed timestamp of any location.
 func (f *Fabric) Idle() bool { return !f.Core().streams.awaitsWatermark.Load() && isIdle(f) }
 
 func isAlone(f *Fabric) bool {
 	if f.Core().streams.awaitsWatermark.Load() {
-		return false // stream retention waits for this location's vouched time
+		return false // stream retention waits for this location's closed timestamp
 	}
 	state := f.Core().state.Load()
 	for _, m := range state.members.Members() {

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// visibility decides which documents are visible in collections with references. The result depends only on the merged
-// documents, so it is the same at every location.
+// visibility keeps foreign keys intact when one location removes a document while another adds a reference to it. It does so by
+// deciding which documents are visible. The result depends only on the merged documents, so it is the same at every location.
 //
 // A child is a document that refers to another, its parent. ForeignKey.HideChild selects one of two rules.
 //

@@ -20,8 +20,9 @@ import (
 // waiting because it was removed from the fabric's list. It therefore stores a registration (its local record of the fabric)
 // before it asks, and keeps that record until it has joined or withdrawn.
 
-// adopt joins a fabric that the directory, the replicated list of fabrics and their locations, assigns to this location.
-// A comparison is one round of reconciling the local fabrics with the directory.
+// adopt joins a fabric that the directory assigns to this location. The directory is the replicated catalogue of all fabrics,
+// and l is this fabric's entry, with the locations that should hold it. A comparison is one round of reconciling the local
+// fabrics with the directory.
 func (c comparison) adopt(ctx context.Context, l listing.Listing) {
 	c.startJoinOrWithdrawal(ctx, l.ID, true, func(ctx context.Context) error { return c.node.registerAndJoin(ctx, l) })
 }
@@ -164,8 +165,9 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 		return err
 	}
 	if !registered {
-		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
+		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last} // last is the replica id of an earlier membership, which the join ends
 	}
+	// Until the data arrives, only the locations that created the fabric tell whether it was dropped and created again meanwhile.
 	reg.Founders = l.LiveFounders()
 	if reg.Number == 0 {
 		regs, err := n.register(nil, reg)

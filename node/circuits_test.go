@@ -50,12 +50,12 @@ func TestCircuitsAfterARestore(t *testing.T) {
 	awaitTotal(t, s.nodes["fra"], 2)
 
 	// The circuit's state in the backup still includes order 1, whose deletion fra has already applied.
-	s.restoreFrom(backup, "syd", false)
+	s.restoreFrom(backup, "syd", false) // syd rejoins, and copies fra's data
 	write(t, s.at("fra", "shop"), orderOf(4))
 	awaitTotal(t, s.nodes["syd"], 2+4)
 
 	s.stop("fra")
-	s.restoreFrom(backup, "syd", true)
+	s.restoreFrom(backup, "syd", true) // syd continues from the backup, without fra
 	write(t, s.at("syd", "shop"), orderOf(8))
 	awaitTotal(t, s.nodes["syd"], 1+8)
 }

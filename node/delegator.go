@@ -13,9 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// delegator moves fabrics between the machines of a location. It runs on the owner, the machine that leads the location. To delegate
-// a fabric is to let a follower run it, to recall it is to take it back, and to pin it is to keep it on the owner.
-// A location of one machine has a nil delegator, whose pins do nothing.
+// delegator moves fabrics between the machines of a location. It runs on their Raft leader, called the owner. Every machine has
+// the data of a fabric, but only one runs its writes and background work. To delegate a fabric is to let a follower run it, to
+// recall it is to take it back, and to pin it is to keep it on the owner. A location of one machine has a nil delegator, whose
+// pins do nothing.
 type delegator struct {
 	node        *Node
 	routes      *routing.Table

@@ -67,7 +67,8 @@ func (r listingReader) find(f named) (_ listing.Listing, exists bool) {
 	return listing.Listing{}, false
 }
 
-// resolve picks the latest listing of each name among the documents that each visits. If they include a region, they must include its parent too.
+// resolve picks the latest listing of each name among the documents that the iterator each yields. If they include a region,
+// they must include its parent too.
 func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
 	out := map[fabricName]listing.Listing{}
 	if r.system == nil {
@@ -80,7 +81,7 @@ func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value
 	each(func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev, l.Stamp = d.Rev(), d.Stamp
-		l.Resolve(allMembers)
+		l.Resolve(allMembers) // fills in the locations of a fabric that is replicated everywhere
 		name := fabricName{l.Tenant, l.Name}
 		if l.Name == systemID {
 			if l.Generation() == 0 {
@@ -94,7 +95,7 @@ func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value
 	})
 	for name, l := range out {
 		if l.IsRegion() {
-			l.Inherit(r.parentIn(out, refOf(l.Tenant, l.Name)))
+			l.Inherit(r.parentIn(out, refOf(l.Tenant, l.Name))) // marks the region as dropped if its parent was
 			out[name] = l
 		}
 	}

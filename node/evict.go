@@ -40,7 +40,9 @@ func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	return e.run(ctx)
 }
 
-// EvictFromPlanet evicts locations from all fabrics, wherever those live. Repeating it continues an interrupted eviction.
+// EvictFromPlanet evicts locations from all fabrics, wherever those live. With request.Replace, they stay among the desired
+// locations of their fabrics, so that new locations of the same names copy those fabrics. Repeating the call continues an
+// interrupted eviction.
 func (n *Node) EvictFromPlanet(ctx context.Context, request api.Eviction) ([]api.EvictedFabric, error) {
 	defer deadline.Suspend(ctx)() // the work grows with the planet, and each call has its own timeout
 	system := n.fabricByID(systemID)
@@ -109,7 +111,9 @@ func (e *evictor) fabricsInScope() (fabrics []listing.Listing) {
 	return fabrics
 }
 
-// plan computes e.steps, and changes no fabric. If it refuses the eviction, the error names every obstacle, and every fabric that would be lost.
+// plan computes e.steps, and changes no fabric. The outcome for each affected fabric is Evicted, Kept for a replacement, Lost
+// because no other location has a complete copy, or Blocked by an obstacle such as an unreachable coordinator. If plan refuses
+// the eviction, the error names every obstacle, and every fabric that would be lost.
 func (e *evictor) plan(ctx context.Context) error {
 	fabrics := e.fabricsInScope()
 	survey := e.survey(ctx, fabrics)

@@ -135,7 +135,7 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 func (r *surveyRequest) buildReport(n *Node) eviction.Report {
 	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
 	for _, h := range n.all() {
-		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() {
+		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() { // not asked for, still being copied here, or this location was evicted from it
 			continue
 		}
 		members := h.fabric.Status().Members
@@ -156,7 +156,8 @@ func filterUp(locations []string, isUp map[string]bool) []string {
 
 // evictionOrder tells a member to evict locations from some of its fabrics.
 type evictionOrder struct {
-	Targets []string        `json:"targets"`
+	Targets []string `json:"targets"`
+	// Replace means that the targets are down, and that new locations of the same names will take their place.
 	Replace bool            `json:"replace,omitempty"`
 	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver first becomes the anchor, which decides on membership
 }

@@ -18,7 +18,7 @@ func (n *Node) ProbeInterval() time.Duration {
 	return interval
 }
 
-// IsListed reports whether the directory lists location among the locations of a fabric.
+// IsListed reports whether the directory, the replicated catalogue of fabrics, says that location should hold a fabric.
 func (n *Node) IsListed(tenant, name, location string) bool {
 	return n.latest()[fabricName{tenant, name}].Locations[location]
 }
@@ -33,7 +33,7 @@ func (n *Node) EvictUnchecked(ctx context.Context, tenant, name, location string
 	return (&evictor{node: n, tenant: tenant, request: api.Eviction{Locations: []string{location}}, steps: []evictionStep{step}}).run(ctx)
 }
 
-// ReplacePartly stops a replacement after its first fabric, as a crash would.
+// ReplacePartly begins to evict dead locations so that new ones can take their names. It stops after the first fabric, as a crash would.
 func (n *Node) ReplacePartly(ctx context.Context, locations ...string) error {
 	e := evictor{node: n, request: api.Eviction{Locations: locations, Replace: true}}
 	if err := e.plan(ctx); err != nil {

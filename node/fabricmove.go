@@ -140,12 +140,12 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
 		to.conn.Close()
-		if err := d.revoke(h); err != nil {
+		if err := d.revoke(h); err != nil { // fences the follower, which may have opened the fabric after all
 			return err
 		}
 		return errors.Join(err, d.reopen(h))
 	}
-	h.introduce() // adds the connected peers to h.told
+	h.introduce() // records in h.told the peers that replication was told are up
 	h.mu.Lock()
 	for peer := range h.told { // the delegate has missed the peers that connected before it had opened the fabric
 		remote.PeerUp(peer)
@@ -207,16 +207,20 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	l := n.directory.get(system, n.listings)[h.reg.ID]
 	unsent, _, err := firstUnsent(n.db, h.reg.ID)
 	switch {
-	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
+	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil: // unsent: writes of an earlier membership still wait to be committed again
 		return "it is being copied to this location"
-	// This location is being added or removed, or the directory and the fabric do not agree yet on its creation or its anchor (membership coordinator).
+	// This location is being added or removed, a concurrent creation of the fabric elsewhere is not ruled out or resolved yet, or
+	// the directory does not yet name this location as the fabric's membership coordinator (anchor).
 	case !l.Locations[localName], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
 		h.departure.inProgress.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != localName:
 		return locationsChanging
 	}
+	// A region is a child fabric, and the machine that runs it must be able to read its parent.
 	if h.parent != nil && !h.parent.isReadableByFollowers(l) {
 		return "its parent is being copied to this location, or leaves it"
 	}
+	// Several locations can create a fabric concurrently, and a drop may cover only some of those creations. The membership is not
+	// settled while the location behind a dropped creation is still a member.
 	for founder := range l.Dropped {
 		if status.Members.StateOf(founder) == member.Joined {
 			return locationsChanging

@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// While a fabric is being copied to this location, other locations answer its requests; see
-// package forwarding. The system fabric is the exception, because authentication needs it.
+// While a fabric is being copied to this location, other locations answer its requests; see package forwarding. The system
+// fabric is the exception, because authentication needs it. It also stores the directory: the replicated catalogue of all
+// locations, and of the fabrics that each should hold.
 
 // startForwarding sets up forwarding for the open fabric h. It is called when a copy of the fabric begins, before replication starts.
 func (h *hosted) startForwarding() {
@@ -88,7 +89,7 @@ func forwardedHandler(n *Node) forwarding.Holder {
 // isCopying reports whether this location cannot serve the fabric from its own copy yet.
 func (h *hosted) isCopying() bool { return !h.fabric.Here() || !h.forwarder.Load().Local() }
 
-// maxAnnouncedCopies bounds the fabrics that the directory (in the system fabric) lists as being copied to one location.
+// maxAnnouncedCopies bounds the fabrics that the directory lists as being copied to one location.
 const maxAnnouncedCopies = 64
 
 // copiesUnderWay returns the space-separated ids of the fabrics being copied here, which this location announces in the

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// A starting location refuses writes (the "hold") until it has seen a peer's clock. If the hold ends while a fabric is being
-// opened, that fabric must accept writes too.
+// A starting location refuses writes until it has seen a peer's clock: guard.hold begins that state, and guard.release ends it.
+// The test releases it while a fabric is being opened, after the fabric has begun to refuse writes but before it is among the
+// node's open fabrics. That fabric must accept writes too.
 func TestHoldThatEndsWhileAFabricOpens(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
@@ -34,7 +35,7 @@ func TestHoldThatEndsWhileAFabricOpens(t *testing.T) {
 
 	n.guard.hold()
 	h, err = n.host(*h.registered.Load(), false, nil, func(h *hosted) error {
-		h.owner.mu.Lock() // blocks Promote, which runs after writes are disabled and before the fabric is listed
+		h.owner.mu.Lock() // blocks the start of the fabric's background services, which lies between those two points
 		go func() {
 			defer h.owner.mu.Unlock()
 			for h.fabric.WritesRefused() == nil {

@@ -28,11 +28,12 @@ type IsolatedCopy struct {
 }
 
 // OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
-// To restore a region (a geo-partition) together with its parent fabric, pass the name from region.FabricName. The erasures of
-// personal data in both r.Erasures and r.Newest are applied to the copy.
+// To restore a region (a geo-partition) together with its parent fabric, pass the name from region.FabricName. Personal data
+// that was erased after the backup must not come back, so the copy also applies the erasures in r.Erasures and those in the
+// later backup r.Newest.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
-	if r.Alone, r.isolated = true, &name; r.Plan != nil {
+	if r.Alone, r.isolated = true, &name; r.Plan != nil { // the copy does not rejoin the other locations
 		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // a throwaway key: files left by a killed process are unreadable
 		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
 			return nil, err

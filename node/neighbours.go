@@ -11,16 +11,17 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// In an installation that is too large for a full mesh, each location links to only a few others; see
-// package replication/plan. It dials the locations that the replication of any of its
-// fabrics requests. "Link" and "stream" both mean the mesh connection to another location.
+// In an installation that is too large for a full mesh, each location links to only a few others; see package replication/plan.
+// It dials the locations that the replication of any of its fabrics requests. Their addresses come from the directory, the
+// catalogue of locations that the system fabric replicates everywhere. "Link" and "stream" both mean the mesh connection to
+// another location.
 
 // maxCopySources bounds the locations from which a new member copies a large fabric.
 const maxCopySources = 8
 
-// claimTimeoutMs is how long a location without a link counts as up after its last claim (the progress summary that each member
-// sends), in milliseconds. In a quiescent fabric, claims come every 5 s and take up to 2 s per hop.
-const claimTimeoutMs = 20_000
+// livenessTimeoutMs is how long a location without a link counts as up after its last relayed progress report. In a quiescent
+// fabric, reports come every 5 s and take up to 2 s per hop.
+const livenessTimeoutMs = 20_000
 
 // dial records the links that the fabric's replication wants. It updates the transport in
 // the background, so that replication does not wait for the directory.
@@ -45,7 +46,7 @@ func (h *hosted) neighbours() (names []string) {
 	}
 	status := h.fabric.Status()
 	if status.Members.IsZero() {
-		return h.sources
+		return h.sources // the fabric has not been copied here yet, so it needs the members that it is copied from
 	}
 	for _, o := range h.node.shared.plans.Of(status.Members).Links(status.Self) {
 		m, _ := status.Members.ByOrigin(o)
@@ -235,7 +236,7 @@ func (h *hosted) heard() map[string]bool {
 		out[p.Name] = p.State == "up"
 	}
 	for _, m := range h.runner().Status().Members {
-		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < claimTimeoutMs
+		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < livenessTimeoutMs
 	}
 	return out
 }

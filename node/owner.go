@@ -22,7 +22,9 @@ import (
 // ownerService starts one kind of background work for h, a fabric that is open at this location. stop returns when that work has ended.
 type ownerService func(h *hosted) (stop func())
 
-// ownerServices lists all background work of a fabric's owner, the machine that runs it at this location. A service may use those before it.
+// ownerServices lists all background work of a fabric's owner, the machine that runs it at this location: replication, delivery
+// to stream subscriptions, materialized views, triggered functions, stream processing, presence channels, and the work on data
+// subjects, such as erasing a person's rows. A service may use those before it.
 func ownerServices() []ownerService {
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))

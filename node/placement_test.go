@@ -55,7 +55,9 @@ func (s *served) retry(what string, request func() error) {
 }
 
 // wantOutcomes repeats an eviction until its result is want, a list of FABRIC=OUTCOME/NEWANCHOR. The anchor is the location
-// that coordinates a fabric's membership.
+// that coordinates a fabric's membership. The outcome is "evicted" if the locations are removed from the fabric, "kept" if they
+// stay listed so that their replacements copy it, "lost" if no other location has a complete copy, and "blocked" if an obstacle
+// prevents the eviction.
 func (s *served) wantOutcomes(at string, e api.Eviction, want string) {
 	s.t.Helper()
 	s.retry(want, func() error {
@@ -92,6 +94,9 @@ func (s *served) startEmpty(name, through string) {
 	}
 }
 
+// fra fails for good, and a new location with the same name and an empty disk replaces it. The eviction is interrupted after
+// its first fabric, and finished from another location. The new fra must copy the fabrics of the old one, except solo, which
+// had no other copy and can only be dropped.
 func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 3, "fra", "syd", "tok")
@@ -145,6 +150,7 @@ func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
 	put(t, s.at("fra", "shop"), "c", "last", 3)
 }
 
+// Two of three locations fail. Replacing only one is refused because the other is unreachable too, so both must be named in one eviction.
 func TestTwoLostLocations(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 3, "fra", "syd", "tok")

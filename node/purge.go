@@ -25,8 +25,10 @@ const (
 	viewsTimeout         = 10 * time.Second // limits one wait for materialized queries
 )
 
-// regionPurger physically removes the data of erased or moved persons ("closed data subjects") from this location's copy of a
-// region, a geo-partition of a fabric. See cluster/subject.
+// regionPurger finishes the erasure of a data subject, a person with all their rows, at this location. It works on one region:
+// a child fabric that only some locations store. Replicated commits have already deleted the subject's documents (package
+// cluster/subject), but the bytes remain in logs, tombstones and store files until each location purges them. A subject that
+// has moved to another region is purged in the same way; both kinds are called closed.
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
@@ -62,7 +64,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 }
 
 // removeDerived removes the subjects' auxiliary data, and waits for materialized queries to catch up. Both must precede the
-// first fabric.Purge of a subject.
+// first fabric.Purge of a subject, so it handles only the subjects that no purge has marked yet.
 func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
@@ -121,8 +123,9 @@ func purgeRetry() backoff.Policy {
 // purgeAfterReturn. A rejoin changes the number.
 const purgedOriginKey = "\x01purged-for"
 
-// purgeAfterReturn purges all erased subjects at a location that was evicted or restored. The erasures may have finished without it, so
-// nothing else would remove the subjects from its salvage files (salvage.go), its local state and the store's files with its earlier data.
+// purgeAfterReturn purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
+// have finished without it. Nothing else would then remove the subjects from its local state, its older store files, and the
+// salvage files in which it saved its unreplicated writes.
 func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
 	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {

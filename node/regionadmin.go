@@ -19,7 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file creates, changes and drops regions. See regionDirectory for regions, their parents, listings and the directory.
+// This file creates, changes and drops regions. A region is a child fabric for rows that only some locations of its parent may
+// store. Its listing names those locations, and is part of the directory of all fabrics, which the system fabric replicates to
+// every location. A creation goes first to the parent's anchor, which refuses concurrent creations of the same name, and then
+// to one of the region's locations, which creates the first copy.
 
 // These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
 const (
@@ -205,7 +208,7 @@ func (c regionChange) probe(ctx context.Context) error {
 	return err
 }
 
-// Update implements regional.Admin.
+// Update implements regional.Admin. It adds the new locations first, and removes the others only when one that stays has a complete copy.
 func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change regional.Change) error {
 	n, c := d.node, regionChange{change, ref, d.node}
 	r, err := d.find(ref)

@@ -14,11 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// The locations that hold a region (see regionDirectory) are a subset of those that hold its parent fabric: a location joins
-// the parent first, and leaves it last. To "hand over" a region is to send its other members all local commits before leaving.
-// The type "named" identifies a fabric by its id, tenant and name.
+// A region is a child fabric for rows that only some locations of its parent may store. This file keeps a region's locations a
+// subset of the parent's: a location joins the parent first, and leaves it last. Before it leaves a region it hands the region
+// over, by sending all its commits to the other members. A listing says where a fabric should be. The type hosted is a copy
+// that is open here, and the type named holds a fabric's id, tenant and name.
 
-// hasParent reports whether this location has a complete copy of a region's parent. It is true for fabrics that are not regions.
+// hasParent reports whether this location has a complete copy of a region's parent. A copy of a dropped fabric with the same id
+// does not count. The result is true for fabrics that are not regions.
 func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if !l.IsRegion() {
 		return true

@@ -15,8 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// parentLink points from an open region (a geo-partition; see regionDirectory) to its parent fabric. It resolves the parent on
-// demand, because the parent is reopened whenever it moves between machines. A hosted is a fabric that this process has opened.
+// parentLink points from a region to its parent fabric. A region is a child fabric for rows that only some locations may store,
+// and it takes its schema from the parent. In a location with several machines, the two can run on different ones, and the
+// parent is reopened whenever it moves. So the link looks up the parent's open instance on demand.
 type parentLink struct {
 	directory *regionDirectory
 	openedAt  time.Duration          // monotonic, when the region was opened
@@ -50,8 +51,8 @@ func (p *parentLink) resolve() *hosted {
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
-	latest := p.directory.reader().latestOf(name) // not catalog(), which is rebuilt after each new region
-	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
+	latest := p.directory.reader().latestOf(name)                                                            // not catalog(), which is rebuilt after each new region
+	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) { // the region was dropped, and perhaps created again
 		return last
 	}
 	parent := p.directory.parentIn(latest, child.reg.ref())
@@ -115,7 +116,8 @@ func parentsFirst(regs []registration) []registration {
 	return append(parents, regions...)
 }
 
-// parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that are not regions.
+// parentReadable opens the parent of a region on a follower, a machine that does not lead its location, and reports whether it
+// can be read. It returns true for fabrics that are not regions.
 func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
 	ref := refOf(name.Tenant, name.Name)
 	return ref.Region == "" || f.ensureReadable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
@@ -135,7 +137,8 @@ func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
 	}
 }
 
-// followForRegions keeps a released fabric readable if regions on this machine need it. The caller holds f.mu.
+// followForRegions reopens for reading a fabric that this machine has stopped running, if regions on this machine need it as
+// their parent. The caller holds f.mu.
 func (f *followerFabrics) followForRegions(released *hosted) error {
 	if !slices.ContainsFunc(f.node.all(), func(h *hosted) bool { return h.reg.isRegionOf(released.reg) }) {
 		return nil

@@ -23,12 +23,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// RegionName names a region (a geo-partition) of a tenant's fabric.
+// RegionName names a region: a child fabric for rows that only some locations may store.
 type RegionName struct{ Tenant, Fabric, Region string }
 
 func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(n.Fabric, n.Region) }
 
-// RestoredRegion says what a restore has done to keep the erased persons (data subjects) of a region from coming back.
+// RestoredRegion reports how a restore has kept erased data subjects out of a region. A data subject is a person with all their
+// rows, and a backup from before the erasure still contains them. A region that rejoins other replicas gets the erasures from
+// those. In any other region the restore repeats both steps itself: it erases the rows by commits, and then purges their
+// remains from the log and the store's files.
 type RestoredRegion struct {
 	RegionName
 	Rejoins bool // the region will copy data and erasures from its other members
@@ -56,13 +59,15 @@ func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restore
 		if err != nil {
 			return nil, fmt.Errorf("region %s: %w", reg.Name, err)
 		}
-		if len(core.Members().Counted()) > 0 {
+		if len(core.Members().Counted()) > 0 { // a copy without current members has not received its data
 			regions = append(regions, restoredRegion{RegionName{reg.Tenant, parent, name}, reg, db, core})
 		}
 	}
 	return regions, err
 }
 
+// rejoins reports whether the region will be copied from other replicas: the backup lists other current members, and the
+// operator has not declared them lost with Restorer.Alone.
 func (g restoredRegion) rejoins() bool { return !g.reg.Alone && len(g.core.Members().Counted()) > 1 }
 
 func (g restoredRegion) erasedSubjects() ([]string, error) {
@@ -145,9 +150,9 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was in progress, and returns their number. For a temporary copy it
-// does not purge the files. It then also skips subjects that were moved and purged, although their records still hold their new
-// names.
+// erase erases the listed subjects and those whose erasure was in progress, purges the files, and returns the number of
+// subjects. It skips those that are purged already, unless they had moved to another region, because the record of a move still
+// holds the person's new name. For a temporary copy it skips these too, and does not purge the files.
 func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
 	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
@@ -166,7 +171,7 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	if err != nil {
 		return 0, err
 	}
-	if err = g.takeOver(ctx, f); err == nil {
+	if err = g.becomeSoleMember(ctx, f); err == nil {
 		err = eraseOffline(ctx, f, fabric.Erasure{Subjects: hashes, Now: true, Records: mqttstore.Erasers()})
 	}
 	if err = errors.Join(err, f.Close()); err != nil || temporary {
@@ -175,9 +180,9 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
 }
 
-// takeOver replaces all members in the backup with one new identity, which can write every document.
-// The location takes yet another identity when it starts.
-func (g restoredRegion) takeOver(ctx context.Context, f *fabric.Fabric) error {
+// becomeSoleMember evicts all members in the backup, and joins under a new replica id, which can then write every document. The
+// location takes yet another id when it starts.
+func (g restoredRegion) becomeSoleMember(ctx context.Context, f *fabric.Fabric) error {
 	self, _ := g.core.Members().ByOrigin(g.core.Self())
 	fresh, join, err := f.Reincarnate(ctx, member.Change{Kind: member.Join, Name: self.Name, Address: self.Address})
 	if err != nil {

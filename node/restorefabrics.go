@@ -10,7 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// markFabrics updates the registrations of a restored store, and reports the fabrics whose data it lacks.
+// markFabrics flags each fabric of a restored store, so that the location takes a new replica id in it at startup. A
+// registration is the store's record of one local fabric, and its Self is that id. The backup may have caught a fabric before
+// its data had been copied here. Such a fabric is reported as missing, and is lost if the operator has declared all other
+// locations gone with Restorer.Alone.
 func (r Restorer) markFabrics(restored registry) error {
 	regs, err := restored.fabrics()
 	if err != nil {
@@ -55,7 +58,7 @@ func (r Restorer) reportMissing(system *fabric.Core, location string, complete m
 			return false
 		}
 		l := listing.Of(d.Key, doc.Clone())
-		onlyMetadata := l.Name == systemID && l.Generation() == 0
+		onlyMetadata := l.Name == systemID && l.Generation() == 0 // this document describes the system fabric, and lists no fabric of its own
 		expected := r.Alone || l.Locations[location] || l.Everywhere || l.Name == systemID
 		if l.Lives() && expected && !onlyMetadata && !complete[fabricName{l.Tenant, l.Name}] {
 			r.OnMissing(l.Tenant, l.Name)

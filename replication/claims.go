@@ -7,11 +7,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// In a fabric that is too large for a full mesh (a sparse one), each log is relayed along a tree, and members do not broadcast
-// their version vectors. Once a second each member makes a claim: a compact progress report, which travels down the tree of its
-// log inside heartbeats (beats). Relays forward claims unchanged and never merge them, because a merged report would have to
-// prove that the receiver holds the logs of all its authors. An origin is the local state about one member. Its field said
-// holds the claims received from that member, and said.passing is the one to relay.
+// Each member must learn how far the others have replicated, to decide which writes are stable: present at all members. In a
+// sparse fabric, one too large for a full mesh, members do not broadcast their version vectors for this. Instead each makes a
+// claim once a second: a compact progress report, which travels inside heartbeats down the tree that relays its log. Relays
+// forward claims unchanged and never merge them, because a merged report would have to prove that the receiver holds the logs
+// of all its authors. Claim is the form that is sent, and claim the form that the receiver keeps. An origin is the local state
+// about one member. Its field said holds that member's claims, and said.passing is the one to relay.
 
 // Intervals of claims, in milliseconds.
 const (
@@ -139,7 +140,7 @@ func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer)
 	})
 }
 
-// routesThrough reports whether the plan routes a log to a member through a peer.
+// routesThrough reports whether a log's relay tree reaches a member through a peer. It also returns true if the route is unknown.
 func routesThrough(m *Machine, log clock.Origin, p *peer, to clock.Origin) bool {
 	plan := m.routes.plan
 	return p.origin == to || plan == nil || !plan.Has(to) || !plan.Has(log) || plan.RoutesThrough(log, to, p.origin)
@@ -216,8 +217,9 @@ func (c *Claim) newAnswers(before *Claim) (answers []Answer) {
 	return answers
 }
 
-// isNewerThan reports whether c was made after d, a claim of the same author. Moment breaks ties
-// because the log's clock may stand still. A restart always advances that clock.
+// isNewerThan reports whether c was made after d, a claim of the same author. It compares Vouched, the author's closed
+// timestamp, which a restart always advances. That timestamp may stand still, so Moment, the author's monotonic time, breaks
+// ties.
 func (c *Claim) isNewerThan(d *Claim) bool {
 	return c.Vouched > d.Vouched || c.Vouched == d.Vouched && c.Moment > d.Moment
 }
@@ -257,7 +259,8 @@ func (c *claim) minTime() clock.Time {
 	return t
 }
 
-// lowerToFloors lowers a candidate for the stable vector (what all members have) to the floors that members have claimed.
+// lowerToFloors lowers v, a candidate for the stable vector, to what every member claims to have. It rounds each time down to
+// an entry of its log, and omits the logs of members that some author may not know yet.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {

@@ -6,13 +6,15 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Intervals of marks and leaf changes in a fabric without a full mesh, in milliseconds. A mark is a log entry by which a member
-// confirms evictions. A leaf is a member that does not relay logs.
+// Intervals, in milliseconds, of two kinds of membership change in a fabric without a full mesh. A mark is a log entry by which
+// a member confirms that it accepts no more entries from the evicted members. The anchor, which coordinates membership, needs
+// these confirmations to choose the last entry of each evicted log. The anchor also makes a silent member a leaf of the relay
+// trees, so that logs are routed around it.
 const (
 	markInterval = 1000  // between marks of one member
 	markTimeout  = 5000  // before an eviction report, sent as a message, replaces a missing mark
 	leafTimeout  = 30000 // silence after which a member stops being a relay
-	leafInterval = 1000  // between such decisions of the anchor, the member that decides on membership
+	leafInterval = 1000  // between the anchor's checks for silent members
 )
 
 // marks holds the timers of this location's marks and leaf changes.

@@ -7,9 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Timeouts of the failure detector, in milliseconds. Its verdict only ends waits early, so no guarantee depends on it.
-// deafAfter is the silence after which a member counts as unheard, and origin.said records when a member's reports last
-// arrived.
+// Timeouts of the failure detector, in milliseconds. The detector finds the members that this location reaches neither directly
+// nor through a peer that relays for them. Its verdict only ends waits early, so no guarantee depends on it. A location counts
+// as deaf to a member after a silence of deafAfter, and says so in its heartbeats. An origin is the local state about one
+// member, and its field said records when that member's progress reports last arrived.
 const (
 	connectTimeout = 3000                  // after the start, for the first stream to a member
 	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
@@ -22,8 +23,8 @@ type unheardMembers struct {
 	listedAt int64                  // the peer's time of its last list
 }
 
-// note records the list of a heartbeat. A peer sends its list once per beatIdle, so an empty
-// list means nothing before that interval has passed.
+// note records the list of a heartbeat. A peer sends its list only once per beatIdle, the heartbeat interval of an idle link,
+// so an empty list means nothing before that interval has passed.
 func (d *unheardMembers) note(h *Heartbeat, now int64) {
 	if len(h.Deaf) == 0 {
 		if h.Mono-d.listedAt >= beatIdle {
@@ -66,7 +67,8 @@ func disconnected(m *Machine, o *origin) bool {
 	return m.session(o.id) == nil && slices.ContainsFunc(m.peers, func(p *peer) bool { return p.origin == o.id && !p.up })
 }
 
-// outageOf returns the members that are known not to answer.
+// outageOf lists the members without a connection that cannot answer a request for fresh data (Silent), and those among them
+// whose entries cannot arrive through a relay either (Unreachable).
 func outageOf(m *Machine) (out fabric.Outage) {
 	members := m.progress.Members.Counted()
 	isolated := !slices.ContainsFunc(m.peers, mayRelay)

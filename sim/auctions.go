@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, clients at all locations bid for the same lots, and occasionally close (seal) one. A result that a location reports
-// as final must never change.
+// In this workload, clients at all simulated locations (sites) bid for the same lots. The highest bid is a field that can only
+// increase, and a client occasionally seals it, which closes it to later bids. Earlier bids may still be on their way from
+// other locations, so a sealed result is not final at once. A result that a location reports as final must never change.
 
 const (
 	lotsName = "lots"

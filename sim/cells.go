@@ -16,15 +16,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// In this workload, locations take the partitions of a subscription from each other and change their state tables at random. Each commit (step)
-// stores a summary of the table with the position. At every location and at any time, the table's keys and values (cells) must match that summary.
+// This workload checks the replication of stream-processing state. Each partition of a subscription has a key-value table,
+// whose entries are called cells, and only the location that owns the partition may write it. The simulated locations (sites)
+// take partitions from each other and change the tables at random. Each commit also stores the table's size and hash with the
+// partition's position, and the table must match that summary at every location and at any time.
 
 const cellKeys = 400 // enough for a deleted range to be logged as a range
 
 // cellWriter runs the workload at one location.
 type cellWriter struct {
 	subscriber
-	committing map[string]bool // the partitions whose step is being committed
+	committing map[string]bool // the partitions with a commit in progress
 }
 
 func newCellWriter(rng random, s *site) *cellWriter {
@@ -113,7 +115,8 @@ func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collec
 	})
 }
 
-// checkFinal checks all tables at the end of a run, and that their cells have been stripped from the log entries.
+// checkFinal checks all tables at the end of a run. The log carries cells only to replicate them, so it also checks that no log
+// entry still waits to have them removed.
 func (k *cellWriter) checkFinal() {
 	if !k.s.serves() || k.s.state.dead {
 		return
@@ -131,7 +134,7 @@ func (k *cellWriter) checkFinal() {
 	}
 }
 
-// unlogCells is a Mutant that leaves cells out of a log entry. The committing location still stores them.
+// unlogCells injects a bug that the checks must find: it leaves the cells out of a log entry, so that only the committing location stores them.
 func unlogCells(p *fabric.Prepared) {
 	if changes, err := codec.DecodeChanges(p.Body); err == nil && len(p.Writers) > 0 {
 		p.Body = codec.AppendChanges(nil, slices.DeleteFunc(changes, func(c codec.Change) bool { return c.Kind == codec.Cells }))

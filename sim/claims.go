@@ -8,9 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// tamperClaims applies the mutants (injected bugs) that corrupt the members' progress reports (claims) in a replication.Beat,
-// the heartbeat message that carries them. A claim says that its author has every log up to the time Floor, except for those
-// listed in Lags, and that its own log ends at End.
+// tamperClaims injects the bug named by w.mutant into a heartbeat that the simulated location s receives, to prove that the
+// simulator's checks find it. Heartbeats relay claims, the progress reports from which a location concludes that a write is
+// stable: present at all members. A claim says that its author has every log up to the time Floor, except for those listed in
+// Lags. It may count only after the receiver has applied the author's own log up to End, so clearing End makes it count too
+// early.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {
@@ -18,7 +20,7 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	}
 	var change func(c *replication.Claim)
 	switch w.mutant {
-	case "merged-claims":
+	case "merged-claims": // the sender speaks for the members behind it, and only its own log is awaited
 		lowest := clock.MaxTime
 		for _, c := range b.Claims {
 			lowest = min(lowest, c.Floor)
@@ -26,7 +28,7 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 				lowest = min(lowest, lag.Time)
 			}
 		}
-		if b.End > w.ledger.Holds(s.book()).At(from.self) { // the author's log has not arrived up to the claim
+		if b.End > w.ledger.Holds(s.book()).At(from.self) { // s lacks some of the sender's log
 			b.Claims = slices.DeleteFunc(slices.Clone(b.Claims), func(c replication.Claim) bool { return c.Author != from.self })
 		}
 		change = func(c *replication.Claim) {
@@ -37,7 +39,7 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	case "claims-at-once":
 		w.trustClaims(s, b.Claims)
 		return msg
-	case "vouched-at-once":
+	case "vouched-at-once": // the author's closed timestamp counts before its entries have arrived
 		change = func(c *replication.Claim) { c.End, c.Floor = 0, 0 }
 	case "lags-ignored":
 		change = func(c *replication.Claim) { c.Lags = nil }
@@ -51,8 +53,7 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	return b
 }
 
-// trustClaims is a mutant that treats as stable everything that all members claim to have. Correct code counts a claim only
-// after it has applied the author's own log up to Claim.End.
+// trustClaims injects a bug: it treats as stable everything that all members claim to have, without waiting for their own logs.
 func (w *world) trustClaims(s *site, claims []replication.Claim) {
 	if s.state.needsSnapshot {
 		return

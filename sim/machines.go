@@ -13,17 +13,19 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// host is the machine that runs the fabric of a location. The location's disk stands for the log that its machines share: a
-// synced batch is committed, and a pending one may or may not be when its writer dies.
+// host is the machine that runs the fabric of a location with several machines. This file simulates failovers between them,
+// which must lose no acknowledged commit and must not stall replication. Raft is not simulated: the location's one disk stands
+// for its log. A synced batch is committed, and an unsynced one may or may not survive the death of its writer.
 type host struct {
-	start      uint64 // replication.Config.Start
-	generation uint32 // replication.Config.Generation
+	start      uint64 // random ID by which peers recognize a restart (replication.Config.Start)
+	generation uint32 // counts the moves to another machine since start was drawn
 	monoShift  int64  // milliseconds by which the monotonic clock of replication is ahead of virtual time
 	moving     bool   // the fabric is closed, but its replication connections (streams) are up
 	kept       int    // pending batches that survived the last stop
 }
 
-// open chooses the start number and generation of the next replication.Machine, and reports whether it inherits the streams.
+// open sets start and generation for the next replication.Machine, and reports whether it inherits the connections. mutant
+// names a deliberately injected bug, or is empty.
 func (h *host) open(rng *random, mutant string) (moved bool) {
 	moved, h.moving = h.moving, false
 	switch {

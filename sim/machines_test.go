@@ -26,9 +26,11 @@ func TestTakeoversAndMoves(t *testing.T) {
 				t.Error(v)
 			}
 			c := &r.Counters
+			// The InDoubt counters count the crashes after which unacknowledged commits were kept or lost.
 			if min(c.PlannedMoves, c.ForcedMoves, c.InDoubtKept, c.InDoubtLost) == 0 || cfg.Takeovers && c.Takeovers == 0 {
 				t.Errorf("a fault never happened: %+v", c.Trouble)
 			}
+			// In order: messages consumed, messages summed by pipelines, ownership requests, changes of bounded counters, linearizable reads.
 			if min(c.Shared, c.Summed, c.Gathered, c.Traded, c.Strong) == 0 || cfg.Sparse && c.Relayed == 0 {
 				t.Errorf("a workload never ran: %+v", *c)
 			}

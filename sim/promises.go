@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This workload tests CHECK constraints, one kind of what the schema calls promises. Documents have a start and an end, and
-// clients at all locations write one or both. During the writes a location declares the check that the end is after the start.
-// Once the check is active (known to hold at all locations), some location withdraws it, and the cycle repeats.
+// This workload adds a CHECK constraint while all locations keep writing. The constraint, a "promise" in the schema, says that
+// a document's end is after its start, and clients write one or both fields. A location that has not received the declaration
+// can still violate it, so it becomes active only once it is known to hold everywhere. From then on no read may find a
+// violation. Some location then withdraws it, and the cycle repeats.
 
 const (
 	spansName  = "spans"
@@ -53,9 +54,9 @@ func (s *site) compileCheck(text string) (*fabric.Predicate, error) {
 	}
 	out := &fabric.Predicate{Fields: p.Fields(), Holds: p.Holds}
 	switch s.w.mutant {
-	case "halves":
+	case "halves": // injected bug: start and end merge independently
 		out.Fields = out.Fields[:1]
-	case "obey-when-stable":
+	case "obey-when-stable": // injected bug: enforce the check only once all locations know of it
 		out.Holds = func(doc value.Value) bool { return !s.isDeclarationStable() || p.Holds(doc) }
 	}
 	return out, nil

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Locations join, leave and are evicted by the protocols of package cluster, as in production. Their calls have the
-// delays of the network, and are lost like other messages.
+// Locations join, leave and are evicted by the production state machines of package cluster. Those return effects, such as an
+// RPC, a sleep or a commit, which this file performs in virtual time at a site, a simulated location. RPCs have the delays of
+// the simulated network, and can be lost.
 
 var (
 	errTimeout = errors.New("no answer in time")
@@ -52,17 +53,17 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 		case cluster.Flush:
 			s.seal() // write the open group commit to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
-			s.settle()
+			s.settle() // carry out the pending effects of replication
 		case cluster.Remember:
 			s.admitted[e.Name] = e.Admission
 			step(cluster.Outcome{})
 		case cluster.Await:
 			s.awaitEntry(e.Stamp, step)
 		case cluster.Gate:
-			s.applyGate(e)
+			s.applyGate(e) // refuse client requests while leaving, or accept them again
 			step(cluster.Outcome{})
 		case cluster.Salvage:
-			s.salvage()
+			s.salvage() // note from where on this location's commits may be unreplicated
 			step(cluster.Outcome{})
 		case cluster.Retire:
 			step(cluster.Outcome{}) // the simulated location needs no record of its former identity
@@ -96,7 +97,7 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 		return
 	}
 	s.whenDurable(func() {
-		s.w.ledger.Acknowledged(s.book(), stamp)
+		s.w.ledger.Acknowledged(s.book(), stamp) // tell the checker that this commit must survive
 		then(cluster.Outcome{})
 	})
 	s.settle()
@@ -154,7 +155,7 @@ func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte,
 	case cluster.MethodEvict:
 		e := &cluster.Evict{Fabric: view}
 		s.runHandler(c.Body, &e.Request, deadline, e.Next, reply)
-	case cluster.MethodAnchor:
+	case cluster.MethodAnchor: // hand the role of membership coordinator to another location
 		p := &cluster.PassAnchor{Fabric: view}
 		s.runHandler(c.Body, &p.Request, deadline, p.Next, reply)
 	}

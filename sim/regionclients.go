@@ -12,8 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionClient reads and writes the documents of persons in one causal session, at any member of their regions. A region is a
-// child fabric that only some locations (its members) hold, and persons move between regions.
+// regionClient checks that a session keeps seeing the writes that it has seen, while the data moves between regions. A region
+// is a child fabric that only some locations, its members, store. A person's documents share a key prefix, the person's name. A
+// move blocks the old name with a fence, copies the documents to a new name in another region, and leaves a redirect. The
+// client sends each request to a random member, and carries only its session token between them.
 type regionClient struct {
 	p          *planet
 	token      string
@@ -50,7 +52,7 @@ func (c *regionClient) request() {
 	requestedName := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
 	s, name, refusal := p.resolve(requestedName, c.canServe)
 	moving := codeOf(refusal) == fabric.SubjectMoving
-	if moving && p.cfg.Mutant == "writes-ignore-fence" {
+	if moving && p.cfg.Mutant == "writes-ignore-fence" { // a mutant is a deliberately injected bug
 		c.write(s, who, name, true)
 	}
 	if s == nil || refusal != nil && (!moving || p.cfg.Mutant != "reads-ignore-fence") {
@@ -103,6 +105,8 @@ func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, othe
 // canServe reports whether a member has applied everything that the session token requires, so that it can answer without waiting.
 func (c *regionClient) canServe(s *site) bool {
 	own, others := c.parseToken(s, c.token)
+	// A full token replaces the vectors that do not fit by one time, Floor. The member must have applied all logs up to that time,
+	// and everything in the token's vector for its own region.
 	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
 }
 

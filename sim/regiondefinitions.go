@@ -34,9 +34,11 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 	return spec
 }
 
-// schemaDriver changes schemas in the parent fabric while clients write to its regions (child fabrics that only some locations
-// hold), and copies the changes to the regions. It checks that every constraint (promise) that a member reports as active
-// holds.
+// schemaDriver tests schema changes in a fabric with regions: child fabrics that only some locations store. Schemas are changed
+// in the parent, and each replica of a region copies them asynchronously while clients write to it. Settings are also copied
+// back, because evicting a location can lose a change in the parent that a region already has. The driver checks that the
+// schemas converge, that no setting reverts to an older value, and that every constraint holds wherever it is reported as
+// active.
 type schemaDriver struct {
 	p             *planet
 	lastNote      int                         // the last value of noteOption
@@ -104,8 +106,9 @@ func (d *schemaDriver) randomChange(s *site, kind int) fabric.SchemaChange {
 		fabric.CreateIndex(visitsName, fabric.IndexSpec{Name: "by_at", Type: schema.Persistent, Fields: []string{"at"}}, &index)})
 }
 
-func (d *schemaDriver) declare(s *site, collection string, strong bool, invariants string) fabric.SchemaChange {
-	declaration, err := schema.Declare(new(value.Bool(strong)), new(parse(invariants)))
+// declare returns the change that sets a collection's constraints, given as JSON, and whether each of its documents has a single writer (strong).
+func (d *schemaDriver) declare(s *site, collection string, strong bool, constraints string) fabric.SchemaChange {
+	declaration, err := schema.Declare(new(value.Bool(strong)), new(parse(constraints)))
 	if d.p.ok(s, err) {
 		d.p.ok(s, fabric.RecordCheckFields(&declaration, s.compileCheck))
 	}
@@ -185,15 +188,15 @@ func (d *schemaDriver) checkNote(s *site, current *schema.Schema) {
 func (d *schemaDriver) checkConstraints(s *site) {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
-	checkAll := func(collection, promise string, holds func(doc value.Value) bool) {
-		if c, ok := v.Collection(collection); !ok || promise != "" && !c.Active(promise) {
+	checkAll := func(collection, constraint string, holds func(doc value.Value) bool) {
+		if c, ok := v.Collection(collection); !ok || constraint != "" && !c.Active(constraint) {
 			return
-		} else if promise != "" {
+		} else if constraint != "" {
 			d.p.count.ActiveReads++
 		}
 		d.p.ok(s, v.Each(collection, "", false, func(doc fabric.Document) bool {
 			if !holds(parse(string(doc.Text))) {
-				d.p.fail(check.Invariants, s, "%s is %s, which violates the active constraint %s", doc.ID(), doc.Text, promise)
+				d.p.fail(check.Invariants, s, "%s is %s, which violates the active constraint %s", doc.ID(), doc.Text, constraint)
 			}
 			return true
 		}))

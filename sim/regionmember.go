@@ -12,16 +12,18 @@ import (
 // stepRetryInterval is how long a member waits for the outcome of a step before it plans it again, in microseconds.
 const stepRetryInterval = 500_000
 
-// regionMember takes the place of regionschema.Copier and subject.Runner at one replica of a region. It copies schemas, and
-// moves and erases the data of persons (subjects). In a move, the source region offers the documents to the target, which
-// imports or refuses them. After a move or an erasure, each member purges the remaining traces from its store and log.
+// regionMember runs the background work at one replica of a region, a child fabric that only some locations store. It takes the
+// place of regionschema.Copier and subject.Runner: it copies schemas from the parent, and moves and erases subjects, each a
+// person with all their documents. In a move, the source region offers the documents to the target, which imports or refuses
+// them. Deleted documents leave traces in the store and log, so after a move or an erasure each replica purges those and
+// confirms it.
 type regionMember struct {
 	p        *planet
 	s        *site
 	retryAt  map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
-	salvage  salvager
-	purging  bool // the open batch belongs to a purge; read by mutants (injected bugs)
-	deciding bool // an import or a refusal is being prepared, for a mutant
+	salvage  salvager         // recovers this replica's unreplicated writes after an eviction
+	purging  bool             // the open batch belongs to a purge; read by mutants (injected bugs)
+	deciding bool             // an import or a refusal is being prepared, for a mutant
 }
 
 func newRegionMember(p *planet, s *site) *regionMember {
@@ -155,7 +157,7 @@ func (m *regionMember) commitDecision(t *fabric.Transaction) {
 			defer func() { m.deciding = false }()
 			return s.core.Prepare(*t, s.wall())
 		},
-		judge: func(*check.Entry) {
+		judge: func(*check.Entry) { // called with the log entry of the decision
 			if p.rng.chance(30) && p.hasFault("evict") {
 				s.w.isolate(s, 4_000_000) // only within the region, so that it can still answer
 				p.after(3*regionalTick, func() { p.evict(s.name, 0) })
@@ -197,14 +199,14 @@ func (m *regionMember) eraseFormerName(e subject.Erasure) bool {
 func (m *regionMember) purge() {
 	state := m.openState()
 	defer state.Close()
-	due, endings, err := state.Purges()
+	due, completions, err := state.Purges()
 	m.p.ok(m.s, err)
 	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
 		m.salvage.pruneFile()
 		m.p.commit(m.s, state.Confirm(due), nil)
 	}
-	for _, t := range endings {
+	for _, t := range completions {
 		m.commit(t.Writes[0].Key, t)
 	}
 }

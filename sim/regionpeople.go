@@ -21,7 +21,8 @@ const (
 	maxHops      = 64       // limits the redirects and links that are followed; only a mutant makes a cycle
 )
 
-// person is a data subject: the owner of some regional documents. Its name is their key prefix, and changes with each move to another region.
+// person is the owner of some documents in a region, a child fabric that only some locations store. The person's name is the
+// key prefix of those documents, and changes with each move to another region.
 type person struct {
 	canary       string   // occurs in each of its names and values
 	names        []string // the original name, then the target name of every attempted move
@@ -45,7 +46,10 @@ func (w *personWrite) hasSurvived() bool {
 	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
 }
 
-// population creates, moves and erases persons, and checks what is left of them.
+// population creates persons, moves them between regions and erases them, while clients write their documents. A move must
+// leave exactly one copy, with every acknowledged write that no eviction has discarded. An erasure must leave no trace at any
+// remaining replica, even in regions that the person has left. To check that, all data of a person contains a unique string,
+// the canary, for which the raw stores are searched.
 type population struct {
 	p   *planet
 	all []*person
@@ -151,7 +155,8 @@ func (o *population) erase(who *person) {
 	}
 }
 
-// checkErased searches the stores and salvage files (see salvager) of all members for a person.
+// checkErased fails the run if a replica still has the person's canary, in its store or among the unreplicated writes that it
+// saved after an eviction.
 func (o *population) checkErased(who *person) {
 	for _, w := range o.p.regions() {
 		for _, s := range w.live() {

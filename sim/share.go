@@ -42,18 +42,21 @@ func (w *world) planShared(s *site) {
 	}
 }
 
-// subscriber is one location's part in a global subscription. It runs the state machines of package partition in virtual time.
+// subscriber decides which partitions of a global subscription one simulated location works on; the consumer and pipeline
+// workloads embed it. A location takes a partition over with a claim: a transaction that writes a new term, the fencing token
+// that locks out the previous owner. The decisions come from the production state machines of package partition, which
+// subscriber drives in virtual time.
 type subscriber struct {
 	subscriptionSpec
 	s               *site
 	rng             random
-	core            *fabric.Core // changes after a restart or a snapshot
+	core            *fabric.Core // the location's open replica; a restart or a snapshot replaces it
 	connected       bool         // it has a consumer
 	declaring       bool         // the commit of declare is in flight
 	scheduler       partition.Scheduler
 	claims          partition.Claims
 	waiters         map[*partition.Claim][]func() // called when the claim has finished
-	termCount       int                           // the number of terms (periods of ownership of a partition) that it has generated
+	termCount       int                           // makes its terms unique
 	claimCounts     map[string]int                // committed claims, by the key of the partition
 	lastCheckpoint  clock.Time                    // the time of the last checkpoint that was committed here
 	foundersKnownAt int64                         // when it first knew all locations that created the fabric (its founders)
@@ -115,7 +118,9 @@ func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 	}})
 }
 
-// declare creates the subscription once the location knows all founders and their schema, so that its documents have one owner.
+// declare creates the subscription. Several locations may have created the fabric and its collections concurrently, so it waits
+// until this one has heard of them all, and a second longer for their schemas. The subscription's documents then have one
+// owner.
 func (k *subscriber) declare(coll *fabric.Collection) {
 	if k.declaring || k.s.founders(k.core.Members()) != nil {
 		return
@@ -216,6 +221,7 @@ func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 func (k *subscriber) commitClaim(c *partition.Claim) {
 	before := maps.Clone(k.claimCounts)
 	for _, p := range c.Partitions {
+		// Keep the partition here while a consumer is connected and faults are injected, unless the location that publishes its messages asks for it.
 		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
 	}
 	newTerm := func() string { k.termCount++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.termCount) }

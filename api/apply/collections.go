@@ -15,8 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planCollections adds the steps that turn the existing collections (p.have) into the declared ones (p.want), with their
-// indexes and constraints (called promises).
+// planCollections plans the schema changes that turn the fabric's collections, p.have, into those that the application's
+// definition asks for, p.want. Constraints have two forms here. The definition has Invariants, such as unique keys, checks and
+// foreign keys, and Strong, which lets only one location at a time write a document. schema.Promises is the parsed form of
+// both, and a Declaration is a request to change them.
 func (p *plan) planCollections() {
 	created := map[string]bool{}
 	for _, name := range sortedKeys(p.want.Collections) {
@@ -104,10 +106,10 @@ func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	tight := want
 	tight.Events = have.Events || want.Events
 	loose := tight
-	setPromises(&loose, p.keptPromises(name, normalPromises(have), normalPromises(want)))
+	setPromises(&loose, p.keptConstraints(name, normalPromises(have), normalPromises(want)))
 	if long := longSchema(want.Schema); p.hasMigrations && !long.IsNull() && !equalJSON(have.Schema, want.Schema) {
 		if _, hasLevel := long.Get("level"); !hasLevel { // a document may need several migrations to become valid
-			loose.Schema = long.With("level", value.String("moderate"))
+			loose.Schema = long.With("level", value.String("moderate")) // this level spares documents that already violate the schema
 		}
 	}
 	p.setProperties(phaseLoosen, name, have, loose)
@@ -115,9 +117,9 @@ func (p *plan) alterCollection(name string, have, want definition.Collection) {
 	p.setProperties(phaseRemoveData, name, tight, want)
 }
 
-// keptPromises returns the current constraints that are still declared, and reports a problem for each that cannot be altered
-// in place. Home is the rule that picks the single writing location in a strong collection.
-func (p *plan) keptPromises(name string, have, want schema.Promises) schema.Promises {
+// keptConstraints returns the constraints of have that want also has; they stay in force during the migrations. It reports a
+// problem for each that cannot be altered in place. Home is the rule that picks the location that may write a document.
+func (p *plan) keptConstraints(name string, have, want schema.Promises) schema.Promises {
 	const twoApplies = "cannot be altered: withdraw it in one apply, and declare it again in the next"
 	if !want.Strong() {
 		have.Home = ""
@@ -160,14 +162,14 @@ func (p *plan) setProperties(stepPhase phase, name string, from, to definition.C
 		s.Destructive = "the messages and subscriptions of " + rows.EventsOf(name) + " are lost"
 	}
 	if len(to.CRDT) > len(from.CRDT) {
-		s.check = func(ctx context.Context) error { return p.checkNewFields(ctx, name, to) }
+		s.check = func(ctx context.Context) error { return p.checkNewCRDTFields(ctx, name, to) }
 	} else if stepPhase == phaseTighten && !p.hasMigrations && change.Promises.Invariants != nil {
 		s.check = func(ctx context.Context) error { return p.checkDocuments(ctx, name, after) }
 	}
 }
 
-// checkNewFields refuses a bounded counter in a field that documents already have. It prepares the change and discards it.
-func (p *plan) checkNewFields(ctx context.Context, name string, to definition.Collection) error {
+// checkNewCRDTFields refuses a new bounded counter in a field that documents already have. It prepares the schema change and discards it.
+func (p *plan) checkNewCRDTFields(ctx context.Context, name string, to definition.Collection) error {
 	f, promises := p.target.call.Fabric, promisesRequest(to)
 	d, err := f.Promises().Declare(promises.Strong, promises.Invariants)
 	if err != nil {
@@ -188,7 +190,7 @@ func (p *plan) checkDocuments(ctx context.Context, name string, next schema.Prom
 		if hasKey(p.have.Collections, r.Collection) || !p.target.mayHoldData(name) {
 			continue
 		}
-		// The referenced collection will be new and empty, which CheckDeclaration cannot see.
+		// The referenced collection will be new and empty, so any reference to it would dangle. The check below cannot see that.
 		path, _ := value.ParsePath(r.Field) // it is in normal form
 		if err := eachDocument(ctx, f, name, func(key string, doc value.Value) error {
 			if v, _ := doc.At(path); !v.IsNull() {

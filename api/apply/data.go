@@ -16,7 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planData plans the pending migrations, and then the seed data, which is written for the migrated schema.
+// planData plans the data steps of an apply, which changes a fabric to match an application's definition. The pending
+// migrations come first. The seed data, the initial documents in the definition, follows them because it is written for the
+// migrated schema. Both run in batches, and continue in the next request if this one runs out of time.
 func (p *plan) planData(ctx context.Context) error {
 	list, positions := make([]migration.Migration, len(p.want.Migrations)), map[string]int{}
 	for i, m := range p.want.Migrations {

@@ -20,7 +20,9 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// dryRun runs a plan on an in-memory copy of its fabric that has no data.
+// dryRun rehearses the plan of an apply, the steps that take a fabric from its current objects, plan.have, to the declared
+// ones, plan.want. It runs them through the ordinary API on an in-memory copy that has the fabric's objects but no data, so
+// that an invalid definition is refused before the real fabric changes.
 type dryRun struct {
 	plan *plan
 	copy *target

@@ -15,7 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// This file handles the parts of an apply (the change of a fabric to match its declared definition) that involve other locations and machines.
+// An apply changes a fabric to match an application's definition. It runs at one location, which may lag behind the others and
+// cannot change their unreplicated objects. This file waits for the writes that planning depends on, tracks those objects, and
+// keeps the fabric on the location's leader machine during an apply.
 
 // catchUpTimeout bounds each wait for the writes of other locations.
 const catchUpTimeout = 5 * time.Second
@@ -56,7 +58,8 @@ func (t *target) hasLinkDown(ctx context.Context) bool {
 	return err != nil || slices.ContainsFunc(state.Links, func(l api.Link) bool { return l.State != "up" })
 }
 
-// newLivePlan is newPlan for the real fabric, as opposed to a dry run's copy. stored records which objects earlier applies manage.
+// newLivePlan is newPlan for the real fabric, as opposed to a dry run's copy. have is the current state and want the declared
+// one. stored lists the managed objects: those that earlier applies declared, and that this one removes if want omits them.
 func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	p := newPlan(t, have, want, stored.Managed)
 	p.stored, p.local, p.remoteLeftovers = stored, have.localObjects(), map[string]bool{}

@@ -16,7 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// danglingReferences finds references to objects that c lacks. Most API calls tolerate them, because separate requests can come in any order.
+// danglingReferences checks an application's objects, c, for references to missing ones, such as a function whose role is not
+// declared. Most API calls tolerate such references, because separate requests can come in any order. A definition is applied
+// as a whole, so its dry run can refuse new ones.
 func danglingReferences(ctx context.Context, t *target, c *contents) (found problems) {
 	secrets := setOf(c.Secrets)
 	exists := map[string]func(string) bool{
@@ -88,6 +90,7 @@ func checkQueryNames(ctx context.Context, t *target, q definition.Query) error {
 	return nil
 }
 
+// reviewRoles reports invalid roles, and roles that name an undeclared object. A worker is a function, saved query or pipeline.
 func reviewRoles(t *target, c *contents) (found problems) {
 	declared := rolereview.Declared{Collections: map[string]rolereview.Collection{}, Operations: operation.Denials(),
 		Workers: slices.Concat(sortedKeys(c.Queries), sortedKeys(c.Functions), sortedKeys(c.Pipelines))}

@@ -47,6 +47,8 @@ func TestExposureIsInThePlan(t *testing.T) {
 	}
 }
 
+// A sharded collection implies one region per shard, here s1of2 and s2of2. A definition may therefore omit them without
+// dropping them, and the definition that pull reads back lists only the shard whose settings are not the default.
 func TestImpliedShards(t *testing.T) {
 	t.Parallel()
 	w := newThreeLocationFixture(t)
@@ -57,6 +59,8 @@ func TestImpliedShards(t *testing.T) {
 	}
 }
 
+// An apply plans again in each request, and assumes that an existing placed collection has rows. It must remember those that it
+// has just created, or it would refuse their TTL index and shorter retention as destructive.
 func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -83,6 +87,7 @@ func TestMigrationNeverSeesAnEmptyParent(t *testing.T) {
 	}
 }
 
+// The stored record of the last apply has format 2 only if it uses regions, because older versions cannot read that format.
 func TestRecordWithRegions(t *testing.T) {
 	t.Parallel()
 	const sample = `{"format":2,"version":"ab","contents":{` + regionEU + `,"collections":{"a":{"placement":{"by":"region"}}}},` +

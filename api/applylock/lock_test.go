@@ -79,6 +79,8 @@ func (l *location) wantState(state string) Status {
 	return s
 }
 
+// An apply can span several requests: Keep returns the token with which the next one continues. If none comes, the lease
+// expires, another apply can take the lock, and the old token and holder are fenced off.
 func TestLeaseIsRenewedOnlyWhileARequestRuns(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
@@ -112,6 +114,7 @@ func TestLeaseIsRenewedOnlyWhileARequestRuns(t *testing.T) {
 	})
 }
 
+// A retried request takes the lock over with the same token, so the open transaction of the original request cannot commit.
 func TestRepeatedRequestDisplacesTheFirst(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {

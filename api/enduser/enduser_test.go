@@ -198,6 +198,8 @@ func TestRecordsOfOtherLocations(t *testing.T) {
 	})
 }
 
+// A ticket is a short-lived token for one fabric, which stores its revocations. A location must not let it administer that
+// fabric if the fabric was dropped and created again, is absent, or is still being copied.
 func TestTicketOfAUserWithoutItsFabric(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {

@@ -21,7 +21,9 @@ type FunctionCall struct {
 	RevokedCaller      bool             // the call itself has revoked the subject of its caller
 }
 
-// Issue implements tickets.issue. A revocation made earlier in the same transaction does not invalidate the new ticket.
+// Issue signs a ticket for the function's call of tickets.issue, with which an application signs in its own end users. The
+// ticket records the time of its subject's last revocation in provenance.After, and only a later revocation invalidates it. A
+// revocation made earlier in the same transaction therefore does not.
 func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, error) {
 	scope, life, err := c.readOptions(options)
 	if err != nil {

@@ -54,6 +54,9 @@ func TestInsertsFollowTheViewOfTheReader(t *testing.T) {
 	}
 }
 
+// A feed in global order may lack the document's state before a write. The logged operations then tell an insert from an
+// update, except for a key-value entry, whose overwrite is also logged as an insert. A change without a Document was superseded
+// by a later one.
 func TestInsertsOfAnOrderedFeedWithoutStates(t *testing.T) {
 	t.Parallel()
 	none, text := []byte{}, []byte(`{}`)

@@ -25,7 +25,8 @@ func checkAction(d *DeployRequest) error {
 	return nil
 }
 
-// id returns the value that the code reads as its property "id". Retries of a call get the same one if they have a repeatKey.
+// id returns the value that the code reads as its property "id". It derives from repeatKey, which identifies the call's
+// idempotency key or triggering message, so retries get the same id. A call with neither gets a random one.
 func (h *functionHost) id() string {
 	if h.repeatKey == "" {
 		random := h.service.Compute.Rand
@@ -34,7 +35,9 @@ func (h *functionHost) id() string {
 	return action.ID(h.call.Tenant+"/"+h.call.FabricName, h.function.Name, h.repeatKey)
 }
 
-// beginAction makes h the host of an action. The action delegates its database calls to a separate host for each of its transactions.
+// beginAction prepares h, which serves the calls that sandboxed code makes to the database, to run an action. h has no
+// transaction of its own then: transact runs each of the action's transactions with a separate functionHost. recordFetch is set
+// only in a dry run, which records outgoing HTTP requests.
 func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]byte) error) (err error) {
 	runtime := h.service.Compute
 	h.action, err = runtime.Actions.Begin(h.ctx, action.Config{Tenant: h.call.Tenant, ID: h.id(), Hosts: h.function.Hosts, Sender: runtime.Sender,

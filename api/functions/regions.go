@@ -8,13 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkScope refuses a host call that reaches outside the scope in which the function runs. A scope is either a region (a child
-// fabric that only some locations store) or its parent, whose collections are called global. checkScope also records the data
-// subject (the person who owns regional rows) of the first key that the function uses.
+// checkScope keeps a function's database call within the function's scope, because a transaction writes only one. A scope is
+// either a region, which is a geo-partition that only some locations store, or its parent fabric, whose collections are called
+// global. A function in a region may read global collections and publish to global streams, but may not write global documents.
+// checkScope also passes the key to recordSubject.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
 	if f.Scope.Region == "" && method != "publish" {
-		return nil // the transaction itself refuses placed collections, and records their region for scripts
+		return nil // the transaction itself refuses geo-partitioned collections, and records their region for scripts
 	}
 	writes, key := true, ""
 	switch method {
@@ -49,14 +50,16 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	return err
 }
 
-// recordSubject attributes the call's later requests, timers and exports to the data subject of key, unless the call already has a subject.
+// recordSubject attributes the call's later HTTP requests, timers and exports to the data subject of key, the person whom the
+// row belongs to, unless the call already has a subject.
 func (h *functionHost) recordSubject(key string) {
 	if regionName := h.call.Fabric.Scope.Region; regionName != "" && h.subject == "" {
 		h.subject = scope.Subject(regionName, key)
 	}
 }
 
-// export adds a message for a global stream to the outbox of the region.
+// export publishes from a region to a global stream through a transactional outbox. The function's transaction stores the
+// message in the region, from where it is delivered after the commit.
 func (h *functionHost) export(stream string, m api.StreamMessage) error {
 	s, c := h.service, h.call
 	if h.trigger.IsNull() {

@@ -17,8 +17,9 @@ const (
 	entryBytes   = 4 << 10  // the estimated size of an entry and its rights, without the values
 )
 
-// Cache holds the memberships of callers (looked-up attributes, such as their teams) for all fabrics of a location. The zero
-// value is ready for concurrent use.
+// Cache holds the memberships of callers for all fabrics of a location. A membership is a list that row-level access rules use
+// and that is looked up in a collection, such as the caller's teams. Each commit invalidates the entries that its documents may
+// affect, and unused entries are evicted in LRU order. The zero value is ready for concurrent use.
 type Cache struct {
 	mu        sync.Mutex
 	idle      list.List // unreferenced entries, the most recently used first
@@ -172,12 +173,12 @@ func (t *table) observe(r *changelog.Record) {
 
 // invalidateAffected removes the entries that a change may affect.
 func (t *table) invalidateAffected(ch *changelog.Change) {
-	if ch.Collection < schema.FirstNumber {
+	if ch.Collection < schema.FirstNumber { // a change of the schema, which may affect any lookup
 		t.clear()
 		return
 	}
 	for _, f := range t.fields[ch.Name] {
-		if ch.Before == nil || ch.Type == changelog.Write && ch.Text == nil {
+		if ch.Before == nil || ch.Type == changelog.Write && ch.Text == nil { // the record lacks the old or the new document, so the affected callers are unknown
 			t.clear()
 			return
 		}

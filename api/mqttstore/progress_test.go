@@ -37,6 +37,9 @@ func sampleProgress() Progress {
 	}
 }
 
+// The stored format of a session's progress must not change. It includes the retention holds: the first batch of messages that
+// the session still needs, by stream and numbering. A numbering is an epoch of batch numbers; installing a snapshot begins a
+// new one.
 func TestProgressKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	p := sampleProgress()

@@ -10,6 +10,9 @@ import (
 const headSample = `{"owner":"ab","expiry":60,"left":1000,"run":7,"deadline":61000,"subscriptions":[{"filter":"$share/g/a/#","qos":2,"noLocal":true,` +
 	`"retainAsPublished":true,"identifier":9,"stream":"a","since":5,"joined":["a\u0000a/1"]}]}`
 
+// The stored keys and values of an MQTT session, here named N, must not change. The records are its metadata (mqtt/h), the QoS
+// 2 packet ids that await PUBREL (mqtt/u), its entry in the expiry index (mqtt/e), and its entry for a stream in which it has
+// only shared subscriptions (mqtt/m). The record mqtt/c counts the sessions of a credential.
 func TestSessionKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	h := head{Owner: "ab", Expiry: 60, DisconnectedAt: 1000, StoreStarted: 7, Subscriptions: []Subscription{

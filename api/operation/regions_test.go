@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// A region is a child fabric that stores some of its parent's rows. Every operation needs exactly one routing class, which
+// decides whether a request runs in the parent or in a region.
 func TestEveryOperationHasOneRegionalClass(t *testing.T) {
 	t.Parallel()
 	for _, s := range All() {

@@ -51,8 +51,9 @@ func ProgramName(text string) (string, error) {
 	return plan.Program.Name, nil
 }
 
-// Deploy creates a pipeline, or replaces its program. The caller has to administer the fabric, because the pipeline may read and write all streams
-// and collections in it.
+// Deploy creates a pipeline, which is a stream processing job in SQL, or replaces its program. It checks the program, creates
+// the missing streams, collections and subscription, and then commits the definition. The caller has to administer the fabric,
+// because the pipeline may read and write all streams and collections in it.
 func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, error) {
 	env := functions.CallEnv(p.service, c)
 	plan, err := p.checkDeployment(ctx, c, &r)

@@ -7,6 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A collection that is partitioned by customer prefixes each key with the region and the customer. An empty key must stay
+// empty, because the fabric chooses the key later.
 func TestMissingKeyIsNotCompleted(t *testing.T) {
 	t.Parallel()
 	keys, order := Keys{&region.Placement{By: "customer"}, "eu"}, value.Object().With("customer", value.String("eu:ana"))
@@ -17,6 +19,7 @@ func TestMissingKeyIsNotCompleted(t *testing.T) {
 	}
 }
 
+// In a sharded stream, a message with the key 7 must go to the same shard as one with the key "7", because message keys are stored as text.
 func TestBatchRoutesANumericMessageKeyAsText(t *testing.T) {
 	t.Parallel()
 	r, p := Resolver{Regions: make([]Info, 2)}, &region.Placement{ShardBy: "key", Shards: 2}

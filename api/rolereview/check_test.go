@@ -9,6 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// TestCheck edits a valid role by replacing the text from with to, and checks the resulting problem or warning. The role lets
+// users read the notes of their teams. Its "memberships" entry defines @teams as a lookup of the caller in the collection
+// members, so a role that can write that lookup's fields lets users widen their own access.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	const role = `{"collections":{"notes":["read"]},"rows":{"notes":"d.team IN @teams"},` +

@@ -30,6 +30,9 @@ func drain(table *Table, force bool) error {
 	return table.Drain(ctx, shop, force)
 }
 
+// In a location with several machines, one machine runs each fabric, and others may have a read replica. Owner stands for the
+// leading machine. In each case a request arrives at the machine self while the fabric is on the machine runs, and want must
+// answer it.
 func TestEnterFindsTheMachine(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -129,6 +129,9 @@ func (g *generator) block(depth int) string {
 	return strings.Join(g.ops, " ")
 }
 
+// Random queries over rows that are partitioned among regions must return what a naive evaluator returns over all rows
+// together. The coordinator may refuse a query that it cannot split, but must accept two thirds of them. No region may be sent
+// the keys of another.
 func TestRandomQueriesEqualNaiveOverTheUnion(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Refuse).joinAll()

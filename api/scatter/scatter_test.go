@@ -58,6 +58,7 @@ func TestWhatOnlyTheReceiverHas(t *testing.T) {
 	p.joinAll().must(p.compareWithNaive(`FOR o IN orders FILTER o.customer == @key FOR c IN cache RETURN c._key`, false, false))
 }
 
+// Concurrent creations of a collection can declare different partitioning fields. A filter on one of those fields must then not rule out any region.
 func TestConcurrentPlacementsPruneByKeyOnly(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
@@ -132,6 +133,8 @@ func TestBytesGrowWithGroupsNotRows(t *testing.T) {
 	}
 }
 
+// A region's data residency policy lets rows (Forward), only aggregates, or nothing (Refuse) leave its member locations. The
+// members must enforce it themselves, because the query's coordinator may have an outdated, more permissive policy.
 func TestMembersEnforceThePolicy(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
@@ -224,6 +227,7 @@ func TestOneRoundTripAndNoCursorLeft(t *testing.T) {
 	})
 }
 
+// The final part of a query merges the regions' replies. If it is restarted, it must fetch them again and return the same result.
 func TestFinalPartCanStartAgain(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)

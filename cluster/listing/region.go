@@ -84,8 +84,9 @@ func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value
 	return patch.With("parents", value.Object().With(founder.String(), value.String(strings.Join(words, " "))))
 }
 
-// Inherit marks as dropped the creations of a region whose parent was dropped. It needs no write, so it also ends a region that was
-// created during the drop. parent is the latest listing of the parent's name.
+// Inherit cascades the drop of a parent to its region, in memory. A creation of the region counts as dropped once all creations
+// of the parent that BindTo recorded for it are dropped. This needs no write, so it also ends a region that was created during
+// the drop. parent is the latest listing of the parent's name.
 func (l *Listing) Inherit(parent Listing) {
 	for founder := range l.Founders {
 		if binding, _ := l.parents.Get(founder.String()); !parent.matchesBinding(strings.Fields(binding.Str())) {

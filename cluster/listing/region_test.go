@@ -9,7 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// storedRegion is the stored form of the directory entry of a region, a geo-partition of a parent fabric.
+// storedRegion is the stored catalog entry of the region eu, a geo-partition of the fabric shop. "founders" lists the locations
+// that created it, by replica id, and "anchor" names its membership coordinator. "parents" binds it to the shop that replica 2
+// created. Its policy lets locations outside the region read only aggregates, grouped by the field c.a.
 const storedRegion = `{"anchor":"fra","founders":{"00000001":"fra"},"id":"demo:shop.eu:g1","locations":{"fra":true},"name":"shop.eu",
 	"parents":{"00000001":"demo:shop:g1 00000002"},"policies":{"00000000000000aa":{"outside":"aggregates","public":["c.a"],"v":1}},"tenant":"demo"}`
 
@@ -40,6 +42,9 @@ func TestConcurrentPoliciesExposeTheLeast(t *testing.T) {
 	}
 }
 
+// A region exists only as long as the creation of its parent that it is bound to, here the one by replica 2. A concurrent
+// creation by replica 3 does not affect it. Once the creation by 2 is dropped, the region is gone, even though the parent still
+// exists through 3. A later fabric of the same name, whose id ends in g2, does not inherit the region either.
 func TestRegionEndsWithItsParent(t *testing.T) {
 	t.Parallel()
 	founders := map[clock.Origin]string{2: "fra", 3: "syd"}

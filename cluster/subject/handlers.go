@@ -11,8 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// The RPC methods that regions call on each other to move or erase a data subject: a person's rows, named by their key prefix.
-// See the package comment for the protocol.
+// The RPC methods that regions, the geo-partitions of a fabric, call on each other to move or erase a data subject: a person's
+// rows, named by their key prefix. A move imports the rows into another region under a new name. An erasure closes each name
+// that the person has had to writes, and collects the progress under each as one part of a receipt. See the package comment for
+// the protocol.
 const (
 	importMethod = "subject.import"
 	closeMethod  = "subject.close"

@@ -12,7 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Member runs the moves and erasures of data subjects on one location's replica of a region. It keeps all its state in the fabric.
+// Member moves a person's rows (a data subject) to another region, or erases them. A region is a geo-partition of a fabric, and
+// a Member works on one location's replica of it. It keeps all its state in the fabric: it plans each step from a snapshot, and
+// plans again if the commit finds that plan out of date.
 type Member struct {
 	Fabric *fabric.Fabric
 	Clock  env.Clock

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Restored is a region that was restored from a backup, has no other members and does not serve yet. Data subjects that were
-// erased since the backup must be erased from it again.
+// Restored is a region (a geo-partition of a fabric) that was restored from a backup, has no other members and does not serve
+// yet. The backup can hold the rows of persons (data subjects) who were erased since, so they must be erased again. An erasure
+// first deletes their documents; a later purge wipes the bytes from the files.
 type Restored struct {
 	Fabric *fabric.Fabric
 	WallMs int64

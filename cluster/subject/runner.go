@@ -168,7 +168,8 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	}
 }
 
-// sweep runs fabric.Erasure.Sweep for the pending erasures that are not swept yet. earlier is the result of the previous call.
+// sweep deletes the messages, events, time-series points and conflict records of the subjects whose erasure is in progress. It
+// skips those in earlier, the result of the previous call.
 func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
 	erased, err := inspect(ctx, &r.Member, (*State).activeErasures)
 	swept := map[string]bool{}

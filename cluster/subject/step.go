@@ -7,7 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Step is the next action of a region's member in moving or erasing a data subject. At most one field is set; none means that it waits.
+// Step is the next action in moving or erasing a data subject: a person's rows in a region, named by their key prefix. A move
+// first offers the rows to the target region. Moves and erasures then close the name to writes, delete its documents, and have
+// each member purge them from its files. An erasure also notifies the regions that had the subject before, or were offered it.
+// At most one field is set; none means that the member waits.
 type Step struct {
 	Commit *fabric.Transaction
 	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to ApplyAnswer

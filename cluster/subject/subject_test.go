@@ -41,6 +41,9 @@ func (w *fixture) wantNotMoved(name, reason string) {
 	}
 }
 
+// A move gives a subject a new key prefix in the target region, and keeps its values and constraints. An erasure under the
+// original name must follow both moves and leave none of the names in any store. Without the argument now, it stays incomplete
+// until the log's retention period has passed.
 func TestMoveAndErasureOfEveryKindOfDocument(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
@@ -119,6 +122,8 @@ func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 	})
 }
 
+// Another location may still write a subject's rows before it learns of a move or erasure. Both therefore wait until all
+// locations have their first write, and must then include the late one.
 func TestConcurrentWritesAreAwaited(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {

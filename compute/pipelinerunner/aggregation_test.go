@@ -10,6 +10,8 @@ import (
 
 const aggregatedStreams = "@App:placement('one') CREATE STREAM s (a DOUBLE, b STRING, at LONG); CREATE STREAM ask (a DOUBLE, b STRING); "
 
+// An aggregation g keeps one row per group and second in the table g_SECONDS. A join with it must read only the seconds that
+// WITHIN selects. The pipeline's dead-letter stream p-faults stays empty, although the table is too large to scan.
 func TestJoinsReadOnlyTheirPeriodsOfAnAggregation(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

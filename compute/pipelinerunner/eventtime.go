@@ -21,8 +21,9 @@ const (
 	stalledWait = 50 * time.Millisecond
 )
 
-// readHorizon describes how complete the input is after a read, which determines how far watermarks may advance. Its fields
-// mirror those of flow.Step.
+// readHorizon describes how complete a pipeline's input is after a read, which determines how far watermarks may advance. The
+// input is complete up to the publication time upto, except for the sources in unread. uptoAt is when upto was looked up, and
+// closed lists the replica ids that will never publish again.
 type readHorizon struct {
 	upto, uptoAt int64
 	unread       []flow.Source

@@ -44,6 +44,8 @@ func TestProvisionalRowsKeepTheirInputCollection(t *testing.T) {
 	})
 }
 
+// With the placement "everywhere", each location runs the pipeline with its own state, which does not depend on the input
+// stream. That stream can therefore be dropped, and dropping the pipeline still retracts the rows.
 func TestLocalProvisionalRowsOutlastTheirInput(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

@@ -15,9 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A link copies between Kafka and a stream. Its subscription is created before the pipeline's definition is stored. A removed
-// sink keeps its subscription for as long as Definition.earlier has the program that declared it, because another location may
-// add the sink again at any moment.
+// A link is the connector task that copies between Kafka and a pipeline's buffer stream. It stores its progress in a
+// subscription of that stream. The subscription is created before the pipeline's definition is stored, so a failed deployment
+// can leave it behind. A removed sink keeps its subscription for as long as Definition.earlier has the program that declared
+// it, because another location may add the sink again at any moment.
 
 // maxDeploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
 const maxDeploymentTime = 30 * time.Minute

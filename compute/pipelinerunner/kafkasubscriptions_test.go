@@ -35,6 +35,8 @@ func TestASinkWithAnUnknownBacklogIsKept(t *testing.T) {
 	}
 }
 
+// A Kafka sink that a deployment removes may still have unsent rows. Its subscription is therefore declared again, from the
+// time of the previous deployment. It is no error if the stream that buffered those rows was dropped.
 func TestAFormerSinkGetsItsSubscriptionBack(t *testing.T) {
 	t.Parallel()
 	busy, dropped := errcode.Fail(errcode.Overloaded, "busy"), errcode.Fail(errcode.CollectionNotFound, "dropped")

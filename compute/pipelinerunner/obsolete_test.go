@@ -8,7 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute"
 )
 
-// TestStartRemovesObsoleteOutboxSubscriptions changes a pipeline while no runner is active, as when its location is down.
+// A pipeline queues the calls of its sinks in an outbox stream, and reads them through a subscription. The test changes the
+// pipeline while no runner is active, as when its location is down. The next runner must remove the subscriptions that no
+// definition needs.
 func TestStartRemovesObsoleteOutboxSubscriptions(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

@@ -11,6 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 )
 
+// A pipeline's sink can call a saved query, and a source with the same sink.id receives the result rows as replies. A result
+// that is too large, or does not consist of objects, goes to the dead-letter stream p-faults. A restart must repeat no reply.
 func TestRepliesOfSavedQueries(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -70,7 +72,8 @@ INSERT INTO ask SELECT * FROM s; INSERT INTO out SELECT * FROM found; INSERT INT
 	l.awaitMessages("errors", `{"errorText":"later","status":503}`)
 }
 
-// TestLateOutboxSubscriptionSkipsNoRow deploys again while the outbox has a row and no subscription, as can happen after a network partition.
+// A pipeline queues the calls of its sinks in its outbox, the stream p-http. The test deploys again while the outbox has a row
+// and no subscription, as can happen after a network partition. The row must still be sent.
 func TestLateOutboxSubscriptionSkipsNoRow(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TestSecondDeploymentKeepsTheOutbox deploys again right after the first row has reached the outbox.
+// A pipeline queues the calls of its sinks in an outbox stream; here each row calls the saved query add. A second deployment
+// right after the first row was queued must neither lose nor repeat that call.
 func TestSecondDeploymentKeepsTheOutbox(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

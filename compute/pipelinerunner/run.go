@@ -19,7 +19,9 @@ import (
 // idleInterval is the longest time between two steps when no messages arrive. A step processes one batch of input in one transaction.
 const idleInterval = 10 * time.Second
 
-// pipelineRun is one running pipeline at this location. It ends at its first error, and the supervisor starts a new one.
+// pipelineRun runs one pipeline, a stream processing job in SQL, at this location. If the pipeline has a subscription, the
+// locations share its partitions; otherwise this location processes the input by itself. A run ends at its first error, and the
+// supervisor starts a new one from the stored checkpoints.
 type pipelineRun struct {
 	*Config
 	program *Program

@@ -94,6 +94,8 @@ func TestDroppedPipelinesLeaveNothing(t *testing.T) {
 	})
 }
 
+// querySink is a pipeline whose sink calls the saved query "add" for each row. The pipeline commits these calls to its outbox
+// stream, and a sender reads them from there through a subscription.
 const querySink = `CREATE STREAM s (v STRING); CREATE SINK q WITH (type = 'query-worker', query.worker.name = 'add') (v STRING); INSERT INTO q SELECT v FROM s;`
 
 // outboxSubscriptions counts the subscriptions of the outbox of the pipeline p.
@@ -160,7 +162,8 @@ func TestFormerSinksAreRetired(t *testing.T) {
 	})
 }
 
-// TestLoopsThroughQuerySinksEnd has a saved query change the collection that its pipeline reads.
+// TestLoopsThroughQuerySinksEnd has a saved query change the collection that its pipeline reads. The loop must end with one
+// dead letter in the stream p-faults.
 func TestLoopsThroughQuerySinksEnd(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

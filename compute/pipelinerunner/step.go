@@ -19,8 +19,10 @@ const (
 	maxStepAttempts = 10 // after this many attempts the pipeline restarts
 )
 
-// partitionRun drives one partition of a pipeline. Each step reads a batch of messages, runs the program, and commits the
-// output with a checkpoint in one transaction.
+// partitionRun drives one partition of a pipeline, a stream processing job. Each step reads a batch of messages, runs the
+// program, and commits the output with a checkpoint in one transaction, so each message takes effect once. One location at a
+// time owns the partition. The exception is the placement "everywhere", with which each location processes the input by itself
+// and keeps a local checkpoint.
 type partitionRun struct {
 	*pipelineRun
 	processor    *Processor
@@ -29,7 +31,8 @@ type partitionRun struct {
 	record       []byte                  // the stored checkpoint, as far as the processor knows
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 
-	// The fields below apply once the partition's location has rejoined or been restored as a new incarnation; see handover.go.
+	// The fields below apply once the partition's location has rejoined or been restored. The location then publishes under a new
+	// replica id, its next incarnation, whose partition takes over the state of this one; see handover.go.
 	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
 	handedOver bool  // the partition is final, and the next one has an owner
 }
@@ -56,7 +59,8 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	return r.processor.nextStepDelay(), nil
 }
 
-// needsWatermark reports whether, by the wall clock, a window is due within two idle intervals.
+// needsWatermark reports whether, by the wall clock, a window is due within two idle intervals. To close it, the watermark must
+// advance: the time up to which all messages have arrived.
 func (r *partitionRun) needsWatermark() bool {
 	wait := r.processor.run.MillisUntilDue()
 	return wait > 0 && r.processor.horizon.upto+wait <= r.Clock.WallMs()+2*idleInterval.Milliseconds()

@@ -24,6 +24,7 @@ func (l *location) wantWarning(program, want string) {
 	l.advance(time.Second)
 }
 
+// A JOIN directly after a tokenizer is not supported. A dry run, a first deployment and a replacement must all refuse it instead of ignoring it.
 func TestIgnoredJoinIsRefused(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -53,6 +54,7 @@ func (l *location) storeText(text string) {
 	l.advance(time.Second)
 }
 
+// A stored program that has a JOIN after a tokenizer stops, reports why, and keeps its backlog. A corrected program then processes that backlog.
 func TestStoredIgnoredJoinStallsUntilReplaced(t *testing.T) {
 	t.Parallel()
 	for placement, local := range map[string]string{"origin": "", "one": "", "everywhere": "LOCAL"} {
@@ -82,6 +84,8 @@ func TestStoredIgnoredJoinStallsUntilReplaced(t *testing.T) {
 	}
 }
 
+// A join without an index scans its table, up to a size limit. Beyond it, each joining row goes to the dead-letter stream
+// p-faults. The warnings of a deployment must predict that.
 func TestJoinWarningsAgreeWithFaults(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

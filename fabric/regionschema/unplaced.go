@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// HasUnplaced reports whether a parent fabric holds rows of a placed collection, which belong in its regions (child fabrics). A
-// location writes such rows if it creates the collection without placement while another location creates it with one.
+// HasUnplaced reports whether a parent fabric holds rows of a geo-partitioned ("placed") collection. Such rows belong in the
+// partitions, which are child fabrics called regions. They end up in the parent if one location creates the collection
+// unpartitioned and writes to it, while another concurrently creates it partitioned.
 func HasUnplaced(parent *fabric.Fabric) bool {
 	s := parent.Schema()
 	if parent.Scope.Region != "" || !s.HasPlaced() {

@@ -10,8 +10,10 @@ import (
 // ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON. The location Promises.Owner writes it.
 const ExtraActive = "active"
 
-// Activation lists the promises (declared constraints) that hold at every location that has applied it. It identifies each by the
-// number of its declaration, so that a promise that is withdrawn and declared again does not count as active.
+// Activation records which constraints ("promises") of a collection are in force. A new constraint is not active at once:
+// existing documents may violate it, and so may the writes of locations that have not learned of it yet. An active one holds at
+// every location that has applied this record. Each is identified by the number of its declaration, so that a constraint that
+// is withdrawn and declared again does not count as active.
 type Activation struct {
 	Active map[string]uint64     // by name
 	Since  map[string]int64      // when they became active, Unix milliseconds, by name

@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Declaration is a requested change to the promises (declared constraints) of a collection. A nil field is unchanged.
+// Declaration is a requested change to the constraints of a collection, which the code calls promises. A request states them in
+// two members: "strong" lets only one location at a time write each document, and "invariants" has the unique keys, checks,
+// foreign keys and increasing fields. A nil field is unchanged.
 type Declaration struct {
 	By     clock.Origin // the location that declares
 	Number uint64       // identifies this declaration uniquely
@@ -86,7 +88,8 @@ func checkConflictRules(invariants value.Value) error {
 	return nil
 }
 
-// Declared returns the promises after a declaration. Existing promises keep their numbers, and Owner changes only if there were none.
+// Declared returns the promises after a declaration. New promises get the declaration's number, by which Activation identifies
+// them; existing ones keep theirs. Owner changes only if there were none.
 func (p *Promises) Declared(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {

@@ -16,10 +16,12 @@ import (
 // register, so that a merge never mixes two declarations.
 const ExtraPromises = "promises"
 
-// Promises are the constraints that a collection declares in addition to its merge rules. The zero value declares nothing.
+// Promises are the constraints that a collection declares in addition to its merge rules. Users write them in two options:
+// "strong" lets only one location at a time, the home, write each document, and "invariants" has all other kinds. The zero
+// value declares nothing.
 type Promises struct {
-	// Owner is the location that declared the promises. It is the default owner of everything that was not transferred: the
-	// homes of absent documents (a home is the one location that may write a strong document) and unreserved unique values.
+	// Owner is the location that declared the promises. It is the default owner of everything that was not transferred: the keys of
+	// absent strong documents, and unreserved unique values.
 	Owner      clock.Origin
 	Home       string      // of strong documents: HomeDocument, HomeCollection, or the field that names a location; "" when they are not strong
 	Unique     [][]string  // the fields of each unique key

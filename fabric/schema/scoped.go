@@ -9,9 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A placed collection is defined in several scopes: a parent fabric, and the regions (child fabrics) that store its rows. Some
-// of its options are valid in only one scope, and are never copied: the activation of constraints, the escrow holders of
-// bounded counters, and the following, which override parts of the declared constraints (Promises) in a region.
+// A geo-partitioned ("placed") collection stores its rows in child fabrics called regions. Its definition is copied between the
+// parent fabric and the regions, each of which is a scope. A region enforces the collection's constraints (Promises) on its own
+// rows, so some options belong to one scope and are never copied: which constraints are active, which locations hold the escrow
+// of bounded counters, and the following, which override parts of Promises in a region.
 const (
 	scopedPrefix = "region:"
 	// scopedOwner stores Promises.Owner. It is the region's anchor (the member that decides on membership), so that locations that

@@ -386,7 +386,7 @@ func TestFunctionRequests(t *testing.T) {
 	call := func(url string, n int) string { return fmt.Sprintf(`{"url":%q,"n":%d}`, url, n) }
 	w.bad(422, 30072, "POST", base+"/functions/notify/call", call(server.URL, -1))
 	w.deploy("bare", `export default (event, db) => { db.request(event.url) }`)
-	if got := w.bad(422, 30072, "POST", base+"/functions/bare/call", call(server.URL, 1)).String(); !strings.Contains(got, `no requests to \"`+host+`\"`) {
+	if got := w.bad(422, 30072, "POST", base+"/functions/bare/call", call(server.URL, 1)).String(); !strings.Contains(got, `not send requests to \"`+host+`\"`) {
 		t.Errorf("a host that is not granted: %s", got)
 	}
 	w.callFunction("notify", call(server.URL, 7))

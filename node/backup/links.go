@@ -7,8 +7,10 @@ import (
 	"slices"
 )
 
-// Handoff records where a generation (an unbroken sequence of log segments) ended with all of the store's writes uploaded. It
-// lets the next Shipper continue the backup from there.
+// Handoff lets a continuous backup span a clean restart without a gap. Each run of a Shipper uploads its own generation, an
+// unbroken sequence of log segments, which normally cannot be restored before it has a snapshot. A Handoff records where a
+// generation ended with all writes uploaded. The next Shipper uploads a link to that point, so that a restore can replay both
+// logs onto the older snapshot.
 type Handoff struct {
 	Version    int       `json:"version"`
 	Generation uint64    `json:"generation"`

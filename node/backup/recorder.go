@@ -43,7 +43,9 @@ type appliedBatch struct {
 	timeMs     int64
 }
 
-// recorder is a store that copies its batches into segments.
+// recorder wraps the store, and copies each write batch into the open segment of the backup's log. Batches that may write the
+// same key must be logged in the order in which the store applies them. So keys are hashed by prefix to stripes, and Apply
+// holds the locks of all stripes that a batch writes.
 type recorder struct {
 	kv.DB
 	env         env.Env

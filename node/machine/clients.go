@@ -12,8 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clientRouter routes requests and MQTT connections to the machine that can answer them, by default the location's Raft leader
-// (the owner). It decides from a view, an immutable snapshot of this machine's state.
+// clientRouter lets clients connect to any machine of a location. The Raft leader, called the owner, runs the location's
+// server; a follower answers only some reads, and requests for the fabrics delegated to it. The router serves a request or MQTT
+// connection through this machine's gateway if it can, and otherwise proxies it. It decides from a view, an immutable snapshot
+// of this machine's state.
 type clientRouter struct {
 	cfg       *Config
 	state     *state
@@ -29,7 +31,7 @@ func newClientRouter(cfg *Config, s *state, ps *peers) *clientRouter {
 	return c
 }
 
-// localGateway returns the gateway on this machine if it has the latest state of the location, or nil.
+// localGateway returns the gateway of the location's server if this machine runs it and is still the leader, or nil.
 func (v *view) localGateway() *gateway.Server {
 	if v.location == nil || v.owner.Confirm() != nil {
 		return nil
@@ -37,7 +39,8 @@ func (v *view) localGateway() *gateway.Server {
 	return v.location.Gateway()
 }
 
-// gatewayFor returns the gateway on this machine that may be able to answer a request, or nil.
+// gatewayFor returns the gateway on this machine that may be able to answer a request, or nil. The fence fails once another
+// machine may have taken over.
 func (v *view) gatewayFor(hr *http.Request) (*gateway.Server, fence) {
 	if v.follower != nil && v.follower.Err() == nil && v.follower.Gateway().MayAnswer(hr) {
 		return v.follower.Gateway(), v.follower
@@ -91,6 +94,8 @@ func (c *clientRouter) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 	c.route(w, hr, hops)
 }
 
+// route serves or forwards a request, and retries for a limited time while no machine takes it. A reply that begins after
+// another machine has taken over is discarded: a read is then retried, and a write is reported as in doubt.
 func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) {
 	ctx, reason := hr.Context(), noOwner
 	reached := c.state.retryUntilRouted(ctx, func(v *view) bool {

@@ -9,7 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/crdt"
 )
 
-// lowerBound is the minimum of a counter, which must hold at every location at all times.
+// lowerBound is the minimum of a counter, which must hold at every location at all times. The database enforces it with escrow:
+// a location may subtract only what it has added itself (crdt.OpCount) or received from another (crdt.OpGive). This file
+// recomputes the value and each location's share from the recorded commits. A clock.Origin is the replica ID of a location.
 type lowerBound struct {
 	collection, field string
 	minimum           int64

@@ -6,8 +6,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// failedDelivery is a message that is parked (stored for a later retry), and that its last consumer may still acknowledge late.
-// It is kept only in memory, because consumers do not outlive the Lot.
+// failedDelivery remembers which consumer last had a message that is now parked: moved from the in-memory window of the
+// subscription.Machine to a table, until its retry is due. A slow consumer may still acknowledge the message, which cancels the
+// retry. The machine has forgotten the message by then, so the Lot, which manages the table, has to recognize that consumer.
+// The record is not stored, because consumers do not outlive the Lot.
 type failedDelivery struct {
 	entry
 	consumer     uint64
@@ -25,10 +27,11 @@ func (l *Lot) Leave(consumer uint64) {
 	maps.DeleteFunc(l.failures, func(_ Ref, f failedDelivery) bool { return f.consumer == consumer && !f.acknowledged })
 }
 
-// Acknowledge finishes a message that is parked or in transit (Machine.InTransit), and reports whether its last delivery went to this consumer.
-// done is Machine.Done or Machine.DoneUpTo. Like Recall, it has to wait for the outcome of a prepared commit.
+// Acknowledge accepts a late acknowledgement of a message that is parked, about to be parked, or loaded again for its retry but
+// not yet delivered. It returns false unless the last delivery went to this consumer. done is Machine.Done or Machine.DoneUpTo.
+// It must not be called while a commit from Prepare is in flight.
 func (l *Lot) Acknowledge(consumer uint64, id subscription.ID, ref Ref, done func(subscription.ID) error) bool {
-	if recalledAs, ok := l.ids[ref]; ok {
+	if recalledAs, ok := l.ids[ref]; ok { // a message gets a new ID when it is loaded again
 		id = recalledAs
 	}
 	if l.machine.Unpark(id, consumer) {

@@ -43,7 +43,9 @@ func (l *Lot) nextID(ref Ref) subscription.ID {
 	return subscription.ID{Number: subscription.FirstRecalled + l.recallSeq, Index: ref.Index}
 }
 
-// recallScan is the state of one call of Recall.
+// recallScan is the state of one call of Recall. It walks the table's timers, an index of the parked messages by due time.
+// Messages that must stay in key order wait in one queue per key, and only the first has a timer. Messages that have expired or
+// were truncated from the stream are loaded as already done, so that the next commit deletes them.
 type recallScan struct {
 	*Lot
 	view       *View
@@ -104,7 +106,8 @@ func (r *recallScan) recallEntry(e entry) bool {
 	return true
 }
 
-// offsetOf returns the Offset of a message. The table cannot store it, because it differs between locations.
+// offsetOf returns the position of a message in this location's copy of the stream, which only cumulative acknowledgements
+// need. The table cannot store it, because it differs between locations.
 func (r *recallScan) offsetOf(ref Ref) subscription.ID {
 	if r.machine.Mode.Cumulative() && ref.Stamp != r.stamp && r.view.readErr == nil {
 		r.stamp = ref.Stamp

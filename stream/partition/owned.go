@@ -13,8 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Owned is a partition during one term (period of ownership) of this location. It implements delivery.Stream. Read,
-// Changed and Verify may be called at any time, the other methods by one goroutine at a time.
+// Owned is a partition of a subscription that all locations share, while this location owns it. Consumers track their progress
+// as a position in the local copy of the stream. Owned stores that as a checkpoint, from which any location can continue. Each
+// such write carries the term, a fencing token for this period of ownership, so it fails after a takeover. Owned implements
+// delivery.Stream. Read, Changed and Verify may be called at any time, the other methods by one goroutine at a time.
 type Owned struct {
 	Partition
 	Log      stream.Log

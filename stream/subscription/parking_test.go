@@ -20,6 +20,8 @@ func parkingMachine(t *testing.T, window int) *Machine {
 	return m
 }
 
+// Three deliveries time out. The messages stay in memory, where their consumer can still acknowledge them, unless they fill
+// more than half of the window or the consumer leaves.
 func TestASlowConsumerMayAcknowledgeWhileThereIsRoom(t *testing.T) {
 	t.Parallel()
 	for window, want := range map[int]int{10: 0, 4: 3} {
@@ -44,6 +46,8 @@ func TestACumulativeAcknowledgementSparesFailedMessages(t *testing.T) {
 	}
 }
 
+// The first of four messages with one key keeps timing out, and the others wait behind it. All stay in memory after the first
+// timeout, in case the consumer is only slow. After the second they are parked, to make room for other keys.
 func TestAKeyThatFillsTheWindowIsParkedAtItsSecondTimeout(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: KeyShared, Timeout: time.Second, Backoff: time.Minute, MaxBackoff: time.Minute, Window: 4, Parks: true}, Position{})
