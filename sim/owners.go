@@ -16,12 +16,18 @@ import (
 
 // In this workload, some documents have one writing location at a time and some values are unique. All locations compete for both. Ownership
 // is requested and granted by the production code (fabric.Acquisition, Promises.PrepareGrants), which this file drives.
+//
+// A site (s) is one simulated location, and the world (w) is the whole run. A commit is a transaction in progress: submit calls
+// its prepare for each attempt, its optional judge with the committed log entry, and its done with the outcome. A resource is
+// something a location can own, such as a strong document or a unique value. A mutant is a deliberate bug that the checks must
+// detect. Simulated time (w.now, delays) is in microseconds; s.wall() is in milliseconds.
 
 const (
 	vaultName  = "vault"  // strong documents: only their current owner (home) may write them
 	peopleName = "people" // with a unique e-mail address
 )
 
+// ownedCollections lists the two collections above and lotsName, the auction lots of auctions.go.
 func ownedCollections() []fabric.CollectionSpec {
 	return []fabric.CollectionSpec{{Name: vaultName, Type: fabric.DocumentCollection}, {Name: peopleName, Type: fabric.DocumentCollection},
 		{Name: lotsName, Type: fabric.DocumentCollection}}
@@ -36,9 +42,11 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 	case vaultName:
 		p.Home = schema.HomeDocument
 	case peopleName:
-		p.Unique = [][]string{{"email"}, {"city", "email"}} // so that the address is written with the city
+		// The first key implies the second. The second is here because the fields of a key are written together, so changing
+		// only the city also rewrites the e-mail address, which must still stay unique.
+		p.Unique = [][]string{{"email"}, {"city", "email"}}
 	case lotsName:
-		p.Increasing = []string{"high"}
+		p.Increasing = []string{"high"} // the highest bid may only rise
 	default:
 		if addReferences(c.Name, &p); len(p.Reference) == 0 {
 			return c
@@ -50,6 +58,7 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 }
 
 // grantOwnership grants the pending ownership requests of other locations.
+// Its judge checks nothing: it only counts the transfers of escrow (shares of a bounded counter) among the grants.
 func (s *site) grantOwnership() {
 	if !s.serves() || s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
@@ -72,6 +81,8 @@ func (c *commit) acquire(p *fabric.Prepared) {
 			if err != nil || p.Lacks() || p.Empty() || p.Quiet { // ownership is still missing, or there is no log entry
 				return p, err
 			}
+			// Conclude withdraws the request within the transaction p. Unused unique values and the homes of absent documents
+			// return to their default owner.
 			return p, c.acquisition.Conclude(s.core, p)
 		}
 		done := c.done
@@ -100,18 +111,18 @@ func (c *commit) awaitOwnership(until int64) {
 	ready, err := c.acquisition.Ready(s.core)
 	switch {
 	case err != nil:
-		s.broke("looking for owners", err)
+		s.broke("looking for owners", err) // restarts the location after a disk fault; any other error fails the run
 	case ready:
 		c.try()
 	case s.w.now > until || s.w.healed && s.w.now > until-acquireTimeout/2:
-		s.w.count.Ungathered++
+		s.w.count.Ungathered++ // counts the transactions that gave up waiting for ownership
 		c.done(false, clock.Stamp{})
 	default:
 		s.later(20_000, func() { c.awaitOwnership(until) })
 	}
 }
 
-// withdrawOwnershipRequest withdraws the ownership request of a transaction that has ended without concluding it.
+// withdrawOwnershipRequest withdraws the ownership request of a transaction that has ended without Conclude withdrawing it.
 func (c *commit) withdrawOwnershipRequest() {
 	if c.acquisition.Withdraw || !c.acquisition.Requested() {
 		return
@@ -120,7 +131,7 @@ func (c *commit) withdrawOwnershipRequest() {
 	c.s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(c.s.core, c.s.wall()) }})
 }
 
-// planOwners schedules writes of the same strong documents, and of the same few addresses, at all locations.
+// planOwners schedules writes of the same strong documents, and of the same few e-mail addresses, at all locations.
 func (w *world) planOwners() {
 	rng := w.rng.split()
 	var tick func()
@@ -137,7 +148,7 @@ func (w *world) planOwners() {
 			}
 			s.checkUniqueEmails()
 		}
-		w.after(w.shared(&rng, 50_000, 600_000), tick)
+		w.after(w.shared(&rng, 50_000, 600_000), tick) // shared picks a random pause in this range, scaled up beyond ten locations
 	}
 	w.after(500_000, tick)
 }
@@ -163,7 +174,7 @@ func (s *site) writeVault(rng random) {
 	s.submit(c)
 }
 
-// signUp sets a document's contested address, changes another field, or removes the document.
+// signUp sets a document's contested e-mail address, changes another field, or removes the document.
 func (s *site) signUp(rng random) {
 	key, email := fmt.Sprint("p", rng.below(6)), fmt.Sprintf(`{"email":"e%d"}`, rng.below(4))
 	c := &commit{done: func(bool, clock.Stamp) {}}
@@ -184,7 +195,7 @@ func (s *site) signUp(rng random) {
 	s.submit(c)
 }
 
-// checkUniqueEmails checks that no two documents have the same address.
+// checkUniqueEmails checks that no two documents have the same e-mail address.
 func (s *site) checkUniqueEmails() {
 	if !s.up {
 		return // its disk has just failed
@@ -207,8 +218,12 @@ func (s *site) checkUniqueEmails() {
 	}
 }
 
-// tornOwners applies the injected bugs (mutants) that lose a location's records of transferred ownership (keys with "t:"), or its
-// index entries of unique values. It returns false to drop a record. key[5], after layout.PrefixLen bytes, is the kind of record.
+// tornOwners is a filter for tornDB, a store that alters or loses writes. It returns false to drop a record, for two mutants:
+//   - "unlisted-values" drops 30% of the index entries of e-mail addresses.
+//   - "forgotten-handover" drops the records of transferred ownership (keys with "t:") in the vault, if the key contains this
+//     location's origin (its numeric id, s.self).
+//
+// key[5], after layout.PrefixLen bytes, is the kind of record.
 func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 	if s.w.mutant == "unlisted-values" {
 		return record, len(key) <= 5 || key[5] != layout.Indexes || !emailIndexPattern().Match(key) || !s.rng.chance(30)
@@ -221,7 +236,8 @@ func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
 func emailIndexPattern() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
 
 // tamperSuccessors is a mutant that lets the evicting member inherit what a location owns before the eviction is complete.
-// The key "h:" and an origin holds the successor of that origin.
+// "Heir" and "successor" both mean the location that inherits. It is recorded under the key "h:" followed by the origin of the
+// evicted location.
 func (s *site) tamperSuccessors(change member.Change) {
 	if s.w.mutant != "early-heir" && s.w.mutant != "early-takeover" || change.Kind != member.Evict {
 		return
