@@ -19,7 +19,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the events of collections.
+// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams (events) of collections.
 // Messages are published with a Transaction and read through a View.
 //
 // It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. Alter, DurableEnd and PublishedUpto
@@ -50,7 +50,7 @@ func (c *Core) Streams() *Streams { return &c.streams }
 // Streams returns the streams of the current core.
 func (f *Fabric) Streams() *Streams { return &f.Core().streams }
 
-// load reads whether log entries are strippable. They always are, unless mixedVersions says that members may run earlier versions.
+// load reads whether expired messages may be removed from new log entries. They may, unless mixedVersions says that members may run earlier versions.
 func (ss *Streams) load(c *Core, mixedVersions bool) error {
 	ss.core, ss.tails = c, map[uint32]messages.Tail{}
 	_, known, err := c.db.Get(c.keys.State(layout.StateStrippable))
@@ -73,7 +73,8 @@ type MessagesWrite struct {
 	Stream string
 	Batch  []byte // codec.AppendMessagesHead, then codec.AppendMessage for each
 	Stored bool   // the messages were accepted before, so the size limit of a message does not apply
-	causes causeRuns
+
+	causes causeRuns // for tracing: which span caused each message
 }
 
 // PositionWrite stores the position of a stream's reader as part of a Transaction. It is not logged, so other locations do not
@@ -122,7 +123,7 @@ func streamOf(s *schema.Schema, name string) (*schema.Collection, *Error) {
 	return coll, nil
 }
 
-// publishableStream finds a stream to which a request publishes.
+// publishableStream finds a stream to which a request publishes. It refuses a change stream, which only its collection (Publisher) writes.
 func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Error) {
 	coll, err := streamOf(s, name)
 	if err == nil && coll.Publisher.Name != "" {
@@ -131,7 +132,8 @@ func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Erro
 	return coll, err
 }
 
-// prepareMessages adds the messages, positions, records and cells of a transaction.
+// prepareMessages adds the parts of a transaction that are not documents: messages, positions of readers, local records, and writes to
+// state tables. Some of these change only this location's store, and make no entry in the replicated log.
 func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	for i := range t.Messages {
 		coll, err := publishableStream(p.schema, t.Messages[i].Stream)
@@ -152,7 +154,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	}
 	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
 	if p.certain = t.Certain || unlogged; p.certain { // certain: the caller learns the outcome even after its deadline
-		p.lasting = true // a position is acknowledged only when it is durable
+		p.lasting = true // the reply waits for the sync, because a stored position must survive a crash
 	}
 	for i := range t.Positions {
 		if t.Positions[i].Partition != nil {
