@@ -149,7 +149,7 @@ race-node:
 race-build:
 	CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACE) ./node >/dev/null
 
-# These stages mostly use one core, so `packages` runs beside them. They run in turn because some share an npm tree.
+# These stages mostly use one core, as do `packages` and `race-node`, so the latter runs beside them. They run in turn because some share an npm tree.
 ONE_CORE = console-check quickjs-check console-lint jsc8 arangojs openapi client-js
 
 # The longer run: CI makes a test that would skip fail instead. The background stages have no deadlines (.ci/stages).
@@ -158,7 +158,7 @@ ci: export CI := true
 ci: export SELVEDGE_KILLS ?= 20
 ci:
 	@MAKE='$(MAKE)' .ci/stages \
-		'format test-units test-planets; $(ONE_CORE) & $(CI_FOREGROUND); race-node race-units console' \
+		'format test-units test-planets; $(ONE_CORE) $(CI_FOREGROUND) & race-node; race-units console' \
 		'$(CI_BACKGROUND) race-build vet static & test-models test-sim'
 
 # What .ci/run makes. `packages` installs and removes a service, which developers may not want on their own machines.
