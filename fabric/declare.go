@@ -133,7 +133,7 @@ func checkPromises(s *schema.Schema, c *Collection) error {
 	if p.Empty() {
 		return nil
 	}
-	if err := kindOf(c).checkSupports(&c.CollectionSpec, capConstraints); err != nil {
+	if err := kindOf(c).checkSupports(&c.CollectionSpec, ofConstraints); err != nil {
 		return err
 	}
 	switch {
@@ -193,7 +193,7 @@ func checkReferences(s *schema.Schema, c *Collection) error {
 		switch {
 		case !exists || to.Number < schema.FirstNumber && to != c:
 			return failure(BadArgument, "invariants.reference: %s refers to collection %q, which does not exist: create it first", r.Field, r.Collection).in(c.Name, "")
-		case to.Local || kindOf(to).checkSupports(&to.CollectionSpec, capReferrers) != nil:
+		case to.Local || kindOf(to).checkSupports(&to.CollectionSpec, ofReferrers) != nil:
 			return failure(BadArgument, "invariants.reference: %s refers to collection %q, which is local or a time series or stream: only documents that all locations have can be referred to", r.Field, r.Collection).in(c.Name, "")
 		}
 		if err := checkReferenceScope(c, to, r.Field); err != nil {

@@ -51,10 +51,10 @@ const (
 	ofSchema       capability = iota // a JSON Schema
 	ofDeclarations                   // merge rules for fields
 	ofIndexes
-	capConstraints // declared constraints (schema.Promises)
-	capReferrers   // references from other collections to this one
-	ofTruncation   // truncation within a transaction
-	ofEvents       // a stream of the collection's changes
+	ofConstraints // declared constraints (schema.Promises)
+	ofReferrers   // references from other collections to this one
+	ofTruncation  // truncation within a transaction
+	ofEvents      // a stream of the collection's changes
 )
 
 // allKinds lists the kinds in the order in which their data is handled.

@@ -16,7 +16,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// seriesKind implements collectionKind for time series.
+// seriesKind implements collectionKind for time series. A commit stores its points as one batch, under an arrival key. Background
+// compaction later merges those batches into compressed chunks. Their keys contain a hash of the series' declaration, called its layout.
 type seriesKind struct{}
 
 func (seriesKind) declare(spec *CollectionSpec) error {
@@ -29,6 +30,7 @@ func (seriesKind) declare(spec *CollectionSpec) error {
 	return nil
 }
 
+// checkSupports explains why a time series lacks a capability of document collections.
 func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 	switch f {
 	case ofSchema:
@@ -37,7 +39,7 @@ func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 		return failure(BadArgument, "the fields of a time series cannot be declared: if two points have the same series and time, the later write wins").in(coll.Name, "")
 	case ofIndexes:
 		return failure(BadArgument, "%s is a time series: its points are found by series and time, and have no other indexes", coll.Name).in(coll.Name, "")
-	case capConstraints:
+	case ofConstraints:
 		return failure(BadArgument, "a time series has no strong documents and no invariants: its points never conflict").in(coll.Name, "")
 	case ofTruncation:
 		return failure(BadArgument, "%s is a time series, which cannot be truncated within a transaction", coll.Name).in(coll.Name, "")
@@ -47,6 +49,7 @@ func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 	return failure(BadArgument, "%s is a time series, whose points cannot be referred to", coll.Name).in(coll.Name, "")
 }
 
+// upkeep runs one round of background maintenance, such as compaction.
 func (seriesKind) upkeep(c *Core, wallMs int64) (bool, error) { return c.keepPoints(wallMs) }
 
 // prepare adds a document to the transaction as a point.
@@ -94,14 +97,14 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 func (seriesKind) checkKeyed(coll *schema.Collection, key string) error { return noKeys(coll, key) }
 
 func (seriesKind) estimate(v *View, coll *schema.Collection) (int64, error) {
-	return v.core.table(coll).Kept(v.reader) // the count omits the most recent points
+	return v.core.table(coll).Kept(v.reader) // a stored count, which omits the most recent points
 }
 
 // truncate removes the points of a collection, except those with later stamps. The deletions happen just before out is
 // sequenced (merging.clear).
 func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, _ clock.Vector, out *sequencer.Prepared) error {
 	c := m.core
-	if c.upkeep.pointsMoved {
+	if c.upkeep.pointsMoved { // the open group commit has rewritten chunks, which the reads below would miss
 		return failure(Failed, "points of this group were just merged: try again")
 	}
 	c.upkeep.pointsTurn++ // invalidates the planned maintenance of time series
@@ -154,12 +157,12 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	var closed points.Selector // omits the points of persons who have left the region or were erased: locations delete them at different times
+	var omit points.Selector // omits the points of persons who have left the region or were erased: locations delete them at different times
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
-		closed = func(text string) bool { return isErasedOrMoved(records.stateOfKey(text)) }
+		omit = func(text string) bool { return isErasedOrMoved(records.stateOfKey(text)) }
 	}
-	sum, counted, err := p.DigestWithout(c.StoredName(), closed)
+	sum, counted, err := p.DigestWithout(c.StoredName(), omit)
 	if err = cmp.Or(err, records.err); err != nil {
 		return 0, fmt.Errorf("digest of the points of %s: %w", c.Name, err)
 	}
@@ -175,6 +178,7 @@ func (seriesKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepare
 	c.deleteSpace(c.keys.PointSpace(dropped.Number))
 }
 
+// spaces returns the key prefixes of the collection's data.
 func (seriesKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
 	return [][]byte{keys.PointSpace(coll.Number)}
 }

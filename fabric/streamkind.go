@@ -96,8 +96,8 @@ func (ss *Streams) Alter(ctx context.Context, name string, change StreamChange) 
 }
 
 func (streamKind) checkSupports(coll *CollectionSpec, f capability) error {
-	what := map[capability]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", capConstraints: "strong documents or invariants",
-		capReferrers: "references to its messages", ofTruncation: "a truncation within a transaction", ofEvents: "change events"}[f]
+	what := map[capability]string{ofSchema: "a schema", ofDeclarations: "declared fields", ofIndexes: "indexes", ofConstraints: "strong documents or invariants",
+		ofReferrers: "references to its messages", ofTruncation: "a truncation within a transaction", ofEvents: "change events"}[f]
 	return failure(BadArgument, "%s is a stream: it holds messages, not documents, and cannot have %s", coll.Name, what).in(coll.Name, "")
 }
 

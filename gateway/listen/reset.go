@@ -2,8 +2,8 @@ package listen
 
 import "net"
 
-// SetResetOnClose decides whether the client of a Port's connection gets an error instead of the end of the stream when the
-// connection is closed. This also applies to the close by net/http after a failed write, and to the end of the process.
+// SetResetOnClose decides whether the client of a Port's connection gets a TCP reset instead of the end of the stream when the
+// connection is closed. This also applies when net/http closes it after a failed write, and when the process exits.
 func SetResetOnClose(c net.Conn, reset bool) {
 	accepted, ok := c.(*conn)
 	if !ok {
