@@ -124,13 +124,13 @@ stress: build
 
 # Left to `make test` are tests that take long here and have one goroutine, or many that do what those of other tests do: they break a store at each point in turn,
 # ask one request after the other, measure memory, or compare random runs with a model.
-UNRACED    = CrashWhileRotating|Damage|OpeningUndone|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
-	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReadMatrixInRegions|MatrixOfWritesInRegions|QueriesSeeWhatIsAllowed|ReferencesTellNothingOfOthers|ContentIsHidden \
+UNRACED    = CrashWhileRotating|Damage|OpenRemovesPartialFlushOnFullDisk|EveryFault|AgreesWithMemory|KeptIteratorsAgreeWithMemory \
+	|TenPlacesSellOneItem|IndexesLeaveNoDocumentOut|ChecksSurviveMerges|EventsChangeNoDocument|Matrix|ReadMatrix|ReadMatrixInRegions|MatrixOfWritesInRegions|RandomQueriesMatchFilteredStore|ReferencesTellNothingOfOthers|ContentIsHidden \
 	|RandomSchedules|RandomSchedulesOverFewLinks|RandomQueriesOverAFabric|RandomQueriesThroughTheEngine|DistinctIsEstimated|Profile|RowsComeInBatches \
-	|PointsConverge|CopiesEndAsTheCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
-	|ChangedSchemaIsTheOneOfTheDocuments|EventsAreTheChanges|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
-	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|AwayForAMonth|ClaimsGetIntoALoop|BatchesAndJobsAreLimited|PagesForBrowsers \
-	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|EveryMachineIsPurgedBeforeTheReceipt|RegionalRequestsFindTheirMachine|RandomFaults|CheckersCatchMutants \
+	|PointsConverge|FeedCopiesConvergeToCollections|Compaction|MessagesConverge|ReplicasConverge|ReferencesNeverDangle|LateDeclarationsConverge|Auctions|RivalDeclarations \
+	|IncrementalSchemaMatchesRebuiltSchema|EachChangeIsPublishedOnce|AHalfSnapshotIsNothing|ChosenKeys|ManyReadsBecomeCoarse|PartsAreEven|DocumentsMoveBetweenManyGroups \
+	|CrashWhileOpening|VerifyFindsDamageAnywhereInATable|CatchUpAfterMonthOffline|ClaimsBypassFeederLoop|BatchesAndJobsAreLimited|PagesForBrowsers \
+	|MachinesGrowAndShrinkALocation|MachineRecoversFromItsDisk|MachinesAvoidWrongClocksAndLeaveTogether|MachineAlerts|ErasureIsConfirmedOnlyAfterAllMachinesPurge|RegionalRequestsFindTheirMachine|RandomFaults|CheckersCatchMutants \
 	|ReadMatrixHasEveryDerivedStream|ReadMatrixHasEveryPath|AlertRules|MemoryIsLimited|MemoryOfPlaces|MemoryIsGivenBack|PeakIsWithinTheLimit|TopRowsAreThoseOfASort
 # The detector leaves out wazero's code generator, which works on one goroutine and is slow with it. It still sees wazero's runtime.
 RACEFLAGS  = -race $(foreach p,ssa frontend backend/...,'-gcflags=github.com/tetratelabs/wazero/internal/engine/wazevo/$p=-dwarf=false -race=false')

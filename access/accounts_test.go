@@ -56,7 +56,7 @@ func TestEachSubjectGetsItsOwnUser(t *testing.T) {
 }
 
 // Once a user is linked to an OpenID Connect subject, another subject of the same client cannot take it over with the same e-mail address.
-func TestAnAddressDoesNotPassAUserToAnotherSubject(t *testing.T) {
+func TestSameEmailCannotTakeOverLinkedUser(t *testing.T) {
 	t.Parallel()
 	a := openForGuests(t)
 	if err := a.CreateUser(t.Context(), User{Tenant: AdminTenant, Name: "kim", Email: "kim@example.org", Active: true, Extra: value.Object()}, "long enough"); err != nil {

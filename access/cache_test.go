@@ -9,7 +9,7 @@ import (
 
 // A second Access changes the system fabric and bypasses the cache, as replication does. The background goroutine of the first
 // Access is stopped, so the cache must notice the changes without it.
-func TestChangesCountOnceApplied(t *testing.T) {
+func TestCacheSeesChangesAsSoonAsApplied(t *testing.T) {
 	t.Parallel()
 	a, ctx := openWithUsers(t, "ann"), t.Context()
 	other := open(t, a.system, nil)

@@ -227,8 +227,7 @@ func checkLevel(l Level, stream bool) error {
 	return fmt.Errorf("%w: grant %q: want rw, ro or none", ErrBadArgument, l)
 }
 
-// Billing returns a holder's level on bills. The default is ReadWrite for the user root and
-// NoAccess for others.
+// Billing returns a holder's access level for billing data. The default is ReadWrite for the user root and NoAccess for others.
 func (b *rolebook) Billing(h Holder) (Level, error) {
 	held, err := b.findPrivileges(h)
 	switch {
@@ -242,7 +241,7 @@ func (b *rolebook) Billing(h Holder) (Level, error) {
 	return NoAccess, nil
 }
 
-// SetBilling gives a holder a level on bills. An empty level revokes it.
+// SetBilling sets a holder's access level for billing data. An empty level revokes it.
 func (b *rolebook) SetBilling(ctx context.Context, h Holder, l Level) error {
 	if err := checkLevel(l, false); err != nil {
 		return err

@@ -19,6 +19,8 @@ func grant(t *testing.T, a *Access, levels string) Holder {
 	return ann
 }
 
+// A level on a resource in all fabrics ("*") is an upper bound and grants nothing. Each key of the table must give the same
+// rights in the fabric shop as its value.
 func TestGrantsInAllFabricsOnlyNarrow(t *testing.T) {
 	t.Parallel()
 	for levels, equivalent := range map[string]string{

@@ -39,7 +39,8 @@ func (h Holder) errNotFound() error {
 	return fmt.Errorf("%w: %s", ErrUserNotFound, h.Name)
 }
 
-// privileges are the rights stored in the document of a user or key, and cached in its field held. Documents from versions without roles have none.
+// privileges are the rights stored in the document of a user or API key. They are cached as user.held and apiKey.held.
+// Documents from versions without roles have none.
 type privileges struct {
 	roles      map[string][]string // by fabric; nil if never set, which differs from having no roles
 	grants     Grants

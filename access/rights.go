@@ -14,7 +14,7 @@ import (
 // and computes rights from them.
 type rolebook struct {
 	records
-	Operations policy.Operations // as in Config
+	Operations policy.Operations // for each API operation, the operations that a role denies by naming it
 }
 
 // entitlements are the inputs from which an identity's rights in a fabric are computed: its roles, access levels (rw, ro, ...)

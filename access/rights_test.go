@@ -45,7 +45,7 @@ func (a *Access) rightOnCollection(t testing.TB, id Identity, fabric, collection
 	return r.Collection(collection).Right()
 }
 
-func TestRolesLimit(t *testing.T) {
+func TestRolesRestrictUser(t *testing.T) {
 	t.Parallel()
 	a, ctx := openWithUsers(t, "ann"), t.Context()
 	ann, holder := Identity{Tenant: "t", User: "ann"}, Holder{Tenant: "t", Name: "ann"}
@@ -358,7 +358,7 @@ func ticketsForFabrics(t *testing.T) {
 }
 
 // A feed ticket that is created with a fabric-scoped ticket has no more rights than that ticket.
-func TestFeedTicketsOfTickets(t *testing.T) {
+func TestDerivedFeedTicketKeepsScope(t *testing.T) {
 	t.Parallel()
 	a, ctx := openWithUsers(t), context.Background()
 	scoped, _, err := a.Delegate(ctx, "apikey t.root.secret", false, Scope{Fabric: "shop", Roles: []string{"read"}}, time.Hour)

@@ -9,9 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// reserveTenantName writes a strong document for a tenant name: one that only a single location may write at a time. It returns the writes
-// that repeat the reservation in a later commit. It reserves nothing while a location runs a version without strong documents, because
-// the system collections that they need would damage that location's store.
+// reserveTenantName keeps two locations from creating tenants of the same name. It writes a strong (single-writer) document for
+// the name, and returns that write so that the commit which creates the tenant can repeat it. It reserves nothing while a
+// location runs a version without strong documents, because the system collections that they need would damage that location's
+// store.
 func reserveTenantName(ctx context.Context, system *fabric.Fabric, name string, nowMs int64) ([]fabric.Write, error) {
 	err := reserved.Ensure(ctx, system, namesCollection) // it waits briefly for locations whose version is unknown
 	switch {

@@ -46,7 +46,7 @@ func TenantName(email string) string {
 	if name != "" && CheckTenant(name[:1]) != nil {
 		name = "_" + name
 	}
-	return name[:min(len(name), nameMost-len("-100"))] // leaves room for a suffix that resolves collisions
+	return name[:min(len(name), nameMost-len("-100"))] // nameMost is the maximum length; leave room for a suffix that resolves collisions
 }
 
 func tenantOf(doc value.Value) Tenant {

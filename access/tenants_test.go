@@ -21,7 +21,7 @@ func basicAuthHeader(user, password string) string {
 func noTenantSetup() error { return nil }
 
 // Tenants can be created, changed, deactivated and dropped. The installation's own tenant (Config.Home) cannot be deactivated or dropped.
-func TestTenantsComeAndGo(t *testing.T) {
+func TestTenantLifecycle(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
 	ctx, tenants := t.Context(), TenancyOf(a)
@@ -97,7 +97,7 @@ func TestTenantsComeAndGo(t *testing.T) {
 }
 
 // A user that another location adds during the removal of its tenant cannot sign in, even after a new tenant takes the same name.
-func TestLeftoversOfATenant(t *testing.T) {
+func TestOrphanedUserCannotSignIn(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
 	ctx, tenants := t.Context(), TenancyOf(a)
@@ -128,7 +128,7 @@ func TestLeftoversOfATenant(t *testing.T) {
 }
 
 // A user that another location adds during the removal of its tenant does not reserve its e-mail address.
-func TestLeftoversHaveNoAddress(t *testing.T) {
+func TestOrphanedUserReservesNoEmail(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
 	ctx, tenants := t.Context(), TenancyOf(a)
@@ -149,8 +149,8 @@ func TestLeftoversHaveNoAddress(t *testing.T) {
 	}
 }
 
-// Of several concurrent creations of a tenant, exactly one succeeds, and the others leave its data alone.
-func TestTenantIsMadeOnce(t *testing.T) {
+// Of several concurrent creations of a tenant, exactly one succeeds, and only that one provisions its resources.
+func TestConcurrentTenantCreationSucceedsOnce(t *testing.T) {
 	t.Parallel()
 	a := open(t, system(t), func(c *Config) { c.Home = "demo" })
 	if _, err := a.Bootstrap(t.Context(), Root{APIKey: "demo.root.secret", NoPassword: true}); err != nil {

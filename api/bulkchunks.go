@@ -35,7 +35,7 @@ func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
 	size := min(len(elements), fabric.ChunkItems)
 	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)}
 	for first := 0; first < len(elements); first += size {
-		b.call.work.GiveWay(ctx) // let other tenants use the core
+		b.call.work.GiveWay(ctx) // let other tenants use the CPU
 		// A commit that ran into the deadline may still use the slices of its chunk.
 		b.pending.Writes, b.pending.Positions = make([]fabric.Write, 0, size), make([]int, 0, size)
 		for i := first; i < min(first+size, len(elements)); i++ {

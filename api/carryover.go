@@ -28,7 +28,7 @@ func (s *Service) TakeCarryover(f routing.Fabric) *Carryover {
 	s.Compute.dropLog(f.Tenant, f.Name) // if the fabric returned without a carryover, the log's lines would be published again
 	s.finished.mu.Lock()
 	defer s.finished.mu.Unlock()
-	for i := range finishedKept {
+	for i := range finishedKept { // the ring buffer of ended transactions, oldest first
 		if e := &s.finished.ring[(s.finished.next+i)%finishedKept]; leasesIn(f)(e.owner) {
 			c.Transactions = append(c.Transactions, endedTransaction{e.id, e.how, []byte(e.owner.User), []byte(e.owner.Rights), e.copies})
 		}

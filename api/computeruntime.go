@@ -83,7 +83,7 @@ func (s *Service) RunAs(c *Call, fn *function.Function) (restore func(), err err
 	}
 	identity, rights := c.Identity, c.Rights
 	scope := access.Scope{Fabric: parentName(c.FabricName), Roles: fn.Roles, Attributes: value.Object(value.Member{Name: "user", Value: value.String("function " + fn.Name)})}
-	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true}
+	c.Identity = access.Identity{Tenant: c.Tenant, User: access.RootUser, Scope: scope.String(), Less: true} // Less marks a restricted identity
 	if c.Rights = nil; fn.Roles != nil {
 		if c.Rights, err = s.access.Rights(c.Identity, c.FabricName); err == nil {
 			err = s.states.bindMemberships(c)

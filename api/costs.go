@@ -25,7 +25,7 @@ type Cost struct {
 
 // Costs lists, by promise, the coordination that a write of a document needs at this location.
 func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]Cost, error) {
-	if err := c.open(collection); err != nil {
+	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return nil, err
 	}
 	list, err := c.Fabric.Promises().Costs(collection, key)

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-func TestWhyAPartitionWaits(t *testing.T) {
+func TestPartitionBlockedReason(t *testing.T) {
 	t.Parallel()
 	state := &MeshState{
 		Locations: []Location{{Name: "fra", Incarnation: 1, State: "down"}, {Name: "syd", Incarnation: 2, State: "evicting"}, {Name: "syd", Incarnation: 3, State: "up"}},

@@ -9,7 +9,7 @@ import (
 // Home returns the document's home, the only location that may currently write
 // it, or "" if every location may.
 func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (string, error) {
-	if err := c.open(collection); err != nil {
+	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return "", err
 	}
 	if _, ok := c.Fabric.Collection(collection); !ok {
@@ -35,13 +35,13 @@ func (s *Service) MoveHome(ctx context.Context, c *Call, collection, key, locati
 	if err := c.open(collection); err != nil {
 		return err
 	}
-	return s.after(c, c.Fabric.Promises().MoveHome(ctx, collection, key, location))
+	return s.after(c, c.Fabric.Promises().MoveHome(ctx, collection, key, location)) // converts the error, or advances the session token
 }
 
 // Homes summarises which locations own the documents of a strong collection, in which each document has a single writer.
 type Homes struct {
 	Home  string // the declared rule for homes
-	Owner string // the home of all documents that were not moved
+	Owner string // the location that is the home of all documents that were not moved
 	// Locations counts the documents that were moved to each location, and Waiting those that each has requested.
 	Locations, Waiting map[string]int
 	More               bool // the counts are incomplete

@@ -13,7 +13,7 @@ import (
 )
 
 // A bulk call that is retried with the same idempotency key records the version vector of the original writes, as a single write does, so that it can wait until other locations have them.
-func TestRepeatedItemsCount(t *testing.T) {
+func TestBulkRetryRecordsOriginalCommits(t *testing.T) {
 	t.Parallel()
 	f, err := fabric.Open(fabric.Config{Name: "f", DB: memory.New(memory.Options{}), Env: env.Real(), Options: fabric.Options{Number: 1}})
 	if err != nil {

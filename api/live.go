@@ -76,7 +76,7 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
 		onRead(collection)
-		return cmp.Or(call.reach(collection, false), l.checkScope(collection))
+		return cmp.Or(call.reach(collection, false), l.checkScope(collection)) // reach checks the caller's access
 	}))
 	if err != nil {
 		return 0, err

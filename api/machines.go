@@ -54,7 +54,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	return err
 }
 
-// chooseOnMachine chooses the request's region, a geo-partition of the fabric, on a machine that may have only a read replica of the fabric.
+// chooseOnMachine chooses the request's region on a machine that may have only a read replica of the parent fabric. With identify, it first authenticates the caller.
 func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err error) {
 	r := s.request
 	c, e := r.Call, r.Envelope
@@ -125,7 +125,7 @@ func (r *Request) canUseFollowedCopy() bool {
 	return true
 }
 
-// admitSpeculative is admit for a query on a followed copy. It waits only briefly for a core, because a move of the fabric would abort it.
+// admitSpeculative is admit for a query that is tried on a read replica. It waits only briefly for a CPU core, because a move of the fabric would abort it.
 func (r *Request) admitSpeculative(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.service.Offload.Budget)
 	defer cancel()

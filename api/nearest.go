@@ -38,7 +38,7 @@ func Nearest(s *Service, c *Call, fabric string, to *Point) ([]Near, error) {
 	if fabric != SystemFabric && rights.Nothing() {
 		return nil, NoFabric(fabric)
 	}
-	list, err := s.holders(c.Tenant, fabric)
+	list, err := s.holders(c.Tenant, fabric) // the locations that store the fabric
 	if err != nil {
 		return nil, AsError(err)
 	}

@@ -403,7 +403,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	}
 	var out fabric.Receipt
 	var tx *fabric.Tx
-	revise, err := s.atomically(ctx, c, rows.CommitOptions{Idempotency: t.Idempotency, Async: t.Async}, func(j *joined) (err error) {
+	revise, err := s.atomically(ctx, c, rows.CommitOptions{Idempotency: t.Idempotency, Async: t.Async}, func(j *joined) (err error) { // runs the callback in an interactive transaction
 		tx = j.state.Tx()
 		for i := range t.Positions {
 			tx.Position(t.Positions[i])
@@ -413,7 +413,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 				return err
 			}
 		}
-		out, err = j.all(t.Writes)
+		out, err = j.all(t.Writes) // applies the writes
 		return err
 	})
 	if t.Idempotency != "" && (err != nil || tx.Receipt().Stamp.IsZero() || tx.Receipt().Replayed) && ctx.Err() == nil {

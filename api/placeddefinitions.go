@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Declarations validates new constraints of a collection, and tracks constraints and indexes until they are ready. A placed collection is geo-partitioned: the
-// fabric has only its definition, so Declarations asks the regions, the child fabrics that store its rows. Names say promise for constraint.
+// Declarations validates new constraints (promises) of a collection, and tracks constraints and indexes until they are ready. For a placed (geo-partitioned)
+// collection the fabric has only the definition, so Declarations asks the regions that store its rows.
 type Declarations struct{ regions *placed.Definitions }
 
 func openDeclarations(cfg *Config) Declarations {

@@ -184,7 +184,7 @@ func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirem
 	return awaitHomes(ctx, s, c, d)
 }
 
-// checkStrongRead refuses a reply at the level strong if the request read no strong documents, because its result may be stale.
+// checkStrongRead refuses a reply at the level strong unless a read has passed that level's barrier (c.newest), because its result may be stale.
 func (c *Call) checkStrongRead() error {
 	if !c.level.strong || c.newest || c.Fabric == nil {
 		return nil
@@ -204,7 +204,7 @@ func (t *transaction) checkReadLevel(c *Call) error {
 // openTransaction opens the snapshot of a transaction, once this location is fresh enough for its level.
 func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, maxBytes int) (*rowset.Transaction, error) {
 	names := slices.Sorted(maps.Keys(t.reads))
-	if t.newest = c.level.strong; t.newest && hasMultipleHomes(c, names) {
+	if t.newest = c.level.strong; t.newest && hasMultipleHomes(c, names) { // t.newest marks a transaction at the level strong
 		return beginMultiHome(ctx, s, c, t, names, maxBytes)
 	}
 	for q := newQueryReads(s, c); ; {

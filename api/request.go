@@ -413,7 +413,7 @@ func (r *Request) confirmFailure(err error) error {
 }
 
 const (
-	recheckAfter   = time.Second
+	recheckAfter   = time.Second // a request younger than this is not authenticated again
 	recheckTimeout = 3 * time.Minute
 )
 

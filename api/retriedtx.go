@@ -16,7 +16,7 @@ import (
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
-		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong}
+		t := &transaction{owner: c.owner(), state: state, newest: c.level.strong} // newest marks linearizable reads
 		c.joined = &joined{transaction: t, rights: c.Rights, scope: c.Fabric.Scope}
 		err = do()
 		c.joined = nil

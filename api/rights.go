@@ -18,7 +18,7 @@ type CounterEscrow struct {
 // Escrow returns, for each bounded counter of a document, the escrow of every location as known here. The document need not
 // exist.
 func (s *Service) Escrow(c *Call, collection, key string) ([]CounterEscrow, error) {
-	if err := c.open(collection); err != nil {
+	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return nil, err
 	}
 	coll, ok := c.Fabric.Collection(collection)

@@ -32,7 +32,7 @@ func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs
 // runnerTxTimeout limits a transaction of a runner. A batch of messages that exceeds it is split.
 const runnerTxTimeout = 100 * time.Second
 
-// Call returns an internal call with all rights in the fabric. The call owns the subscription, if one is named.
+// Call returns an internal call with all rights in the fabric. If a subscription is named, the call may use it even if it is reserved for a function or pipeline.
 func (r *RunnerVerbs) Call(subscription string) *Call {
 	return &Call{Identity: access.Identity{Tenant: r.tenant, User: access.RootUser}, Tenant: r.tenant, FabricName: r.name, Fabric: r.fabric,
 		OwnSubscription: subscription}

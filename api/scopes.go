@@ -158,7 +158,7 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 	if err := s.awaitParent(ctx, s.Parent(c), e); err != nil {
 		return nil, err
 	}
-	if err := s.service.await(ctx, c, e); err != nil {
+	if err := s.service.await(ctx, c, e); err != nil { // waits for the session and the consistency level
 		return nil, err
 	}
 	if caller.Unrestricted && caller.InFunction { // a function without roles has more rights than its caller
@@ -168,7 +168,7 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 	return c, s.service.entitle(c) // loads the caller's rights
 }
 
-// bindParent records the copy of the parent from which a regional call takes revocations, memberships and limits.
+// bindParent records the local copy of the parent fabric, from which a regional call reads revocations, limits and the attributes that roles look up.
 func (s *Scopes) bindParent(c *Call) error {
 	if c.Fabric == nil || c.Fabric.Scope.Region == "" {
 		return nil

@@ -19,7 +19,7 @@ type IncreasingField struct {
 // Seal closes an increasing field of a document, unless it is sealed already. An empty field selects the only one that the collection
 // declares. With final, Seal waits until the result is final.
 func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field string, final bool) (IncreasingField, error) {
-	if err := c.open(collection); err != nil {
+	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return IncreasingField{}, err
 	}
 	receipt, err := c.Fabric.Promises().Seal(ctx, collection, key, field)

@@ -57,7 +57,7 @@ func (s *Sites) Put(ctx context.Context, c *Call, files map[string][]byte) error
 func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Site, error) {
 	service, c := r.service, r.Call
 	c.Tenant, c.FabricName = cmp.Or(a.Tenant, service.access.Home()), a.Fabric // the default is the operator's tenant
-	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {
+	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {                // runs on the machine that leads the location
 		return nil, err
 	}
 	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil {
@@ -72,7 +72,7 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 			return nil, nil
 		}
 	}
-	if !f.Here() {
+	if !f.Here() { // this location has no copy yet
 		return nil, errStillCopying(c, "cannot be read here yet")
 	}
 	current, err := s.store.Current(ctx, f)

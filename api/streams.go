@@ -225,7 +225,7 @@ func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
 	if err := pipelinerunner.CheckStreamDrop(c.Fabric, name); err != nil {
 		return err
 	}
-	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name)))
+	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name))) // after advances the session token
 }
 
 // StreamMessage is a message that is published or read. ID, Published and Failed are set by the database.
@@ -295,7 +295,7 @@ func (s Streams) MayPublish(c *Call, stream string) error {
 	v, _, err := openStream(c, stream, policy.Write)
 	if err == nil {
 		shut(v)
-		err = mayRequest(c, stream)
+		err = mayRequest(c, stream) // protects the input streams of functions and pipelines
 	}
 	return err
 }

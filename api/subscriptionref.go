@@ -8,9 +8,9 @@ import (
 
 // subscriptionRef is the subscription that a request names. It may not exist.
 type subscriptionRef struct {
-	*stream.Cursor                         // not loaded
+	*stream.Cursor                         // the subscription's stored position; not loaded yet
 	global         *partition.Subscription // set by resolve if the subscription is global: shared by all locations
-	coordinator    *partition.Coordinator  // the fabric's coordinator
+	coordinator    *partition.Coordinator  // runs the delivery of the fabric's subscriptions
 }
 
 // locate returns a reference to a subscription, if the caller may read its

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Earlier versions stored no creator. Any writer may manage such a subscription, but that of an MQTT session only its client or an admin.
+// Earlier versions stored no creator. Any writer may manage such a subscription, unless it belongs to an MQTT session: then only that client or an admin may.
 func TestSubscriptionsWithoutCreator(t *testing.T) {
 	t.Parallel()
 	f, machine := openSingleLocation(t), env.Real()

@@ -8,7 +8,7 @@ import (
 )
 
 // restoreAt puts the value of a write that lost a conflict back into a document, and keeps the other fields.
-func TestPutPart(t *testing.T) {
+func TestRestoreAt(t *testing.T) {
 	t.Parallel()
 	parse := func(text string) value.Value {
 		v, err := value.Parse([]byte(text), value.DefaultLimits)

@@ -67,7 +67,7 @@ CREATE SINK b WITH (type = 'kafka', bootstrap.servers = '%[1]s', topic = 'out') 
 	topics.check()
 
 	until(t, "equal digests", m.digestsDiffer)
-	m.processes[0].kill() // so that the eviction discards the next steps
+	m.processes[0].kill() // the pipeline's next commits then have no second copy, so the eviction discards them
 	topics.produce()
 	awaitPipelineStatus(t, there, "until a second location has them")
 	m.processes[1].kill()

@@ -143,8 +143,9 @@ var registerModel = porcupine.Model{
 	},
 }
 
-// TestStrongOperationsAcrossTakeovers reads and writes through every machine while the fabric's machine is paused, and the owner is
-// paused, killed, and killed with all others. MQTT clients use followers first.
+// TestStrongOperationsAcrossTakeovers checks that reads and writes of one strong document through all three machines of a
+// location stay linearizable. It pauses the machine that runs the fabric, pauses and then kills the leader (owner), and finally
+// kills all machines. Before that, it passes one MQTT message between two machines.
 func TestStrongOperationsAcrossTakeovers(t *testing.T) {
 	t.Parallel()
 	p := newMachinePlanet(t, crashTestEnv, "fra")

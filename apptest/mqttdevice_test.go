@@ -108,8 +108,8 @@ func (d *device) publish(topic, payload string, qos byte, id uint16) {
 	d.send(packets.Publish, p, p.PublishEncode)
 }
 
-// TestMQTTSubscribers: devices that are connected at another location get exactly the messages that match their filter, each once and in the
-// order of its publisher. One device delays its acknowledgements.
+// TestMQTTSubscribers checks that devices at another location get exactly the messages that match their filter, each once and
+// in the order of its topic. The devices read and acknowledge nothing until all messages are published.
 func TestMQTTSubscribers(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t, nil)

@@ -16,10 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestPipelinesCountOnceThroughKills publishes sales at three locations and kills them in turn, on a disk that loses unsynced
-// writes. Afterwards the window totals of each pipeline must equal the sales in the stream: none is lost or counted twice. Two
-// pipelines join each sale with its price document. The third also reads another stream, on which it has its subscription. Just
-// before each kill, the pipelines are moved away from the victim. SELVEDGE_PIPELINE_KILLS sets the number of kills.
+// TestPipelinesCountOnceThroughKills publishes sales at three locations and kills the locations in turn, on a disk that loses
+// unsynced writes. Afterwards the window totals of each pipeline must equal the sales in the stream: none is lost or counted
+// twice. Two pipelines join each sale with its price document. The third merges the sales with another stream, on which it has
+// its subscription. Just before each kill, the pipelines are moved away from the victim. SELVEDGE_PIPELINE_KILLS sets the
+// number of kills.
 func TestPipelinesCountOnceThroughKills(t *testing.T) {
 	t.Parallel()
 	rounds := 3

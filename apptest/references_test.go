@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/testport"
 )
 
-// TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder cuts two locations off from each other, so that one removes customers
-// and the other one takes orders for them. Afterwards no order may lack its customer at any of them.
+// TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder tests foreign keys across a network partition: one location removes a
+// document while the other inserts a reference to it. By default the removed customer comes back until its last order is
+// removed. With OnConflict "child" the removal wins, and the visit disappears with its guest.
 func TestACustomerIsRemovedWhileAnotherLocationTakesAnOrder(t *testing.T) {
 	t.Parallel()
 	port, ctx := testport.Take(t, 2), t.Context()

@@ -66,7 +66,7 @@ func TestRegionalShop(t *testing.T) {
 }
 
 const (
-	// forwardRegion has the one policy that the guide does not use.
+	// forwardRegion lets outsiders forward requests to its members, which is the one residency policy that the guide does not use.
 	forwardRegion = "ca"
 	// globalControl is the key of a product, which every search must find at every location.
 	globalControl = "globalcontrol"

@@ -13,7 +13,7 @@ import (
 )
 
 // TestRoomOfTwoLocations checks that the guests of a room (a presence channel) at two locations see each other's presence and
-// messages. They leave for each other while the link is cut, and join again when it heals.
+// messages. Each sees the other leave when the link is cut, and join again when it heals.
 func TestRoomOfTwoLocations(t *testing.T) {
 	t.Parallel()
 	port := testport.Take(t, 2)

@@ -48,6 +48,8 @@ func (m *planetOfProcesses) upgrade(i int) {
 	m.processes[i].waitReady()
 }
 
+// An upgrade renames a user's collection whose name the system now reserves, by adding the prefix "_moved". Its writes keep
+// replicating between upgraded locations and those that still use the old name.
 func TestUpgradeMovesCollectionsWithTakenNames(t *testing.T) {
 	t.Parallel()
 	m, _ := startPrevious(t)

@@ -35,6 +35,7 @@ var upgradeQueries = [][2]string{
 	{"x", "a[x < 3] GROUP BY k OUTPUT LAST EVERY 1 day"},
 }
 
+// upgradePlacements lists the ways in which a pipeline's work can be divided among locations. The test runs one pipeline for each.
 var upgradePlacements = []string{"origin", "key", "one", "everywhere"}
 
 // upgradeProgram writes the rows of all queries to the stream with the name of its placement.
@@ -192,8 +193,9 @@ func (u streamingUpgrade) checkSubscriptions() {
 	}
 }
 
-// TestStreamingGoesOnAfterAnUpgrade continues on a store of recordsRelease. At the full size it also builds that release for a rolling upgrade.
-// The sample is written as sampleFolder describes, with the name of this test.
+// TestStreamingGoesOnAfterAnUpgrade checks that pipelines, subscriptions and materialized queries continue on a store that
+// recordsRelease wrote. At the full test size it also builds that release for a rolling upgrade. The sample is written as
+// sampleFolder describes, with the name of this test.
 func TestStreamingGoesOnAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	if *sampleFolder != "" {

@@ -80,7 +80,8 @@ type writeMatrix struct {
 	region   string // the region that stores all collections and streams, or ""
 }
 
-// matrixCell is one scenario on one path. The fields from write on are those of the current round.
+// matrixCell is one test case: a scenario of a constraint, written through one API (path) with one kind of write (verb). The
+// fields from write on are those of the current round.
 type matrixCell struct {
 	number     int
 	path       *writePath
@@ -228,7 +229,8 @@ func newWriteMatrix(t *testing.T, cells []*matrixCell, region string) *writeMatr
 	return m
 }
 
-// stream is where the cell publishes for its worker. Each cell has a pipeline of its own, because a pipeline keeps its order while it waits.
+// stream names the stream to which the cell publishes for its function or pipeline. Each cell has a pipeline of its own,
+// because a blocked write delays all later ones of the pipeline.
 func (c *matrixCell) stream() string {
 	if c.path.worker == "pipeline" {
 		return fmt.Sprint("rows", c.number)
@@ -361,6 +363,8 @@ func (m *writeMatrix) run(t *testing.T, s situation) {
 	}
 }
 
+// resolve turns a value of a scenario into the one that is stored: a uniqueValue becomes a number that is unique to the cell
+// and round, and a key gets the region prefix.
 func (c *matrixCell) resolve(value any) any {
 	if n, ok := value.(uniqueValue); ok {
 		return (c.number*100+c.round)*10 + int(n)
@@ -503,7 +507,8 @@ func (m *writeMatrix) checkNoOpenTransactions(t *testing.T, s situation) {
 	}
 }
 
-// allowedResults lists the correct results for the first write of a cell.
+// allowedResults lists the correct results for the first write of a cell. A scenario has "informed" results for a location that
+// has applied the competing write, and "uninformed" ones for a location that decides without having seen it.
 func (c *matrixCell) allowedResults(s situation) (results []writeResult) {
 	waitsForHeal := c.path.worker != "" // a function or pipeline waits until the network heals
 	switch {

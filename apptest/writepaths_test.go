@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// writeVerb is how a path writes.
+// writeVerb is a kind of write.
 type writeVerb string
 
 const (

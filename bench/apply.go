@@ -82,7 +82,7 @@ func (l *savedLog) commit(o Options) (seconds float64, err error) {
 		return 0, err
 	}
 	seconds = cpuOnceIdle() - began
-	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self()))
+	return seconds, l.save(sender.Core(), receiver.Seen().At(sender.Core().Self())) // the receiver's version vector says how much of the sender's log it has
 }
 
 // save writes the location's own log entries that are newer than after to the file.

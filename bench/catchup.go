@@ -42,7 +42,7 @@ func (p *planet) catchUp(o Options) (r Result, err error) {
 	}
 	idle := startWriters(p, o.Rate)
 	time.Sleep(o.Warmup)
-	idle.before.clear()
+	idle.before.clear() // discards the latencies of the warm-up
 	time.Sleep(o.Duration)
 	if err := idle.stop(); err != nil {
 		return r, err

@@ -88,7 +88,7 @@ func measureViewMaintenance(l *location, o Options, name string,
 	}
 	o.Writers = 1
 	_, err = closedLoop(o, &r, func(i int64) error {
-		n := int(spread(i)) % documents
+		n := int(spread(i)) % documents // spread scatters consecutive numbers
 		if err := put(ctx, l.service, api.OpReplace, fmt.Sprintf("k%d", n), orderText(n, int(i))); err != nil {
 			return err
 		}

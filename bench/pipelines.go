@@ -123,7 +123,7 @@ func (p *pipelineFixture) measureAtRate(o Options, r *Result, phase string, rate
 	for _, part := range []time.Duration{o.Warmup, o.Duration} {
 		p.latency.clear()
 		openLoop(rate, part, work)
-		published += int64(batch) * planned(rate, part)
+		published += int64(batch) * planned(rate, part) // planned is the number of calls that openLoop makes
 		if err := p.awaitResults(published); err != nil {
 			return err
 		}

@@ -126,11 +126,11 @@ func regionOutsider(ctx context.Context, r *regionRun) error {
 	if err := awaitReady(o.url+"/_api/health/ready", time.Now().Add(catchUpTimeout)); err != nil {
 		return err
 	}
-	home := client.Region{Name: primaryRegion, Locations: r.names, Outside: "forward"}
-	if _, err := r.createRegions(ctx, home); err != nil {
+	region := client.Region{Name: primaryRegion, Locations: r.names, Outside: "forward"}
+	if _, err := r.createRegions(ctx, region); err != nil {
 		return err
 	}
-	all, members := samples{}, r.members(home)
+	all, members := samples{}, r.members(region)
 	defer all.report(&r.result)
 	written, err := o.sampleAggregates(ctx, all, members)
 	if err != nil {

@@ -202,8 +202,8 @@ func (s samples) report(r *Result) {
 // regionWrites alternates inserts into a region and into a fabric without regions, in process and over HTTP.
 func regionWrites(ctx context.Context, r *regionRun) error {
 	const plainFabric, erased = "plain", 100
-	home := client.Region{Name: primaryRegion, Locations: r.names}
-	c, err := r.createRegions(ctx, home)
+	region := client.Region{Name: primaryRegion, Locations: r.names}
+	c, err := r.createRegions(ctx, region)
 	for i := 0; err == nil && i < erased; i++ { // so that each write has to check whether its customer was erased
 		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(primaryRegion, ":erased", i), false)
 	}
@@ -213,7 +213,7 @@ func regionWrites(ctx context.Context, r *regionRun) error {
 	if err != nil {
 		return err
 	}
-	sides := map[string][]replica{"regional": r.members(home)}
+	sides := map[string][]replica{"regional": r.members(region)}
 	for _, s := range r.services {
 		sides["plain"] = append(sides["plain"], replica{s, plainFabric, "", placedOrders})
 	}

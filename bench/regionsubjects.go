@@ -40,12 +40,12 @@ func regionMove(ctx context.Context, r *regionRun) error {
 // regionReceipt erases one customer of a filled region without waiting for old log entries to expire.
 // It measures the time until every location has confirmed the erasure.
 func regionReceipt(ctx context.Context, r *regionRun) error {
-	home := client.Region{Name: primaryRegion, Locations: r.names}
-	c, err := r.createRegions(ctx, home)
+	region := client.Region{Name: primaryRegion, Locations: r.names}
+	c, err := r.createRegions(ctx, region)
 	if err != nil {
 		return err
 	}
-	members, subjects, began := r.members(home), max(int64(r.Documents)/ordersPerCustomer, 1), time.Now()
+	members, subjects, began := r.members(region), max(int64(r.Documents)/ordersPerCustomer, 1), time.Now()
 	documents := subjects * ordersPerCustomer
 	if err := members[0].fill(ctx, 0, documents); err != nil {
 		return err

@@ -151,7 +151,7 @@ func behindParked(q *workQueue, parked int, r *Result) error {
 	return err
 }
 
-// withBacklogs measures a delivery and a read of the backlog size, with a short backlog and with a long one.
+// withBacklogs measures a delivery and a read of the backlog size (the "figure" in the metric names), with a short backlog and with a long one.
 func withBacklogs(q *workQueue, long int, r *Result) error {
 	for _, backlog := range []int{shortBacklog, long} {
 		message, err := q.measureDelivery(backlog+shortBacklog-q.backlog, shortBacklog)

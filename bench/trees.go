@@ -24,7 +24,7 @@ func trees(o Options) (r Result, err error) {
 	r.set("copies", float64(t.Copies))
 	r.set("busiest_over_mean", t.Busiest)
 	r.set("beats_kb_per_second", t.Beats/1000) // heartbeat traffic
-	r.set("token_rows", float64(t.TokenRows))
+	r.set("token_rows", float64(t.TokenRows))  // version vector entries in a session token
 	r.set("token_bytes", float64(t.TokenBytes))
 	r.set("transferred_over_lacked", t.Transferred)
 	for name, d := range map[string]sim.Delays{"extra": t.Extra, "extra_after_loss": t.ExtraLost} {

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestLocationThatIsBehind gives a client a session with a write that only one location has. When that location fails, the
-// client fails over only with AllowStale.
-func TestLocationThatIsBehind(t *testing.T) {
+// TestFailoverToLaggingLocation gives a client a session with a write that only one location has. When that location fails,
+// calls at the other one time out, unless AllowStale is set.
+func TestFailoverToLaggingLocation(t *testing.T) {
 	t.Parallel()
 	upToDate := func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Selvedge-Session", "seen-at-fra")

@@ -102,7 +102,7 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	stop()
 	if err != nil {
 		cancel()
-		return nil, documented(err)
+		return nil, documented(err) // unwraps internal error types to the exported ones
 	}
 	e.reportOutage(nil)
 	e.body, e.cancel = response.Body, cancel
@@ -123,7 +123,7 @@ func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Respo
 	route := routedCall{k, c}
 	connect := func(table *regionTable) (*http.Response, error) {
 		member := route.clientForRegion(table, c.region)
-		response, err := member.once(ctx, k, body)
+		response, err := member.once(ctx, k, body) // one attempt, without retries
 		e.failedOver = err != nil && member.failed(k, err) && e.failovers < len(member.locations.list)-1
 		return response, err
 	}

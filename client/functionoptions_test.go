@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestOlderLocationGetsNoOptionThatItWouldIgnore(t *testing.T) {
+func TestDeployRefusesOptionUnknownToLocation(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {

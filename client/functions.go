@@ -14,7 +14,7 @@ type Deployment struct {
 	Version  string   `json:"version"`
 	Deployed string   `json:"deployed"`           // ISO 8601, in UTC
 	User     string   `json:"user"`               // the user that deployed it
-	Roles    []string `json:"roles,omitempty"`    // the roles that it runs with; without any it has all rights in the fabric
+	Roles    []string `json:"roles,omitempty"`    // the roles that it runs with; nil grants all rights in the fabric
 	Stream   string   `json:"stream,omitempty"`   // the stream whose messages it handles
 	Attempts int      `json:"attempts,omitempty"` // how often it tries a message
 	Schedule string   `json:"schedule,omitempty"` // when it runs by itself: `every 10m`, `@daily`, or the five fields of cron; in UTC unless `CRON_TZ=ZONE` comes first

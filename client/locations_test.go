@@ -101,8 +101,8 @@ func newFailoverClient(t *testing.T, cfg Config) (c *Client, fra, syd *fakeLocat
 	return c, fra, syd, clock, pauses
 }
 
-// TestWhatMovesOn checks which failures make a read or a write fail over to the next location.
-func TestWhatMovesOn(t *testing.T) {
+// TestFailoverByKindOfFailure checks which failures make a read or a write fail over to the next location.
+func TestFailoverByKindOfFailure(t *testing.T) {
 	t.Parallel()
 	hangs := func(w http.ResponseWriter, _ *http.Request) { hangUp(w) }
 	for name, c := range map[string]struct {
@@ -200,7 +200,7 @@ func TestCommittedWriteOfKilledLocation(t *testing.T) {
 }
 
 // Transactions and query cursors never fail over from the location where they began.
-func TestWhatIsBoundStays(t *testing.T) {
+func TestTransactionsAndCursorsDoNotFailOver(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, _, _ := newFailoverClient(t, Config{Retries: 1})
 	fra.setHandler(func(w http.ResponseWriter, r *http.Request) {
@@ -237,7 +237,7 @@ func TestWhatIsBoundStays(t *testing.T) {
 }
 
 // The client returns to the first location only after several consecutive successful health checks.
-func TestReturn(t *testing.T) {
+func TestFailbackAfterHealthChecks(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, clock, _ := newFailoverClient(t, Config{})
 	checks := make(chan bool, 1)
@@ -281,7 +281,7 @@ func TestReturn(t *testing.T) {
 	}
 }
 
-func TestFeedMovesOn(t *testing.T) {
+func TestFeedResumesAtNextLocation(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, _, pauses := newFailoverClient(t, Config{})
 	fra.setHandler(func(w http.ResponseWriter, _ *http.Request) {
@@ -305,7 +305,7 @@ func TestFeedMovesOn(t *testing.T) {
 	}
 }
 
-func TestNoneAnswers(t *testing.T) {
+func TestAllLocationsUnreachable(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, _, pauses := newFailoverClient(t, Config{Retries: 2})
 	fra.Close()

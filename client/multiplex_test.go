@@ -60,7 +60,7 @@ func newMultiplexedClient(t *testing.T, cfg Config, h http.HandlerFunc) *Client 
 	return c
 }
 
-func TestPartsCarryWhatRequestsDo(t *testing.T) {
+func TestMultiplexedRequestEqualsPlainRequest(t *testing.T) {
 	t.Parallel()
 	seen := make(chan string, 1)
 	c := newMultiplexedClient(t, Config{APIKey: "k", Consistency: "stable", Durability: 2, Deadline: time.Minute}, func(w http.ResponseWriter, r *http.Request) {
@@ -86,7 +86,7 @@ func TestPartsCarryWhatRequestsDo(t *testing.T) {
 	}
 }
 
-func TestBrokenPartsAreRepeatedOnlyIfSafe(t *testing.T) {
+func TestAbortedMultiplexedCallIsRetriedOnlyIfSafe(t *testing.T) {
 	t.Parallel()
 	keys := make(chan string, 10)
 	c := newMultiplexedClient(t, Config{Retries: 1}, func(_ http.ResponseWriter, r *http.Request) {
@@ -104,7 +104,7 @@ func TestBrokenPartsAreRepeatedOnlyIfSafe(t *testing.T) {
 	}
 }
 
-func TestPartsFollowRedirectsAndFailOver(t *testing.T) {
+func TestMultiplexedCallsFollowRedirectsAndFailOver(t *testing.T) {
 	t.Parallel()
 	second, _ := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, `{"_key":"elsewhere"}`) })
 	var stopping atomic.Bool

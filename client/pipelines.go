@@ -7,8 +7,7 @@ import (
 	"net/url"
 )
 
-// Pipeline is a streaming SQL program that reads a stream and writes streams and
-// collections. Deploying uses only Name and Text.
+// Pipeline describes a deployed streaming SQL program, which reads streams and writes streams and collections.
 type Pipeline struct {
 	Name      string              `json:"name"`
 	Text      string              `json:"text"`

@@ -47,8 +47,8 @@ func TestRetriesEndWithTheDeadline(t *testing.T) {
 	}
 }
 
-// Change feeds and consumers continue after a 502, 503 or 504 from a proxy.
-func TestFollowersOutlastABadGateway(t *testing.T) {
+// A change feed fails over after a 502 from a proxy. A consumer continues after a 502, 503 or 504 from one.
+func TestFeedsAndConsumersSurviveBadGateway(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, _, _ := newFailoverClient(t, Config{})
 	fra.setHandler(replyWithError(502, 0, ""))

@@ -9,14 +9,13 @@ import (
 	"time"
 )
 
-// Role defines what its holders may do in a fabric. The rights are read, write and admin,
-// and "*" matches every collection or query worker (saved query) that is not named. Omitted members allow
-// nothing.
+// Role defines what its holders may do in a fabric. The rights are read, write and admin, and "*" matches every collection or
+// worker that is not named. A worker is a saved query, a function or a pipeline. An omitted field grants nothing.
 type Role struct {
 	Name        string                    `json:"name,omitempty"`
 	Fabric      []string                  `json:"fabric,omitzero"`       // rights to everything in the fabric
 	Collections map[string][]string       `json:"collections,omitempty"` // rights by collection
-	Workers     map[string][]string       `json:"workers,omitempty"`     // rights by query worker, which can also be "run"
+	Workers     map[string][]string       `json:"workers,omitempty"`     // rights by worker, which can also be "run"
 	Fields      map[string]RoleFields     `json:"fields,omitempty"`      // by collection
 	Rows        map[string]string         `json:"rows,omitempty"`        // by collection: the condition for a document, as d.owner == @user
 	Memberships map[string]RoleMembership `json:"memberships,omitempty"` // by the name under which Rows and Topics use them

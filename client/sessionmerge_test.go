@@ -39,7 +39,7 @@ func TestBurstOfCallsLeavesFewTokens(t *testing.T) {
 }
 
 // When replies stop naming an evicted location, the session drops it from its version vector, even though calls always overlap.
-func TestBusySessionLosesTheRowsThatAnswersDrop(t *testing.T) {
+func TestSessionDropsEvictedOriginUnderOverlappingCalls(t *testing.T) {
 	t.Parallel()
 	const callers, evicted = 64, 2
 	var s session

@@ -44,7 +44,7 @@ type committer func(ctx context.Context, bound Stream, lease string, o *pullOutc
 
 // consume implements Consume. If commit is set, it acknowledges the messages.
 func (s Stream) consume(ctx context.Context, subscription string, handle func(StreamMessage) error, commit committer) error {
-	s.client = s.client.first()
+	s.client = s.client.first() // pins the client to one location
 	global := false
 	for ctx.Err() == nil {
 		pulled, err := s.Pull(ctx, subscription, 100, consumeLease, 30*time.Second)

@@ -76,8 +76,8 @@ func (f inMemoryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// TestConsumersKeepMessagesThatTakeLong checks that a consumer extends its lease while a slow handler runs.
-func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
+// TestConsumeExtendsLeaseForSlowHandler checks that a consumer extends its lease while a slow handler runs.
+func TestConsumeExtendsLeaseForSlowHandler(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var until time.Time // when the lease ends
@@ -121,8 +121,8 @@ func TestConsumersKeepMessagesThatTakeLong(t *testing.T) {
 	})
 }
 
-// TestSubscriptionsStayAtTheFirstLocation checks that calls on a subscription never fail over. Another location's subscription
-// of the same name would deliver the messages again.
+// TestSubscriptionsStayAtTheFirstLocation checks that calls on a local subscription never fail over. Another location's
+// subscription of the same name would deliver the messages again.
 func TestSubscriptionsStayAtTheFirstLocation(t *testing.T) {
 	t.Parallel()
 	c, fra, syd, _, _ := newFailoverClient(t, Config{})
@@ -157,9 +157,9 @@ func TestSubscriptionsStayAtTheFirstLocation(t *testing.T) {
 	}
 }
 
-// TestConsumeGivesBack uses a slow handler and then cancels the context. Messages that have not reached the handler are
+// TestConsumeReleasesUnhandledMessages uses a slow handler and then cancels the context. Messages that have not reached the handler are
 // released, and an expired lease does not stop the consumer.
-func TestConsumeGivesBack(t *testing.T) {
+func TestConsumeReleasesUnhandledMessages(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

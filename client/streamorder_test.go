@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// When a message of a key-shared subscription fails, later messages with the same key are released without being handled.
+// When a message of a key-shared subscription fails, later messages with the same key are released instead of acknowledged.
 func TestConsumersKeepTheOrderOfKeys(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ kind, failure, want string }{

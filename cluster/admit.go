@@ -18,7 +18,7 @@ type Admit struct {
 	Needs  uint32    // the feature level (package feature) that the requester needs to read the fabric's data
 	Mesh   int       // the maximum number of members in a full mesh; above it, all must support the links of replication/plan; 0 for no limit
 	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
-	Reply  JoinReply // the caller sets Tenant and Founding; Origin is set on admission
+	Reply  JoinReply // the caller sets Tenant, and Founding if the fabric may have been created concurrently elsewhere; Origin is set on admission
 
 	remembered clock.Origin // the origin last persisted with a Remember effect
 	flushed    bool         // a Flush effect was returned

@@ -38,7 +38,7 @@ type Replace struct {
 	Planet bool
 	// Listed reports whether the fabric still belongs at this location.
 	Listed func() bool
-	// Join returns the run that requests the next incarnation. It is called after Retire.
+	// Join returns the state machine that requests the next incarnation. It is called after Retire.
 	Join func() *Join
 
 	steps    int

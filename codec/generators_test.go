@@ -17,7 +17,7 @@ type history struct {
 	deps    map[clock.Row]clock.Vector
 }
 
-func (h *history) seenBy(entry clock.Row) (clock.Vector, bool) {
+func (h *history) depsOf(entry clock.Row) (clock.Vector, bool) {
 	deps, ok := h.deps[entry]
 	return deps, ok
 }
@@ -50,18 +50,18 @@ func newHistory(seed uint64, origins, entries int) *history {
 	return h
 }
 
-func (h *history) compact(i int, seenBy codec.DepsLookup) []byte {
+func (h *history) compact(i int, depsOf codec.DepsLookup) []byte {
 	e := h.entries[i]
-	return codec.CompactBatch(&codec.Batch{Origin: e.Stamp.Origin, After: e.Prev, Entries: []codec.Entry{e}}, h.pasts[i], seenBy)
+	return codec.CompactBatch(&codec.Batch{Origin: e.Stamp.Origin, After: e.Prev, Entries: []codec.Entry{e}}, h.pasts[i], depsOf)
 }
 
 // expandBatch decodes a batch and expands its generators to full dependencies, as a receiver does.
-func expandBatch(data []byte, past codec.Past, seenBy codec.DepsLookup) ([]codec.Entry, error) {
+func expandBatch(data []byte, past codec.Past, depsOf codec.DepsLookup) ([]codec.Entry, error) {
 	b, err := codec.SplitBatch(data)
 	for i := 0; err == nil && i < len(b.Entries); i++ {
 		e := &b.Entries[i]
 		if err = b.Coded[i].Decode(e, past); err == nil && b.Coded[i].Generators() {
-			if !codec.Expand(past.Deps, e.Deps, seenBy) {
+			if !codec.Expand(past.Deps, e.Deps, depsOf) {
 				err = errUnknownGenerator
 			}
 		}
@@ -80,8 +80,8 @@ func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
 		h := newHistory(seed, 100, 1000)
 		compact, whole := 0, 0
 		for i, want := range h.entries {
-			data := h.compact(i, h.seenBy)
-			got, err := expandBatch(data, h.pasts[i], h.seenBy)
+			data := h.compact(i, h.depsOf)
+			got, err := expandBatch(data, h.pasts[i], h.depsOf)
 			if err != nil || !got[0].Deps.Equal(want.Deps) || got[0].System != want.System || got[0].Chain != want.Chain {
 				t.Fatalf("seed %d: entry %+v was decoded as %+v, %v", seed, want, got, err)
 			}
@@ -96,14 +96,14 @@ func TestGeneratorsGiveTheDependenciesExactly(t *testing.T) {
 }
 
 // A receiver that does not know a generator fails instead of guessing the dependencies.
-func TestUnknownGeneratorsAreNoGuess(t *testing.T) {
+func TestUnknownGeneratorFailsExpansion(t *testing.T) {
 	t.Parallel()
 	h, refused := newHistory(1, 30, 300), 0
 	for i, want := range h.entries {
 		if b, err := codec.DecodeBatch(h.compact(i, noKnownEntries), h.pasts[i]); err != nil || !b.Entries[0].Deps.Equal(want.Deps) {
 			t.Fatalf("a sender that knows no generators wrote %+v as %+v, %v", want, b, err)
 		}
-		data := h.compact(i, h.seenBy)
+		data := h.compact(i, h.depsOf)
 		got, err := expandBatch(data, h.pasts[i], noKnownEntries)
 		if err == nil && !got[0].Deps.Equal(want.Deps) {
 			t.Fatalf("a receiver that knows no generators read %+v as %+v", want, got)
@@ -121,7 +121,7 @@ func TestUnknownGeneratorsAreNoGuess(t *testing.T) {
 }
 
 // If a generator has dependencies that the entry lacks, which no valid history allows, the entry is sent with its full vector and arrives unchanged.
-func TestAGeneratorThatSawMoreIsNotNamed(t *testing.T) {
+func TestInconsistentGeneratorKeepsDependenciesExact(t *testing.T) {
 	t.Parallel()
 	h := newHistory(2, 30, 300)
 	more := func(entry clock.Row) (clock.Vector, bool) { return h.deps[entry].With(2, clock.MaxTime), true }
@@ -136,15 +136,15 @@ func FuzzCompactBatch(f *testing.F) {
 	h := newHistory(3, 10, 60)
 	last := len(h.entries) - 1
 	for i := last - 5; i <= last; i++ {
-		f.Add(h.compact(i, h.seenBy))
+		f.Add(h.compact(i, h.depsOf))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		entries, err := expandBatch(data, h.pasts[last], h.seenBy)
+		entries, err := expandBatch(data, h.pasts[last], h.depsOf)
 		if err != nil {
 			return
 		}
 		b := codec.Batch{Origin: entries[0].Stamp.Origin, After: entries[0].Prev, Entries: entries}
-		again, err := expandBatch(codec.CompactBatch(&b, h.pasts[last], h.seenBy), h.pasts[last], h.seenBy)
+		again, err := expandBatch(codec.CompactBatch(&b, h.pasts[last], h.depsOf), h.pasts[last], h.depsOf)
 		for i := range entries {
 			if err != nil || !again[i].Deps.Equal(entries[i].Deps) {
 				t.Fatalf("%+v came back as %+v, %v", entries, again, err)

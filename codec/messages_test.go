@@ -31,7 +31,7 @@ func someMessages() []codec.Message {
 	}
 }
 
-func TestMessagesComeBack(t *testing.T) {
+func TestMessagesRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, p := range []codec.Producer{{}, {Name: "press", Last: 300}} {
 		data := appendMessages(p, someMessages())

@@ -21,7 +21,7 @@ func sampleCheckpoint() codec.Checkpoint {
 }
 
 // A checkpoint survives encoding and decoding, and a truncated one is refused.
-func TestReachedComesBack(t *testing.T) {
+func TestCheckpointRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, r := range []codec.Checkpoint{{}, sampleCheckpoint()} {
 		data := codec.AppendCheckpoint(nil, &r)
@@ -37,7 +37,7 @@ func TestReachedComesBack(t *testing.T) {
 }
 
 // Checkpoint.IsHandled and IsBatchHandled report as done only the messages that Done covers and that are not pending.
-func TestReachedHas(t *testing.T) {
+func TestCheckpointIsHandled(t *testing.T) {
 	t.Parallel()
 	r := sampleCheckpoint()
 	for _, c := range []struct {
@@ -61,7 +61,7 @@ func TestReachedHas(t *testing.T) {
 	}
 }
 
-func FuzzReached(f *testing.F) {
+func FuzzCheckpoint(f *testing.F) {
 	r := sampleCheckpoint()
 	f.Add(codec.AppendCheckpoint(nil, &r))
 	f.Add(codec.AppendCheckpoint(nil, &codec.Checkpoint{}))

@@ -81,9 +81,9 @@ func drawChainedLog(t *rapid.T) (log []codec.Entry, records []codec.LogRecord) {
 	return log, records
 }
 
-// TestPayloadsLeaveAndTheChainVerifies strips random streams from random records. The remaining changes and the chain hashes
+// TestStrippingPayloadsPreservesHashChain strips random streams from random records. The remaining changes and the chain hashes
 // stay the same, and any flipped bit is detected.
-func TestPayloadsLeaveAndTheChainVerifies(t *testing.T) {
+func TestStrippingPayloadsPreservesHashChain(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		log, records := drawChainedLog(t)
@@ -156,7 +156,7 @@ func wantEqualExceptPayloads(t *rapid.T, original, stripped *codec.Entry) {
 }
 
 // Payloads of local streams can always be stripped, because they are not replicated and no chain hash covers them.
-func TestLocalPayloadsLeave(t *testing.T) {
+func TestLocalPayloadsCanAlwaysBeStripped(t *testing.T) {
 	t.Parallel()
 	e := codec.Entry{Stamp: clock.Stamp{Time: 9, Origin: origin}, Prev: 5, Body: codec.AppendChanges(nil, []codec.Change{published("s", "for all")}),
 		Local: codec.AppendChanges(nil, []codec.Change{published("own", "for here")})}

@@ -96,7 +96,7 @@ func (o *outboxTest) wantRowCount(f *fabric.Fabric, collection string, want int6
 }
 
 // Each row arrives exactly once despite a lost request, a lost reply or a competing sender.
-func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
+func TestExportSurvivesLostRepliesAndCompetingSenders(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {
 		lost, rows := errcode.Fail(errcode.RegionUnreachable, "lost"), int64(0)
@@ -128,6 +128,8 @@ func TestExportSurvivesLostRepliesAndRivals(t *testing.T) {
 	})
 }
 
+// Rows that the region's policy forbids wait in the outbox until it allows them. The waiting rows of a dropped pipeline, and a
+// row that the parent refuses, go to the pipeline's dead-letter stream, NAME-faults.
 func TestExportHoldsRowsAndReportsRefusals(t *testing.T) {
 	t.Parallel()
 	withOutbox(t, func(o *outboxTest) {

@@ -42,8 +42,8 @@ func staticImports(f *file) []string {
 	return slices.Compact(out)
 }
 
-// TestBundleConsole checks that the console's frame (the application shell) loads in one request, that no page imports another,
-// and that builds are reproducible, so that every location serves the same frame.
+// TestBundleConsole checks that the console's frame (the application shell) loads in one request, that pages import only
+// sharedModules from each other, and that two builds of the frame are identical, so that every location serves the same bytes.
 func TestBundleConsole(t *testing.T) {
 	t.Parallel()
 	files, err := load(embedded)

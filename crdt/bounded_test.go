@@ -48,6 +48,7 @@ func b2i(b bool) int64 {
 	return 0
 }
 
+// rightsAddUp compares the sums and rights of the replica's bounded counters with those of the reference model.
 func (r *replica) rightsAddUp() error {
 	for _, path := range []value.Path{{"a"}, {"b"}, {"a", "a"}, {"b", "a"}} {
 		got, want := r.doc.Bounded(path), r.known.counter(path)

@@ -8,7 +8,7 @@ import (
 )
 
 // An expiry removes only the writes that causally precede it. A concurrent insert survives, in either merge order.
-func TestExpiryClearsWhatItHasSeen(t *testing.T) {
+func TestExpiryClearsOnlyCausallyEarlierWrites(t *testing.T) {
 	t.Parallel()
 	type step struct {
 		stamp clock.Stamp

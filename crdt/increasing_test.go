@@ -23,7 +23,7 @@ func declareIncreasing(t *testing.T, path string, by string) Declarations {
 	return decls
 }
 
-func TestOnlyRaisesAreWritten(t *testing.T) {
+func TestIncreasingFieldAcceptsOnlyRaises(t *testing.T) {
 	t.Parallel()
 	decls := declareIncreasing(t, "lot.highest", "amount")
 	for _, c := range []struct {
@@ -66,7 +66,7 @@ func stamp(ms int64, o clock.Origin) clock.Stamp {
 }
 
 // A seal closes an increasing field. The earliest seal wins, and only raises with earlier timestamps count, whatever their order of arrival.
-func TestSealCountsByTime(t *testing.T) {
+func TestEarliestSealExcludesLaterRaises(t *testing.T) {
 	t.Parallel()
 	path, decls := value.Path{"level"}, declareIncreasing(t, "level", "")
 	d := New()

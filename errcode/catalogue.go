@@ -358,7 +358,7 @@ func sessionRows() []Row {
 	}
 }
 
-// tenantRows are the errors of limits, plans and machines.
+// tenantRows are the errors of limits, plans, token issuers and machines.
 func tenantRows() []Row {
 	return []Row{
 		{TenantLimit, 429, 30046, "the tenant is at a limit", "The message names the limit and what was used. Try again after the time in `Retry-After`, use less (for `stored-bytes` remove documents), or ask the operator of the planet for a higher limit.", 10},

@@ -113,7 +113,7 @@ func stripMarkdown(text string) string {
 	}
 }
 
-// AppendItem appends the error as an item of a bulk reply. It has no code and names no document, because clients
+// AppendItem appends the error as an item of a bulk reply. It omits the HTTP status. It also names no document, because clients
 // recognize successful items by their _id.
 func (e *Error) AppendItem(dst []byte) []byte {
 	item := *e

@@ -89,7 +89,7 @@ func TestFullQueueMakesCommitsWait(t *testing.T) {
 	})
 }
 
-func TestCloseEndsTheWaitForRoom(t *testing.T) {
+func TestCloseUnblocksCommitsWaitingOnFullQueue(t *testing.T) {
 	t.Parallel()
 	onSlowDisk(t, fabric.Config{QueueLimit: 2}, func(t *testing.T, f *fabric.Fabric) {
 		var writers sync.WaitGroup

@@ -57,8 +57,8 @@ func TestBacklogIsAppliedInParts(t *testing.T) {
 		t.Fatalf("refused %+v, %v", refused, err)
 	}
 	v := f.View()
-	defer func() { _ = v.Close() }() // only releases the snapshot
-	if err := f.Settle(t.Context(), v.Number()); err != nil {
+	defer func() { _ = v.Close() }()                          // only releases the snapshot
+	if err := f.Settle(t.Context(), v.Number()); err != nil { // waits until the view is durable
 		t.Fatal(err)
 	}
 	if got := f.Progress().Vector; got.At(2) != lastEntries[2].Stamp.Time || got.At(3) != 0 || got.At(4) != 0 {

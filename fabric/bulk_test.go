@@ -80,7 +80,7 @@ func wantOutcomes(t *testing.T, f *fabric.Fabric, key string, first int, want st
 
 // An item whose document changes during preparation is deferred; the rest of the chunk is not prepared again. Key generation
 // calls Options.Random, which serves as the hook for the concurrent write.
-func TestHotDocumentLeavesItsChunk(t *testing.T) {
+func TestConcurrentWriteDefersOnlyItsChunkItem(t *testing.T) {
 	t.Parallel()
 	var duringPreparation atomic.Pointer[func()]
 	random := func() uint64 {
@@ -126,7 +126,7 @@ func TestRepeatedChunkWritesNothingTwice(t *testing.T) {
 }
 
 // If a retry commits while the first attempt is being prepared, the first attempt replays the retry's results.
-func TestRepeatThatOvertakesAChunkCausesNoRefusal(t *testing.T) {
+func TestChunkReplaysRetryThatCommitsFirst(t *testing.T) {
 	t.Parallel()
 	var once atomic.Pointer[func()]
 	var next atomic.Uint64
@@ -153,7 +153,7 @@ func TestRepeatThatOvertakesAChunkCausesNoRefusal(t *testing.T) {
 }
 
 // Earlier versions store and look up idempotency records only per item, under ItemKey. Retries must work across versions in both directions.
-func TestChunksAndRecordsOfEarlierVersions(t *testing.T) {
+func TestChunkIdempotencyAcrossVersions(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
 	f := openBulk(t, db, fabric.Config{})
@@ -189,7 +189,7 @@ func TestSharedCommitStaysWithinBatchBytes(t *testing.T) {
 }
 
 // When the unreplicated chunk of an evicted location is salvaged, only the conflicting item is refused.
-func TestUnsentChunkIsCommittedAgainItemByItem(t *testing.T) {
+func TestSalvagedChunkIsRecommittedItemByItem(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)
 	after := w.evicted.Seen().At(2)
@@ -207,7 +207,7 @@ func TestUnsentChunkIsCommittedAgainItemByItem(t *testing.T) {
 }
 
 // A chunk of inserts in ascending key order detects the keys that already exist.
-func TestAscendingKeysFindTheDocumentsAmongThem(t *testing.T) {
+func TestAscendingInsertsDetectExistingKeys(t *testing.T) {
 	t.Parallel()
 	for _, taken := range [][]int{{10, 25, 49}, {11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 48}} { // fewer and more than a scan reads
 		f := openBulk(t, memory.New(memory.Options{}), fabric.Config{})
@@ -243,7 +243,7 @@ func TestChunkDefersWritesThatNeedAnotherLocation(t *testing.T) {
 	})
 }
 
-func TestItemAloneIsAnsweredFromTheSharedCommitOfAnotherAttempt(t *testing.T) {
+func TestSingleItemIsReplayedFromChunkRecord(t *testing.T) {
 	t.Parallel()
 	var once atomic.Pointer[func()]
 	var next atomic.Uint64

@@ -97,7 +97,7 @@ func (s *sharedCommit) replayChunk() error {
 			if result.OldRev = result.OldRev[chunkResultPrefixBytes:]; s.chunk.Writes[i].Op == Remove {
 				result.Rev = result.OldRev
 			}
-			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp}
+			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp} // lasting: the reply must wait for the disk
 			if binary.BigEndian.Uint64(prefix[2:]) != s.requestHash(i) {
 				s.outcomes[i] = Outcome{Decided: true, Err: keyReused()}
 			}

@@ -111,9 +111,9 @@ func randomIntervalWrite(rng *rand.Rand) fabric.Write {
 	return w
 }
 
-// TestBrokenPromisesStayPending declares constraints (promises) that existing documents violate. Each becomes active once its
+// TestViolatedConstraintsStayPending declares constraints (promises) that existing documents violate. Each becomes active once its
 // violations are corrected.
-func TestBrokenPromisesStayPending(t *testing.T) {
+func TestViolatedConstraintsStayPending(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 3, 2)
 	a, b := p.all[0], p.all[1]

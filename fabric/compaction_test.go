@@ -178,7 +178,7 @@ func (w *compactWorld) step() {
 			r.pull(o, w.all[w.rng.IntN(len(w.all))].self, 1+w.rng.IntN(20))
 		}
 	case n < 80:
-		r.learn(w.all)
+		r.learn(w.all) // r learns which writes all replicas have
 		r.upkeep()
 	case n < 81 && len(w.truncations) < 2 && len(w.sent) < 1000:
 		r.do(func() error {
@@ -191,7 +191,7 @@ func (w *compactWorld) step() {
 	case n < 87:
 		from := w.all[w.rng.IntN(len(w.all))]
 		if exchange([]*replica{from, r}); from != r && from.core.Progress(from.wall).Vector.Dominates(r.core.Progress(r.wall).Vector) {
-			r.take(from)
+			r.take(from) // r installs a snapshot of from
 			r.sync()
 		}
 	case n < 89: // never shorter than at first, which check relies on
@@ -235,7 +235,7 @@ func TestCompaction(t *testing.T) {
 				w.all = append(w.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
 			}
 			first := w.all[0]
-			first.found()
+			first.found() // creates the fabric
 			spec := fabric.StreamSpec{Retention: time.Duration(w.retention) * time.Millisecond, Compact: fabric.CompactAll}
 			first.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &spec}, nil))
 			first.join(w.all[1:]...)
@@ -256,8 +256,8 @@ func TestCompaction(t *testing.T) {
 	}
 }
 
-// TestCompactionIsSwitched turns compaction off and on again. One replica has deleted messages meanwhile, the other learns of both at once.
-func TestCompactionIsSwitched(t *testing.T) {
+// TestTogglingCompactionConverges turns compaction off and on again. One replica has deleted messages meanwhile, the other learns of both at once.
+func TestTogglingCompactionConverges(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	w := &compactWorld{t: t, all: []*replica{a, b}, retention: 60_000}

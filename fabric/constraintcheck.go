@@ -88,7 +88,7 @@ func (c constraintCheck) requireFor(r resource, document string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		c.p.Reads = append(c.p.Reads, guard(n.key))
+		c.p.Reads = append(c.p.Reads, guard(n.key)) // guard hashes the key for conflict detection
 		n.owner, n.transferred = c.promises.owners.owner(r, record)
 	}
 	c.p.needs.add(n)

@@ -131,9 +131,9 @@ func TestEntriesOfRoundedIntegersAreConverted(t *testing.T) {
 	})
 }
 
-// TestUniqueWhileConverted checks that a unique index under conversion accepts adjacent large integers and refuses duplicates,
+// TestUniqueIndexIsEnforcedDuringConversion checks that a unique index under conversion accepts adjacent large integers and refuses duplicates,
 // in one-shot and interactive transactions.
-func TestUniqueWhileConverted(t *testing.T) {
+func TestUniqueIndexIsEnforcedDuringConversion(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 3)
 	r.found()

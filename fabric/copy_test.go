@@ -93,7 +93,7 @@ func (f *feedCopy) restart() {
 }
 
 // checkFeedCopies lets the replicas converge, and checks that each copy ends up equal to the collections, at whichever replica it resumes.
-func (p *planet) checkFeedCopies(followers []*feedCopy) {
+func (p *planet) checkFeedCopies(copies []*feedCopy) {
 	p.t.Helper()
 	exchange(p.all)
 	at := int64(0)
@@ -105,7 +105,7 @@ func (p *planet) checkFeedCopies(followers []*feedCopy) {
 		r.renew()
 		r.upkeep()
 	}
-	for _, f := range followers {
+	for _, f := range copies {
 		for _, r := range p.all {
 			there := &feedCopy{f.name, r, f.token, maps.Clone(f.docs), slices.Clone(f.log)}
 			there.read()
@@ -116,7 +116,7 @@ func (p *planet) checkFeedCopies(followers []*feedCopy) {
 	}
 }
 
-func TestCopiesEndAsTheCollections(t *testing.T) {
+func TestFeedCopiesConvergeToCollections(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -145,8 +145,8 @@ func TestCopiesEndAsTheCollections(t *testing.T) {
 	}
 }
 
-// TestAPatchOfWhatHasExpired lets a document expire at one location before an earlier update from another location arrives.
-func TestAPatchOfWhatHasExpired(t *testing.T) {
+// TestFeedReportsLateUpdateOfExpiredDocumentAsExpiry lets a document expire at one location before an earlier update from another location arrives.
+func TestFeedReportsLateUpdateOfExpiredDocumentAsExpiry(t *testing.T) {
 	t.Parallel()
 	for _, reported := range []bool{true, false} {
 		p := newPlanet(t, 77, 2)
@@ -168,8 +168,8 @@ func TestAPatchOfWhatHasExpired(t *testing.T) {
 	}
 }
 
-// TestTheSameEndAgain overwrites an expired document with one that has the same, already past, expiry time.
-func TestTheSameEndAgain(t *testing.T) {
+// TestFeedExpiresDocumentRewrittenWithSameExpiry overwrites an expired document with one that has the same, already past, expiry time.
+func TestFeedExpiresDocumentRewrittenWithSameExpiry(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 78, 1)
 	a := p.all[0]
@@ -182,9 +182,9 @@ func TestTheSameEndAgain(t *testing.T) {
 	p.checkFeedCopies([]*feedCopy{reader})
 }
 
-// TestADroppedRuleShowsWhatHadExpired drops a TTL index at one location after a document has expired only at the other. The
+// TestConcurrentDropOfTTLIndexRestoresExpiredDocument drops a TTL index at one location after a document has expired only at the other. The
 // document must reappear there, also in the feed.
-func TestADroppedRuleShowsWhatHadExpired(t *testing.T) {
+func TestConcurrentDropOfTTLIndexRestoresExpiredDocument(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 79, 2)
 	a, b := p.all[0], p.all[1]
@@ -205,8 +205,8 @@ func TestADroppedRuleShowsWhatHadExpired(t *testing.T) {
 	p.checkFeedCopies([]*feedCopy{reader})
 }
 
-// TestReadersOfSeveralLocations moves a feed reader between two locations that apply concurrent writes in different orders.
-func TestReadersOfSeveralLocations(t *testing.T) {
+// TestFeedReaderMovesBetweenLocations moves a feed reader between two locations that apply concurrent writes in different orders.
+func TestFeedReaderMovesBetweenLocations(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 81, 2)
 	a, b := p.all[0], p.all[1]

@@ -11,7 +11,7 @@ import (
 
 // Salvaging the unreplicated commits of an evicted location recreates its placed (geo-partitioned) collections, unless a global
 // collection has taken the name.
-func TestUnsentPlacedCollectionsAreCreatedAgain(t *testing.T) {
+func TestSalvageRecreatesPlacedCollections(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)
 	after := w.evicted.Seen().At(2)

@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// TestDigestsTellIndexesApart checks the digest (state checksum). It must not depend on whether an index is built or expired
+// TestDigestDetectsIndexCorruption checks the digest (state checksum). It must not depend on whether an index is built or expired
 // documents are deleted yet, but must change with a missing or extra index entry.
-func TestDigestsTellIndexesApart(t *testing.T) {
+func TestDigestDetectsIndexCorruption(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
@@ -49,7 +49,7 @@ func TestDigestsTellIndexesApart(t *testing.T) {
 	if digest(a, wallBase) == digest(a, wallBase+20_000) {
 		t.Error("documents that have expired still count")
 	}
-	pass(all, 60_000)
+	pass(all, 60_000) // advances all clocks
 	exchange(all)
 	for _, r := range all {
 		r.learn(all)
@@ -99,7 +99,7 @@ func TestDigestsTellIndexesApart(t *testing.T) {
 }
 
 // A digest reads the whole fabric, so it must stop when its context is cancelled.
-func TestDigestEndsWithItsCaller(t *testing.T) {
+func TestDigestStopsOnCancellation(t *testing.T) {
 	t.Parallel()
 	f := inMemory(t, fabric.Limits{})
 	create(t, f, "c", nil)

@@ -40,7 +40,7 @@ func TestCountersStayWithinBounds(t *testing.T) {
 	}
 }
 
-func TestBoundsAreForNewFields(t *testing.T) {
+func TestBoundsCanBeDeclaredOnlyOnUnusedFields(t *testing.T) {
 	t.Parallel()
 	f := open(t, t.TempDir())
 	create(t, f, "items", nil)
@@ -62,7 +62,7 @@ func TestBoundsAreForNewFields(t *testing.T) {
 }
 
 // Deleting an expired document must keep its bounded counters, which other locations may still be changing.
-func TestExpiredDocumentsLeaveTheirCounters(t *testing.T) {
+func TestExpiryKeepsBoundedCounters(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
 	r.found()
@@ -91,7 +91,7 @@ func TestExpiredDocumentsLeaveTheirCounters(t *testing.T) {
 }
 
 // Bounded counters and expiry can be combined only in local collections. Elsewhere the counters of expired documents would stay forever.
-func TestBoundsWhereDocumentsExpire(t *testing.T) {
+func TestBoundsWithExpiryRequireLocalCollection(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
 	r.found()

@@ -25,7 +25,7 @@ func (ps *Promises) confirmEscrow() (change SchemaChange) {
 			if !seen {
 				declaredAt = c.pub.vector
 			}
-			if stillPending[id] = declaredAt; c.pub.stable.Dominates(declaredAt) {
+			if stillPending[id] = declaredAt; c.pub.stable.Dominates(declaredAt) { // true once every member has applied the declaration
 				confirmed = append(confirmed, p)
 			}
 		}

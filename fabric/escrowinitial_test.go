@@ -49,7 +49,7 @@ func (r *replica) addWithinEscrow(field string, by int64) {
 }
 
 // A counter's initial escrow is granted only once, even if several locations declare its bounds concurrently.
-func TestBoundsDeclaredAtOnce(t *testing.T) {
+func TestConcurrentDeclarationsGrantEscrowOnce(t *testing.T) {
 	t.Parallel()
 	fra, syd, tok := newReplica(t, "fra", 1), newReplica(t, "syd", 2), newReplica(t, "tok", 3)
 	all := []*replica{fra, syd, tok}
@@ -108,8 +108,8 @@ func TestBoundsDeclaredAtOnce(t *testing.T) {
 	expectCounters("after one was declared again", 10)
 }
 
-// TestRightsDeclaredBefore covers the old format, in which one setting (rightsFrom) names the initial escrow holder for the whole collection.
-func TestRightsDeclaredBefore(t *testing.T) {
+// TestInitialEscrowInOldFormat covers the old format, in which one setting (rightsFrom) names the initial escrow holder for the whole collection.
+func TestInitialEscrowInOldFormat(t *testing.T) {
 	t.Parallel()
 	fra, syd := newReplica(t, "fra", 1), newReplica(t, "syd", 2)
 	fra.found()
@@ -126,7 +126,7 @@ func TestRightsDeclaredBefore(t *testing.T) {
 }
 
 // A write to a new bounded counter waits, with a timeout, until every location has the declaration. A counter with min 0 needs no wait.
-func TestNewBoundsWaitForAll(t *testing.T) {
+func TestInitialEscrowWaitsForAllLocations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, schema.Promises{}, "fra", "syd")

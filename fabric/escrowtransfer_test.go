@@ -59,7 +59,7 @@ func sell(ctx context.Context, p *testLocation, n int) error {
 	}
 }
 
-func TestRightsComeWhereTheyAreUsed(t *testing.T) {
+func TestEscrowMovesToTheWritingLocation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 100, "fra", "syd", "tok")
@@ -101,7 +101,7 @@ func TestRightsComeWhereTheyAreUsed(t *testing.T) {
 }
 
 // Escrow transfers do not appear in change feeds: a sale that needs one is still a single message.
-func TestGiftsAreNotSeen(t *testing.T) {
+func TestFeedsOmitEscrowTransfers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 10, "fra", "syd", "tok")
@@ -125,7 +125,7 @@ func TestGiftsAreNotSeen(t *testing.T) {
 }
 
 // An interactive transaction that has read the item does not conflict with the escrow transfer that it waits for.
-func TestInteractiveSalesGetRights(t *testing.T) {
+func TestInteractiveTransactionAcquiresEscrow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 10, "fra", "syd")
@@ -148,8 +148,7 @@ func TestInteractiveSalesGetRights(t *testing.T) {
 	})
 }
 
-// TestTenPlacesSellOneItem: until the last twentieth of the stock at least 99 of 100 sales are made without a round trip, and
-// nothing is sold twice.
+// Ten locations sell the same item. Until the last 5% of the stock, at most about 1% of the sales need a round trip. Nothing is oversold.
 func TestTenPlacesSellOneItem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +188,7 @@ func TestTenPlacesSellOneItem(t *testing.T) {
 }
 
 // A location that has not yet received a restock must not report the item as sold out.
-func TestSoldOutIsCertain(t *testing.T) {
+func TestOutOfBoundsIsReportedOnlyAfterCatchUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 0, "fra", "syd")
@@ -208,7 +207,7 @@ func TestSoldOutIsCertain(t *testing.T) {
 }
 
 // The escrow share of an evicted location becomes available to the others.
-func TestRightsOfClosedPlaces(t *testing.T) {
+func TestEscrowOfEvictedLocationIsInherited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 10, "fra", "syd", "tok")

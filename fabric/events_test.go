@@ -103,8 +103,8 @@ func (r *replica) randomWrites(rng *rand.Rand, number int) (clock.Stamp, []strin
 	return receipt.Stamp, events
 }
 
-// TestEventsAreTheChanges checks that each committed change appears exactly once in the event stream of every location.
-func TestEventsAreTheChanges(t *testing.T) {
+// TestEachChangeIsPublishedOnce checks that each committed change appears exactly once in the event stream of every location.
+func TestEachChangeIsPublishedOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -214,7 +214,7 @@ func TestExpiryIsPublishedOnce(t *testing.T) {
 }
 
 // Documents survive if a partitioned location extends their lifetime before they expire, or before it learns of their expiry.
-func TestExpiryLosesToMoreTime(t *testing.T) {
+func TestConcurrentExtensionPreventsExpiry(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
@@ -347,8 +347,8 @@ func TestEventsOnAndOff(t *testing.T) {
 	}
 }
 
-// TestRetentionLeavesEventsOff: b changes how long events are kept while a turns them off.
-func TestRetentionLeavesEventsOff(t *testing.T) {
+// Replica b changes the retention of events while a concurrently turns them off.
+func TestConcurrentRetentionChangeDoesNotReenableEvents(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
@@ -383,7 +383,7 @@ func TestRetentionLeavesEventsOff(t *testing.T) {
 }
 
 // Salvaging an unreplicated write of an evicted location publishes its event exactly once.
-func TestUnsentEventsComeFromTheWrites(t *testing.T) {
+func TestSalvagedWritePublishesOneEvent(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)
 	w.onBoth(func(f *fabric.Fabric) {
@@ -406,7 +406,7 @@ func TestUnsentEventsComeFromTheWrites(t *testing.T) {
 }
 
 // Truncation and expiry split their removals when these exceed the size limit of a transaction.
-func TestManyBytesAreRemovedInParts(t *testing.T) {
+func TestLargeRemovalsAreSplit(t *testing.T) {
 	t.Parallel()
 	limits := fabric.Limits{BatchBytes: 2000}
 	f := inMemory(t, limits)

@@ -41,7 +41,7 @@ func (r *replica) countExpiryEvents(collection string) (n int) {
 }
 
 // Replica b reinserts an expired document while a concurrently removes the expired version. The new version must survive.
-func TestExpirySparesWhatOthersInserted(t *testing.T) {
+func TestExpiryKeepsConcurrentReinsert(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
@@ -69,7 +69,7 @@ func TestExpirySparesWhatOthersInserted(t *testing.T) {
 }
 
 // Replica a creates a TTL index while b concurrently refreshes a document. Expiry must wait until b has the index.
-func TestExpiryWaitsForItsRule(t *testing.T) {
+func TestExpiryWaitsUntilTTLIndexIsReplicated(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
@@ -172,7 +172,7 @@ func (r *replica) writeTwins(rng *rand.Rand, n int) {
 }
 
 // The expiry of a strong (single-writer) document is published by its owning location b, even though a wrote it.
-func TestHomesPublishExpiry(t *testing.T) {
+func TestOwnerOfStrongDocumentPublishesExpiry(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}

@@ -9,7 +9,7 @@ import (
 
 // Change feeds include the previous document for recent local and remote changes. These before-images are kept only in memory;
 // Recalls reports whether they are available.
-func TestFeedsKnowWhatWasBefore(t *testing.T) {
+func TestFeedsIncludeBeforeImages(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 9, 2)
 	p.all[0].must(write(t, fabric.Insert, "docs", "k", `{"of":"ann"}`))

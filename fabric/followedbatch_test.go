@@ -94,7 +94,7 @@ func (p *planet) changeExtra(r *replica) {
 	}
 }
 
-func TestFollowedEqualsRunning(t *testing.T) {
+func TestFollowerStateMatchesRunningFabric(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](5, 10) {
 		t.Run(fmt.Sprint("documents ", seed), func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestFollowedMembershipAndDestruction(t *testing.T) {
 }
 
 // A follower shows the in-memory status that the running fabric reports, but adopts a watermark only once it has the entries behind it.
-func TestFollowedShowsReports(t *testing.T) {
+func TestFollowerMirrorsReportedStatus(t *testing.T) {
 	t.Parallel()
 	_, running, followed := runAndFollow(t)
 	mirror := func(r fabric.Report) {

@@ -116,7 +116,7 @@ func TestFollowedWakesWaiters(t *testing.T) {
 	})
 }
 
-func TestFollowedViewsAreExact(t *testing.T) {
+func TestFollowerViewsMatchTheirVector(t *testing.T) {
 	t.Parallel()
 	s, running, followed := runAndFollow(t)
 	commit(t, running, insertion("000"))
@@ -160,7 +160,7 @@ func TestFollowedViewsAreExact(t *testing.T) {
 	}
 }
 
-func TestFollowedFailure(t *testing.T) {
+func TestFollowerFailsOnCorruptBatch(t *testing.T) {
 	t.Parallel()
 	s, running, f := runAndFollow(t)
 	bad := slices.Values([]kv.Operation{{Key: layout.NewKeys(1).OrderRecord(99), Value: []byte{99}}})
@@ -213,7 +213,7 @@ func TestFollowedSystemFabricIsMarked(t *testing.T) {
 }
 
 // A fabric that returns to a machine must not read stale values from that machine's state cache.
-func TestAFabricMovesAwayAndBack(t *testing.T) {
+func TestReturningFabricIgnoresStaleStateCache(t *testing.T) {
 	t.Parallel()
 	db, here := memory.New(memory.Options{}), configOf(1)
 	here.Options.StateCache = state.NewCache(1 << 20)

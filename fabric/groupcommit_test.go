@@ -6,7 +6,7 @@ import (
 )
 
 // A group commit waits for more transactions only while more callers are expected and the previous group is recent.
-func TestGroupsGather(t *testing.T) {
+func TestGroupCommitDelayShouldStart(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name         string
@@ -30,7 +30,7 @@ func TestGroupsGather(t *testing.T) {
 }
 
 // The estimate of concurrent callers rises with the requests in flight, and decays when the load drops.
-func TestGatheringRemembersCallers(t *testing.T) {
+func TestGroupCommitDelayTracksPeakCallers(t *testing.T) {
 	t.Parallel()
 	var g groupCommitDelay
 	var now time.Duration

@@ -193,7 +193,7 @@ func TestAuctions(t *testing.T) {
 }
 
 // The errors for bids that are too low or too late include the current bid.
-func TestRefusedBidNamesThePresentOne(t *testing.T) {
+func TestRefusedBidReportsCurrentValue(t *testing.T) {
 	t.Parallel()
 	a := newAuction(t, 1, 2)
 	r := a.all[0]
@@ -222,8 +222,8 @@ func TestRefusedBidNamesThePresentOne(t *testing.T) {
 	}
 }
 
-// TestSealNeedsToBeKnown refuses a seal while another location may not know yet that the field only increases.
-func TestSealNeedsToBeKnown(t *testing.T) {
+// TestSealRequiresActiveDeclaration refuses a seal while another location may not know yet that the field only increases.
+func TestSealRequiresActiveDeclaration(t *testing.T) {
 	t.Parallel()
 	a := newAuction(t, 1, 2)
 	r := a.all[1]
@@ -251,7 +251,7 @@ func TestSealNeedsToBeKnown(t *testing.T) {
 	}
 }
 
-func TestExpiredDocumentHasNoIncrease(t *testing.T) {
+func TestIncreasingFieldOfExpiredDocumentIsNotFound(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "a", 1)
 	r.found()

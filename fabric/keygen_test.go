@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestNumbersGoOnAfterReopening checks that autoincrement keys are never reused: neither by concurrent writers, nor after the
+// TestAutoincrementKeysAreNeverReused checks that autoincrement keys are never reused: neither by concurrent writers, nor after the
 // highest keys are removed and the fabric restarts.
-func TestNumbersGoOnAfterReopening(t *testing.T) {
+func TestAutoincrementKeysAreNeverReused(t *testing.T) {
 	t.Parallel()
 	dir, empty := t.TempDir(), value.Object()
 	const writers, insertsPerWriter = 8, 25

@@ -49,8 +49,8 @@ func describeOperations(messages []fabric.Message) string {
 	return out.String()
 }
 
-// TestOrderedFeedsAreTheSame compares the feeds of two locations after concurrent writes, also for a reader that resumes at the other location.
-func TestOrderedFeedsAreTheSame(t *testing.T) {
+// TestOrderedFeedsMatchAcrossLocations compares the feeds of two locations after concurrent writes, also for a reader that resumes at the other location.
+func TestOrderedFeedsMatchAcrossLocations(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	a.found()

@@ -67,7 +67,7 @@ func TestFailFast(t *testing.T) {
 }
 
 // The location with the largest escrow share (rights) of a counter is unreachable, so a sale uses the share of another one.
-func TestReachableRightsAreUsed(t *testing.T) {
+func TestEscrowIsRequestedFromReachableHolder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 100, "fra", "syd", "tok")
@@ -84,7 +84,7 @@ func TestReachableRightsAreUsed(t *testing.T) {
 }
 
 // Location syd requests the ownership (home) of a pinned document and becomes unreachable. Ownership must go to tok, although syd asked first.
-func TestUnreachableAskerGetsNothing(t *testing.T) {
+func TestOwnershipSkipsUnreachableRequester(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
@@ -105,8 +105,8 @@ func TestUnreachableAskerGetsNothing(t *testing.T) {
 	})
 }
 
-// TestAskOfDeadProcessBlocksNobody restarts a location during an escrow request. Its next sale must send a new request.
-func TestAskOfDeadProcessBlocksNobody(t *testing.T) {
+// TestEscrowRequestFromBeforeRestartDoesNotBlock restarts a location during an escrow request. Its next sale must send a new request.
+func TestEscrowRequestFromBeforeRestartDoesNotBlock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startWithStock(t, 10, "fra", "syd")
@@ -159,7 +159,7 @@ func TestWaitForEvictedHomeEnds(t *testing.T) {
 }
 
 // An insert with a generated key acquires ownership in one round trip.
-func TestGeneratedKeyFetchesOneHome(t *testing.T) {
+func TestGeneratedKeyAcquiresOwnershipOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")

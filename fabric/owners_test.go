@@ -258,7 +258,7 @@ func TestStrongIncrementsAreNotLost(t *testing.T) {
 }
 
 // Transactions that acquire the ownership of two documents in opposite orders must all commit.
-func TestTransactionsGatherHomes(t *testing.T) {
+func TestOwnershipRequestsDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
@@ -289,7 +289,7 @@ func TestTransactionsGatherHomes(t *testing.T) {
 }
 
 // When several locations insert the same unique e-mail address concurrently, exactly one succeeds.
-func TestOneSignUpPerAddress(t *testing.T) {
+func TestConcurrentUniqueInsertsHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, schema.Promises{Unique: [][]string{{"email"}}}, "fra", "syd", "tok")
@@ -356,8 +356,8 @@ func TestRemovedDocumentsComeBackWithoutTheirUniqueValues(t *testing.T) {
 	})
 }
 
-// TestHeirsGoOn evicts a document's home. Another location, the heir, inherits the ownership, and writes resume.
-func TestHeirsGoOn(t *testing.T) {
+// When a document's home is evicted, its successor inherits the ownership, and writes resume.
+func TestSuccessorInheritsOwnershipAfterEviction(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
@@ -388,8 +388,8 @@ func TestHeirsGoOn(t *testing.T) {
 	})
 }
 
-// TestHomesAreMovedAndEmptied moves a home explicitly, and then truncates the collection at a location that owns none of its documents.
-func TestHomesAreMovedAndEmptied(t *testing.T) {
+// TestMoveHomeAndTruncateStrongCollection moves a home explicitly, and then truncates the collection at a location that owns none of its documents.
+func TestMoveHomeAndTruncateStrongCollection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd", "tok")
@@ -448,7 +448,7 @@ func TestRewrittenFieldsAreReserved(t *testing.T) {
 }
 
 // Failed writes leave no ownership records: neither an update of a missing document, nor an insert of a unique value whose owner is unreachable.
-func TestNothingIsLeftOfWhatCameToNothing(t *testing.T) {
+func TestFailedWritesLeaveNoOwnershipRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")

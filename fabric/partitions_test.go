@@ -14,9 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestSlicesHaveOneHome passes a partition (slice) of a global subscription from one owning location (home) to another. Each
+// TestPartitionHandoverFencesPreviousOwner passes a partition (slice) of a global subscription from one owning location (home) to another. Each
 // owner first writes a new term, which fences off the commits of the previous owner.
-func TestSlicesHaveOneHome(t *testing.T) {
+func TestPartitionHandoverFencesPreviousOwner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
@@ -87,7 +87,7 @@ func TestSlicesHaveOneHome(t *testing.T) {
 }
 
 // Messages are deleted once their retention is over and every partition has consumed them, or after twice the retention.
-func TestSharedMessagesStay(t *testing.T) {
+func TestGlobalSubscriptionDelaysRetention(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := openWithFeatureLevel(t, nil)

@@ -9,9 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// openWithPriorityTx returns a fabric and a transaction that is being retried after a conflict. The retry holds a claim on c/a,
+// openWithLockingTx returns a fabric and a transaction that is being retried after a conflict. The retry holds a lock on c/a,
 // which gives it priority over other writers.
-func openWithPriorityTx(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
+func openWithLockingTx(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
 	t.Helper()
 	f, err := founded(t.Context(), memory.New(memory.Options{}))
 	if err != nil {
@@ -36,11 +36,11 @@ func openWithPriorityTx(t *testing.T) (*fabric.Fabric, *fabric.Tx) {
 	return f, again
 }
 
-// A commit must wait for a transaction with priority, and then be prepared again, because its first preparation would be stale.
-func TestCommitWaitsForWhatItLacks(t *testing.T) {
+// A commit must wait for the holder of a lock, and then be prepared again, because its first preparation would be stale.
+func TestCommitWaitsForLockHolder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, older := openWithPriorityTx(t)
+		f, older := openWithLockingTx(t)
 		defer f.Close()
 		answer := make(chan fabric.Receipt, 1)
 		go func() {
@@ -75,11 +75,11 @@ func TestCommitWaitsForWhatItLacks(t *testing.T) {
 	})
 }
 
-// A commit waits at most a second for a transaction with priority that never ends.
-func TestCommitWaitsForClaimsOnlySoLong(t *testing.T) {
+// A commit waits at most a second for a lock whose holder never finishes, and then proceeds.
+func TestLockWaitIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, older := openWithPriorityTx(t)
+		f, older := openWithLockingTx(t)
 		defer f.Close()
 		defer func() { _ = older.Rollback() }()
 		began := time.Now()

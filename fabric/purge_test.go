@@ -261,7 +261,7 @@ func TestPurgeMarkOfVersion1IsRead(t *testing.T) {
 	g := newPurgeRegion(t, false)
 	g.closeSubject()
 	g.advanceTime(1)
-	// Version, origin 1 and line 0, final, the time 2100-01-01, order 1.
+	// Version 1, origin 1, snapshot epoch 0, final, the time 2100-01-01, changelog record 1.
 	sample := codec.AppendVarint(append(codec.AppendUint32([]byte{1}, 1), 0, 0, 0, 0, 1), 4_102_444_800_000)
 	sample = codec.AppendVector(append(sample, 1), g.a.core.Stable())
 	g.commit(g.a, fabric.Transaction{Records: []fabric.RecordWrite{{Key: "\x01purge/" + g.erasure.Subjects[0], Data: sample}}})

@@ -108,7 +108,7 @@ func (w *salvageFixture) conflicts() string {
 	return out.String()
 }
 
-func TestUnsentTransactionsAreCommittedWhereNothingElseHappened(t *testing.T) {
+func TestRecommitRefusesOnlyConflictingTransactions(t *testing.T) {
 	t.Parallel()
 	const done, rejected = fabric.RecommitDone, fabric.RecommitRefused
 	for _, c := range []struct {
@@ -278,7 +278,7 @@ func TestHandledMessagesAreNotCommittedAgain(t *testing.T) {
 	}
 }
 
-func TestUnsentWritesFollowAMovedCollection(t *testing.T) {
+func TestRecommitFollowsRenamedCollection(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)
 	w.recommit.IsSystemCollection = func(string) bool { return false }
@@ -299,13 +299,13 @@ func TestUnsentWritesFollowAMovedCollection(t *testing.T) {
 	}
 }
 
-func TestUnsentWritesStayOutOfALocalCollection(t *testing.T) {
+func TestRecommitRefusesShadowedCollection(t *testing.T) {
 	t.Parallel()
 	for name, write := range map[string]string{"c": `insert a {"x":1}`, "points": `point {"of":"x","at":1000,"v":1}`} {
 		w := newSalvageFixture(t)
 		after := w.evicted.Seen().At(2)
 		commit(t, w.evicted, w.parseWrites(write)...)
-		// The move gives both collections one name, as a concurrent creation at another location would.
+		// ExtraMovedTo renames the local collection, so both have one name, as after a concurrent creation at another location.
 		spec := fabric.CollectionSpec{Name: "here", Type: fabric.DocumentCollection, Local: true, Extra: map[string]string{schema.ExtraMovedTo: name}}
 		if err := w.survivor.SchemaUpdate(t.Context(), fabric.CreateCollection(spec, nil)); err != nil {
 			t.Fatal(err)
@@ -324,7 +324,7 @@ func (w *salvageFixture) move(f *fabric.Fabric, name string) {
 	}
 }
 
-func TestUnsentIndexesFollowAMovedCollection(t *testing.T) {
+func TestRecommitCreatesIndexInRenamedCollection(t *testing.T) {
 	t.Parallel()
 	for _, system := range []string{"", "c"} { // the system may have taken the old name
 		w := newSalvageFixture(t)
@@ -355,7 +355,7 @@ func (c beforeCommit) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-func TestUnsentWritesNoticeANameTakenAfterThePlan(t *testing.T) {
+func TestRecommitDetectsCollectionReplacedAfterPlanning(t *testing.T) {
 	t.Parallel()
 	for _, want := range []fabric.RecommitOutcome{fabric.RecommitDone, fabric.RecommitRefused} {
 		w := newSalvageFixture(t)

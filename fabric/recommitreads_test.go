@@ -59,7 +59,7 @@ func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 }
 
 // A write that was a no-op at the evicted location still counts as a read: if its document has changed, the whole batch is refused.
-func TestUnsentBatchNeedsTheDocumentsThatItLeftUnchanged(t *testing.T) {
+func TestRecommitTreatsNoOpWriteAsRead(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)
 	w.declareStrong(schema.HomeDocument)

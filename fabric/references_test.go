@@ -58,7 +58,7 @@ func newShopReplicas(t testing.TB, n int, reference string) []*replica {
 	return all
 }
 
-func TestReferencesAreCheckedWhereTheWriteIs(t *testing.T) {
+func TestLocalCommitsEnforceReferences(t *testing.T) {
 	t.Parallel()
 	r := newShopReplicas(t, 1, "customer->customers")[0]
 	r.expectRefusal(fabric.ReferenceMissing, "orders.customer refers to customers/1, which does not exist", put(t, "orders", "a", `{"customer":"1"}`))
@@ -88,7 +88,7 @@ func TestReferencesAreCheckedWhereTheWriteIs(t *testing.T) {
 }
 
 // A transaction that removes a document and one that refers to it are prepared at once: one of them must fail.
-func TestAReferenceAndARemovalDoNotPassEachOther(t *testing.T) {
+func TestNewReferenceConflictsWithParentRemoval(t *testing.T) {
 	t.Parallel()
 	for _, first := range []int{0, 1} {
 		r := newShopReplicas(t, 1, "customer->customers")[0]
@@ -149,7 +149,7 @@ func TestContradictoryReferencesAreRefused(t *testing.T) {
 }
 
 // A reference that existing documents violate is enforced for new writes at once, and becomes active when those documents are corrected.
-func TestBrokenReferencesAreListed(t *testing.T) {
+func TestViolatedReferenceStaysPending(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "r", 1)
 	r.found()

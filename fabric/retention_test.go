@@ -43,7 +43,7 @@ func (r *replica) storePosition(stream, name string, number uint64, data []byte)
 }
 
 // A stalled reader delays the deletion of messages up to twice the retention. After that they count as skipped.
-func TestMessagesWaitForReaders(t *testing.T) {
+func TestRetentionWaitsForReaders(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{false, true} {
 		r := newReplica(t, "r", 1)
@@ -91,7 +91,7 @@ func TestMessagesWaitForReaders(t *testing.T) {
 }
 
 // Batch numbers are not reused after a truncation removes only the highest-numbered batch and the location restarts.
-func TestNumbersAreNotUsedAgain(t *testing.T) {
+func TestBatchNumbersAreNotReused(t *testing.T) {
 	t.Parallel()
 	a, b, c := newReplica(t, "a", 1), newReplica(t, "b", 2), newReplica(t, "c", 3)
 	a.found()
@@ -183,7 +183,7 @@ func TestPositionsStayAtTheirLocation(t *testing.T) {
 }
 
 // After a snapshot is installed, expired messages count as skipped for a new reader, but not for one that had consumed them.
-func TestACopySkipsNothing(t *testing.T) {
+func TestConsumedMessagesAreNotCountedAsSkippedAfterSnapshot(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	a.found()

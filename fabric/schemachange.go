@@ -44,7 +44,7 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 }
 
 // readCollection decodes the record of a schema document. It returns nil if the record is absent or hidden. For a dropped
-// collection it returns only the name and the generation.
+// collection it returns only the name, the generation and the Definition.
 func (c *Core) readCollection(record []byte) (coll *schema.Collection, dropped bool, err error) {
 	if record == nil || codec.RecordHidden(record) {
 		return nil, false, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // After each random schema change, the incrementally updated schema must equal one that is rebuilt from the schema documents.
-func TestChangedSchemaIsTheOneOfTheDocuments(t *testing.T) {
+func TestIncrementalSchemaMatchesRebuiltSchema(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

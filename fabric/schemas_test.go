@@ -20,7 +20,7 @@ func withSchema(t testing.TB, text string) map[string]string {
 }
 
 // A write is validated only at the location that accepts it. Other locations apply it regardless of their current schema.
-func TestSchemasAreJudgedWhereTheWriteIs(t *testing.T) {
+func TestJSONSchemaIsCheckedOnlyAtWritingLocation(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	a.found()

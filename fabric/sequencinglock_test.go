@@ -18,7 +18,7 @@ func (h applyHook) Apply(kv.Batch) (kv.Pending, error) {
 
 // While a group commit is written to the store, the outer lock keeps the next group out. The inner lock is free, so that the
 // previous group can be marked durable.
-func TestOnlyDurableRunsWhileAGroupIsApplied(t *testing.T) {
+func TestSequencingLockReleasesOnlyInnerLockDuringApply(t *testing.T) {
 	t.Parallel()
 	var l sequencingLock
 	l.Lock()

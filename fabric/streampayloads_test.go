@@ -33,8 +33,8 @@ func (r *replica) bytesInSpace(space []byte) (bytes int) {
 // logBytes returns the size of a replica's own log.
 func (r *replica) logBytes() int { return r.bytesInSpace(layout.NewKeys(3).LogSpace(r.self)) }
 
-// publishDuringOutage sets up three replicas and a stream with a retention of one hour. Replica a publishes while away, which
-// has a reader, is disconnected. Then 70 minutes pass at a and b, so the messages have expired there.
+// publishDuringOutage sets up three replicas and a stream with a retention of one hour. The replica named away has a reader,
+// and is disconnected while a publishes. Then 70 minutes pass at a and b, so the messages have expired there.
 func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica) {
 	t.Helper()
 	a, b, away = newReplica(t, "a", 1), newReplica(t, "b", 2), newReplica(t, "away", 3)
@@ -70,7 +70,7 @@ func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica)
 
 // Expired messages are deleted from stream and log without waiting for a disconnected location. Digests do not depend on
 // whether they are deleted yet, and the returning location receives all other data.
-func TestPayloadsLeaveWhileALocationIsAway(t *testing.T) {
+func TestExpiredMessagesAreStrippedFromLogDuringOutage(t *testing.T) {
 	t.Parallel()
 	a, b, away := publishDuringOutage(t, false)
 	expectSameDigest := func(when string, at clock.Time, all ...*replica) {
@@ -163,7 +163,7 @@ func TestEarlierVersionsGetWholeEntries(t *testing.T) {
 }
 
 // Once all members support strippable log entries, whose expired messages can be removed, the fabric requires that feature level permanently.
-func TestStrippableForGood(t *testing.T) {
+func TestStrippableJoinLevelIsPermanent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var level atomic.Uint32

@@ -113,7 +113,7 @@ func TestPublishingAndReading(t *testing.T) {
 	}
 }
 
-func TestWhatAStreamRefuses(t *testing.T) {
+func TestStreamRefusesInvalidRequests(t *testing.T) {
 	t.Parallel()
 	f := open(t, t.TempDir())
 	for _, spec := range []fabric.CollectionSpec{{Name: "s", Type: 2, Stream: &fabric.StreamSpec{}}, {Name: "docs", Type: 2}} {

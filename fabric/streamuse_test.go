@@ -57,7 +57,7 @@ func TestStreamsWaitForOldVersions(t *testing.T) {
 }
 
 // A stream's watchers wake up when the stream is dropped or the fabric is closed.
-func TestFollowersWake(t *testing.T) {
+func TestStreamWatchersWakeOnDropAndClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := openWithFeatureLevel(t, nil)
@@ -100,7 +100,7 @@ func TestFollowersWake(t *testing.T) {
 }
 
 // DurableEnd excludes batches that read snapshots already show but that are not synced yet.
-func TestReadersGetWhatIsDurable(t *testing.T) {
+func TestDurableEndExcludesUnsyncedBatches(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := &slowDB{DB: memory.New(memory.Options{})}
@@ -167,7 +167,7 @@ func TestReadersGetWhatIsDurable(t *testing.T) {
 }
 
 // An idle fabric becomes active when messages of a compacted stream expire, because deleting them needs the watermark to advance.
-func TestOldMessagesEndARest(t *testing.T) {
+func TestDueCompactionWakesIdleFabric(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := openWithFeatureLevel(t, nil)
@@ -204,7 +204,7 @@ func TestOldMessagesEndARest(t *testing.T) {
 }
 
 // An idle fabric deletes the expired messages of an uncompacted stream, although its watermark stands still.
-func TestMessagesGoDuringARest(t *testing.T) {
+func TestIdleFabricDeletesExpiredMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := openWithFeatureLevel(t, nil)

@@ -263,7 +263,7 @@ func (w *streamWorld) finish() {
 }
 
 // Digests must still agree if the retention is extended after only one of two replicas has deleted the expired messages.
-func TestLongerRetention(t *testing.T) {
+func TestDigestsAgreeAfterRetentionIsExtended(t *testing.T) {
 	t.Parallel()
 	w := newStreamWorld(t, 1, 2, 40*time.Second)
 	clean, behind := w.all[0], w.all[1]

@@ -180,7 +180,7 @@ func TestSnapshotChunkSample(t *testing.T) {
 	}
 }
 
-func TestCellsLeaveTheLogWhenStable(t *testing.T) {
+func TestStableCellsAreStrippedFromLog(t *testing.T) {
 	t.Parallel()
 	const size = 100_000
 	s := newSubscriptionFixture(t)
@@ -211,7 +211,7 @@ func TestCellsLeaveTheLogWhenStable(t *testing.T) {
 	wantCells(t, s.b.core, s.table, "k=1")
 }
 
-func TestTablesGoWithTheirSubscription(t *testing.T) {
+func TestTablesAreDeletedWithTheirSubscription(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*subscriptionFixture){
 		"removed": func(s *subscriptionFixture) {
@@ -276,8 +276,8 @@ func TestLocalTablesAreListedAndDropped(t *testing.T) {
 	}
 }
 
-// TestBadCellsOfAnotherLocationChangeNothing puts valid cells before a change that must be refused.
-func TestBadCellsOfAnotherLocationChangeNothing(t *testing.T) {
+// TestInvalidRemoteEntryWritesNoCells puts valid cells before a change that must be refused.
+func TestInvalidRemoteEntryWritesNoCells(t *testing.T) {
 	t.Parallel()
 	s := newSubscriptionFixture(t)
 	p, err := s.a.core.Prepare(stepWith(cellsOf(s.table, "k=1")), s.a.wall)

@@ -66,7 +66,7 @@ func commitAt(t testing.TB, f *fabric.Fabric, tx fabric.Transaction) clock.Stamp
 
 // Cells, the entries of a stream consumer's state table, can be replicated only once all members support them. The fabric
 // remembers that across restarts.
-func TestCellsWaitForAllMembersOnce(t *testing.T) {
+func TestCellsFeatureLevelIsRequiredAndPersisted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var lowest atomic.Uint32

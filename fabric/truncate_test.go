@@ -43,7 +43,7 @@ func (i scanCountingIterator) Next() bool {
 }
 
 // Each transaction of a long truncation resumes where the previous one ended, without rescanning removed documents.
-func TestTruncationGoesOn(t *testing.T) {
+func TestBatchedTruncationDoesNotRescan(t *testing.T) {
 	t.Parallel()
 	const documents = 100
 	db := &scanCountingDB{DB: memory.New(memory.Options{})}

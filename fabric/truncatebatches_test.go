@@ -30,7 +30,7 @@ func TestLargeCollectionIsTruncatedInBatches(t *testing.T) {
 }
 
 // A truncation that cannot reach the owning location (home) of the last document reports how many it has removed.
-func TestStoppedTruncationSaysHowFarItCame(t *testing.T) {
+func TestFailedTruncationReportsProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")

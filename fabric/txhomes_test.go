@@ -53,7 +53,7 @@ func readNumber(t *testing.T, tx *fabric.Tx, collection string, scan bool) (n in
 
 // Strong transactions prevent write skew. Two locations each read c1 and c2, and write the maximum plus one, one to c1 and the
 // other to c2. No number may be written twice.
-func TestStrongTransactionsSeeEachOther(t *testing.T) {
+func TestStrongTransactionsPreventWriteSkew(t *testing.T) {
 	t.Parallel()
 	for _, scan := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestStrongTransactionsOwnWhatTheyHaveRead(t *testing.T) {
 }
 
 // A transaction that must first acquire the ownership of a document still publishes its messages once, and they replicate.
-func TestMessagesGoWithWhatIsOwnedElsewhere(t *testing.T) {
+func TestMessagesArePublishedOnceAfterOwnershipTransfer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		all := startLocations(t, strongPromises(schema.HomeDocument), "fra", "syd")
@@ -177,7 +177,7 @@ func TestMessagesGoWithWhatIsOwnedElsewhere(t *testing.T) {
 }
 
 // A write that must first acquire a document or a unique value still publishes its change event once, and it replicates.
-func TestEventsGoWithWhatIsOwnedElsewhere(t *testing.T) {
+func TestEventsArePublishedOnceAfterOwnershipTransfer(t *testing.T) {
 	t.Parallel()
 	for name, promises := range map[string]schema.Promises{"home": strongPromises(schema.HomeDocument), "unique": {Unique: [][]string{{"email"}}}} {
 		t.Run(name, func(t *testing.T) {

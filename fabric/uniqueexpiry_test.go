@@ -42,12 +42,12 @@ func (r *replica) expectUniqueHolder(key string) {
 	}
 }
 
-func TestTheValueOfWhatHasExpiredIsFree(t *testing.T) {
+func TestExpiryFreesUniqueValue(t *testing.T) {
 	t.Parallel()
-	for _, reported := range []bool{false, true} {
+	for _, afterUpkeep := range []bool{false, true} {
 		r := newReplica(t, "one", 1)
 		storeExpiredDocument(t, r, true)
-		if reported {
+		if afterUpkeep {
 			r.upkeep()
 		}
 		r.must(write(t, fabric.Insert, "c", "new", `{"u":1}`))
@@ -68,7 +68,7 @@ func TestTheValueOfWhatHasExpiredIsFree(t *testing.T) {
 }
 
 // One interactive transaction reuses the expired document's unique value, and reinserts its key with another value.
-func TestTheValueOfWhatHasExpiredIsFreeInATransaction(t *testing.T) {
+func TestExpiryFreesUniqueValueInTransaction(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
 	storeExpiredDocument(t, r, true)
@@ -94,7 +94,7 @@ func TestTheValueOfWhatHasExpiredIsFreeInATransaction(t *testing.T) {
 }
 
 // A unique index can be created while an expired document has the same value as a live one.
-func TestAUniqueIndexOverWhatHasExpired(t *testing.T) {
+func TestUniqueIndexBuildIgnoresExpiredDuplicate(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
 	storeExpiredDocument(t, r, false)

@@ -10,7 +10,7 @@ import (
 
 // With onConflict child, the concurrent removal of a parent hides its children (orphans). An orphan could reappear after
 // another document has taken its unique values, so a collection cannot combine that rule with unique keys, in either order.
-func TestUniqueKeysRefuseOrphans(t *testing.T) {
+func TestUniqueKeysCannotBeCombinedWithOnConflictChild(t *testing.T) {
 	t.Parallel()
 	const unique, child, parent = `{"unique":[["email"]]}`, `{"reference":{"team":{"collection":"teams","onConflict":"child"}}}`, `{"reference":{"shop":"shops"}}`
 	r := newReplica(t, "a", 1)

@@ -23,8 +23,8 @@ func (c *countingClock) Timer(d time.Duration) env.Timer {
 	return c.Clock.Timer(d)
 }
 
-// TestRest checks that an idle fabric rarely wakes, and that its background maintenance (upkeep) resumes after a commit.
-func TestRest(t *testing.T) {
+// TestIdleFabricRarelyWakes checks that an idle fabric rarely wakes, and that its background maintenance (upkeep) resumes after a commit.
+func TestIdleFabricRarelyWakes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := env.Real()

@@ -63,7 +63,7 @@ func replicateAndMaintain(all []*replica) {
 }
 
 // A removed customer that an order kept visible stays stored until no further order can arrive, even if all replicas have the removal.
-func TestWhatWasRetainedIsNotForgottenTooSoon(t *testing.T) {
+func TestRemovedParentIsStoredWhileReferencesCanArrive(t *testing.T) {
 	t.Parallel()
 	all := newShopReplicas(t, 2, "customer->customers")
 	a, b := all[0], all[1]
@@ -115,7 +115,7 @@ func TestWhatWasRetainedIsNotForgottenTooSoon(t *testing.T) {
 	}
 }
 
-func TestAnOrphanGoesWithWhatItRefersTo(t *testing.T) {
+func TestOrphanIsHiddenUntilItsParentReturns(t *testing.T) {
 	t.Parallel()
 	all := newShopReplicas(t, 2, "customer=>customers")
 	a, b := all[0], all[1]
@@ -159,7 +159,7 @@ func (r *replica) removeOrphans() (removed int) {
 	return removed
 }
 
-func TestOrphansAreRemovedByTheLocationThatMadeThem(t *testing.T) {
+func TestLocationThatRemovedParentRemovesOrphans(t *testing.T) {
 	t.Parallel()
 	all := newShopReplicas(t, 2, "customer=>customers")
 	a, b := all[0], all[1]
@@ -380,7 +380,7 @@ func (r *replica) changesSince(since string, collection string) (out []string, t
 	}
 }
 
-func TestFeedsTellWhatShows(t *testing.T) {
+func TestFeedsReportVisibilityChanges(t *testing.T) {
 	t.Parallel()
 	all := newShopReplicas(t, 2, "customer->customers")
 	a, b := all[0], all[1]

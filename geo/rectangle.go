@@ -37,7 +37,7 @@ func NewRectangle(a, b Point) (Rectangle, error) {
 // rectangleSlack is a centimetre in degrees.
 const rectangleSlack = touchAngle * 180 / math.Pi
 
-// Contains reports whether all vertices of a shape lie in the rectangle. s.near holds the edges of a line or polygon.
+// Contains reports whether all vertices of a shape lie in the rectangle.
 func (r Rectangle) Contains(s *Shape) bool {
 	switch {
 	case s.kind == KindPoint:
@@ -45,6 +45,7 @@ func (r Rectangle) Contains(s *Shape) bool {
 	case len(s.points) > 0:
 		return !slices.ContainsFunc(s.points, func(p s2.Point) bool { return !r.containsPoint(pointOf(p)) })
 	}
+	// s.near holds the edges of a line or polygon.
 	return !slices.ContainsFunc(s.near.edges, func(e s2.Edge) bool { return !r.containsPoint(pointOf(e.V0)) || !r.containsPoint(pointOf(e.V1)) })
 }
 

@@ -50,8 +50,8 @@ func checkRectangle(t *testing.T, r Rectangle, s *Shape) {
 	}
 }
 
-// TestRectangleFinds checks that an index search finds shapes inside random rectangles and on their boundaries.
-func TestRectangleFinds(t *testing.T) {
+// TestRectangleIntervalsCoverContainedShapes checks that an index search finds shapes inside random rectangles and on their boundaries.
+func TestRectangleIntervalsCoverContainedShapes(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewSource(1))
 	for range testsize.Of(125, 500) {

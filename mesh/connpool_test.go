@@ -10,7 +10,7 @@ import (
 )
 
 // Pooled calls reuse one connection. ErrUnsent distinguishes a call that was never sent from one that was interrupted.
-func TestKeptCallsShareAConnectionAndTellWhatWasNotSent(t *testing.T) {
+func TestPooledCallsShareConnectionAndReportErrUnsent(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{})
 	a := newTransport(t, Config{Name: "a", Handler: newRecorder(t)})
@@ -69,7 +69,7 @@ func (t reportingTimer) Stop() bool {
 }
 
 // Each call to an unreachable location creates a new pooled connection, whose goroutine must exit when the call fails.
-func TestFailedKeptCallLeavesNoGoroutine(t *testing.T) {
+func TestFailedPooledCallLeavesNoGoroutine(t *testing.T) {
 	t.Parallel()
 	b := newTransport(t, Config{Name: "b", Handler: newRecorder(t)})
 	to := Peer{Name: "b", Address: listen(t, b)}

@@ -54,7 +54,7 @@ func TestPipesKeepOrderAndDelay(t *testing.T) {
 }
 
 // Frames that are in flight when a link is cut are never delivered.
-func TestCutPipesSwallowWhatIsUnderWay(t *testing.T) {
+func TestCutLinkDropsFramesInPipe(t *testing.T) {
 	t.Parallel()
 	links := NewLinks()
 	p := newInProcessMesh(t, links, "a", "b")

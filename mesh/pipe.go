@@ -101,7 +101,8 @@ func (s *session) carryPiped() {
 	defer in.deliverMu.Unlock() // taking the lock waits for a delivery in progress
 }
 
-// put queues an item. It fails with ErrOverflow if the bytes in flight exceed maxBacklog.
+// put queues an item. It fails with ErrOverflow if the bytes in flight exceed maxBacklog, or if the item would take a non-empty
+// pipe beyond maxInFlight.
 func (p *pipe) put(item pipeItem, maxBacklog int) error {
 	t, size := p.from.t, cost(item.frame)
 	if p.from.isFailed() {

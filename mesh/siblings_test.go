@@ -7,7 +7,7 @@ import (
 )
 
 // Siblings are machines of the same location. Their handshake refuses the identity of any other location.
-func TestSiblingsAreOfOneLocation(t *testing.T) {
+func TestSiblingHandshakeRefusesOtherLocations(t *testing.T) {
 	t.Parallel()
 	authority, err := NewKeyAuthority(NewKey())
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 // This file does the accounting of a location with several machines. "Accounts" are the tenants' usage, the audit log and the
 // metrics. The leader machine (the owner) keeps them, and the other machines (followers) report to it. A Tally is a snapshot of
-// a gateway's counters.
+// a gateway's counters. Node.web holds the gateways and the API service, and Node.go_ starts a background goroutine.
 const (
 	callUsage         = "accounts.usage"  // to the owner
 	callAudit         = "accounts.audit"  // to the owner

@@ -23,7 +23,7 @@ func awaitText(t *testing.T, url string, parts ...string) {
 
 // In a location with several machines, followers report their metrics, usage and audit entries ("accounts") to the leader (the
 // owner). The two nodes here share no data, so the owner can learn only from those reports.
-func TestOwnerKeepsAccountsOfFollower(t *testing.T) {
+func TestFollowerReportsMetricsUsageAndAudit(t *testing.T) {
 	t.Parallel()
 	a, b := startDev(t, "fra", t.TempDir()), startDev(t, "fra", t.TempDir())
 	defer closeDev(t, a)
@@ -65,7 +65,7 @@ func (g *machineGroup) send(i int, credential, method, path, body string) (int, 
 }
 
 // The owner's metrics, audit log and tenant limits also cover a fabric that runs on a follower.
-func TestAccountsOfDelegatedFabric(t *testing.T) {
+func TestAccountingCoversDelegatedFabric(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, func(c *node.Config) { c.Limits.Tenant.Streams = 1 })
 	g.start(0)

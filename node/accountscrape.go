@@ -36,7 +36,7 @@ func (s scrapedSeries) metric() prometheus.Metric {
 	return metric
 }
 
-// collectDelegated fetches those metrics from one delegate, and passes them to the scrape.
+// collectDelegated fetches the metrics of the given fabrics from their delegate, and passes them to the scrape.
 func (c fabricCollector) collectDelegated(to chan<- prometheus.Metric, delegate *rpc.Conn, fabrics []string) {
 	ctx, cancel := context.WithTimeout(c.node.ctx, accountsTimeout)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 )
 
 // Forget destroys a fabric's data key, which removes its data even from open snapshots. Such a snapshot must not be backed up.
-func TestSnapshotWithoutAForgottenFabricIsRefused(t *testing.T) {
+func TestBackupRefusesSnapshotAfterDataKeyIsDestroyed(t *testing.T) {
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

@@ -27,7 +27,7 @@ func useObjectStore(t testing.TB, cfg *node.Config, handler http.Handler) {
 }
 
 // After a planned change of the leading machine, the new backup generation continues the previous one without a gap.
-func TestHandoverLinksTheBackup(t *testing.T) {
+func TestBackupHasNoGapAfterLeaderHandover(t *testing.T) {
 	t.Parallel()
 	var links atomic.Int64
 	var shipping node.Config

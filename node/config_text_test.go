@@ -40,7 +40,7 @@ func TestConfigNumbersInYAMLForms(t *testing.T) {
 }
 
 // A value that YAML would silently alter is refused, and the error does not reveal it.
-func TestConfigRefusesLostText(t *testing.T) {
+func TestConfigRefusesValuesThatYAMLWouldAlter(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"!secret":    "line 15: YAML reads a value that begins with ! as a tag; put it in quotes",
@@ -55,7 +55,7 @@ func TestConfigRefusesLostText(t *testing.T) {
 	}
 }
 
-func TestConfigHasOneDocument(t *testing.T) {
+func TestConfigRefusesSecondYAMLDocument(t *testing.T) {
 	t.Parallel()
 	if _, err := LoadConfig([]byte("---\n"+smallConfig+"---\n# nothing\n"), nil); err != nil {
 		t.Errorf("separators alone: %v", err)

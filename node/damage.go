@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// scrubInterval is the time between two checks of all tables. The first check runs at startup.
+	// scrubInterval is the time between two checks of all SSTables. The first check runs at startup.
 	scrubInterval = 24 * time.Hour
 
 	damageAdvice = "restore a backup, or replace the location with one that copies the data from the others"

@@ -66,7 +66,7 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 		return true
 	}
 	if n.regions.holdsRegionOf(h) {
-		return false
+		return false // the location leaves the fabric's regions first
 	}
 	n.go_(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, departTimeout)

@@ -81,8 +81,8 @@ func filesWithMarker(t *testing.T, dir string) (out []string) {
 	return out
 }
 
-// TestNothingLegible checks that with encryption no file contains the marker in plaintext, whatever kind of data it was written to.
-func TestNothingLegible(t *testing.T) {
+// TestEncryptionLeavesNoPlaintext checks that with encryption no file contains the marker in plaintext, whatever kind of data it was written to.
+func TestEncryptionLeavesNoPlaintext(t *testing.T) {
 	t.Parallel()
 	secret := node.EncryptionConfig{Key: node.NewEncryptionKey()}
 	for _, e := range []node.EncryptionConfig{{}, secret} {
@@ -158,7 +158,7 @@ func TestDropDestroysTheKey(t *testing.T) {
 }
 
 // A location that stopped in the middle of dropping a fabric destroys the leftover data key at its next start.
-func TestKeyOfStrandedData(t *testing.T) {
+func TestLeftoverDataKeyIsDestroyedAtStart(t *testing.T) {
 	t.Parallel()
 	dir, e := t.TempDir(), node.EncryptionConfig{Key: node.NewEncryptionKey()}
 	d, err := startWithEncryption(t, dir, e)

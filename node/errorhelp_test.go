@@ -38,7 +38,7 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 }
 
 // During a network partition, errors give fitting advice, and reveal a counter's value only to callers who may see the whole collection.
-func TestErrorsDuringACut(t *testing.T) {
+func TestErrorsDuringPartition(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)
 	fra.expect(202, "", "POST", "document/shows", `{"_key":"gala","left":0}`)

@@ -21,7 +21,7 @@ func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
 }
 
 // A refused eviction or departure names every fabric or collection that blocks it, and leaves the membership unchanged.
-func TestRefusedEvictionNamesAllAndChangesNothing(t *testing.T) {
+func TestRefusedEvictionNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
 	fra, syd := s.nodes["fra"], s.nodes["syd"]

@@ -39,18 +39,18 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}} // Planet is the set of all locations
 	own := request.buildReport(n)
 	s.Reports[n.cfg.Location.Name] = own
-	wanted := map[string]bool{}
+	toSurvey := map[string]bool{}
 	for _, l := range fabrics {
 		if r, local := own.Replicas[l.ID]; local && !s.Replace {
-			wanted[r.Anchor] = true
+			toSurvey[r.Anchor] = true
 		} else {
-			maps.Copy(wanted, l.Locations)
+			maps.Copy(toSurvey, l.Locations)
 		}
 	}
 	var calls sync.WaitGroup
 	var mu sync.Mutex
 	slots := make(chan struct{}, maxParallelSurveys)
-	for name := range wanted {
+	for name := range toSurvey {
 		if !s.Planet[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
 			continue
 		}

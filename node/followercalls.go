@@ -66,6 +66,7 @@ type adoptRequest struct {
 	Carryover    *api.Carryover   // the in-memory state that moves with the fabric
 }
 
+// releaseRequest asks a follower to close a delegated fabric. With Force it does so even if the fabric is in use.
 type releaseRequest struct {
 	ID    string
 	Force bool

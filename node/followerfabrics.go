@@ -90,7 +90,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
 	}
-	h.lasts, h.end = context.WithCancel(n.ctx)
+	h.lasts, h.end = context.WithCancel(n.ctx) // h.lasts is the context of the open fabric
 	_, h.members = h.fabric.Known()
 	h.serve()
 	n.regions.opened(h)

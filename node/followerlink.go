@@ -74,6 +74,7 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
 }
 
+// readableFabric returns the registration of a fabric, or nil if the fabric is missing or still being copied to this location.
 func (l *followerLink) readableFabric(_ context.Context, f routing.Fabric) (*registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
 	if h == nil || h.registered.Load().Joining || h.isCopying() {

@@ -175,7 +175,7 @@ func TestFabricMovesWithoutAFailedRequest(t *testing.T) {
 
 // A delegated fabric is one that runs on a follower. The follower gives it up when the fabric's membership or anchor
 // (membership coordinator) changes.
-func TestDelegatedFabricReturnsForChanges(t *testing.T) {
+func TestDelegatedFabricIsRecalledForMembershipChanges(t *testing.T) {
 	t.Parallel()
 	g, other := withOtherLocation(t, 0, 1)
 	owner := g.awaitOwner(0, 1)
@@ -254,7 +254,7 @@ func TestBusyMachineGivesAFabricAway(t *testing.T) {
 	eventually(t, "a fabric in use moves", func() bool { return g.machineOf("one", 0) == 1 || g.machineOf("two", 0) == 1 })
 }
 
-func TestLocationHasTheLevelOfItsOldestMachine(t *testing.T) {
+func TestLocationHasLowestFeatureLevelOfItsMachines(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "syd")
 	g := newMachineGroup(t, func(c *node.Config) {

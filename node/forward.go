@@ -120,8 +120,8 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 		l := &list[i]
 		copying, known := linked[l.Name]
 		if local := n.inProcess(l.Name); local != nil {
-			remote := local.fabricByID(id)
-			copying = remote == nil || remote.isCopying()
+			replica := local.fabricByID(id)
+			copying = replica == nil || replica.isCopying()
 		} else if !known {
 			copying = slices.Contains(strings.Fields(places[l.Name].Copying), id)
 		}

@@ -167,7 +167,7 @@ func TestForwardedRequestsHaveTheCallersRights(t *testing.T) {
 	tok.expect(503, "local collection", "POST", "streams/own?global=false", "")
 }
 
-func TestForwardingGoesOnToTheNextHolder(t *testing.T) {
+func TestForwardingFailsOverToNextHolder(t *testing.T) {
 	t.Parallel()
 	s, tok := startWithNewcomer(t, 2, "fra", "syd", "tok")
 	_, first := tok.expect(201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)

@@ -12,7 +12,7 @@ import (
 // A starting location refuses writes until it has seen a peer's clock: guard.hold begins that state, and guard.release ends it.
 // The test releases it while a fabric is being opened, after the fabric has begun to refuse writes but before it is among the
 // node's open fabrics. That fabric must accept writes too.
-func TestHoldThatEndsWhileAFabricOpens(t *testing.T) {
+func TestGuardReleaseReachesFabricBeingOpened(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
 		t.Helper()

@@ -12,9 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// TestJoinAnswerLostWithTheAnchor restarts the anchor (the membership coordinator) as if its reply to a join had been lost. A
+// TestJoinRetryIsIdempotentAcrossAnchorRestart restarts the anchor (the membership coordinator) as if its reply to a join had been lost. A
 // retry with the same nonce gets the identity that was committed; another location of the same name is refused.
-func TestJoinAnswerLostWithTheAnchor(t *testing.T) {
+func TestJoinRetryIsIdempotentAcrossAnchorRestart(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 1, "fra")
 	join := func(nonce string) (reply cluster.JoinReply, err error) {
@@ -42,8 +42,8 @@ func TestJoinAnswerLostWithTheAnchor(t *testing.T) {
 	}
 }
 
-// TestJoinWhileTheAnchorDrops drops a fabric while its anchor handles a join. The reply must be CodeNoFabric, not a permanent refusal.
-func TestJoinWhileTheAnchorDrops(t *testing.T) {
+// TestJoinOfConcurrentlyDroppedFabric drops a fabric while its anchor handles a join. The reply must be CodeNoFabric, not a permanent refusal.
+func TestJoinOfConcurrentlyDroppedFabric(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -62,8 +62,8 @@ func TestJoinWhileTheAnchorDrops(t *testing.T) {
 	}
 }
 
-// TestOldVersionsStayOutOfStreams checks that an older version cannot join a fabric that has a stream, while the current version can.
-func TestOldVersionsStayOutOfStreams(t *testing.T) {
+// TestOldVersionCannotJoinFabricWithStream checks that an older version cannot join a fabric that has a stream, while the current version can.
+func TestOldVersionCannotJoinFabricWithStream(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)

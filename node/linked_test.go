@@ -33,8 +33,8 @@ func newIsolatedNode(t *testing.T) *Node {
 	return n
 }
 
-// TestPeerThatComesMeanwhile adds a peer while the addresses of the known peers are being looked up. The transport must get both.
-func TestPeerThatComesMeanwhile(t *testing.T) {
+// TestPeerAddedDuringLookupReachesTransport adds a peer while the addresses of the known peers are being looked up. The transport must get both.
+func TestPeerAddedDuringLookupReachesTransport(t *testing.T) {
 	t.Parallel()
 	n := newIsolatedNode(t)
 	added := false
@@ -51,8 +51,8 @@ func TestPeerThatComesMeanwhile(t *testing.T) {
 	}
 }
 
-// TestReplicationGoesOnWhilePeersAreLookedUp checks that replication's call of dial does not wait for a slow address lookup.
-func TestReplicationGoesOnWhilePeersAreLookedUp(t *testing.T) {
+// TestDialDoesNotBlockOnAddressLookup checks that replication's call of dial does not wait for a slow address lookup.
+func TestDialDoesNotBlockOnAddressLookup(t *testing.T) {
 	t.Parallel()
 	n, dialReturned := newIsolatedNode(t), make(chan struct{})
 	n.shared.addresses = func(string) string {
@@ -71,9 +71,9 @@ func TestReplicationGoesOnWhilePeersAreLookedUp(t *testing.T) {
 	}
 }
 
-// TestAsksOthersAfterSilence checks which peers a disconnected location asks about the state of its own membership. Peers that
+// TestUnresponsivePeersAreAskedLast checks which peers a disconnected location asks about the state of its own membership. Peers that
 // have failed to answer come last.
-func TestAsksOthersAfterSilence(t *testing.T) {
+func TestUnresponsivePeersAreAskedLast(t *testing.T) {
 	t.Parallel()
 	var peers []mesh.PeerStatus
 	for i, state := range []string{"down", "down", "up", "cut", "down", "down"} {

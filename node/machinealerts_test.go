@@ -53,7 +53,7 @@ func (m *monitoredMachines) startMonitored(i int) (err error) {
 	return err
 }
 
-// await scrapes until the metric has one series for each given value, from machine a on.
+// await scrapes until the metric has exactly the given values, one per machine beginning with a, and the location has a leader and is healthy.
 func (m *monitoredMachines) await(what, metric string, values []float64) (s scrape) {
 	m.t.Helper()
 	eventually(m.t, what, func() bool {

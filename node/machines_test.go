@@ -117,7 +117,7 @@ func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 	g.wantCount(0, max(written.Load(), 1))
 }
 
-func TestMachineThatIsCutOffServesNoOldData(t *testing.T) {
+func TestPartitionedLeaderServesNoStaleData(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, nil)
 	g.start(0, 1, 2)

@@ -27,8 +27,8 @@ func peakMetrics(t *testing.T, n *node.Node, span string) map[string]float64 {
 	return out
 }
 
-// The history of a location's metrics survives a restart.
-func TestFiguresOutliveARestart(t *testing.T) {
+// Every span of the history must still have the metrics that were recorded before the restart.
+func TestMetricHistorySurvivesRestart(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	d := startDev(t, "fra", folder)

@@ -48,7 +48,7 @@ func TestSmallMachineLowersOnlyDefaults(t *testing.T) {
 }
 
 // The GC percentage rises with the share of the live heap that the garbage collector has to scan.
-func TestHeapGrowsWithWhatACollectionScans(t *testing.T) {
+func TestGCPercentFollowsScannedHeap(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ liveMiB, scannedMiB, percent uint64 }{{0, 0, 100}, {30, 10, 100}, {192, 10, 50}, {4000, 50, 25}, {1000, 300, 60}, {1000, 900, 100}} {
 		if got := gcPercent(c.liveMiB<<20, c.scannedMiB<<20); got != int(c.percent) {

@@ -47,7 +47,7 @@ func applyIncrementMigration(t *testing.T, n *node.Node, failAt string) string {
 // A migration changes each document exactly once, despite network partitions and the eviction of the location that ran it. It
 // runs in checkpointed batches during an apply, the deployment of an application's definition, under a lock that one location
 // holds at a time. Its counters merge by addition, so a batch that took effect twice would show as a 2.
-func TestMigrationRunsOnceThroughCutsAndAnEviction(t *testing.T) {
+func TestMigrationRunsOnceDespitePartitionsAndEviction(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)

@@ -30,8 +30,8 @@ func startSparse(t *testing.T, locations int, dir string) *node.Dev {
 	return d
 }
 
-// TestPlanetOfFewLinks checks that every write reaches every location although many pairs have no direct link, both before and after a restart.
-func TestPlanetOfFewLinks(t *testing.T) {
+// TestSparseMeshReplicatesEverywhere checks that every write reaches every location although many pairs have no direct link, both before and after a restart.
+func TestSparseMeshReplicatesEverywhere(t *testing.T) {
 	t.Parallel()
 	const locations = 8
 	dir := t.TempDir()
@@ -87,8 +87,8 @@ func TestPlanetOfFewLinks(t *testing.T) {
 	checkReplication("2")
 }
 
-// TestRoomOverFewLinks checks that the guests of a room (presence channel) see each other across all locations.
-func TestRoomOverFewLinks(t *testing.T) {
+// TestRoomSpansSparseMesh checks that the guests of a room (presence channel) see each other across all locations.
+func TestRoomSpansSparseMesh(t *testing.T) {
 	t.Parallel()
 	d := startSparse(t, 6, t.TempDir())
 	defer closeDev(t, d)
@@ -103,8 +103,8 @@ func TestRoomOverFewLinks(t *testing.T) {
 	}
 }
 
-// TestLinksThatOthersWantStay checks that a location which replans its links keeps one that only its peer needs, here for a room.
-func TestLinksThatOthersWantStay(t *testing.T) {
+// TestReplanKeepsLinkThatPeerNeeds checks that a location which replans its links keeps one that only its peer needs, here for a room.
+func TestReplanKeepsLinkThatPeerNeeds(t *testing.T) {
 	t.Parallel()
 	d := startSparse(t, 6, t.TempDir())
 	defer closeDev(t, d)
@@ -125,8 +125,8 @@ func TestLinksThatOthersWantStay(t *testing.T) {
 	}
 }
 
-// TestLocationJoinsWhenAllStartAgain restarts the anchor (membership coordinator) at the same time as a new location asks it to join.
-func TestLocationJoinsWhenAllStartAgain(t *testing.T) {
+// TestLocationJoinsDuringClusterRestart restarts the anchor (membership coordinator) at the same time as a new location asks it to join.
+func TestLocationJoinsDuringClusterRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startSparse(t, 4, dir)
@@ -140,8 +140,8 @@ func TestLocationJoinsWhenAllStartAgain(t *testing.T) {
 	closeDev(t, d)
 }
 
-// TestUpgradedSinceItJoined checks that a member's current feature level counts, not the lower one that it had when it joined.
-func TestUpgradedSinceItJoined(t *testing.T) {
+// TestCurrentFeatureLevelOverridesLevelAtJoin checks that a member's current feature level counts, not the lower one that it had when it joined.
+func TestCurrentFeatureLevelOverridesLevelAtJoin(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", "")
 	defer closeDev(t, d)

@@ -44,9 +44,9 @@ func sendWithoutDeadline(t *testing.T, to *node.Node, method, path, body string)
 	return reply.StatusCode, string(data)
 }
 
-// TestKnownOutageEndsTheWait checks that a request fails fast if it needs a location that is known to be unreachable. It
+// TestKnownOutageFailsRequestsFast checks that a request fails fast if it needs a location that is known to be unreachable. It
 // distinguishes that from a timeout by the message; fabric.TestFailFast measures the time.
-func TestKnownOutageEndsTheWait(t *testing.T) {
+func TestKnownOutageFailsRequestsFast(t *testing.T) {
 	t.Parallel()
 	s := newStorm(t, "fra", "syd", "tok")
 	fra, syd := s.dev.Node("fra"), s.dev.Node("syd")

@@ -17,7 +17,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// numbersIn returns the member n of each message in a stream.
+// numbersIn returns the JSON field n of each message in a stream.
 func numbersIn(t *testing.T, f *fabric.Fabric, name string) (numbers []int64) {
 	t.Helper()
 	v := f.View()

@@ -78,7 +78,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	}
 }
 
-func TestResumeDuringACutKeepsTheOtherDeployment(t *testing.T) {
+func TestPipelineResumeKeepsConcurrentDeployment(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
 	t.Cleanup(func() { closeDev(t, dev) })

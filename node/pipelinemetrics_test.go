@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestPipelineMetricsFollowRights(t *testing.T) {
+func TestPipelineMetricsRespectPermissions(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra", t.TempDir())
 	defer closeDev(t, d)

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestHeirOfAPipelineSlice evicts a location whose pipeline partition (slice) has counted 3 messages and has one more in its
+// TestPipelineStateAfterOwnerEviction evicts a location whose pipeline partition (slice) has counted 3 messages and has one more in its
 // backlog. The next owner continues from replicated state, but starts again if the state was local.
-func TestHeirOfAPipelineSlice(t *testing.T) {
+func TestPipelineStateAfterOwnerEviction(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra", "syd")
 	deploy := func(location, active string) {

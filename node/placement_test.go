@@ -151,7 +151,7 @@ func TestReplacedLocationHoldsItsFabrics(t *testing.T) {
 }
 
 // Two of three locations fail. Replacing only one is refused because the other is unreachable too, so both must be named in one eviction.
-func TestTwoLostLocations(t *testing.T) {
+func TestTwoLostLocationsAreReplacedTogether(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 3, "fra", "syd", "tok")
 	s.createFabrics(map[string][]string{"a": {"syd", "fra", "tok"}, "b": {"tok", "fra", "syd"}, "both": {"syd", "tok"}})

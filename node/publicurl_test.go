@@ -7,7 +7,7 @@ import (
 )
 
 // The container image's fallback URL switches to https when TLS is configured. An explicit URL is left alone.
-func TestURLOfTheImageFollowsTheCertificates(t *testing.T) {
+func TestFallbackURLUsesHTTPSWithTLS(t *testing.T) {
 	t.Parallel()
 	const fallback = "http://localhost:8400"
 	certificates := TLSFiles{Cert: "fra.pem", Key: "fra.key"}

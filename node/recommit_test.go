@@ -14,17 +14,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestEvictedLocationCommitsAgainWhatItHadWritten evicts a location that has written during a network partition. After it
+// TestEvictedLocationRecommitsUnsentWrites evicts a location that has written during a network partition. After it
 // rejoins, its transactions reach all locations, except one that violates a unique constraint. That one appears whole in the
 // list of conflicts.
-func TestEvictedLocationCommitsAgainWhatItHadWritten(t *testing.T) {
+func TestEvictedLocationRecommitsUnsentWrites(t *testing.T) {
 	t.Parallel()
 	checkRecommitAfterEviction(t, func(d *node.Dev) { d.Links().HealAll() })
 }
 
-// TestEvictedLocationWithAnOldDirectoryWaits lets the location rejoin before it learns that it was removed from the fabric's
+// TestRejoinWithStaleDirectoryRefusesWrites lets the location rejoin before it learns that it was removed from the fabric's
 // list of locations. It must refuse writes meanwhile.
-func TestEvictedLocationWithAnOldDirectoryWaits(t *testing.T) {
+func TestRejoinWithStaleDirectoryRefusesWrites(t *testing.T) {
 	t.Parallel()
 	checkRecommitAfterEviction(t, func(d *node.Dev) {
 		syd := d.Node("syd")

@@ -14,7 +14,7 @@ import (
 
 // Reconciliation compares a location's fabrics with the directory, which lists where each fabric belongs. A fabric that is
 // created or joined between reading the directory and acting on it must not be removed.
-func TestFabricIsNotJudgedByAnOlderDirectory(t *testing.T) {
+func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startDev(t, "fra,syd", dir)
@@ -45,9 +45,9 @@ func TestFabricIsNotJudgedByAnOlderDirectory(t *testing.T) {
 	}
 }
 
-// TestPutBackOnTheListWhileLeaving ends a location's membership while the directory lists it for the fabric. It must rejoin
+// TestListedLocationRejoinsAfterLeaving ends a location's membership while the directory lists it for the fabric. It must rejoin
 // with a new replica id (incarnation), and stay.
-func TestPutBackOnTheListWhileLeaving(t *testing.T) {
+func TestListedLocationRejoinsAfterLeaving(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -75,8 +75,8 @@ func TestPutBackOnTheListWhileLeaving(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestNoMemberWithoutTheFabric delists a location whose join was committed, but which lost the reply. It must not remain a member.
-func TestNoMemberWithoutTheFabric(t *testing.T) {
+// TestDelistingEndsUnconfirmedJoin delists a location whose join was committed, but which lost the reply. It must not remain a member.
+func TestDelistingEndsUnconfirmedJoin(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -110,9 +110,9 @@ func TestNoMemberWithoutTheFabric(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestDroppedWhileJoiningAgain drops a fabric that a location is rejoining. The rejoin fails, and a new fabric of the same name
+// TestFabricDroppedDuringRejoin drops a fabric that a location is rejoining. The rejoin fails, and a new fabric of the same name
 // still reaches that location.
-func TestDroppedWhileJoiningAgain(t *testing.T) {
+func TestFabricDroppedDuringRejoin(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -138,8 +138,8 @@ func TestDroppedWhileJoiningAgain(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainUnnoticed drops and recreates a fabric before another location has learned of either change.
-func TestCreatedAgainUnnoticed(t *testing.T) {
+// TestRecreatedFabricReachesLaggingLocation drops and recreates a fabric before another location has learned of either change.
+func TestRecreatedFabricReachesLaggingLocation(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -169,9 +169,9 @@ func TestCreatedAgainUnnoticed(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainAfterALeave drops and recreates a fabric at fra, whose directory does not yet show that syd has left it. The
+// TestFabricRecreatedAfterUnseenLeave drops and recreates a fabric at fra, whose directory does not yet show that syd has left it. The
 // new fabric must be at both locations.
-func TestCreatedAgainAfterALeave(t *testing.T) {
+func TestFabricRecreatedAfterUnseenLeave(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -204,9 +204,9 @@ func TestCreatedAgainAfterALeave(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
 }
 
-// TestCreatedAgainWhileBeingCopied drops and recreates a fabric while syd still waits for a copy of the old one. The anchor
+// TestFabricRecreatedDuringCopy drops and recreates a fabric while syd still waits for a copy of the old one. The anchor
 // (membership coordinator) that admitted syd is not the fabric's creator.
-func TestCreatedAgainWhileBeingCopied(t *testing.T) {
+func TestFabricRecreatedDuringCopy(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd,tok", t.TempDir())
 	defer closeDev(t, d)
@@ -240,8 +240,8 @@ func TestCreatedAgainWhileBeingCopied(t *testing.T) {
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))
 }
 
-// TestAdoptedOnce checks that a stale decision to join has no effect if the fabric has arrived meanwhile. Opening it twice would give it two writers.
-func TestAdoptedOnce(t *testing.T) {
+// TestStaleJoinDoesNotOpenFabricTwice checks that a stale decision to join has no effect if the fabric has arrived meanwhile. Opening it twice would give it two writers.
+func TestStaleJoinDoesNotOpenFabricTwice(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -255,7 +255,7 @@ func TestAdoptedOnce(t *testing.T) {
 }
 
 // A fabric whose copy was complete is ready after a restart, even if the location crashed before it recorded the completion.
-func TestCrashAfterTheLastOfTheData(t *testing.T) {
+func TestCrashBeforeCopyIsRecordedAsComplete(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
@@ -281,9 +281,9 @@ func (h yieldingDB) Get(key []byte) ([]byte, bool, error) {
 	return value, found, err
 }
 
-// TestNumbersOfFabrics allocates many fabric numbers concurrently. Two fabrics with the same number would share a key prefix,
+// TestConcurrentFabricNumbersAreUnique allocates many fabric numbers concurrently. Two fabrics with the same number would share a key prefix,
 // so one would overwrite the other's data or never become ready.
-func TestNumbersOfFabrics(t *testing.T) {
+func TestConcurrentFabricNumbersAreUnique(t *testing.T) {
 	t.Parallel()
 	next, seen := node.Numbers(yieldingDB{memory.New(memory.Options{})}), sync.Map{}
 	var all sync.WaitGroup
@@ -298,8 +298,8 @@ func TestNumbersOfFabrics(t *testing.T) {
 	all.Wait()
 }
 
-// TestMixedUpFabrics restarts a location in whose store two fabrics have the same number. Both must recover, each with its own data.
-func TestMixedUpFabrics(t *testing.T) {
+// TestFabricsWithSameNumberRecover restarts a location in whose store two fabrics have the same number. Both must recover, each with its own data.
+func TestFabricsWithSameNumberRecover(t *testing.T) {
 	t.Parallel()
 	dir, names := t.TempDir(), []string{"books", "shop"}
 	d := startDev(t, "fra,syd", dir)

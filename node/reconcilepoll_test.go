@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// TestComparisonsAreRareWhileNothingChanges checks, in virtual time, the interval between two rounds of reconciliation, which
+// TestReconciliationIsRareWhileIdle checks, in virtual time, the interval between two rounds of reconciliation, which
 // compare a location's fabrics with the directory.
-func TestComparisonsAreRareWhileNothingChanges(t *testing.T) {
+func TestReconciliationIsRareWhileIdle(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		what             string
@@ -56,9 +56,9 @@ func TestComparisonsAreRareWhileNothingChanges(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeftToDoAtRest checks that reconciliation runs out of work with fabrics of all kinds, and that a membership
+// TestReconciliationBecomesIdle checks that reconciliation runs out of work with fabrics of all kinds, and that a membership
 // change triggers another round at a location that learns of it.
-func TestNothingIsLeftToDoAtRest(t *testing.T) {
+func TestReconciliationBecomesIdle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startDev(t, "fra,nyc,syd", dir)

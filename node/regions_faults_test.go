@@ -23,9 +23,9 @@ func TestRegionCallKeepsErrorDetails(t *testing.T) {
 	}
 }
 
-// TestRegionChangesDuringACut creates and changes regions (geo-partitions of a fabric) on both sides of a network partition,
+// TestRegionChangesDuringPartition creates and changes regions (geo-partitions of a fabric) on both sides of a network partition,
 // and checks how the changes merge.
-func TestRegionChangesDuringACut(t *testing.T) {
+func TestRegionChangesDuringPartition(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
 	f, doomed := p.createFabric(t, "shop", client.Region{Name: "eu", Locations: []string{"fra", "lon"}}), p.createFabric(t, "doomed")

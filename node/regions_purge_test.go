@@ -73,7 +73,7 @@ func regionsPurge(t *testing.T, p *regionPlanet) {
 	eventually(t, "no file of a former member has the region's data", func() bool { return len(f.filesWith(lon, kept)) == 0 })
 }
 
-func TestEveryMachineIsPurgedBeforeTheReceipt(t *testing.T) {
+func TestErasureIsConfirmedOnlyAfterAllMachinesPurge(t *testing.T) {
 	t.Parallel()
 	g := newMachineGroup(t, nil)
 	g.start(0, 1)

@@ -197,7 +197,7 @@ func TestRestoredMemberKeepsLocalData(t *testing.T) {
 
 // A location that is restored as the only survivor takes over what the lost location owned: counter escrow, strong documents,
 // unique values and subscription partitions.
-func TestRestoreAloneInheritsWhatOthersHeld(t *testing.T) {
+func TestRestoredSoleSurvivorTakesOverOwnership(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra", "syd")
 	s.deployCounting("syd")

@@ -34,7 +34,7 @@ func sendRequest(t *testing.T, n *node.Node, credential, method, path, body stri
 
 // The first assignment of roles to a user revokes the user's other permissions. Another location must enforce that before it
 // shows any data that was written after the assignment.
-func TestRolesComeBeforeLaterData(t *testing.T) {
+func TestRevocationAppliesBeforeLaterWrites(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
 	t.Cleanup(func() { closeDev(t, dev) })

@@ -2,8 +2,8 @@ package node
 
 import "testing"
 
-// TestRoomWanted checks that a location whose store could not be opened for writes waits for more free disk space than it had at that attempt.
-func TestRoomWanted(t *testing.T) {
+// TestRequiredFreeBytesExceedsFailedAttempt checks that a location whose store could not be opened for writes waits for more free disk space than it had at that attempt.
+func TestRequiredFreeBytesExceedsFailedAttempt(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20
 	for _, c := range []struct{ reserve, needed, free, want int64 }{

@@ -12,7 +12,7 @@ import (
 )
 
 // The example configuration in the sign-in docs loads, environment variables override it, and invalid variants are rejected.
-func TestSignInPage(t *testing.T) {
+func TestSignInConfigFromDocs(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/operate/sign-in.md")
 	if err != nil {

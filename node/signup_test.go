@@ -16,7 +16,7 @@ import (
 )
 
 // The example configuration in the docs on tenants loads, and invalid variants are rejected.
-func TestSignUpPage(t *testing.T) {
+func TestSignUpConfigFromDocs(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/operate/tenants.md")
 	if err != nil {

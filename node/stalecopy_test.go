@@ -138,8 +138,8 @@ func (c caller) setLamp(key, doc string) {
 	c.expect(202, "", "POST", "document/lamp?overwrite=true", fmt.Sprintf(`{"_key":%q,%s`, key, doc[1:]))
 }
 
-// TestStrongWritesAreJudgedByTheCurrentDocument starts each request during a network partition, so that it runs on a stale copy.
-func TestStrongWritesAreJudgedByTheCurrentDocument(t *testing.T) {
+// TestStrongWritesUseCurrentDocumentNotStaleCopy starts each request during a network partition, so that it runs on a stale copy.
+func TestStrongWritesUseCurrentDocumentNotStaleCopy(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"increasing":["n"]}}`, `{"name":"log"}`)
 	fra.expect(202, "", "POST", "graph", `{"name":"g","edgeDefinitions":[{"collection":"wire","from":["lamp"],"to":["lamp"]}]}`)
@@ -271,7 +271,7 @@ func TestRepeatedWritesMeetTheirDurability(t *testing.T) {
 }
 
 // A no-op write at syd that requires three copies must wait until the original write, made at fra, has three copies.
-func TestWriteThatChangesNothingWaitsForTheWriteThatItRepeats(t *testing.T) {
+func TestNoOpWriteAwaitsDurabilityOfOriginal(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd,tok", `{"name":"c"}`)
 	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"), at(t, d, "tok", "shop"))

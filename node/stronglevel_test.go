@@ -12,9 +12,8 @@ import (
 
 const consistencyHeader = "Selvedge-Consistency"
 
-// TestStrongTransactionsOverDocumentHomes checks that strong consistency prevents write skew: two transactions each read what
-// the other writes, and only one commits. A strong document's home is the one location that may write it.
-func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
+// Two transactions each read what the other writes, and only one commits. A strong document's home is the one location that may write it.
+func TestStrongTransactionsPreventWriteSkew(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"lamp","strong":true,"invariants":{"unique":[["name"]]}}`)
 	fra.setLamp("a", `{"on":true}`)
@@ -51,7 +50,7 @@ func TestStrongTransactionsOverDocumentHomes(t *testing.T) {
 
 // The location that owns a strong document is evicted while it is stopped, and restarts with no peer to tell it so. It must
 // refuse strong reads and writes until a peer has answered.
-func TestRestartedLocationDoesNotActAsAHomeUntilItIsAnswered(t *testing.T) {
+func TestRestartedHomeRefusesStrongRequestsUntilPeerAnswers(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
 	if err := s.nodes["fra"].CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {

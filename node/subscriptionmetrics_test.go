@@ -9,7 +9,7 @@ import (
 )
 
 // /metrics lists only the functions and subscription backlogs that the caller has permission to read.
-func TestBacklogAndFunctionMetricsFollowRights(t *testing.T) {
+func TestBacklogAndFunctionMetricsRespectPermissions(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra", t.TempDir())
 	defer closeDev(t, d)

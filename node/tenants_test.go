@@ -94,7 +94,7 @@ func TestTenantIsEverywhere(t *testing.T) {
 
 // Two tenants with the same name would share their data. So during a network partition, only the side with the anchor (the
 // membership coordinator) can create a tenant.
-func TestTenantMadeAtTwoLocationsAtOnce(t *testing.T) {
+func TestOnlyAnchorSideCreatesTenantDuringPartition(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)

@@ -10,7 +10,7 @@ import (
 // In a sparse fabric (one without a full mesh), a location's writes spread along a tree, in which a member's parent is its
 // feeder. The tree that the API reports must reach every member once, use only real links, and be the same at different
 // locations.
-func TestTreeOfLocation(t *testing.T) {
+func TestReplicationTreeReachesEachMemberOnce(t *testing.T) {
 	t.Parallel()
 	const locations, path = 6, "/_fabric/_system/_api/mesh/tree"
 	d := startSparse(t, locations, t.TempDir())

@@ -41,7 +41,7 @@ func usageTotals(t *testing.T, n *node.Node, tenant string) map[string]float64 {
 }
 
 // A new tenant does not inherit the usage of a deleted tenant with the same name, and so is not billed for it.
-func TestUsageGoesWithItsTenant(t *testing.T) {
+func TestUsageIsDeletedWithTenant(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, "fra", t.TempDir())
 	defer closeDev(t, d)

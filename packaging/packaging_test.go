@@ -87,8 +87,8 @@ func readAll(t *testing.T, folder string) map[string][]byte {
 	return out
 }
 
-// TestImageAsDockerfile checks that the configuration of the generated image matches the Dockerfile.
-func TestImageAsDockerfile(t *testing.T) {
+// The generated image and the Dockerfile must agree on the user, entry point, command, environment, volume and ports.
+func TestImageConfigMatchesDockerfile(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("image", "Dockerfile"))
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
-// TestBeatsCountrySize checks that plans beat a common manual choice of locations: the largest city of each of the largest
+// TestPlanBeatsLargestCountriesBaseline checks that plans beat a common manual choice of locations: the largest city of each of the largest
 // countries. The coverage of both is computed independently, from the formula in docs/operate/placement.md.
-func TestBeatsCountrySize(t *testing.T) {
+func TestPlanBeatsLargestCountriesBaseline(t *testing.T) {
 	t.Parallel()
 	datasets := map[string][]Users{"people of large cities": nil}
 	for _, c := range cities.Load().Largest(100_000) {

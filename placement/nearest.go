@@ -24,7 +24,7 @@ func newNearestIndex(w *world, chosen []int) *nearestIndex {
 	return n
 }
 
-// recompute recomputes a point from all chosen cities.
+// recompute finds the two nearest chosen cities of a point from scratch.
 func (n *nearestIndex) recompute(point int) {
 	n.first[point], n.second[point] = -1, -1
 	n.firstDistance[point], n.secondDistance[point] = math.Inf(1), math.Inf(1)

@@ -38,8 +38,7 @@ func countServed(r Request, chosen []Place) (count float64) {
 	return count
 }
 
-// TestPlansAgreeWithMesh plans random requests, and recomputes the plans' user counts independently. Near counts the users
-// within the latency limit, Alone those that only one location serves, and Far lists the unserved ones.
+// TestPlansAgreeWithMesh plans random requests, and recomputes the plans' user counts independently with mesh.RoundTrip.
 func TestPlansAgreeWithMesh(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))

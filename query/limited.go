@@ -105,7 +105,7 @@ func join(pos ast.Pos, op ast.Op, l, r ast.Expr) ast.Expr {
 	return &ast.Binary{Pos: pos, Op: op, L: l, R: r}
 }
 
-// instantiate instantiates a condition for the variable of a loop.
+// instantiate rewrites a condition so that it tests the variable of a loop.
 func (l *rowFilterInjector) instantiate(loop *ast.For, part predicate.Part) ast.Expr {
 	return ast.Rewrite(part.Expr, func(e ast.Expr) ast.Expr {
 		switch e := e.(type) {

@@ -19,7 +19,7 @@ func (t *countingTurn) GiveWay(_ context.Context, since time.Duration) time.Dura
 }
 
 // A query releases its turn while it sleeps, and reacquires it before it returns.
-func TestQueriesGiveTheirTurnBack(t *testing.T) {
+func TestSleepingQueryReleasesItsTurn(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})
 	var turn countingTurn

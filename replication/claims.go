@@ -285,7 +285,7 @@ func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 			i++
 		}
 		o := m.origins[i]
-		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= least {
+		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= least { // o.steps holds the log's stableCandidates
 			v[n] = clock.Row{Origin: row.Origin, Time: t}
 			n++
 		}

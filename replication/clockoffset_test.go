@@ -2,9 +2,8 @@ package replication
 
 import "testing"
 
-// TestDelayIsNoClockOffset checks that network delay is not mistaken for a peer's clock offset. It delays the first messages of
-// a session, before any short round trip has been measured.
-func TestDelayIsNoClockOffset(t *testing.T) {
+// The test delays the first messages of a session, before any short round trip has been measured.
+func TestNetworkDelayIsNotMistakenForClockOffset(t *testing.T) {
 	t.Parallel()
 	const hour = 3_600_000
 	at := func(ms int64) Instant { return Instant{Mono: ms, Wall: ms} }

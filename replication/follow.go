@@ -189,7 +189,7 @@ func livePeer(m *Machine, o clock.Origin) *peer {
 // sent something.
 func reroute(m *Machine, o *origin) {
 	o.route.by = nil
-	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) {
+	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) { // founds: o created the fabric concurrently, and its first entry has not arrived
 		for _, f := range o.feeders {
 			bumpFollowVersion(m, f.peer)
 		}
@@ -243,7 +243,7 @@ func follow(m *Machine, o *origin, p *peer) {
 	}
 	bumpFollowVersion(m, p)
 	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now))
-	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})
+	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version}) // o.tail is the end of the log as received here
 	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
 		p.follows.logs = slices.Insert(p.follows.logs, i, o)
 	}

@@ -167,7 +167,7 @@ func decodeAhead(m *Machine, o *origin) bool {
 			return false
 		}
 		if o.state == member.Joined {
-			m.needs(e.Deps)
+			m.needs(e.Deps) // records which entries of evicted members this one depends on
 		}
 		if o.partial = coded.Generators(); !o.partial {
 			o.markDecoded(l)

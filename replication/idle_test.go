@@ -110,7 +110,7 @@ func TestIdleFabricWakes(t *testing.T) {
 }
 
 // Losing the connection to one location makes the others resume their heartbeats.
-func TestCutEndsTheSuspension(t *testing.T) {
+func TestLostConnectionResumesHeartbeats(t *testing.T) {
 	t.Parallel()
 	w := idleWorld(t, 1, feature.IdleHeartbeats)
 	w.run(2000 - w.now%5000 + 5000)

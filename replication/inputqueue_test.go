@@ -3,7 +3,7 @@ package replication
 import "testing"
 
 // The input queue is FIFO at any pace of the consumer, and only events that are still queued count against its limit.
-func TestWaitingEvents(t *testing.T) {
+func TestInputQueueOrderAndLimit(t *testing.T) {
 	t.Parallel()
 	w := inputQueue{wake: make(chan struct{}, 1)}
 	put, taken := 0, 0
@@ -40,7 +40,7 @@ func TestWaitingEvents(t *testing.T) {
 }
 
 // A drained queue releases its large buffer, so that an idle fabric uses little memory.
-func TestNoRoomAheadOfEvents(t *testing.T) {
+func TestDrainedInputQueueReleasesBuffer(t *testing.T) {
 	t.Parallel()
 	w := inputQueue{wake: make(chan struct{}, 1)}
 	for range inboxLimit {

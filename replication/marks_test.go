@@ -58,7 +58,7 @@ func applyChanges(t *testing.T, table member.Table, at clock.Time, by clock.Orig
 
 // Two anchors that are unaware of each other each evict a member. A member that knows only of the later eviction still accepts
 // entries of the other evicted log, so its Mark must not allow the anchor to end that log.
-func TestMarksOfOtherEvictions(t *testing.T) {
+func TestMarkCoversOnlyKnownEvictions(t *testing.T) {
 	t.Parallel()
 	table := applyChanges(t, member.Table{}, 1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"},
 		member.Change{Kind: member.Join, Origin: 2, Name: "b"}, member.Change{Kind: member.Join, Origin: 3, Name: "c"}, member.Change{Kind: member.Join, Origin: 4, Name: "d"},
@@ -93,7 +93,7 @@ func hourOldTable(t *testing.T) member.Table {
 }
 
 // A location that has just joined cannot report yet. Unlike the other silent members, it is made a leaf only after it too has been silent for long.
-func TestNewcomerIsNoLeaf(t *testing.T) {
+func TestNewMemberIsNotMadeLeafAtOnce(t *testing.T) {
 	t.Parallel()
 	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5})
 	s := newMembershipProbe(1, table, clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart)}})
@@ -123,7 +123,7 @@ func TestNoMarksForEarlierVersions(t *testing.T) {
 }
 
 // A location that cannot commit its Mark, for example because its clock is not trusted, falls back to sending EvictReport messages.
-func TestReportsWhenItCannotMark(t *testing.T) {
+func TestEvictReportReplacesUncommittedMark(t *testing.T) {
 	t.Parallel()
 	table := applyChanges(t, hourOldTable(t), clock.TimeOf(wallStart), 1, member.Change{Kind: member.Relay, Origin: 5}, member.Change{Kind: member.Evict, Origin: 7})
 	vector := clock.Vector{{Origin: 1, Time: clock.TimeOf(wallStart) + 1}}

@@ -113,7 +113,7 @@ func TestMoveAfterCountersOutgrewTheirRange(t *testing.T) {
 }
 
 // If the notice of an eviction is lost before a move, the peer sends it to the successor again.
-func TestMoveLosesTheNewsOfAnEviction(t *testing.T) {
+func TestEvictionNoticeIsResentAfterMove(t *testing.T) {
 	t.Parallel()
 	w, _, b := eagerPair(t)
 	w.net.loss = 1

@@ -32,7 +32,7 @@ func applyMemberEntries(t *testing.T, table member.Table, entries ...memberEntry
 
 // The anchor that evicted a member was itself evicted, and its log was closed first. Version vectors omit a closed log, but a
 // location that has all of it also has the Evict entry. So a location that joined later must report like any other.
-func TestAnEvictEntryInAClosedLogIsKnown(t *testing.T) {
+func TestEvictionInClosedLogIsReported(t *testing.T) {
 	t.Parallel()
 	table := applyMemberEntries(t, member.Table{},
 		memberEntry{1, 1, member.Change{Kind: member.Create, Origin: 1, Fabric: "f", Name: "a"}},
@@ -58,7 +58,7 @@ func TestAnEvictEntryInAClosedLogIsKnown(t *testing.T) {
 
 // The anchor learns of an eviction by the previous anchor only after it has completed a later one. The reports for the later
 // eviction do not cover that member, and must not supersede the reports that do.
-func TestAnEarlierEvictionThatComesLateEnds(t *testing.T) {
+func TestLateArrivingEvictionCompletes(t *testing.T) {
 	t.Parallel()
 	before := applyMemberEntries(t, member.Table{},
 		memberEntry{2, 1, member.Change{Kind: member.Create, Origin: 2, Fabric: "f", Name: "b"}},
@@ -94,7 +94,7 @@ func TestAnEarlierEvictionThatComesLateEnds(t *testing.T) {
 }
 
 // A location that rejoined under a new origin, on the same connection, is also notified of its second eviction.
-func TestASecondEvictionIsToldInTheSameSession(t *testing.T) {
+func TestSecondEvictionIsAnnouncedInSameSession(t *testing.T) {
 	t.Parallel()
 	table := applyMemberEntries(t, twoMembers(t), memberEntry{1, 3, member.Change{Kind: member.Evict, Origin: 2}})
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 3}}, OwnEnd: 3, Members: table}}
@@ -117,7 +117,7 @@ func TestASecondEvictionIsToldInTheSameSession(t *testing.T) {
 
 // A location whose disk was rolled back vouches for (declares its log complete up to) times for which it has lost entries. A
 // peer that has heard of those entries must not advance its watermark past them.
-func TestVouchingFromAnOldDiskDoesNotCount(t *testing.T) {
+func TestRolledBackPeerDoesNotAdvanceWatermark(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b", "c")
 	a, b := w.site("a"), w.site("b")

@@ -76,10 +76,10 @@ func openSoleMember(t *testing.T, count *activityCounter) (*fabric.Fabric, *repl
 	return f, r
 }
 
-// TestRestAlone leaves a single-location fabric idle for an hour: it must rarely wake and write nothing. Even so, a shared read
+// TestIdleSoleMemberRarelyWakes leaves a single-location fabric idle for an hour: it must rarely wake and write nothing. Even so, a shared read
 // snapshot is released soon, a new commit becomes stable at once, and a caller that waits for the watermark to advance is
 // served.
-func TestRestAlone(t *testing.T) {
+func TestIdleSoleMemberRarelyWakes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		count := &activityCounter{}
@@ -121,8 +121,8 @@ func TestRestAlone(t *testing.T) {
 	})
 }
 
-// TestRestEndsWithAPeer connects a peer to a location that has long been idle and alone. The first message to it must be based on refreshed state.
-func TestRestEndsWithAPeer(t *testing.T) {
+// TestNewPeerRefreshesIdleRunner connects a peer to a location that has long been idle and alone. The first message to it must be based on refreshed state.
+func TestNewPeerRefreshesIdleRunner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		count := &activityCounter{}

@@ -7,8 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// TestLateHeartbeat delays a heartbeat by seconds before the machine handles it. The machine must not conclude that the sender's clock is behind.
-func TestLateHeartbeat(t *testing.T) {
+// TestLateHeartbeatDoesNotSkewClockOffset delays a heartbeat by seconds before the machine handles it. The machine must not conclude that the sender's clock is behind.
+func TestLateHeartbeatDoesNotSkewClockOffset(t *testing.T) {
 	t.Parallel()
 	s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 1}}, OwnEnd: 1, Members: twoMembers(t)}}
 	m := machineWithPeer(1, 2, "a", "b", s, nil)
@@ -23,7 +23,7 @@ func TestLateHeartbeat(t *testing.T) {
 
 // A peer acknowledges a snapshot before the machine is notified that its last entry is durable locally. The machine must
 // consult the store, and consider its own log rolled back (Behind) only if the entry is really missing.
-func TestPeerKnowsWhatTheMachineWasNotToldYet(t *testing.T) {
+func TestRollbackCheckConsultsStore(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []clock.Time{1, 2} {
 		s := &canned{progress: replication.Progress{Self: 1, Vector: clock.Vector{{Origin: 1, Time: 1}}, OwnEnd: 1, Members: twoMembers(t)}}

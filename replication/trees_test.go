@@ -135,8 +135,8 @@ func findFeederLoop(t *testing.T, w *world) (origin, a, b *site, plans *replicat
 	return
 }
 
-// TestAwayForAMonth reconnects a location after a month of hourly writes. Each missed entry must be sent about once.
-func TestAwayForAMonth(t *testing.T) {
+// TestCatchUpAfterMonthOffline reconnects a location after a month of hourly writes. Each missed entry must be sent about once.
+func TestCatchUpAfterMonthOffline(t *testing.T) {
 	t.Parallel()
 	w := newSparseWorld(t)
 	away := w.site("d")
@@ -170,18 +170,18 @@ func TestAwayForAMonth(t *testing.T) {
 	}
 }
 
-// missingBytes returns the size of the entries in s's own log that the version vector has does not cover.
-func missingBytes(t *testing.T, s *site, has clock.Vector) int {
-	batch, _, err := s.fake.Read(s.fake.self, has.At(s.fake.self), 1<<30)
+// missingBytes returns the size of the entries in s's own log that a version vector does not cover.
+func missingBytes(t *testing.T, s *site, vector clock.Vector) int {
+	batch, _, err := s.fake.Read(s.fake.self, vector.At(s.fake.self), 1<<30)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return len(batch)
 }
 
-// TestAnswersGoToTheAskerAlone counts the heartbeats that one freshness request costs: about one for each hop on the paths to
+// TestFreshnessAnswersTakeFewHeartbeats counts the heartbeats that one freshness request costs: about one for each hop on the paths to
 // the requester, rather than one per link and member.
-func TestAnswersGoToTheAskerAlone(t *testing.T) {
+func TestFreshnessAnswersTakeFewHeartbeats(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p"}
 	w := newWorldOf(t, 1, network{delay: 20}, replication.NewPlans(plan.Shape{Near: 2, Directions: 4, Far: 2, Children: 4}), names...)
@@ -218,10 +218,10 @@ func TestClocksOverSlowLinks(t *testing.T) {
 	}
 }
 
-// TestClaimsGetIntoALoop cuts an origin's links to two neighbours, which then subscribe to its log through each other. The
+// TestClaimsBypassFeederLoop cuts an origin's links to two neighbours, which then subscribe to its log through each other. The
 // origin writes nothing, so no missing entry reveals the loop. Its claims (progress reports) must still arrive and advance the
 // watermarks.
-func TestClaimsGetIntoALoop(t *testing.T) {
+func TestClaimsBypassFeederLoop(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for i := range 34 {

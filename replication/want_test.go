@@ -147,7 +147,7 @@ func TestWantsTakeOneRoundTrip(t *testing.T) {
 }
 
 // A want that names one member (Want.Of) waits only for that member, even while another is unreachable.
-func TestOnlyTheHomeIsAsked(t *testing.T) {
+func TestWantWaitsOnlyForNamedMembers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, network{delay: 10}, "a", "b", "c")
 	w.quiesce()
@@ -170,7 +170,7 @@ func TestOnlyTheHomeIsAsked(t *testing.T) {
 }
 
 // With Want.Whole, a waits for everything that b has applied, not only for b's own writes. Here b has an entry of c, which a cannot reach.
-func TestWholeAsksForWhatTheHomeHasSeen(t *testing.T) {
+func TestWholeWaitsForAllThatMemberApplied(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, network{delay: 10}, "a", "b", "c")
 	w.enableEagerHeartbeats()
@@ -200,7 +200,7 @@ func TestWholeAsksForWhatTheHomeHasSeen(t *testing.T) {
 
 // Location a closes the log of the evicted b, while c is unaware of that and lacks the log's last entry. A wait for that entry
 // to be everywhere is met only once c has it.
-func TestAClosedLogIsNotYetEverywhere(t *testing.T) {
+func TestEverywhereWaitsForEntriesOfClosedLog(t *testing.T) {
 	t.Parallel()
 	w := calmWorld(t, "a", "b", "c")
 	a, b, c := w.site("a"), w.site("b"), w.site("c")

@@ -30,7 +30,7 @@ type bodyReader struct {
 	footer  lineRun // the trailing rows that resemble totals and notes
 }
 
-// lineRun counts lines and keeps the first.
+// lineRun counts input lines and remembers the number of the first.
 type lineRun struct{ first, count int }
 
 func (l *lineRun) add(line int) {

@@ -46,6 +46,7 @@ type inputError struct{ error }
 
 func (e inputError) Unwrap() error { return e.error }
 
+// markedInput wraps its reader's errors, except io.EOF, in inputError.
 type markedInput struct{ io.Reader }
 
 func (m markedInput) Read(p []byte) (int, error) {

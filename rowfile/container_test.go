@@ -219,7 +219,7 @@ func TestCutOffStreams(t *testing.T) {
 }
 
 // An I/O error of the input is returned as such, and not reported as a corrupt file.
-func TestFailingInputIsNotCalledDamage(t *testing.T) {
+func TestReadErrorIsNotReportedAsCorruption(t *testing.T) {
 	t.Parallel()
 	failure, long := errors.New("connection reset"), strings.Repeat(peopleCSV, 200)
 	for _, content := range []string{gzipped(long), zipped("p.csv", long)} {

@@ -166,7 +166,7 @@ func TestEncodings(t *testing.T) {
 	})
 }
 
-func TestLinesAsAnEditorCounts(t *testing.T) {
+func TestLineNumbersWithMixedLineEndings(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string][]int{
 		"sep=;\r\nTitle\r\n\r\na;b\r\n1;\"x\r\ny\"\r\n\r\n2;z": {5, 8},
@@ -181,7 +181,7 @@ func TestLinesAsAnEditorCounts(t *testing.T) {
 }
 
 // Column types are inferred from all rows of a file, but only from the first 8 MiB of a stream. A later value that does not fit is always reported.
-func TestLateValues(t *testing.T) {
+func TestValuesBeyondTheTypeSample(t *testing.T) {
 	t.Parallel()
 	pad := strings.Repeat("x", 1<<20)
 	in := "code;sum;n;city;;pad\n" + strings.Repeat("50667;1;1;Bonn;;"+pad+"\n", 8) + "01067;1,5;1.234;K\xf6ln;VIP;x\n1;1;1;Köln;;x\n"
@@ -226,7 +226,7 @@ func TestFailingInput(t *testing.T) {
 }
 
 // Files that are not tables are rejected with an error that names their type, even if a format was specified.
-func TestForeignFiles(t *testing.T) {
+func TestNonTabularFilesAreRejected(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{"%PDF-1.7\n": "PDF", "\x89PNG\r\n\x1a\n": "picture", "\n<!DOCTYPE html>\n<p>a, b": "web page", "\ufeff<?xml version='1.0'?>": "XML"} {
 		for _, format := range []string{"", CSV, JSONL, JSON} {

@@ -171,7 +171,7 @@ func (s *csvSource) scan(body *bodyReader) error {
 	}
 }
 
-// chooseTypes infers the types of the columns, and reports them.
+// chooseTypes infers the types of the columns, and records them and the decimal sign in Reader.Detected.
 func (s *csvSource) chooseTypes() error {
 	inf, profiles := newInference(&s.tally, s.o, s.headerQuoted)
 	d := &s.r.detected

@@ -68,7 +68,7 @@ func (s *csvSource) warnColumnf(format string, args ...any) {
 	}
 }
 
-// warnAtEnd reports the skipped lines, and the findings in the rest of a stream.
+// warnAtEnd runs after the last row. It warns of skipped lines, and of values that contradict the types inferred from the start of a stream.
 func (s *csvSource) warnAtEnd() {
 	if s.typesFromSample {
 		s.warnOfLateValues()

@@ -17,7 +17,8 @@ type dateFormat struct {
 	compact   bool // dates consist of digits only, and so look like numbers
 }
 
-// dateTokens are in lower case, the longer before the shorter. Day and month may have one digit or two.
+// dateTokens maps the lower-case tokens of a date format to layouts of package time, longer tokens first. layout accepts a day
+// or month of one or two digits; compact requires two.
 var dateTokens = []struct{ token, layout, compact string }{
 	{"yyyy", "2006", "2006"}, {"yy", "06", "06"}, {"mmmm", "January", "January"}, {"mmm", "Jan", "Jan"}, {"mm", "1", "01"}, {"m", "1", "01"},
 	{"dd", "2", "02"}, {"d", "2", "02"}, {"hh", "15", "15"}, {"h", "15", "15"}, {"ss", "05", "05"}, {"a", "PM", "PM"}, {"z", "Z07:00", "Z07:00"}, {"t", "T", "T"},
@@ -28,6 +29,7 @@ var strftime = strings.NewReplacer("%Y", "yyyy", "%y", "yy", "%m", "mm", "%d", "
 
 const errDateFormat = wantError("a year, a month and a day as in DD.MM.YYYY, MM/DD/YYYY or 'D MMM YYYY', and perhaps a time as in HH:mm:ss")
 
+// parseDateFormat translates a format like DD.MM.YYYY or %d.%m.%Y into layouts for time.Parse.
 func parseDateFormat(text string) (*dateFormat, error) {
 	rest := strings.ToLower(strftime.Replace(text))
 	f := &dateFormat{text: text, shortYear: !strings.Contains(rest, "yyyy"), compact: strings.Trim(rest, "ymdhs") == "" && !strings.Contains(rest, "mmm")}

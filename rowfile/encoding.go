@@ -50,8 +50,8 @@ func (r unreadInput) Read(p []byte) (int, error) {
 	return r.w.in.Read(p)
 }
 
-// encodingOf reads a byte order mark. It detects UTF-16 without one by the zero
-// bytes of its ASCII characters.
+// encodingOf detects the encoding from a byte order mark, and returns the mark's length. It detects UTF-16 without a mark by
+// the zero bytes of its ASCII characters.
 func encodingOf(head []byte) (encoding string, mark int) {
 	for text, encoding := range map[string]string{"\xef\xbb\xbf": UTF8, "\xff\xfe": UTF16LE, "\xfe\xff": UTF16BE} {
 		if bytes.HasPrefix(head, []byte(text)) {

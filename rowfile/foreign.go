@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// nonTableError returns an error that names the format of an input without rows, and how to convert it.
+// nonTableError returns an error that names the format if the first bytes of an input show one that holds no rows, such as PDF
+// or HTML. Otherwise it returns nil.
 func nonTableError(head []byte) error {
 	for _, k := range nonTableFormats {
 		if bytes.HasPrefix(head, []byte(k.magic)) {

@@ -140,7 +140,7 @@ func beginsWithDigit(cell string) bool {
 
 func isYear(cell string) bool { return len(cell) == 4 && cell >= "1900" && cell < "2100" }
 
-// hasDigitsInNextRow reports whether the second record has a number or a date below a name of the first.
+// hasDigitsInNextRow reports whether the second record is no wider than the first and has a cell that starts like a number or a date.
 func hasDigitsInNextRow(records [][]string) bool {
 	return len(records) > 1 && len(records[1]) <= len(records[0]) && slices.ContainsFunc(records[1], beginsWithDigit)
 }

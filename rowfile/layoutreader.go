@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// usesLayout reports whether the input is the CSV that the layout in the
-// options describes. Other formats carry their own types.
+// usesLayout reports whether the input is to be read as exported CSV, with the Layout (delimiter and column types) that the
+// export saved. Other formats carry their own types.
 func usesLayout(in Input, o Options) bool {
 	if o.Layout == nil || o.Format != "" {
 		return o.Layout != nil && o.Format == CSV
@@ -20,7 +20,8 @@ func usesLayout(in Input, o Options) bool {
 	return !slices.Contains([]string{".json", ".jsonl", ".ndjson", ".geojson"}, strings.ToLower(path.Ext(in.Name)))
 }
 
-// layoutSource reads CSV exactly as a CSVWriter wrote it. It trims nothing, skips no row and detects nothing.
+// layoutSource reads CSV exactly as a CSVWriter wrote it. It trims nothing, skips no row and detects nothing. In its messages,
+// "the definition" is the JSON file that describes the exported collection and holds the Layout.
 type layoutSource struct {
 	records *recordReader
 	layout  *Layout

@@ -34,8 +34,7 @@ type dialect struct {
 	delimiter, escape byte
 	null              *string
 	padded            bool // blanks around fields are layout, not content
-	// width is the number of columns, set only if lines do not end with a bare
-	// CR. When it is set, a CR inside a record is text.
+	// width is the number of columns, set only if lines do not end with a bare CR. isEmbeddedCR needs it to decide whether a CR is part of a field.
 	width int
 }
 

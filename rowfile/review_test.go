@@ -8,7 +8,7 @@ import (
 )
 
 // A Review warns about likely mistakes in an import, such as several spellings of one field name or value, and changes no document.
-func TestReviewNamesWhatMayBeMeantAlike(t *testing.T) {
+func TestReviewWarnsOfLikelyMistakes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ in, fields, wantWarning string }{
 		{"n,land\n1,US\n2,DE\n3,us\n", "", `field "land" has "US" in line 2 and "us" in line 4`},

@@ -14,7 +14,7 @@ const maxReviewWarnings = 10
 // identifierFieldPattern matches the names of fields whose digits are labels, not amounts.
 var identifierFieldPattern = regexp.MustCompile(`^_|[a-z](Id|ID|Code|Key|Number|Version)s?$|(?i:(^|[ ._-])(id|code|key|no|nr|number|sku|version|zip|phone)s?$)`)
 
-// knownFields are the names that the target collection has.
+// knownFields holds the field names that already occur in the collection into which rows are imported.
 type knownFields struct {
 	exact  map[string]bool
 	folded map[string]string // from the result of foldName to the name

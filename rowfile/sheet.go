@@ -30,12 +30,12 @@ type sheetSource struct {
 
 type sheetColumn struct {
 	name          string // empty for a column that is left out
-	label         []byte // the name as JSON, and a colon
+	jsonKey       []byte // the name as JSON, and a colon
 	generatedName bool   // the header has no name for it; its empty cells are left out
 	prefix        string
 	typ           string    // what all cells are converted to; empty if each keeps its type
 	firstKind     xlsx.Kind // the kind of the first cell that was returned
-	// nullable makes empty cells null: AutoTypes has found only numbers or only booleans.
+	// nullable makes empty cells null. inferTypes sets it for a column that has only numbers or only booleans.
 	nullable bool
 }
 
@@ -81,7 +81,7 @@ func (s *sheetSource) addColumn(name string) {
 	if c.generatedName {
 		c.name = generatedName(len(s.columns), s.usedNames)
 	}
-	c.label, c.prefix, c.typ = append(AppendString(nil, c.name), ':'), s.options.Prefix[c.name], s.options.Types[c.name]
+	c.jsonKey, c.prefix, c.typ = append(AppendString(nil, c.name), ':'), s.options.Prefix[c.name], s.options.Types[c.name]
 	if name == "_key" || c.prefix != "" {
 		c.typ = Text
 	}
@@ -200,7 +200,7 @@ func (s *sheetSource) document(rec *record) (out []byte, err error) {
 		if len(out) > 1 {
 			out = append(out, ',')
 		}
-		if out, err = s.appendCell(append(out, c.label...), c, cell, rec.line); err != nil {
+		if out, err = s.appendCell(append(out, c.jsonKey...), c, cell, rec.line); err != nil {
 			return nil, fmt.Errorf("cell %s (column %.200q) %w", xlsx.CellName(i, rec.line), c.name, err)
 		}
 		if len(out) > MaxRow {

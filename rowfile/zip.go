@@ -78,6 +78,7 @@ func (r *Reader) openZip(in Input, o Options) error {
 	return r.openMember(a, in.TempDir, o)
 }
 
+// openMember reads the file of the archive that Options.Member names, or else its only data file.
 func (r *Reader) openMember(a *archive, tempDir string, o Options) error {
 	f, others, err := a.choose(o.Member)
 	if err != nil {

@@ -98,8 +98,8 @@ func (s *site) checkLots() {
 	}
 }
 
-// lastBids injects a bug (see Mutant): a stored lot keeps only the last bid of each location, as a plain maximum does.
-// key[5], the byte after the fabric's prefix, is the kind of record.
+// lastBids injects a bug into writes to the store: a lot keeps only the last bid of each location, as an ordinary max CRDT
+// does. key[5], the byte after the fabric's prefix, is the kind of record.
 func lastBids(key, record []byte) ([]byte, bool) {
 	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) { // a quiet record has one stamp for all fields, and so no list of bids
 		return record, true

@@ -8,11 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// tamperClaims injects the bug named by w.mutant into a heartbeat that the simulated location s receives, to prove that the
-// simulator's checks find it. Heartbeats relay claims, the progress reports from which a location concludes that a write is
-// stable: present at all members. A claim says that its author has every log up to the time Floor, except for those listed in
-// Lags. It may count only after the receiver has applied the author's own log up to End, so clearing End makes it count too
-// early.
+// tamperClaims injects the bug named by w.mutant into a heartbeat (Beat) that the simulated location s receives. Heartbeats
+// relay claims, the progress reports from which a location concludes that all members have a write. A claim says that its
+// author has every log up to the time Floor, except for those listed in Lags. The receiver may trust it only after applying the
+// author's own log up to End, so a bug that clears End makes it trust the claim too early.
 func (w *world) tamperClaims(s, from *site, msg replication.Message) replication.Message {
 	b, ok := msg.(replication.Beat)
 	if !ok {

@@ -38,7 +38,7 @@ func (w *world) planShop() {
 		if list := w.writable(); len(list) > 0 {
 			pick(&rng, list).trade(randomTrade(rng.split()))
 		}
-		w.after(w.shared(&rng, 20_000, 250_000), tick)
+		w.after(w.shared(&rng, 20_000, 250_000), tick) // a random pause in microseconds; longer in runs with many locations
 	}
 	w.after(500_000, tick)
 }

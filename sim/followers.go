@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// follower keeps a copy of all replicated collections, using only a change feed. It reads at one location after another,
-// always from its last token, and at the end its copy must equal the collections. A follower that moves skips collections with
-// references, whose feeds cannot resume at another location.
+// follower is a simulated client that mirrors all replicated collections, using only a change feed. It reads at one location
+// after another, always from its last resume token, and at the end its copy must equal the collections. Unless it is pinned, it
+// skips collections with references (foreign keys), whose feeds cannot resume at another location.
 type follower struct {
 	w       *world
 	rng     random
@@ -85,7 +85,7 @@ func (f *follower) follows(collection string) bool {
 }
 
 func (f *follower) apply(m *fabric.Message) {
-	f.w.count.Told++
+	f.w.count.Told++ // counts feed messages
 	f.w.tamperFeed(m)
 	for _, ch := range m.Changes {
 		id := ch.Collection + "/" + ch.Key

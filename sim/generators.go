@@ -7,9 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// smallInboxBytes is a size of replication's receive buffer that leaves little room to cache the dependencies of generators. To
-// compress the version vector of a log entry's dependencies, a sender names only its generators: the few entries whose own
-// dependencies imply the rest.
+// To compress the dependency vector of a log entry, replication sends only its generators: the few entries whose own
+// dependencies imply the rest. The receiver rebuilds the vector from those dependencies. smallInboxBytes is a receive buffer
+// size that leaves it little room to cache them.
 const smallInboxBytes = 1000
 
 // tamperGenerators injects a bug: it names only the newest entry as a generator, as if that entry depended on all earlier ones.

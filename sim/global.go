@@ -20,9 +20,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, all locations share one subscription of a stream, and package consumer passes its messages to consumers that connect and
-// disconnect. For each message they write a document and queue a request, in the transaction that acknowledges it, so each message ends with
-// exactly one document. Exactly the poison messages become dead letters ("faults"), after some attempts. A second subscription sends the requests.
+// This workload checks exactly-once processing. All locations share one subscription of a stream of tasks, and their consumers
+// connect and disconnect at random. The transaction that acknowledges a task also writes a result document and queues an
+// outgoing request, so each task must end with exactly one document. Poison tasks, and no others, become dead letters
+// ("faults") after consumerAttempts. A second subscription sends the queued requests.
 
 const (
 	tasksName            = "tasks"

@@ -6,13 +6,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Every location applies every commit, and every subscriber polls a partition for each location. A run with many locations therefore has
-// consumers and pipelines (workers) at only a few. It also forces a transfer of escrow (counters.go), which its few random trades would not cause.
+// Simulations with many locations are slow: every location applies every commit, and every subscriber polls a partition for
+// each location. Such a run therefore starts its workers (stream consumers and pipelines) at only a few locations. It also
+// forces a transfer of a bounded counter's escrow, because the shop workload of counters.go trades too rarely there to cause
+// one.
 
 const (
-	maxSmallRunLocations = 32 // locations
+	maxSmallRunLocations = 32 // a run with more locations is Large
 	largeRunWorkers      = 4  // locations with workers, besides the one that joins
-	largeRunPauseFactor  = 4  // factor on the pauses of workers
+	largeRunPauseFactor  = 4  // workers pause this many times longer in a Large run
 )
 
 // Large reports whether the run has so many locations that only a few of them run the workers of Config.Global.

@@ -7,7 +7,7 @@ import (
 )
 
 // The coverage check of a large simulation must notice if pipelines, global subscriptions or counter escrow were never exercised.
-func TestLargePlanetMustReachWorkersAndEscrow(t *testing.T) {
+func TestLargeRunRequiresWorkerAndEscrowCoverage(t *testing.T) {
 	t.Parallel()
 	missing := Counters{}.missing(&Config{Locations: 300, Duration: 30 * time.Second, Global: true})
 	for _, name := range []string{"summed", "shared", "claimed", "rightsGiven"} {

@@ -39,7 +39,7 @@ func (s *site) leave(rng *random) {
 	w.member.leaves = s
 	var retry func()
 	retry = func() {
-		if s.self != self || s.state.rejected != 0 || s.state.dead {
+		if s.self != self || s.state.rejected != 0 || s.state.dead { // this incarnation has ended
 			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == self }) {
 				w.count.Leaves++ // it learned of its removal from others before the anchor's reply arrived
 			}

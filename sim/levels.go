@@ -22,11 +22,11 @@ type pendingWant struct {
 func (w *world) planLevels() {
 	rng := w.rng.split()
 	var tick func()
-	tick = func() {
+	tick = func() { // fault injection has ended
 		if w.healed {
 			return
 		}
-		if s := pick(&rng, w.sites); s.serves() {
+		if s := pick(&rng, w.sites); s.serves() { // the location accepts requests
 			s.requestLevel(&rng)
 		}
 		w.after(w.shared(&rng, 50_000, 400_000), tick)

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// liveQueries are queries at one location that run again only when the matcher reports a relevant change. Without such a report,
-// a query's last result must still be current.
+// liveQueries checks the invalidation of live queries at one simulated location. A query's cached result is refreshed only when
+// live.Matcher reports a relevant change from the change feed. Without such a report, the result must still be current.
 type liveQueries struct {
 	w          *world
 	rng        random

@@ -61,8 +61,8 @@ func (f failovers) plan(enabled bool) {
 	}
 }
 
-// isEligible reports whether a failover may hit a location: it is up, faults are still being injected, it does not run on a
-// rolled-back disk (notice), and its peers have not rejected it.
+// isEligible reports whether a failover may hit a location: it is up, faults are still being injected (not healed), its disk
+// was not rolled back (state.notice), and its peers have not rejected it.
 func (f failovers) isEligible(s *site) bool {
 	return s.up && !f.w.healed && !s.state.notice && s.state.rejected == 0
 }

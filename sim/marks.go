@@ -14,7 +14,7 @@ import (
 // an evicted location keeps writing, and the locations that it still reaches learn of the eviction late: other writes then
 // depend on its writes.
 
-// memberView is the member table that a location's replication machine sees.
+// memberView is the member table as a location's replication state machine (replication.Machine) sees it, which may lag behind the stored one.
 type memberView struct {
 	known   member.Table // without the evictions that the machine has not learned of yet
 	learnAt int64        // when it learns of them
@@ -89,8 +89,8 @@ func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	return p
 }
 
-// sawEvictions reports whether a member's newest entry here, even if it is not a mark, depends on all evictions in
-// progress.
+// sawEvictions serves the injected bug "any-mark", and returns false without it. It reports whether member o's newest log entry
+// in p, even if it is not a mark, depends on all evictions in progress.
 func (w *world) sawEvictions(p replication.Progress, o clock.Origin) bool {
 	if w.mutant != "any-mark" {
 		return false
@@ -104,7 +104,7 @@ func (w *world) sawEvictions(p replication.Progress, o clock.Origin) bool {
 	return true
 }
 
-// markEarly is a mutant that marks an eviction as soon as it is applied, before the machine acts on it.
+// markEarly injects a bug: a member commits its mark as soon as it has applied an eviction, before its replication state machine acts on it.
 func (s *site) markEarly(entries []codec.Entry) {
 	if s.w.mutant != "early-mark" || len(entries) == 0 {
 		return

@@ -39,8 +39,8 @@ type reminderConsumer struct {
 	term       string // the period of ownership of the partition for which the fields below were loaded, or empty
 	tracker    *partition.Tracker
 	machine    *subscription.Machine
-	lot        *parking.Lot
-	committing bool // it waits for a commit
+	lot        *parking.Lot // manages the parked messages
+	committing bool         // it waits for a commit
 }
 
 // start runs the consumer at a location.

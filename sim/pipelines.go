@@ -52,7 +52,7 @@ type simPipeline struct {
 	program   *pipelinerunner.Program
 	plan      *flow.Plan // for the mutant (injected bug) that calls withoutLate
 	parts     map[string]*pipelinePartition
-	published int
+	published int // counts the messages published here
 
 	tables, keptTables map[string]*state.Table // by partition, for the mutant of keepCache
 }
@@ -292,6 +292,7 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, final b
 	}
 }
 
+// checkPipelines checks the complete output of all pipelines at the end of a run.
 func (w *world) checkPipelines() {
 	for _, k := range w.pipelines {
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {

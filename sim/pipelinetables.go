@@ -5,8 +5,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// pipelineTables are the state tables as a pipeline at one location sees them. Replicated tables become available during the run, as in
-// an upgrade, so pipelines migrate their state from one record to a table while faults are injected.
+// pipelineTables wraps the key-value state tables of one partition of a simulated pipeline. It simulates an upgrade: replicated
+// tables become available during the run, so pipelines migrate their state from one record to a table while faults are
+// injected.
 type pipelineTables struct {
 	*fabric.Tables
 	pipeline *simPipeline

@@ -76,9 +76,9 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 	step(cluster.Outcome{})
 }
 
-// canCommitMembers reports whether the location may commit a membership change: it is a running member with a complete copy, a
-// disk that was not rolled back (notice) and a trusted clock, and its peers have not rejected it. It may do so even while it
-// leaves.
+// canCommitMembers reports whether the location may commit a membership change, which it may do even while it leaves. It must
+// be a running member with a complete copy and a trusted clock. Its disk must not have been rolled back (state.notice), and its
+// peers must not have rejected it.
 func (s *site) canCommitMembers() bool {
 	return s.up && !s.state.needsSnapshot && s.state.rejected == 0 && !s.state.notice && s.self != 0 && s.core.Self() != 0 && !s.timing.bad
 }

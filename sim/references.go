@@ -17,7 +17,7 @@ import (
 // This workload has two chains of references (foreign keys). If a parent is removed while a child is added, one chain keeps the
 // parent and the other hides the child. Clients everywhere add and remove a few documents of both.
 
-// links returns the references between these collections, parents first.
+// links returns the foreign keys of both chains, parents first. The collections that they connect are called linked here.
 func links() []check.Link {
 	return []check.Link{
 		{From: "customers", Field: "region", To: "regions"}, {From: "orders", Field: "customer", To: "customers"},

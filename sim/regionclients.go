@@ -63,7 +63,7 @@ func (c *regionClient) request() {
 		return // the moved documents have not reached this member yet
 	}
 	p.count.SessionReads++
-	for _, w := range who.writes {
+	for _, w := range who.writes { // each write has set a field of its own
 		if fields[w.field] {
 			c.seenWrites[w] = true
 		} else if c.seenWrites[w] && w.hasSurvived() && !s.w.evicted(s.self) {

@@ -226,7 +226,8 @@ func (d *schemaDriver) checkConstraints(s *site) {
 	})
 }
 
-// pendingWork says how the definitions at the member of a region differ from the parent's, or what is not activated yet.
+// pendingWork describes how the schema at a replica of a region differs from the parent's, or which constraint is not activated
+// yet. It returns "" if nothing is pending.
 func (d *schemaDriver) pendingWork(s *site) string {
 	parentSchema, regionSchema := schemaOf(d.p.parent.live()[0].core), schemaOf(s.core)
 	for key, def := range parentSchema.Definitions() {

@@ -17,6 +17,8 @@ func (p *planet) hasFault(name string) bool {
 	return !p.healed && slices.Contains(p.cfg.faults(), name)
 }
 
+// planFaults sets the error rates of the network and schedules the configured faults. Times are in microseconds. A partition,
+// crash or eviction hits all of a location's replicas: that of the parent fabric and those of its regions.
 func (p *planet) planFaults() {
 	percent := func(fault string, rate float64) float64 {
 		if p.hasFault(fault) {
@@ -103,7 +105,7 @@ func (p *planet) reconnect(s *site, evicted clock.Origin) {
 	})
 }
 
-// send carries a call or a reply between two scopes. It may be lost, or arrive again much later.
+// send carries an RPC or its reply between replicas of different scopes. It may be lost, or arrive again much later.
 func (p *planet) send(from, to *site, arrive func()) {
 	deliver := func() {
 		if p.isIdle(to) {

@@ -44,7 +44,7 @@ func (m *regionMember) openState() *subject.State {
 	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
 }
 
-// tryBegin marks a record as busy for stepRetryInterval. It returns false if the record is busy already.
+// tryBegin starts the step with the given key in retryAt, and blocks that key for stepRetryInterval. It returns false if the key is still blocked.
 func (m *regionMember) tryBegin(hash string) bool {
 	if m.retryAt[hash] > m.p.now {
 		return false

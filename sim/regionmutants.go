@@ -83,7 +83,8 @@ func (d usurpingDB) Get(key []byte) ([]byte, bool, error) {
 	return record, true, nil
 }
 
-// tamperStep plans a step as if everything at this member were stable.
+// tamperStep injects the bugs "export-before-stable" and "remove-before-stable": it plans the next step of a move or erasure as
+// if all members had every write that this one has.
 func (m *regionMember) tamperStep(state *subject.State, hash string, step subject.Step) subject.Step {
 	exports := m.p.cfg.Mutant == "export-before-stable"
 	if !exports && m.p.cfg.Mutant != "remove-before-stable" {

@@ -18,11 +18,13 @@ const (
 	messagesSlackMs     = 10_000 // allows for clock skew, and for a watermark that advances while a location's own clock does not
 )
 
-// streamSpec is the stream of the simulation.
+// streamSpec describes the stream to which simulated clients publish with their writes. checkMessages verifies that no location
+// loses, duplicates or reorders their messages.
 func streamSpec() fabric.CollectionSpec {
 	return fabric.CollectionSpec{Name: streamName, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: messageRetentionMs * time.Millisecond}}
 }
 
+// latestSpec describes the stream that keeps only the latest message of each key.
 func latestSpec() fabric.CollectionSpec {
 	spec := streamSpec()
 	spec.Name, spec.Stream.Compact = compactedStreamName, fabric.CompactAll
@@ -105,7 +107,7 @@ func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
 	if s.w.mutant == "lost-messages" {
 		return data, !s.rng.chance(3)
 	}
-	before := s.published
+	before := s.published // the previously stored batch
 	if s.published = bytes.Clone(data); before != nil && s.rng.chance(3) {
 		return before, true
 	}

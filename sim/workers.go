@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// worker consumes the messages at its location, and writes a document for each in the transaction that acknowledges it. At any
-// time, a message must have a document if and only if the stored position marks it as acknowledged.
+// worker checks exactly-once processing with a local subscription. It consumes a stream at one simulated location, and writes a
+// result document for each message in the transaction that acknowledges it. At any time, a message must have a document if and
+// only if the subscription's stored position marks it as acknowledged.
 type worker struct {
 	s          *site
 	rng        random
@@ -59,8 +60,8 @@ func (k *worker) act() {
 	k.consume()
 }
 
-// hasPending reports whether the stored position has unacknowledged messages before its end. The checker can detect
-// when these are deleted.
+// hasPending reports whether the stored position lists unacknowledged messages (Left) before its end (Upto). checkResults can
+// detect when these are deleted.
 func (k *worker) hasPending() bool {
 	if !k.s.serves() {
 		return false

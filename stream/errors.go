@@ -33,8 +33,9 @@ func Translate(err error) error {
 	return errcode.From(err)
 }
 
-// CommitError marks the errors of a fabric that end a subscription: delivery.ErrStalePosition when another location owns the partition, and
-// delivery.ErrClosed when the fabric is closed.
+// CommitError classifies an error of a commit or read for package delivery. It adds delivery.ErrStalePosition if another
+// location now owns the subscription's partition, and delivery.ErrClosed if the fabric is closed. These errors end a
+// subscription.
 func CommitError(err error) error {
 	switch {
 	case err == nil:

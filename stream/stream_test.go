@@ -110,7 +110,9 @@ func TestLeasesOfALocalSubscription(t *testing.T) {
 	})
 }
 
-// TestSeekSurvivesRenumbering also publishes x between the opening of the view and the seek.
+// TestSeekSurvivesRenumbering checks the batch at which a cursor resumes after a seek, once its position is rebuilt from its
+// version vector, as after the installation of a snapshot. The message x is published between the opening of the view and the
+// seek, and must not be skipped.
 func TestSeekSurvivesRenumbering(t *testing.T) {
 	t.Parallel()
 	for from, want := range map[string]uint64{FromEarliest: 1, "2000-01-01T00:00:00Z": 1, "latest-4": 2, "latest-3": 3, "latest-2": 3, "latest-1": 4,

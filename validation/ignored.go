@@ -23,7 +23,8 @@ var firstDraft = map[string]int{
 	"unevaluatedItems": 2019, "unevaluatedProperties": 2019, "$recursiveRef": 2019, "prefixItems": 2020, "$dynamicRef": 2020,
 }
 
-// findIgnored describes the first constraint of a subschema that has no effect. fallback says that the author did not choose the draft.
+// findIgnored describes the first constraint of a subschema that has no effect. fallback means that the rule names no draft and
+// is read as an older one, because it is not valid in the newest.
 func findIgnored(subschema *jsonschema.Schema, keywords map[string]any, fallback bool) error {
 	_, pointer, _ := strings.Cut(subschema.Location, "#")
 	for _, name := range slices.Sorted(maps.Keys(keywords)) {

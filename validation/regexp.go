@@ -26,7 +26,8 @@ func (p pattern) String() string { return p.text }
 // Regexp compiles an untrusted RE2 expression, and refuses one that would need much memory.
 func Regexp(text string) (*regexp.Regexp, error) { return compileRegexp(text, true) }
 
-// compileRegexp implements Regexp. Without largeClasses, it accepts only what versions below feature.LargeClasses accept.
+// compileRegexp implements Regexp. largeClasses allows many repetitions of a large character class, as in \pL{1,255}. Without
+// it, compileRegexp accepts only what versions below feature.LargeClasses accept.
 func compileRegexp(text string, largeClasses bool) (*regexp.Regexp, error) {
 	if len(text) > maxRegexpBytes {
 		return nil, errors.New("the regular expression is too long")

@@ -9,7 +9,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// hashesPerStep is the number of hashed values that count as one step.
+// hashesPerStep is the number of hashed values that cost one step of a validation's work budget (Rule.remainingSteps).
 const hashesPerStep = 8
 
 // uniqueItems replaces the library's implementation of that keyword. The library's hash ignores signs and array boundaries, so

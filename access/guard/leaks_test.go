@@ -84,7 +84,7 @@ func (p *querySession) expectResults(pairs ...string) {
 }
 
 // Rows that a role hides appear in no scan, index lookup, count or traversal.
-func TestRowsOfOthersAreNowhere(t *testing.T) {
+func TestHiddenRowsDoNotLeak(t *testing.T) {
 	t.Parallel()
 	newShop(t).as("ada", ownOrders).expectResults(
 		`FOR d IN orders SORT d.n RETURN d._key`, `"a1","a2"`,
@@ -120,7 +120,7 @@ func TestCollectionsWithoutRightsDoNotExist(t *testing.T) {
 }
 
 // Hidden fields leak through no result, filter, index or revision.
-func TestHiddenFieldsAreNowhere(t *testing.T) {
+func TestHiddenFieldsDoNotLeak(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	eve := w.as("eve", noPins)
@@ -162,7 +162,7 @@ func TestHiddenFieldsAreNowhere(t *testing.T) {
 }
 
 // All callers share one engine, which caches plans by query text. Each must still see only its own rows.
-func TestPlansAreNotThoseOfOthers(t *testing.T) {
+func TestPlanCacheIsolatesCallers(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	ada, bob, all := w.as("ada", ownOrders), w.as("bob", ownOrders), w.as("eve", `{"fabric":["read"]}`)
@@ -185,7 +185,7 @@ func TestPlansAreNotThoseOfOthers(t *testing.T) {
 	}
 }
 
-func TestExplainTellsNoMoreThanMayBeKnown(t *testing.T) {
+func TestExplainLeaksNoAttributesOrRowCounts(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	ada := w.as("ada", ownOrders)
@@ -204,7 +204,7 @@ func TestExplainTellsNoMoreThanMayBeKnown(t *testing.T) {
 	}
 }
 
-func TestWritesKeepToWhatIsAllowed(t *testing.T) {
+func TestWritesObeyRowConditions(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	ada := w.as("ada", ownOrders)
@@ -228,7 +228,7 @@ func TestWritesKeepToWhatIsAllowed(t *testing.T) {
 	(&querySession{w, ada.engine, nil}).expectResults(`FOR d IN orders SORT d._key RETURN [d._key, d.owner, d.n]`, `["a1","ada",11],["a3","ada",3],["b1","bob",3],["x1",null,4]`)
 }
 
-func TestHiddenFieldsStayAsTheyAre(t *testing.T) {
+func TestWritesPreserveHiddenFields(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	eve := w.as("eve", noPins)
@@ -251,7 +251,7 @@ func TestHiddenFieldsStayAsTheyAre(t *testing.T) {
 }
 
 // A unique violation reveals neither the key of the hidden conflicting row nor the name of the index.
-func TestErrorsDoNotTellOfOthers(t *testing.T) {
+func TestUniqueViolationIsRedacted(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.createCollection(fabric.CollectionSpec{Name: "people", Type: fabric.DocumentCollection, Local: true})
@@ -266,7 +266,7 @@ func TestErrorsDoNotTellOfOthers(t *testing.T) {
 }
 
 // A role that may write but not read a collection can only insert.
-func TestInsertingAlone(t *testing.T) {
+func TestWriteOnlyRoleCanOnlyInsert(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	w.collection("log")
@@ -283,7 +283,7 @@ func TestInsertingAlone(t *testing.T) {
 }
 
 // guard.Transaction enforces the rights on a transaction that was begun on the unguarded store.
-func TestTransactionsThatOthersBegan(t *testing.T) {
+func TestGuardWrapsOpenTransaction(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	inner, err := w.store.Begin(t.Context())
@@ -304,7 +304,7 @@ func TestTransactionsThatOthersBegan(t *testing.T) {
 }
 
 // A caller sees a graph without the collections that it may not read.
-func TestGraphsHaveWhatExists(t *testing.T) {
+func TestGraphsOmitForbiddenCollections(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	w.createCollection(fabric.CollectionSpec{Name: "_graphs", Type: fabric.DocumentCollection, System: true})
@@ -322,7 +322,7 @@ func TestGraphsHaveWhatExists(t *testing.T) {
 }
 
 // A role can restrict a time series by its keys. If it filters or hides values, reading the points is refused.
-func TestTimeSeriesInPart(t *testing.T) {
+func TestTimeSeriesAreRestrictedOnlyByKeys(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.createCollection(fabric.CollectionSpec{Name: "load", Type: fabric.DocumentCollection, Series: &series.Declaration{Keys: []string{"host"}, Time: "at", Values: []string{"cpu"}}})
@@ -349,7 +349,7 @@ func TestConditionsOverHiddenFields(t *testing.T) {
 }
 
 // The statistics and profile of a query do not depend on how many rows are hidden from the caller.
-func TestFiguresTellNothingOfOthers(t *testing.T) {
+func TestQueryStatsDoNotLeakHiddenRows(t *testing.T) {
 	t.Parallel()
 	w := newShop(t)
 	ada := w.as("ada", `{"collections":{"orders":["read"],"plain":["read"]},"rows":{"orders":"d.owner == @user","plain":"d.owner == @user"}}`)

@@ -156,7 +156,7 @@ func explainAndRun(ctx context.Context, e *query.Engine, store rows.Store, q que
 
 // A query on a guarded store returns the same rows as on a store that holds only the visible data. All callers share one
 // engine, so its plan cache must distinguish them.
-func TestQueriesSeeWhatIsAllowed(t *testing.T) {
+func TestRandomQueriesMatchFilteredStore(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	e := query.New(query.Config{Clock: fixedClock{env.RealClock()}, Random: env.Seeded(1), Limits: query.Limits{Warnings: 1000}})

@@ -11,7 +11,7 @@ import (
 // Region is the name of a region: a child fabric for the rows that only some locations may store. It is empty for other fabrics.
 type Region string
 
-// Store is like the package's Store, but checks each write under the key that the region stores.
+// Store is like the function Store, but checks each write under its stored key, which has the region's prefix.
 func (name Region) Store(inner rows.Store, r *policy.Rights) rows.Store {
 	guarded := Store(inner, r)
 	if s, ok := guarded.(*store); ok {
@@ -20,7 +20,7 @@ func (name Region) Store(inner rows.Store, r *policy.Rights) rows.Store {
 	return guarded
 }
 
-// Transaction is like the package's Transaction, but checks each write under the key that the region stores.
+// Transaction is like the function Transaction, but checks each write under its stored key, which has the region's prefix.
 func (name Region) Transaction(inner rows.Transaction, r *policy.Rights) rows.Transaction {
 	guarded := Transaction(inner, r)
 	if t, ok := guarded.(*transaction); ok {

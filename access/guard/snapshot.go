@@ -30,7 +30,8 @@ func (s *snapshot) Settle(ctx context.Context) error { return s.inner.Settle(ctx
 // Close implements rows.Snapshot.
 func (s *snapshot) Close() error { return s.inner.Close() }
 
-// Shape implements query.Limited. Callers with the same shape can share a query plan.
+// Shape implements query.Limited. It describes the caller's rules without the values of its attributes, so callers with the
+// same shape can share a query plan.
 func (s *snapshot) Shape() string { return s.rights.Shape() }
 
 // Parameters implements query.Limited.

@@ -54,7 +54,7 @@ func (t *transaction) Write(w rows.Write) (rows.Written, error) {
 	if !p.Right().Has(policy.Write) {
 		return rows.Written{}, policy.Missing(policy.Write, w.Collection.Name)
 	}
-	if p.Whole() || w.Collection.Stream && p.WritesAll() {
+	if p.Whole() || w.Collection.Stream && p.WritesAll() { // Whole: the caller may read and write every row and field
 		written, err := t.inner.Write(w)
 		return written, t.redactError(err)
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Collection holds a caller's rights to one collection.
+// Collection holds a caller's rights to one collection, combined from all of its roles. It decides which documents and fields
+// the caller may read and write.
 type Collection struct {
 	right         Right
-	reads, writes []*grant // from the roles whose conditions can hold
+	reads, writes []*grant // one per role with that right, except roles that can match no document
 	seesAll       bool     // every document, with every field
 	changesAll    bool     // no row condition or field rule restricts writes
 	everHidden    *mask    // fields that are hidden in at least some documents

@@ -39,7 +39,7 @@ func rights(t testing.TB, roles ...string) *policy.Rights {
 const sampleRole = `{"fabric":["read"],"collections":{"orders":["read","write"],"*":["read"]},"workers":{"report":["run"]},` +
 	`"fields":{"customers":{"hide":["password","address.street"],"change":["stock"]}},"rows":{"orders":"d.owner == @user"},"operations":{"deny":["exportCollection"]}}`
 
-func TestRolesComeBackAsTheyWere(t *testing.T) {
+func TestRoleRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{sampleRole, `{}`, `{"collections":{"orders":["write"]}}`} {
 		r, err := policy.ParseRole(mustParse(t, text))
@@ -56,7 +56,7 @@ func TestRolesComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestRolesThatAreRefused(t *testing.T) {
+func TestParseRoleErrors(t *testing.T) {
 	t.Parallel()
 	for text, why := range map[string]string{
 		`[]`:                                             "the role: an object",
@@ -119,7 +119,7 @@ func TestRightsOfCollectionsAndWorkers(t *testing.T) {
 	}
 }
 
-func TestWhatIsShown(t *testing.T) {
+func TestShowFiltersRowsAndFields(t *testing.T) {
 	t.Parallel()
 	const own, open = `{"rows":{"c":"d.owner == @user"},"fields":{"c":{"hide":["pin","address.street","items.cost"]}}}`, `{"rows":{"c":"d.public"},"fields":{"c":{"hide":["owner","pin"]}}}`
 	for _, of := range []struct {
@@ -147,7 +147,7 @@ func TestWhatIsShown(t *testing.T) {
 	}
 }
 
-func TestWhatMayBeChanged(t *testing.T) {
+func TestChangeEnforcesRowAndFieldRules(t *testing.T) {
 	t.Parallel()
 	const own, stock = `{"collections":{"c":["read","write"]},"rows":{"c":"d.owner == @user"},"fields":{"c":{"hide":["pin"]}}}`, `{"collections":{"c":["read","write"]},"fields":{"c":{"change":["stock","address.city"]}}}`
 	for _, of := range []struct{ role, old, next, why string }{

@@ -61,8 +61,8 @@ func newResolveInputs(roles []Role, attributes value.Value) *resolveInputs {
 	return u
 }
 
-// topicAttributes encodes the attributes that roles with memberships and patterns use. The fingerprint lacks them, because a pattern
-// with a membership grants nothing until it is resolved.
+// topicAttributes encodes the attributes used by roles that have both memberships and MQTT topic patterns. The fingerprint can
+// lack them, because a pattern with a membership grants nothing until it is resolved.
 func topicAttributes(roles []Role, attributes value.Value) string {
 	var used []value.Member
 	for _, m := range attributes.Members() {

@@ -33,7 +33,7 @@ func (l *topicLevel) has(text string) bool {
 	return found
 }
 
-// topicStreams says where patterns apply. Only the rights of MQTT clients have it.
+// topicStreams says to which streams the topic patterns apply. Only the rights of MQTT clients have it.
 type topicStreams struct {
 	fallback  string                    // the stream of all topics whose first level names no other stream
 	available func(stream string) Right // the maximum rights that a pattern can grant in a stream

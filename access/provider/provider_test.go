@@ -114,7 +114,7 @@ type offsetClock struct {
 func (c *offsetClock) Monotonic() time.Duration { return c.Clock.Monotonic() + c.offset }
 
 // A provider that was down at first use is tried again, but only after a delay.
-func TestProviderComesBack(t *testing.T) {
+func TestFailedDiscoveryIsRetriedAfterDelay(t *testing.T) {
 	t.Parallel()
 	server, clock := providertest.New(t), &offsetClock{Clock: env.RealClock()}
 	p := client(server, func(c *provider.Config) { c.Env.Clock = clock })

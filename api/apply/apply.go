@@ -32,7 +32,7 @@ const requestBudget = 2 * time.Second
 
 // Application diffs, applies and reads the definition of one request's fabric.
 type Application struct {
-	live   *target
+	live   *target // the real fabric, as opposed to the copy of a dry run
 	budget time.Duration
 }
 
@@ -42,7 +42,7 @@ var readOperations = []string{"listCollections", "getCollectionProperties", "lis
 
 // Of returns the application for a request that is authorised to administer its fabric.
 func Of(s *api.Service, r *api.Request) (*Application, error) {
-	if r.Envelope.Routing.Forwarded || !r.Call.Fabric.Here() { // another location would show its own local objects
+	if r.Envelope.Routing.Forwarded || !r.Call.Fabric.Here() { // a forwarded request would see the unreplicated objects of another location
 		return nil, api.Fail(api.ReadOnly, "fabric %q is still being copied to this location: wait for the copy, or use another location", r.Call.FabricName)
 	}
 	t := &target{service: s, call: r.Call}

@@ -129,7 +129,8 @@ func TestMigrationsRunBetweenOldAndNewConstraints(t *testing.T) {
 	w.wantUnchanged(r)
 }
 
-func TestStoredRuleWithIgnoredConstraint(t *testing.T) {
+// An apply accepts a JSON Schema that it would refuse for a new collection ("int" is not a type), if the collection already has it.
+func TestApplyAcceptsUnchangedInvalidSchema(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	const rule = `{"items":{"type":"int"}}`
@@ -137,8 +138,8 @@ func TestStoredRuleWithIgnoredConstraint(t *testing.T) {
 	w.must(errorOf(w.apply(w.declare(`{"collections":{"a":{"waitForSync":true,"schema":` + rule + `}}}`))))
 }
 
-// At no step of an apply may a role see all rows of a collection that the old or the new definition restricts. The identity is
-// that of a ticket, which has fewer rights than its user (Less).
+// At no step of an apply may a role see all rows of a non-empty collection that the old or the new definition restricts. The
+// identity is that of a ticket, which has fewer rights than its user (Less).
 func TestNoStepExposesARestrictedCollection(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
@@ -177,7 +178,7 @@ func TestWidenedRoleDoesNotGainRemovedCollections(t *testing.T) {
 }
 
 // An apply waits until the role changes of the previous apply have been replicated to this location.
-func TestApplyWaitsForTheRolesOfTheLastOne(t *testing.T) {
+func TestApplyWaitsForRolesOfPreviousApply(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	w.must(errorOf(w.apply(w.declare(`{"roles":{"r":{}}}`))))
@@ -257,6 +258,7 @@ func TestStoredRecord(t *testing.T) {
 	}
 }
 
+// Every example in the reference page of definitions can be applied, and the page names every member of the JSON Schema.
 func TestReferencePage(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

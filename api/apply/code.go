@@ -129,7 +129,7 @@ func (p *plan) planMaterialized() {
 	}
 }
 
-// pipelineTargets names the streams and collections of a program, or none if it does not compile.
+// pipelineTargets names the streams and collections that a pipeline's program reads or writes, or none if it does not compile.
 func pipelineTargets(name, text string) (out []string) {
 	compiled, err := pipelinerunner.Compile(text)
 	if err != nil {

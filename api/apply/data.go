@@ -139,7 +139,7 @@ func (r *dryRun) checkSeed(ctx context.Context) error {
 				err = errors.New("an entry of a key-value collection needs the member value")
 			}
 			if err == nil && !p.hasMigrations {
-				err = p.checkParents(ctx, coll, doc, seeded)
+				err = p.checkSeedReferences(ctx, coll, doc, seeded)
 			}
 			if err != nil {
 				p.problems.add(err, "seed", name, strconv.Itoa(i))
@@ -150,8 +150,8 @@ func (r *dryRun) checkSeed(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// checkParents refuses a seed document with a reference to a document that is neither seeded nor in the real fabric.
-func (p *plan) checkParents(ctx context.Context, coll *fabric.Collection, doc value.Value, seeded map[string]bool) error {
+// checkSeedReferences refuses a seed document with a reference to a document that is neither seeded nor in the real fabric.
+func (p *plan) checkSeedReferences(ctx context.Context, coll *fabric.Collection, doc value.Value, seeded map[string]bool) error {
 	for _, reference := range coll.References {
 		key, refers := reference.Target(doc)
 		if id := reference.To.Name + "/" + key; refers && !seeded[id] {

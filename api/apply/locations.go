@@ -106,6 +106,7 @@ func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) e
 	return lock.Store(ctx, rolesPositionName, []byte(system.Seen().String()))
 }
 
+// awaitRoles waits until this location has the changes of roles and regions that the last apply made.
 func (t *target) awaitRoles(ctx context.Context) error {
 	text, err := applylock.Load(t.call.Fabric, rolesPositionName)
 	if err != nil || text == nil {

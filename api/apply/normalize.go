@@ -53,7 +53,8 @@ func withPath(err error, path ...string) error {
 	return &memberError{err, path}
 }
 
-// normalize brings a definition into the form in which the fabric would return it. It changes the maps of its argument.
+// normalize brings a declared definition into normal form, in which defaults are omitted, so that it can be compared with what
+// target.read returns for the fabric. It changes the maps of d.
 func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.Problem) {
 	var found problems
 	normalizeAll(&found, "regions", d.Regions, normalizeRegion)

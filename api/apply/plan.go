@@ -28,7 +28,7 @@ const (
 	phaseMaterializedIndexes
 	phaseRoles
 	phaseFunctions
-	phaseFaultHandlers // functions that read a stream of another function
+	phaseFaultHandlers // functions that consume a stream of faults (dead letters), which must exist first
 	phaseRemoveIssuers
 	phaseEndUsers // issuers and static files
 	phaseRemoveCode

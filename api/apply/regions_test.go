@@ -28,7 +28,7 @@ func newThreeLocationFixture(t testing.TB) *fixture {
 }
 
 // The plan of an apply states where a change of a region copies, deletes or exposes data.
-func TestExposureIsInThePlan(t *testing.T) {
+func TestPlanWarnsAboutRegionalDataMovement(t *testing.T) {
 	t.Parallel()
 	w := newThreeLocationFixture(t)
 	w.must(errorOf(w.apply(w.declare("{" + placedInEU + "}"))))
@@ -78,7 +78,7 @@ func TestContinuedApplyKnowsItsPlacedCollectionsAreEmpty(t *testing.T) {
 
 // A migration that computes the name of a placed collection at run time must fail. It would otherwise read the parent fabric,
 // which has none of the rows.
-func TestMigrationNeverSeesAnEmptyParent(t *testing.T) {
+func TestMigrationCannotReadPlacedCollection(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)
 	_, err := w.apply(w.declare("{" + placedInEU + migrationOf(`RETURN DOCUMENT(CONCAT('a/eu:', RAND()))`) + "}"))

@@ -192,6 +192,7 @@ func (s slowSync) Wait() error {
 	return s.Pending.Wait()
 }
 
+// A slow commit uses up part of the lease that it writes. If the next renewal hangs, the holder's context must still end before the lease expires.
 func TestContextEndsWithinTheLeaseOfASlowCommit(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {

@@ -13,6 +13,7 @@
 //	operation   its id in package operation, or connectByMQTT
 //	outcome     done, refused (401, 403) or failed; status is the HTTP status
 //	tenant, user, key, ticket                  the caller; ticket is true if the credential was a ticket
+//	subject     the device, if the credential names one
 //	of, fabric, collection, name               the target; of is its tenant, unless that is the caller's
 //	address     of the caller
 //	count, last only when it happened several times within a minute: how often, and when last

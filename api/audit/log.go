@@ -45,7 +45,8 @@ type Counters struct {
 	Commits       uint64 // successful commits
 }
 
-// Log queues entries and writes them in the background. It is safe for concurrent use.
+// Log is the audit log of a location. It queues entries and commits them in the background to the system fabric of their
+// tenant. Identical refusals within a minute become one entry with a count. It is safe for concurrent use.
 type Log struct {
 	cfg                   Config
 	processID             string // makes the keys of this process unique

@@ -71,7 +71,7 @@ func eventCount(entry value.Value) int64 {
 }
 
 // A flood of refusals fills neither the disk nor the memory, and each refusal is counted.
-func TestFlood(t *testing.T) {
+func TestFloodOfRefusalsIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
@@ -95,7 +95,7 @@ func TestFlood(t *testing.T) {
 }
 
 // Entries wait in a bounded queue until they can be written. Dropped entries are counted and reported.
-func TestUnwritten(t *testing.T) {
+func TestQueueIsBoundedWhileFabricIsUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
@@ -150,7 +150,7 @@ func TestClose(t *testing.T) {
 }
 
 // Entries expire after the retention period, and the writer goroutine stops when it is idle.
-func TestAge(t *testing.T) {
+func TestEntriesExpireAndIdleWriterStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)
@@ -176,7 +176,7 @@ func TestAge(t *testing.T) {
 }
 
 // A tenant whose fabric is unavailable does not cause the loss of other tenants' entries.
-func TestOneTenantAway(t *testing.T) {
+func TestUnavailableTenantDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(t)

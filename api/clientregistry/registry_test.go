@@ -84,6 +84,7 @@ func TestRecordsExpire(t *testing.T) {
 	}
 }
 
+// A full registry still updates the clients that it has, drops new ones, and logs one warning.
 func TestFullRegistryKeepsItsClients(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer

@@ -149,7 +149,7 @@ func TestRotation(t *testing.T) {
 }
 
 // Stored signing keys remain usable after a restart while the provider is unreachable.
-func TestKeysOutlastACutAndARestart(t *testing.T) {
+func TestStoredKeysSurviveProviderOutageAndRestart(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
 		l.provider.Key.Add(1)
@@ -174,8 +174,8 @@ func TestKeysOutlastACutAndARestart(t *testing.T) {
 	})
 }
 
-// TestRecordsOfOtherLocations writes documents in their stored form, as replication would.
-func TestRecordsOfOtherLocations(t *testing.T) {
+// The test writes revocations and issuers in their stored form, as replication would.
+func TestReplicatedRevocationsAndIssuersTakeEffect(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
 		token := l.token()
@@ -200,7 +200,7 @@ func TestRecordsOfOtherLocations(t *testing.T) {
 
 // A ticket is a short-lived token for one fabric, which stores its revocations. A location must not let it administer that
 // fabric if the fabric was dropped and created again, is absent, or is still being copied.
-func TestTicketOfAUserWithoutItsFabric(t *testing.T) {
+func TestAdminTicketNeedsLocalCopyOfItsFabric(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
 		scope := access.Scope{Fabric: "shop", Attributes: value.Lazy(`{"user":"ann"}`)}

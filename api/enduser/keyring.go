@@ -34,8 +34,8 @@ type storedKeys struct {
 	JWKS    string `json:"jwks"`
 }
 
-// keyRing has the newest keys of an issuer that this machine has fetched or found in the fabric. Keys never expire, so that a location
-// that cannot reach the provider still verifies tokens.
+// keyRing caches the public signing keys (JWKS) of a token issuer: the newest that this machine has fetched or found in the
+// fabric. Keys never expire, so that a location that cannot reach the provider still verifies tokens.
 type keyRing struct {
 	registry      *Registry
 	name          string

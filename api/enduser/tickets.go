@@ -91,7 +91,7 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 	if f == nil || name != t.fabricName {
 		f, err = r.cfg.Fabric(id.Tenant, t.fabricName)
 	}
-	if err != nil || !f.Here() {
+	if err != nil || !f.Here() { // Here is false until this location has copied the fabric
 		return ErrFabricNotLocal
 	}
 	current, err := r.snapshotOf(f)

@@ -12,7 +12,7 @@ import (
 
 // A feed reports a removal when a document that the caller has seen is deleted or becomes hidden, even if it changed in
 // between. The removal never carries the hash of hidden content.
-func TestFeedsTellWhatIsGone(t *testing.T) {
+func TestFilterReportsRemovalOfVisibleDocuments(t *testing.T) {
 	t.Parallel()
 	role, err := policy.ParseRole(value.Lazy([]byte(`{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)))
 	if err != nil {

@@ -21,7 +21,8 @@ type Memberships struct {
 	err        error  // sticky, because the feed may have dropped a message
 }
 
-// NewMemberships begins a feed, and returns since without its digest. It refuses a token that was issued under other memberships.
+// NewMemberships records the reader's memberships when a feed begins, and returns the resume token since without its digest. It
+// refuses a token that was issued under other memberships.
 func NewMemberships(rights *policy.Rights, collection, since string) (Memberships, string, error) {
 	m := Memberships{rights: rights, collection: collection, digest: rights.MembershipDigest(collection)}
 	since, digest, marked := strings.Cut(since, digestSeparator)

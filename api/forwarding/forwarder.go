@@ -75,7 +75,7 @@ type pin struct {
 // Affinity names the state at a holder that a request may depend on. Empty fields name none.
 type Affinity struct {
 	Lease string // a cursor or transaction
-	Key   string // an idempotency key, with its owner
+	Key   string // an idempotency key, qualified by its caller
 }
 
 func leaseHash(id string) uint64 { return xxhash.Sum64String("lease " + id) }

@@ -72,7 +72,7 @@ func (r *rig) send(a Affinity, readOnly bool) (asked string, err error) {
 
 var errLost = errors.New("connection reset")
 
-func TestOnlyWhatIsSafeGoesToTheNextHolder(t *testing.T) {
+func TestOnlyReadsAndUnexecutedWritesFailOver(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		failure  error
@@ -135,7 +135,7 @@ func TestEarlierVersionsLeaveTheLocationNotReady(t *testing.T) {
 }
 
 // A forwarded call carries the version vector of earlier replies, so that the holder can catch up before it answers.
-func TestHolderIsToldWhatWasAnswered(t *testing.T) {
+func TestCallCarriesVectorOfEarlierReplies(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.seen = clock.VectorOf(clock.Row{Origin: 2, Time: 7})
@@ -237,7 +237,7 @@ func TestNothingNewIsForwardedAfterTheSwitch(t *testing.T) {
 	}
 }
 
-func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
+func TestUnsentRetryDoesNotExtendKeyBinding(t *testing.T) {
 	t.Parallel()
 	r, a := newRig(t), Affinity{Key: "k"}
 	r.holderErrors["near"] = errLost
@@ -257,7 +257,7 @@ func TestRepeatsThatReachNoHolderDoNotProlongAKey(t *testing.T) {
 }
 
 // The holder's retention of an idempotency key starts at the commit, which may be long after the request was sent.
-func TestKeyOfASlowWriteLastsFromItsReply(t *testing.T) {
+func TestKeyBindingTTLStartsAtReply(t *testing.T) {
 	t.Parallel()
 	for _, failure := range []error{nil, errLost} {
 		r, a := newRig(t), Affinity{Key: "k"}

@@ -72,7 +72,7 @@ func (r *Regions) Serve(serve func(context.Context, *Request) *Reply) {
 type Destination struct {
 	regional.Ref
 	Location string // the member that holds the request's cursor or transaction; empty for the nearest member
-	Key      string // the idempotency key with its owner, if repeats must reach the same member
+	Key      string // the idempotency key, qualified by its caller, if retries must reach the same member
 }
 
 // Send runs a request in a region.

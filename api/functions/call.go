@@ -102,7 +102,8 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 	return r, err
 }
 
-// transact runs do in a transaction, with the rights of a function.
+// transact runs do in a transaction, with the permissions of a function. revise replaces the placeholders in a result with the
+// revisions that the commit assigned.
 func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
 	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil {
 		return nil, api.AsError(err)

@@ -28,13 +28,13 @@ type functionHost struct {
 	requests int           // HTTP requests queued in this transaction
 	conflict error         // set after a write conflict; the transaction then runs again
 	hostTime time.Duration // time spent in the methods that the function called
-	depth    int           // the depth of the messages that it publishes (consumer.Depth); 0 for a call by a client
+	depth    int           // how many triggered calls in a row led to the messages that it publishes (consumer.Depth); 0 for a call by a client
 	trial    *Trial        // records the writes of a trial (dry run); nil for a real call
 
 	action         *action.Call // answers the host calls of an action; nil in a transaction
 	repeatKey      string       // equal for repeats of a call; empty if they cannot be recognized
 	secretSnapshot *function.SecretSnapshot
-	exports        *export.Queue // nil until a call in a region publishes to a global stream
+	exports        *export.Queue // the transactional outbox; nil until a call in a region publishes to a stream of the parent fabric
 }
 
 // Alive implements quickjs.Host.

@@ -50,8 +50,8 @@ func (h *functionHost) recordWrite(method string, arguments []byte) error {
 	return err
 }
 
-// Try loads code as a deployment would, and runs it for an event, which is JSON, in a transaction that is rolled back. Without an event it
-// only checks that the code can be loaded. The caller needs the rights of a deployment.
+// Try loads code as a deployment would, and runs it for an event, which is JSON, in a transaction that is rolled back. Without
+// an event it only checks that the code can be loaded. The caller must administer the fabric.
 func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []byte) (Trial, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Trial{}, err

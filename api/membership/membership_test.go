@@ -162,7 +162,7 @@ func TestLookups(t *testing.T) {
 	}
 }
 
-func TestChangesWakeTheCallersThatTheyConcern(t *testing.T) {
+func TestChangesWakeAffectedWatchers(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*fixture){
 		"remove":   func(x *fixture) { x.commit(fabric.NewWrite(fabric.Remove, "members", "1", value.Null())) },
@@ -190,7 +190,7 @@ func TestChangesWakeTheCallersThatTheyConcern(t *testing.T) {
 	}
 }
 
-func TestRevocationCountsAsSoonAsTheStoreShowsIt(t *testing.T) {
+func TestRevocationAppliesBeforeObserversRun(t *testing.T) {
 	t.Parallel()
 	x := newFixture(t)
 	ann := x.caller("ann", memberRole())

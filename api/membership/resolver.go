@@ -46,7 +46,7 @@ func (r *Resolver) isBehind(v *fabric.View) bool {
 		return false
 	}
 	observed, ground := r.table.observed.Load(), v.Ground()
-	_, newer, err := ground.Reader.Get(ground.Keys.OrderRecord(observed + 1))
+	_, newer, err := ground.Reader.Get(ground.Keys.OrderRecord(observed + 1)) // the changelog record of the next commit group
 	return observed == 0 || newer || err != nil
 }
 

@@ -64,7 +64,7 @@ func TestLimits(t *testing.T) {
 }
 
 // The daily limit resets at midnight of the wall clock.
-func TestDaysAreThoseOfTheClock(t *testing.T) {
+func TestDailyLimitFollowsWallClock(t *testing.T) {
 	t.Parallel()
 	h := &manualClock{now: time.Hour}
 	b := New(Config{Cores: 2, Now: func() time.Duration { return h.now }, Limits: func(string) *Limits { return &Limits{EgressPerDay: 100} },
@@ -89,7 +89,7 @@ func TestDaysAreThoseOfTheClock(t *testing.T) {
 	}
 }
 
-func TestStoredBytesRefuseWhatGrows(t *testing.T) {
+func TestCheckStorageFailsAtStorageLimit(t *testing.T) {
 	t.Parallel()
 	h := &manualClock{now: time.Hour}
 	b := h.newMeter(2)
@@ -112,7 +112,7 @@ func TestStoredBytesRefuseWhatGrows(t *testing.T) {
 }
 
 // Measure skips a tenant in the next round only if measuring its storage was slow.
-func TestMeasuringRests(t *testing.T) {
+func TestMeasureBacksOffWhenSlow(t *testing.T) {
 	t.Parallel()
 	for took, want := range map[time.Duration]int{90 * time.Millisecond: 2, time.Second: 1} {
 		h := &manualClock{now: time.Hour}
@@ -128,7 +128,7 @@ func TestMeasuringRests(t *testing.T) {
 }
 
 // A tenant's plan (its set of limits) is looked up once per plan version.
-func TestAPlanIsAskedForOnceATurn(t *testing.T) {
+func TestPlanIsCachedPerVersion(t *testing.T) {
 	t.Parallel()
 	h := &manualClock{now: time.Hour}
 	version, lookups, plan := uint64(1), 0, &Limits{RequestsPerMinute: 2}

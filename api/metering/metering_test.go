@@ -54,7 +54,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	b.End(&Work{})
 }
 
-func TestTheIdleAreForgotten(t *testing.T) {
+func TestIdleTenantsAreEvicted(t *testing.T) {
 	t.Parallel()
 	h := &manualClock{now: time.Hour}
 	b := h.newMeter(2)

@@ -72,7 +72,7 @@ func (s *simulation) close(after time.Duration) {
 	}
 }
 
-func TestAloneATenantNeverWaits(t *testing.T) {
+func TestSingleTenantNeverWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{T: t}
@@ -85,7 +85,7 @@ func TestAloneATenantNeverWaits(t *testing.T) {
 	})
 }
 
-func TestShortRequestsPassLongWork(t *testing.T) {
+func TestShortRequestsOvertakeLongOnes(t *testing.T) {
 	t.Parallel()
 	for _, cores := range []int{1, 2, 8} {
 		t.Run(fmt.Sprint(cores), func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestShortRequestsPassLongWork(t *testing.T) {
 	}
 }
 
-func TestTheBusyShareEqually(t *testing.T) {
+func TestBusyTenantsGetEqualShares(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{T: t}
@@ -122,7 +122,7 @@ func TestTheBusyShareEqually(t *testing.T) {
 }
 
 // Requests that block without releasing their core do not starve other tenants.
-func TestTurnsThatAreNotUsed(t *testing.T) {
+func TestStalledRequestsDoNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &simulation{T: t}
@@ -148,7 +148,7 @@ func TestTurnsThatAreNotUsed(t *testing.T) {
 }
 
 // Under random operations and cancellations, every turn is released, and no more requests work at once than there are cores.
-func TestTurnsAreKept(t *testing.T) {
+func TestTurnsAreBoundedAndReleased(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// A member returns its messages when it leaves, and leases end with the process, so the lease only has to outlast a slow client.
+	// groupLease is how long a client of an MQTT shared subscription (a member of a group) may hold a message. A member returns its
+	// messages when it leaves, and leases end with the process, so the lease only has to outlast a slow client.
 	groupLease  = 12 * time.Hour
 	pullTimeout = time.Minute
 	// pullRetryInterval is how often a member retries an exclusive subscription that another consumer holds.
@@ -64,7 +65,8 @@ func coversStream(filter, streamName string) bool {
 	return filter == streamName+"/#"
 }
 
-// Group is one client's membership in a group. Only one goroutine may call Next.
+// Group is one client's consumer of an MQTT shared subscription in one stream. It is attached to a local stream subscription,
+// or pulls leased messages from a global one. Only one goroutine may call Next.
 type Group struct {
 	store  *Store
 	call   *api.Call

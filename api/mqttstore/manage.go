@@ -205,8 +205,9 @@ func (s *Store) whileDisconnected(ctx context.Context, streamName, name string, 
 	return change(n, &in)
 }
 
-// Remove deletes a session's filters for a stream, and the session itself if no filter is left. The caller's right covers only
-// this stream, so filters of other streams stay. The session holds no messages of this stream until its client reconnects.
+// Remove deletes a session's filters for a stream, and the session itself if no filter is left. The caller's permission covers
+// only this stream, so filters of other streams stay. The session does not keep retention from deleting this stream's messages
+// until its client reconnects.
 func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
 		next, p := n.head, &n.Progress

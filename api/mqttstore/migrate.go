@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// legacyFilter is the JSON in the declaration of a subscription. Earlier versions stored a session as one such subscription in
-// each stream that it read.
+// legacyFilter is the MQTT state in the Filter field of a stream subscription, as JSON. Earlier versions stored an MQTT session
+// as one such subscription in each stream that it read.
 type legacyFilter struct {
 	Filters map[string]byte `json:"filters"` // the QoS by topic filter
 	Shared  map[string]byte `json:"shared"`
@@ -132,6 +132,7 @@ func (old *legacySession) addFilters(streamName string, filters map[string]byte,
 	}
 }
 
+// addUnacknowledged queues the unacknowledged messages for redelivery, except those that the stream has deleted.
 func (old *legacySession) addUnacknowledged(v *fabric.View, in *fabric.Collection, h *Stream, list []subscription.Unacked) error {
 	for _, left := range list {
 		err := v.Batches(in, left.ID.Number, func(b fabric.Batch) bool {

@@ -33,11 +33,13 @@ type Parked struct {
 	changedBytes int
 }
 
+// tableSummary describes the stored table of one stream.
 type tableSummary struct {
 	messages, bytes int64
 	first           string // scans begin at this key, after the tombstones of earlier cells
 }
 
+// tableChange holds the uncommitted changes to the table of one stream.
 type tableChange struct {
 	stream Stream
 	cells  []state.Cell // a nil value deletes
@@ -158,7 +160,7 @@ func (s *Stream) recalledMessage(m *delivery.Message, nowMs int64) Message {
 	return out
 }
 
-// stageParked adds the changes to a write, and drops the tables of streams without a cursor. It returns the state after the commit.
+// stageParked adds the pending changes to w, and drops the tables of streams without a cursor. It returns the state after the commit.
 func (n *Session) stageParked(w *writeBatch, cursors []Cursor) (Parked, error) {
 	p := &n.Parked
 	if len(p.tables)+len(p.changes) == 0 {

@@ -208,7 +208,7 @@ func (n *Session) remove(w *writeBatch) {
 	w.adjustCount(n.head.Owner, -1)
 }
 
-// save commits a write together with the parts of the session that are not nil.
+// save commits w together with the session's head h and progress p. Either may be nil.
 func (n *Session) save(w *writeBatch, h *head, p *Progress, advanceHolds bool) error {
 	committed, err := n.stage(w, h, p, advanceHolds)
 	if err == nil {
@@ -220,9 +220,8 @@ func (n *Session) save(w *writeBatch, h *head, p *Progress, advanceHolds bool) e
 	return err
 }
 
-// stage adds the parts of the session that are not nil to a write, and returns a function to call after its commit. Holds,
-// which keep retention from deleting undelivered messages, normally move forward only with advanceHolds, because that writes
-// two more records.
+// stage adds h and p to w unless they are nil, and returns a function to call after the commit. Holds, which keep retention
+// from deleting undelivered messages, normally move forward only with advanceHolds, because that writes two more records.
 func (n *Session) stage(w *writeBatch, h *head, p *Progress, advanceHolds bool) (committed func(), err error) {
 	nextHolds, progress, parked := n.holds, n.progress, n.Parked
 	if p != nil {

@@ -126,7 +126,7 @@ type writeBatch struct {
 	records   []Record
 	positions []fabric.PositionWrite
 	cells     []fabric.CellsWrite
-	counts    map[string]int // changes of the number of sessions, by owner
+	counts    map[string]int // changes of the number of sessions, by credential hash (head.Owner)
 }
 
 func (w *writeBatch) put(key string, data []byte) {

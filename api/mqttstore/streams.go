@@ -187,7 +187,7 @@ func (s *Stream) End(ctx context.Context) (Position, error) {
 	defer closeView(v)
 	_, next, err := v.Bounds(in)
 	if err == nil {
-		err = s.log.Fabric.Settle(ctx, v.Number())
+		err = s.log.Fabric.Settle(ctx, v.Number()) // waits until the view is durable
 	}
 	end := Position{after: subscription.Before(next), numbering: s.numbering}
 	if !s.local {
@@ -351,7 +351,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 		}
 	}
 	if err == nil {
-		err = s.log.Fabric.Settle(ctx, v.Number())
+		err = s.log.Fabric.Settle(ctx, v.Number()) // waits until the view is durable
 	}
 	return out, next, translate(err)
 }

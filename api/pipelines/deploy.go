@@ -106,7 +106,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
-	c.Observe(receipt.Vector)
+	c.Observe(receipt.Vector) // the caller's session token now covers this commit
 	d.DeclareOutbox(ctx, env)
 	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return Info{}, err

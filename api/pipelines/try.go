@@ -28,8 +28,8 @@ const (
 )
 
 // Try is a dry run: it feeds messages to a program, then advances time until its windows close. Without messages it only checks
-// the program. Joins consult documents, a JSON object keyed by table and then by key, before the fabric. The caller needs the
-// rights of a deployment.
+// the program. Joins consult documents, a JSON object keyed by table and then by key, before the fabric. The caller must
+// administer the fabric.
 func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api.StreamMessage, documents value.Value) (Trial, error) {
 	if err := c.RequireAdmin(); err != nil {
 		return Trial{}, err

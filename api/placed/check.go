@@ -53,6 +53,7 @@ func (d *Definitions) Check(ctx context.Context, parent Parent, coll *fabric.Col
 	return nil
 }
 
+// addedConstraints returns the names of the constraints that d introduces.
 func addedConstraints(coll *fabric.Collection, d *fabric.Declaration) []string {
 	if d == nil {
 		return nil

@@ -65,7 +65,7 @@ func TestEnterFindsTheMachine(t *testing.T) {
 	}
 }
 
-// Drain waits for running requests and ends attached ones. New requests then wait until Set assigns the fabric to a machine.
+// Drain waits for short requests and ends long-lived connections. New requests then wait until Set assigns the fabric to a machine.
 func TestDrainHoldsRequestsUntilSet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

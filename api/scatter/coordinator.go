@@ -70,7 +70,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 	home := c.region(q.SingleRegion)
 	mustSplit := preferSplit || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
 	if !q.Writes && (q.SingleRegion == "" || mustSplit) {
-		plan, err := q.Cut()
+		plan, err := q.Cut() // splits the query into regional parts and a final part
 		if err == nil {
 			return &Route{Plan: plan}, nil
 		} else if q.SingleRegion == "" {

@@ -21,7 +21,7 @@ const (
 )
 
 // Queries that join or write across regions (geo-partitions of a fabric) are refused.
-func TestWhatCrossesRegionsIsRefused(t *testing.T) {
+func TestCrossRegionJoinsAndWritesAreRefused(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Refuse).joinAll()
 	for text, words := range map[string]string{
@@ -48,7 +48,7 @@ func TestWhatCrossesRegionsIsRefused(t *testing.T) {
 }
 
 // Local collections and the list of collections are read at the location that received the query, not in remote regions.
-func TestWhatOnlyTheReceiverHas(t *testing.T) {
+func TestLocalCollectionsAreReadAtCoordinator(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Forward)
 	p.wantRefused(`FOR o IN orders RETURN DOCUMENT(CONCAT(o.product, "/k"))`, query.Options{}, errcode.WrongScope, "unknown there")
@@ -71,7 +71,7 @@ func TestConcurrentPlacementsPruneByKeyOnly(t *testing.T) {
 	p.must(p.compareWithNaive(`FOR n IN notes FILTER n.owner == "eu" RETURN n._key`, false, false))
 }
 
-func TestIgnoredInsertFindsTheWholeKey(t *testing.T) {
+func TestIgnoredInsertMatchesRegionPrefixedKey(t *testing.T) {
 	t.Parallel()
 	run := newFakeRegions(t, region.Forward).run(`INSERT {_key: "ana", region: "eu"} INTO customers OPTIONS {overwriteMode: "ignore"}`, query.Options{})
 	if stats := run.Stats(); stats.WritesIgnored != 1 {
@@ -166,7 +166,7 @@ func TestMembersEnforceThePolicy(t *testing.T) {
 }
 
 // A coordinator outside a region does not send it a query that the region's policy would refuse.
-func TestOutsidersSendNothingThatWillBeRefused(t *testing.T) {
+func TestCoordinatorChecksPolicyBeforeSending(t *testing.T) {
 	t.Parallel()
 	p := newFakeRegions(t, region.Aggregates)
 	if p.wantRefused(allKeys, query.Options{}, errcode.OutsideRegion, "region ap"); len(p.received) > 0 {

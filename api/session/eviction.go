@@ -5,11 +5,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// EvictionRows returns the version vector entries that a session token must always keep. A token normally omits writes that
-// every location has (stable writes), but evicted locations do not count toward that and may lack them. So the token keeps, for
-// each anchor (the location that decides on membership), the last log entry with which it completed an eviction. An evicted
-// location never receives the entry that completed its eviction, so it cannot satisfy the token, even if it does not know that
-// it was evicted.
+// EvictionRows returns the version vector entries that a session token must always keep. A token normally omits the writes that
+// every member has, but an evicted location is no longer a member and may lack them. So the token keeps the last log entry with
+// which each anchor (membership coordinator) completed an eviction. An evicted location never receives that entry, so it cannot
+// satisfy the token, even if it does not know that it was evicted.
 func EvictionRows(members member.Table) (rows clock.Vector) {
 	closed := members.Closed()
 	for i := range closed {

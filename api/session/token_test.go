@@ -77,9 +77,9 @@ func TestTokensOfManyLocations(t *testing.T) {
 	}
 }
 
-// TestSessionForgetsNoLocation encodes more rows than fit in a section. The token must keep each row or cover it by the floor,
+// TestTokenCoversRowsBeyondSectionLimit encodes more rows than fit in a section. The token must keep each row or cover it by the floor,
 // one timestamp that stands for all dropped rows.
-func TestSessionForgetsNoLocation(t *testing.T) {
+func TestTokenCoversRowsBeyondSectionLimit(t *testing.T) {
 	t.Parallel()
 	for version, limit := range map[byte]int{plainVersion: maxPlainRows, packedVersion: maxPackedRows} {
 		var rows clock.Vector
@@ -102,8 +102,8 @@ func TestSessionForgetsNoLocation(t *testing.T) {
 	}
 }
 
-// TestSessionForgetsNoFabric writes to many fabrics in turn. The token covers each write, by its row or by the floor, and stays short.
-func TestSessionForgetsNoFabric(t *testing.T) {
+// TestTokenCoversFabricsInOverflow writes to many fabrics in turn. The token covers each write, by its row or by the floor, and stays short.
+func TestTokenCoversFabricsInOverflow(t *testing.T) {
 	t.Parallel()
 	const fabrics = 3 * maxOverflowRows
 	hash := func(i int) uint64 { return fabricHash("demo", strconv.Itoa(i)) }

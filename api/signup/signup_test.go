@@ -49,7 +49,7 @@ func TestAMailHasTheLink(t *testing.T) {
 }
 
 // If the address already has an account, the mail says so and links to the sign-in page.
-func TestWhoHasAnAccountIsToldByMailAlone(t *testing.T) {
+func TestExistingAccountGetsSignInLink(t *testing.T) {
 	t.Parallel()
 	m, mails := newMailer(t, func(c *Config) { c.Link = func(string) (string, error) { return "", nil } })
 	m.Request("kim@acme.example", "192.0.2.1")
@@ -86,7 +86,7 @@ func TestMailsAreLimited(t *testing.T) {
 	}
 }
 
-func TestMailsThatFindNoRoomAreInTheLog(t *testing.T) {
+func TestMailDroppedByFullQueueIsLogged(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	blocked := make(chan struct{})
@@ -126,7 +126,7 @@ func TestOneCallerDoesNotStopOthers(t *testing.T) {
 	}
 }
 
-func TestAddressesCarryNoHeaders(t *testing.T) {
+func TestPlausibleRejectsMalformedAddresses(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{"", "kim", "@x", "kim@", "a@b@c", "kim@acme.example\r\nBcc: all@acme.example", "kim @x", "<kim@x>", "kim@x>", "k,i@x", "kim@.x", "kim@x\x00", "k\u00efm@x", strings.Repeat("a", 255) + "@x"} {
 		if Plausible(bad) {

@@ -184,7 +184,7 @@ func TestInterruptedDeployKeepsTheOldSite(t *testing.T) {
 	}
 }
 
-func TestDeploysAtOneLocationTakeTurns(t *testing.T) {
+func TestDeploysAtOneLocationAreSerialized(t *testing.T) {
 	t.Parallel()
 	l, sets := open(t, feature.Current), []files{numberedFiles(3, "a"), numberedFiles(3, "b"), numberedFiles(3, "c"), numberedFiles(3, "d")}
 	var running sync.WaitGroup

@@ -20,7 +20,7 @@ type Store struct {
 	deploys     map[*fabric.Fabric]chan struct{} // closed when the deploy ends
 }
 
-// Site is one version of a fabric's files. It stays readable until the deploy after the one that replaces it.
+// Site is one version of a fabric's static files. It stays readable until the deploy after the one that replaces it, or until the site is removed.
 type Site struct {
 	Files  Manifest // shared, so the caller must not change it
 	fabric *fabric.Fabric

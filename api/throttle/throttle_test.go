@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 )
 
-func TestWrongPasswordsWait(t *testing.T) {
+func TestFailedLoginsBackOffExponentially(t *testing.T) {
 	t.Parallel()
 	var g Logins
 	now := time.Hour
@@ -59,7 +59,7 @@ func TestWrongPasswordsWait(t *testing.T) {
 }
 
 // Different spellings of one user, and addresses in one IPv6 network, share a throttling key and so allow no extra guesses.
-func TestGuessersHaveOneName(t *testing.T) {
+func TestEquivalentLoginsShareKey(t *testing.T) {
 	t.Parallel()
 	basic := func(user string) Key {
 		return KeyOfBasic("192.0.2.1", "demo", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":x")))
@@ -80,7 +80,7 @@ func TestGuessersHaveOneName(t *testing.T) {
 }
 
 // Concurrent password guesses get no more answers than sequential ones.
-func TestGuessesAtOnceAreLimited(t *testing.T) {
+func TestConcurrentGuessesAreLimited(t *testing.T) {
 	t.Parallel()
 	var g Logins
 	var all sync.WaitGroup

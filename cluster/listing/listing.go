@@ -206,8 +206,8 @@ const epochStride = 0x100
 // fabric, which is unique on the planet. last is the location's previous origin in this
 // fabric, or zero.
 //
-// Identity returns zero if no origin is certainly free: after 255 identities, or after the
-// planet's anchor has moved 255 times. A sole anchor then assigns one.
+// Identity returns zero if no origin is certainly free: after 256 identities, or after the system fabric's anchor has moved 256
+// times. A sole anchor then assigns one.
 func Identity(system, last clock.Origin) clock.Origin {
 	switch {
 	case last == 0:

@@ -28,10 +28,10 @@ func TestIdentities(t *testing.T) {
 	}
 }
 
-// TestDropLeavesWhatItHasNotSeen merges the drop of a fabric with a concurrent creation, which must survive. A listing is the
+// TestConcurrentCreationSurvivesDrop merges the drop of a fabric with a concurrent creation, which must survive. A listing is the
 // fabric's replicated catalog entry. Each location that creates the fabric adds itself as a founder, and a drop cancels only
 // the founders that it has seen, as in an observed-remove set. The fabric exists while a founder is left.
-func TestDropLeavesWhatItHasNotSeen(t *testing.T) {
+func TestConcurrentCreationSurvivesDrop(t *testing.T) {
 	t.Parallel()
 	key := listing.Key("demo", "shop", 1)
 	create := func(o clock.Origin, name string) listing.Listing {

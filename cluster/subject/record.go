@@ -69,7 +69,8 @@ type task struct {
 
 // State is a read snapshot of a region at one member. Its methods change nothing. A nil transaction means that there is nothing to commit.
 type State struct {
-	// Stable covers the writes that all members have. It is read before the snapshot (view), which thus has every write concurrent to those.
+	// Stable covers the writes that all members have. It is read before the snapshot is taken, so the snapshot also has every write
+	// that is concurrent with them.
 	Stable clock.Vector
 
 	core    *fabric.Core

@@ -122,8 +122,8 @@ func TestRefusedMovesLeaveTheSubjectOpen(t *testing.T) {
 	})
 }
 
-// Another location may still write a subject's rows before it learns of a move or erasure. Both therefore wait until all
-// locations have their first write, and must then include the late one.
+// Another location may still write a subject's rows before it learns of a move or erasure. The move or erasure therefore waits
+// until all locations have learned of it, and must then include the late write.
 func TestConcurrentWritesAreAwaited(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
@@ -250,7 +250,7 @@ func TestMoveKeepsPendingOutput(t *testing.T) {
 	})
 }
 
-func TestRecordOfVersion1(t *testing.T) {
+func TestVersion1RecordIsReadable(t *testing.T) {
 	t.Parallel()
 	withFixture(t, func(w *fixture) {
 		w.check(reserved.Ensure(w.Context(), w.eu.Fabric, reserved.Subjects))

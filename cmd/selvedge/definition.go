@@ -39,7 +39,7 @@ func (d *definitionFile) write(w io.Writer) error {
 	return encoder.Encode(d)
 }
 
-// readDefinitionFile refuses unknown members, because a misspelt one would silently omit a declaration.
+// readDefinitionFile refuses unknown JSON fields, because a misspelt one would silently omit a declaration.
 func readDefinitionFile(name string) (*definitionFile, error) {
 	file, err := os.Open(name)
 	if err != nil {

@@ -124,7 +124,7 @@ func TestExportCSVWithoutDefinition(t *testing.T) {
 }
 
 // CSV output quotes text that looks like a number, and has a column for a field that first appears in a late row.
-func TestQueryCSVKeepsTextAndLateMembers(t *testing.T) {
+func TestQueryCSVKeepsTextAndLateFields(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 1500) // all rows together exceed what the spool keeps in memory
 	rows := append(slices.Repeat([]string{`{"a":"` + long + `"}`}, tableRows), `{"a":"50667","=late":"=1+1"}`)

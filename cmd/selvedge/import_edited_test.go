@@ -18,7 +18,7 @@ func rewriteFile(t *testing.T, file, text string) {
 }
 
 // After the bad row is corrected in the file, as the error suggests, the import resumes after the rows already imported.
-func TestImportResumesMendedFile(t *testing.T) {
+func TestImportResumesCorrectedFile(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "r.csv", "id,n\n1,5\n2,x\n3,7\n")
@@ -89,7 +89,7 @@ func TestImportOfEditedRows(t *testing.T) {
 	}
 }
 
-func TestImportSaysThatNothingIsToResume(t *testing.T) {
+func TestResumeWithoutStateImportsFromStart(t *testing.T) {
 	t.Parallel()
 	file := write(t, "r.csv", "id,n\n1,5\n")
 	newFakeLocation(t).command(t, "import", file, "--to", "c", "--resume").want(t, exitDone, "there is nothing to resume", "imported 1")

@@ -48,7 +48,7 @@ func (f *fakeLocation) importedJSON(collection string) string {
 }
 
 // Common variants of CSV and JSON are imported without any format flag, both from a file and from a pipe.
-func TestImportOfFilesAsPeopleHaveThem(t *testing.T) {
+func TestImportDetectsCommonFormats(t *testing.T) {
 	t.Parallel()
 	const plain, two = "no,part\n7,Bolt\n8,Nut\n", `{"no":7,"part":"Bolt"} {"no":8,"part":"Nut"}`
 	const feature = `{"type":"Feature","properties":{"name":"Århus"},"geometry":{"type":"Point","coordinates":[10.2,56.15]}}`

@@ -59,7 +59,7 @@ func TestImportDoesNotResumeAfterLostRows(t *testing.T) {
 }
 
 // A row whose owning location is unreachable during a network partition stops the import, even with --on-error skip.
-func TestImportSkipsNoRowDuringCut(t *testing.T) {
+func TestImportSkipsNoRowDuringPartition(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	var healed atomic.Bool
@@ -80,7 +80,7 @@ func TestImportSkipsNoRowDuringCut(t *testing.T) {
 }
 
 // The import warns of columns whose names almost match a field of the collection.
-func TestImportNamesNearMissesOfFields(t *testing.T) {
+func TestImportWarnsOfSimilarFieldNames(t *testing.T) {
 	t.Parallel()
 	l := startDevLocation(t)
 	l.send(t, `POST /collection {"name":"c","schema":{"rule":{"properties":{"town":{}}}}}`,

@@ -111,7 +111,7 @@ func editFile(t *testing.T, file, old, replacement string) {
 }
 
 // An import reports every part of an exported definition that it does not restore.
-func TestRestoreIgnoresNothingInSilence(t *testing.T) {
+func TestImportReportsUnrestoredDeclarations(t *testing.T) {
 	t.Parallel()
 	l := startDevLocation(t)
 	for name, test := range map[string]func(*testing.T, devLocation){"existing collection": restoreIntoExisting, "broken definition": restoreBrokenDefinition,

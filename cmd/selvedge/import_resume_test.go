@@ -102,7 +102,7 @@ func TestImportResumesEveryFormat(t *testing.T) {
 }
 
 // A resumed import keeps the column types of the first run, although the removed row was the only evidence of postcodes and decimal commas.
-func TestImportKeepsReadingOfMendedFile(t *testing.T) {
+func TestResumeKeepsColumnTypesOfCorrectedFile(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "a.csv", "_key;zip;sum\na;80331;1.200\nb/c;02826;2,5\nd;10115;3.400\n")
@@ -248,6 +248,7 @@ func TestImportBisectsRowsOfOneLine(t *testing.T) {
 	}
 }
 
+// The state file names the last imported document (the witness), even if the request was split to isolate bad rows.
 func TestImportBisectionKeepsWitness(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)

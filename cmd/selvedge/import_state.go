@@ -61,8 +61,8 @@ type importState struct {
 	PrefixHash uint64 `json:"seen,omitempty"`
 	// DetectedFormat is the detected format of the imported rows. States of earlier versions have none.
 	DetectedFormat *rowfile.Detected `json:"reading,omitempty"`
-	// Witnesses are the last documents written. Together with InitialCount they show whether the collection still has the imported
-	// rows; see checkImported.
+	// Witnesses are the last documents written by the latest requests. Together with InitialCount they show whether the collection
+	// still has the imported rows; see checkImported.
 	Witnesses []witness `json:"witnesses,omitempty"`
 	// InitialCount is how many points a time series had before the import.
 	InitialCount int64 `json:"before,omitempty"`

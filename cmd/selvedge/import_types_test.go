@@ -40,7 +40,7 @@ func TestImportWithTypes(t *testing.T) {
 }
 
 // A single non-numeric value turns a column into text, and the import reports that value.
-func TestImportTellsStrayTexts(t *testing.T) {
+func TestImportReportsNonNumericValues(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	file := write(t, "sums.csv", "_key,amount,price\na,1,5\nb,2.5,7\nc,n/a,\"2.000,00 €\"\nd,4,8\n")
@@ -92,7 +92,7 @@ func TestImportOfSpreadsheet(t *testing.T) {
 }
 
 // An HTML page and a broken ZIP archive are refused before the collection is created.
-func TestImportOfForeignFiles(t *testing.T) {
+func TestImportRefusesHTMLAndBrokenZip(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)
 	f.command(t, "import", write(t, "page.html", "<!doctype html>\n<p>a, b</p>\n"), "--to", "c", "--format", "csv").want(t, exitFailed, "page.html: the input is a web page (HTML)")

@@ -88,7 +88,7 @@ func TestMachineCommands(t *testing.T) {
 	})
 }
 
-func TestDevRefusesMachines(t *testing.T) {
+func TestDevRefusesInvalidMachineCounts(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	if err := os.Mkdir(filepath.Join(data, "fra.c"), 0o700); err != nil {

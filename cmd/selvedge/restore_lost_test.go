@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// The steps are those of "Recovering a lost fabric" in docs/operate/members.md.
+// All locations that hold a fabric are lost, and its data is restored from a backup. The steps are those of "Recovering a lost
+// fabric" in docs/operate/members.md.
 func TestRecoverAFabricWhoseMembersAreLost(t *testing.T) {
 	t.Parallel()
 	s := &backupCluster{T: t, dir: t.TempDir(), port: testport.Take(t, 6), fixture: node.NewFixture()}

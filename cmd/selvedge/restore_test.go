@@ -74,7 +74,7 @@ func TestRestoreBringsSealsBack(t *testing.T) {
 }
 
 // A restore of a region skips the data subjects that were erased or moved away after the backup.
-func TestRestoreOfARegionLeavesOutClosedSubjects(t *testing.T) {
+func TestRegionRestoreOmitsErasedAndMovedSubjects(t *testing.T) {
 	t.Parallel()
 	l := startDevLocation(t)
 	l.send(t, `POST /regions {"name":"eu","locations":["fra"]}`, `POST /regions {"name":"us","locations":["fra"]}`,

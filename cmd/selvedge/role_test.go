@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestRepeatedRowsAreCombined(t *testing.T) {
+func TestRepeatedRowConditionsAreCombined(t *testing.T) {
 	t.Parallel()
 	flags := roleFlags{rows: []string{"orders=d.a OR d.b", "notes=d.public", "orders=d.c", "orders=d.e"}}
 	want := map[string]string{"orders": "(d.a OR d.b) AND (d.c) AND (d.e)", "notes": "d.public"}
@@ -15,6 +15,7 @@ func TestRepeatedRowsAreCombined(t *testing.T) {
 	}
 }
 
+// A role's membership is a caller attribute that is looked up in a collection. One name cannot have two different definitions.
 func TestRepeatedMembershipMustAgree(t *testing.T) {
 	t.Parallel()
 	flags := roleFlags{memberships: []string{"teams=members.team:user", "teams=members.team:user"}}
@@ -27,7 +28,7 @@ func TestRepeatedMembershipMustAgree(t *testing.T) {
 	}
 }
 
-func TestTicketRefusesNegativeLife(t *testing.T) {
+func TestTicketRefusesNegativeLifetime(t *testing.T) {
 	t.Parallel()
 	newFakeLocation(t).command(t, "ticket", "--life=-1h").want(t, exitFailed, "-1h0m0s is negative")
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-func TestStatusOfALocationThatCopies(t *testing.T) {
+func TestStatusShowsJoiningLocationAsCopying(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	writeStatus(&out, client.Mesh{Location: "tok", Joining: []string{"tok"}, Locations: []client.MeshLocation{{Name: "fra", State: "up"}, {Name: "tok", State: "up", Copying: true}}}, false)

@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-func TestSubscribeKeepsWhatNoFlagSets(t *testing.T) {
+func TestSubscribeKeepsSettingsOfUnsetFlags(t *testing.T) {
 	t.Parallel()
 	stored := client.SubscriptionInfo{Name: "mail", Type: "shared", AckTimeout: 5, RetryDelay: 6, Attempts: 3, DeadLetter: "dead"}
 	defaults := client.SubscriptionInfo{Name: "mail", Type: "exclusive"}

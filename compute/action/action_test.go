@@ -96,7 +96,7 @@ func startFetch(ctx context.Context, t *testing.T, networks []netip.Prefix, hand
 	return call
 }
 
-func TestFetchKeepsToAllowedAddresses(t *testing.T) {
+func TestFetchRefusesDisallowedAddress(t *testing.T) {
 	t.Parallel()
 	c := startFetch(t.Context(), t, nil, func(http.ResponseWriter, *http.Request) { t.Error("the request has arrived") })
 	if got := string(c.Ask(quickjs.AskWait, []byte(`[{}]`))); !strings.Contains(got, "not in functions.networks") {

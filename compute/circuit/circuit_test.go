@@ -225,7 +225,7 @@ func TestEqualValuesKeepTheSpellingOfAPresentRow(t *testing.T) {
 	}
 }
 
-func TestFailuresEndWithTheirCause(t *testing.T) {
+func TestFailureIsRetractedWithItsDocument(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"FOR d IN a FOR i IN d.x RETURN i", "FOR d IN a LIMIT 5 FOR i IN d.x RETURN i",
 		"FOR d IN a FOR i IN 1..(d.x == 7 ? 1e12 : 1) RETURN i"} {

@@ -89,7 +89,7 @@ type Row struct {
 	ToCollection bool   `json:"table,omitempty"`   // the target is a collection, not a stream
 	Value        string `json:"value"`             // JSON
 	Depth        int    `json:"depth,omitempty"`   // see consumer.Depth
-	Subject      string `json:"subject,omitempty"` // the person whose data erasure also removes the row
+	Subject      string `json:"subject,omitempty"` // the person whom the row is about; erasing that person also removes the row
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`

@@ -27,7 +27,7 @@ func (d *failingReads) Get(key []byte) ([]byte, bool, error) {
 }
 
 // A failed read must not be reported as "not found", because callers stop the work of a function that they believe was dropped.
-func TestFailedReadIsNoMissingFunction(t *testing.T) {
+func TestFailedReadIsNotReportedAsNotFound(t *testing.T) {
 	t.Parallel()
 	ctx, db := t.Context(), &failingReads{DB: memory.New(memory.Options{})}
 	in, err := fabric.Open(fabric.Config{Name: "shop", DB: db, Env: env.Real(), Options: fabric.Options{Number: 1}})

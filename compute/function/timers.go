@@ -32,7 +32,7 @@ type Timer struct {
 	ID      string
 	Due     int64 // Unix milliseconds
 	Value   value.Value
-	Subject string // the person whose data erasure also removes the timer; may be empty
+	Subject string // the person whom the timer is about, if any; erasing that person also removes the timer
 }
 
 // TimerPrefix returns the key prefix of a function's timers.
@@ -40,8 +40,7 @@ func TimerPrefix(name string, created int64) string {
 	return name + ":" + strconv.FormatInt(created, 36) + ":"
 }
 
-// SetTimer assigns t.ID and returns the write that stores the timer. The retention of an
-// overdue timer starts now.
+// SetTimer assigns t.ID and returns the write that stores the timer. Its retention starts at the due time, or at nowMs if that is later.
 func (f *Function) SetTimer(t *Timer, nowMs int64, random uint64) fabric.Write {
 	t.ID = fmt.Sprintf("%014d-%016x", t.Due, random)
 	doc := value.Object(value.Member{Name: "value", Value: t.Value}, value.Member{Name: "expireAt", Value: value.Int(max(t.Due, nowMs)/1000 + timerRetentionSeconds)})

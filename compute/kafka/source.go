@@ -84,7 +84,8 @@ func (s *Source) refreshIfDue(ctx context.Context) error {
 	return s.client.call(ctx, s.refresh)
 }
 
-// Wait fetches records for Take, unless some are ready. It blocks for about a second at most.
+// Wait fetches records for Take, unless some are ready. It polls for up to pollTimeout. If a refresh of the partitions is due,
+// that comes first and can take up to callTimeout.
 func (s *Source) Wait(ctx context.Context) error {
 	if err := s.refreshIfDue(ctx); err != nil {
 		return err

@@ -87,8 +87,8 @@ func TestPartitionsMergeByTime(t *testing.T) {
 	wantRecords(t, openBacklog(t, 2, kgo.NoCompression(), records), records)
 }
 
-// TestCompressedBacklogComesInParts reads 48 MB that fit into one response.
-func TestCompressedBacklogComesInParts(t *testing.T) {
+// TestCompressedBacklogIsDecompressedInParts reads 48 MB that fit into one response.
+func TestCompressedBacklogIsDecompressedInParts(t *testing.T) {
 	t.Parallel()
 	records := roundRobinRecords(50, 2, func(int) int { return 960_000 })
 	if wantRecords(t, openBacklog(t, 2, kgo.Lz4Compression(), records), records) >= 50*960_000 {

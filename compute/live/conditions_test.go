@@ -158,7 +158,7 @@ func (w *fixture) writeRandom() live.Change {
 }
 
 // The matcher reports every query whose result a commit changes, and skips many of the unaffected ones.
-func TestMatcherFindsWhatChanges(t *testing.T) {
+func TestMatcherFindsAllAffectedQueries(t *testing.T) {
 	t.Parallel()
 	changed, skipped := 0, 0
 	for seed := range uint64(8) {

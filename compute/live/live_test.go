@@ -30,7 +30,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-func TestChangesLeadToTheResult(t *testing.T) {
+func TestAppliedChangesGiveNewResult(t *testing.T) {
 	t.Parallel()
 	random := env.Seeded(1)
 	pick := func(n int) int { return int(random.Uint64() % uint64(n)) }

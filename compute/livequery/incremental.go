@@ -40,7 +40,8 @@ func Choose(f *fabric.Fabric, r Request, strong bool) (plan *circuit.Plan, reaso
 	return plan, ""
 }
 
-// strategy decides whether an execution gets its next result from a circuit or from a run. Only the leader uses it.
+// strategy decides whether an execution gets its next result from a circuit or from a full run. Only the execution's leader
+// uses it: the client's goroutine that currently runs the query for all clients that share it.
 type strategy struct {
 	circuit   *liveCircuit  // nil for none
 	scanned   int64         // documents that runs have read since the last build

@@ -189,7 +189,7 @@ func TestCircuitsReplaceRuns(t *testing.T) {
 }
 
 // If a circuit's state exceeds the size limit, the query falls back to full runs.
-func TestWithoutRoomTheQueryRunsAgain(t *testing.T) {
+func TestOversizedStateFallsBackToFullRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newLimitedFixture(t, fabric.Limits{StateBytes: 1})
@@ -218,7 +218,7 @@ func TestAFailingDocumentEndsTheQuery(t *testing.T) {
 
 // A new client's first result must come from a full run, even after a timeout: only a run waits until a materialized query
 // includes that client's writes.
-func TestAFirstRunThatTimesOutIsRepeatedAsARun(t *testing.T) {
+func TestFirstResultComesFromFullRunAfterTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newFixture(t)

@@ -136,7 +136,7 @@ func TestOtherCollectionsCauseNoRun(t *testing.T) {
 }
 
 // With Request.Every, a query runs periodically even if no data changes.
-func TestEveryRunsWithoutChanges(t *testing.T) {
+func TestPeriodicQueryRunsWithoutChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		x := newFixture(t)

@@ -12,7 +12,7 @@ import (
 )
 
 // Continuous writes do not starve a reader that waits for a materialized query to catch up.
-func TestReadersDoNotWaitForWriters(t *testing.T) {
+func TestContinuousWritesDoNotStarveReaders(t *testing.T) {
 	t.Parallel()
 	p := newLocation(t)
 	defer p.close()

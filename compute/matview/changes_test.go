@@ -42,7 +42,7 @@ func (p *location) wantKeys(name string, keys ...string) {
 	}
 }
 
-func TestSourcesComeAndGo(t *testing.T) {
+func TestViewFollowsDroppedAndRecreatedSource(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		p.put("orders", "a", `{"city":"Oslo"}`)
@@ -77,7 +77,7 @@ func TestSourcesComeAndGo(t *testing.T) {
 	})
 }
 
-func TestDefinitionsChange(t *testing.T) {
+func TestDefinitionChangesApplyAtAllLocations(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		p.put("orders", "a", `{"n":1}`)
@@ -110,7 +110,7 @@ func TestDefinitionsChange(t *testing.T) {
 }
 
 // A document whose rows cannot be computed or stored is left out and named in the state. Its rows appear once it is corrected.
-func TestImpossibleRowsAreLeftOut(t *testing.T) {
+func TestFailingDocumentIsSkippedUntilCorrected(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		p.define("items", `FOR o IN orders FOR i IN 1..o.n RETURN {i}`)
@@ -135,7 +135,7 @@ func TestImpossibleRowsAreLeftOut(t *testing.T) {
 }
 
 // A document whose contribution to a group is too large to store is left out, also after a restart. The group keeps its other documents.
-func TestGroupsKeepWhatTheyHave(t *testing.T) {
+func TestOversizedDocumentIsLeftOutOfItsGroup(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		p.define("groups", `FOR o IN orders COLLECT c = o.c AGGREGATE n = COUNT(), lo = MIN(o.text), hi = MAX(o.text) RETURN {n}`)
@@ -175,7 +175,7 @@ func TestDocumentsMoveBetweenManyGroups(t *testing.T) {
 }
 
 // The initial build over many documents completes despite concurrent writes and crashes.
-func TestBuildsGoOn(t *testing.T) {
+func TestBuildSurvivesWritesAndCrashes(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		const number = 5000
@@ -202,7 +202,7 @@ func TestBuildsGoOn(t *testing.T) {
 }
 
 // A materialized query that was stopped for longer than the log retention is rebuilt, and keeps no rows of removed documents.
-func TestRowsOutliveHistory(t *testing.T) {
+func TestViewIsRebuiltAfterLogTruncation(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		all := map[string]string{"copy": `FOR o IN orders RETURN {n: o.n}`, "spread": `FOR o IN orders FOR i IN 1..o.n RETURN {i}`,
@@ -247,7 +247,7 @@ func TestReadsWaitAfterADrop(t *testing.T) {
 	})
 }
 
-// TestRedefinedIndexIsRebuiltOnce changes an index in one step, as a location sees it that receives its drop and its creation together.
+// TestRedefinedIndexIsRebuiltOnce redefines an index in one step, as happens when a location receives its drop and its re-creation together.
 func TestRedefinedIndexIsRebuiltOnce(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {

@@ -72,7 +72,7 @@ func TestOldRowsStayReadableUntilTheSwap(t *testing.T) {
 }
 
 // One document joins with more rows than fit into one commit, and the location crashes between two of the commits.
-func TestLargeChangesComeInParts(t *testing.T) {
+func TestChangeInSeveralCommitsSurvivesCrash(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		const orders = 40
@@ -129,7 +129,7 @@ func TestCircuitsKeepTheKeysOfRefreshes(t *testing.T) {
 	})
 }
 
-func TestAFailingRowFailsARanking(t *testing.T) {
+func TestFailingRowFailsTopKQueryUntilCorrected(t *testing.T) {
 	t.Parallel()
 	withOrders(t, func(p *location) {
 		p.define("first", "FOR o IN orders FOR i IN o.items SORT i LIMIT 1 RETURN {_key: i}")
@@ -143,7 +143,7 @@ func TestAFailingRowFailsARanking(t *testing.T) {
 }
 
 // While storage is full, a materialized query still removes rows but adds none. It catches up afterwards.
-func TestViewsOnlyShrinkWithoutStorage(t *testing.T) {
+func TestViewsOnlyShrinkWhileStorageIsFull(t *testing.T) {
 	t.Parallel()
 	t.Run("incremental", func(t *testing.T) { checkOnlyShrinks(t, "a.n == b.n", true) })
 	t.Run("refreshed", func(t *testing.T) { checkOnlyShrinks(t, "a.n <= b.n", false) })

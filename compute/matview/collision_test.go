@@ -11,7 +11,7 @@ import (
 
 // Two locations concurrently use one name, for a collection and for a materialized query. Both end up with the collection under
 // that name and the query under a new one.
-func TestACollectionKeepsItsName(t *testing.T) {
+func TestNameCollisionRenamesTheQuery(t *testing.T) {
 	t.Parallel()
 	for name, exchange := range map[string]func(here, there *location){
 		"the collection comes to the query": func(here, there *location) { there.pull(here); awaitIdle(); here.pull(there) },

@@ -8,7 +8,7 @@ import (
 )
 
 // A commit wakes only the materialized queries that it can affect, and readers wait only for those.
-func TestOnlyConcernedQueriesWake(t *testing.T) {
+func TestCommitWakesOnlyAffectedQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newLocation(t)

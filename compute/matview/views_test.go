@@ -217,7 +217,7 @@ func (p *location) wantUpToDate(queries map[string]string, after string) {
 	}
 }
 
-// queries maps the names of the materialized queries in TestRowsAreTheResult to their texts.
+// queries maps the names of the materialized queries in TestStoredRowsMatchQueryResults to their texts.
 var queries = map[string]string{
 	"filtered": `FOR o IN orders FILTER o.total > 3 RETURN {city: o.city, total: o.total * 2}`,
 	"whole":    `FOR o IN orders SORT o.total RETURN o`,
@@ -321,7 +321,7 @@ func (h *workload) step() string {
 }
 
 // After any random sequence of writes, merges, crashes and snapshots, the stored rows at both locations equal the results of the queries.
-func TestRowsAreTheResult(t *testing.T) {
+func TestStoredRowsMatchQueryResults(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](3, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

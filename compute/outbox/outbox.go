@@ -3,7 +3,7 @@
 // # Guarantees
 //
 //   - A request is a message in a stream, published by the transaction that asked for it. Nothing is sent for a transaction that was rolled back.
-//   - A request is sent until the receiver answers, at least once. Each repeat has the same idempotency key.
+//   - A request is repeated until the receiver answers or maxAttempts is reached. Each repeat has the same idempotency key.
 //   - The wait that a receiver asks for with Retry-After is stored, and delays only that request.
 //   - A saved query runs exactly once: its transaction acknowledges the message.
 //   - The reply to a sink is published once, by the transaction that acknowledges the message.
@@ -191,7 +191,8 @@ func (s *Sender) decodeRequest(ctx context.Context, grant *Grant, content value.
 	return r, nil, errcode.Fail(errcode.Forbidden, "the function may not send requests to %s any more", errcode.Quote(redactor.MaskText(r.Host())))
 }
 
-// functionError returns the error for the outcome of a function's request. If the function asked for the response, any status counts as success.
+// functionError returns the error for the outcome of a function's request. If the function asked for the response, every status
+// that is not retried counts as success.
 func (s *Sender) functionError(redactor *function.Redactor, r *requests.Request, answer *requests.Answer, err error) error {
 	switch {
 	case err != nil:

@@ -13,7 +13,7 @@ import (
 )
 
 // An ad hoc SELECT on a pipeline's table is translated to valid C8QL, or refused with a reason.
-func TestQuestionsAreQueries(t *testing.T) {
+func TestAdHocQueriesTranslateToC8QL(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE STREAM s (k STRING); CREATE TABLE t WITH (collection = 'totals') (k STRING, n LONG); INSERT INTO t SELECT k, 1 AS n FROM s;`)
 	if err != nil {
@@ -66,7 +66,7 @@ func runOnSample(t *testing.T, text string) string {
 }
 
 // An expression has the same value in an ad hoc query as in a pipeline program, in both language versions.
-func TestQuestionsHaveTheMeaningsOfPrograms(t *testing.T) {
+func TestAdHocExpressionsEvaluateAsInPrograms(t *testing.T) {
 	t.Parallel()
 	for i, language := range []string{"", language2} {
 		p := mustRead(t, language+sampleTable)

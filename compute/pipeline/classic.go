@@ -45,8 +45,8 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 	}
 }
 
-// apply applies the settings of an annotation as options of s. It marks the program as extended, which older releases cannot
-// run. A classic annotation also makes version 2 of the language the default.
+// apply applies the settings of an annotation as options of s, and records that older releases cannot run the program. A
+// classic annotation also makes version 2 of the language the default.
 func (a *annotationCall) apply(p *parser, c *checker, s *Stream) {
 	if c.usesNewerSyntax = true; classicForms[a.text] != "" {
 		if c.classic, c.compatMode = true, true; !c.explicitLanguage {

@@ -195,7 +195,7 @@ func (c *checker) linkConnector(s *Stream) {
 		return
 	}
 	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil }) {
-		c.Placement = SingleLocation // the publishing location changes when another location takes over the source
+		c.Placement = SingleLocation // the default, ByOrigin, does not suit Kafka: the location that publishes its records changes when another takes over the source
 	}
 	switch {
 	case c.Name == "":

@@ -53,7 +53,7 @@ func TestConnectorErrorsSayWhatToWrite(t *testing.T) {
 }
 
 // A program that reads the replies to its own calls cannot be partitioned by key, because replies have none.
-func TestRepliesRefuseThePlacementKey(t *testing.T) {
+func TestKeyPlacementIsRefusedWithReplySource(t *testing.T) {
 	t.Parallel()
 	_, err := pipeline.Read(`@App:name('p') @App:placement('key') CREATE STREAM s (n LONG);
 CREATE SINK ask WITH (type = 'restql-call', restql.name = 'q', sink.id = 'c') (n LONG);
@@ -63,7 +63,7 @@ CREATE SOURCE got WITH (type = 'restql-call-response', sink.id = 'c') (n LONG); 
 	}
 }
 
-func TestConnectorProgramsThatCannotWork(t *testing.T) {
+func TestInvalidConnectorProgramsAreRefused(t *testing.T) {
 	t.Parallel()
 	const source = "CREATE SOURCE k WITH (" + kafkaSource + ") (v LONG);"
 	for program, want := range map[string]string{
@@ -79,7 +79,7 @@ func TestConnectorProgramsThatCannotWork(t *testing.T) {
 }
 
 // A query that aggregates replies, or matches them with other events, makes the program run at a single location.
-func TestRepliesMeetTheirEventsAtOneLocation(t *testing.T) {
+func TestStatefulQueryOverRepliesForcesSingleLocation(t *testing.T) {
 	t.Parallel()
 	const calls = `@App:name('p') @App:language('2') CREATE STREAM s (n LONG); CREATE TABLE t (n LONG);
 CREATE SINK ask WITH (type = 'restql-call', restql.name = 'q', sink.id = 'c') (n LONG);

@@ -113,8 +113,8 @@ func (q *Query) findDifferences(record func(meaning string)) {
 	}
 }
 
-// comparesOwnFields reports whether an expression is a == b AND IS_PRESENT(...), as func condition generates it, with a and b from the same
-// join side or pattern stage. In language 1 such an equality is true for two nulls.
+// comparesOwnFields reports whether an expression is a == b AND IS_PRESENT(...), as simplifyCondition generates it, with a and
+// b from the same join side or pattern stage. In language 1 such an equality is true for two nulls.
 func (s *Stream) comparesOwnFields(e ast.Expr) bool {
 	and, ok := e.(*ast.Binary)
 	if !ok {

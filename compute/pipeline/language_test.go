@@ -79,7 +79,7 @@ var expressionCases = [][3]string{
 	{`json:getInt('{"a": 1}', '$.a')`, "null", "1"},
 }
 
-func TestMeaningsOfExpressions(t *testing.T) {
+func TestExpressionResultsInBothLanguageVersions(t *testing.T) {
 	t.Parallel()
 	for _, m := range expressionCases {
 		for i, language := range []string{"", language2} {
@@ -97,8 +97,8 @@ func TestMeaningsOfExpressions(t *testing.T) {
 	}
 }
 
-// TestMeaningsOfQueries checks the results of queries in both language versions, and requires a warning exactly where they can differ.
-func TestMeaningsOfQueries(t *testing.T) {
+// A program that names no language version must get a warning exactly where the two versions can give different results.
+func TestQueryResultsInBothLanguageVersions(t *testing.T) {
 	t.Parallel()
 	const input = "@App:placement('one') CREATE STREAM s (k STRING, v LONG); "
 	for _, c := range []struct{ text, first, second, warning string }{

@@ -12,7 +12,7 @@ import (
 // change would make stored programs lose their state or outputs, and locations that run older versions would compute different
 // results.
 
-// CheckDeploy returns an error for a program that must not be newly deployed. A stored one still runs, unless CheckNew fails too.
+// CheckDeploy returns an error for a program that must not be newly deployed. A stored one still runs, unless it has an ignored clause (CheckNew).
 func (p *Program) CheckDeploy() error { return cmp.Or(p.CheckNew(), p.mistake) }
 
 // reportMistake records a warning. If the mistake gives wrong results for every input, CheckDeploy also refuses the program.

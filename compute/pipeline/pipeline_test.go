@@ -11,7 +11,7 @@ import (
 )
 
 // An MQTT source reads the stream that is named by the first level of its topic.
-func TestTopicsAreStreams(t *testing.T) {
+func TestMQTTSourceReadsStreamOfFirstTopicLevel(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE SOURCE s WITH (type = 'mqtt', topic = 'sensors/#') (v DOUBLE); INSERT CURRENT EVENTS INTO o SELECT v FROM s;`)
 	if err != nil || p.Streams[0].Target != "sensors" || p.Streams[0].Sink.Kind != "" || !p.Streams[0].Input {
@@ -23,7 +23,7 @@ const streamDeclarations = `CREATE STREAM readings (machine STRING, temperature 
 CREATE STREAM results (machine STRING, average DOUBLE);
 `
 
-func TestPrograms(t *testing.T) {
+func TestReadResolvesAnnotationsAndStreamRoles(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`-- averages
 @App:name('averages') @App:description("of machines") @App:lateness('1 min 5 sec') @App:placement('one')
@@ -50,8 +50,8 @@ INSERT INTO latest SELECT readings.machine AS _key, temperature FROM readings;`)
 	}
 }
 
-// TestErrorsNameThePlace parses programs with one mistake each, and checks the error's line, column, message and hint.
-func TestErrorsNameThePlace(t *testing.T) {
+// TestErrorsHavePositionAndHint parses programs with one mistake each, and checks the error's line, column, message and hint.
+func TestErrorsHavePositionAndHint(t *testing.T) {
 	t.Parallel()
 	for _, c := range []mistake{
 		{streamDeclarations + "INSERT INTO results SELEKT machine FROM readings;", 3, 21, "unexpected 'SELEKT'", "did you mean SELECT? Expected SELECT, FROM"},
@@ -217,7 +217,7 @@ the stream alarm is new and empty: did you mean alarms?`; got != want {
 }
 
 // Oversized expressions are refused. Some calls expand to an expression that uses an argument twice, so nesting them doubles the size at each level.
-func TestExpressionsStaySmall(t *testing.T) {
+func TestOversizedExpressionsAreRefused(t *testing.T) {
 	t.Parallel()
 	const begin = "CREATE STREAM s (x LONG); INSERT INTO o SELECT "
 	for _, text := range []string{
@@ -231,7 +231,7 @@ func TestExpressionsStaySmall(t *testing.T) {
 }
 
 // All versions must print the argument of an aggregate in the same way, because that text identifies the window's stored state.
-func TestTotalsKeepTheirText(t *testing.T) {
+func TestAggregateArgumentTextIsStable(t *testing.T) {
 	t.Parallel()
 	p, err := pipeline.Read(`CREATE STREAM s (o OBJECT); INSERT INTO t SELECT sum(json:getObject(o, '$.a.b')) AS sum FROM s WINDOW TUMBLING_TIME(1 sec);`)
 	if err != nil {

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// TestTotals checks OnlyAggregates, which reports whether an output reveals only aggregates and no single event. Each case
-// wants the grouping fields, or "no".
-func TestTotals(t *testing.T) {
+// OnlyAggregates reports whether an output reveals only aggregates and no single event. Each case lists the expected grouping fields, or "no".
+func TestOnlyAggregates(t *testing.T) {
 	t.Parallel()
 	const head = "@App:language('2') @App:placement('one') CREATE STREAM r (who STRING, kind STRING, v DOUBLE); CREATE TABLE people (_key STRING, name STRING); "
 	const window, out = " FROM r WINDOW TUMBLING_TIME(1 min) ", "INSERT INTO result SELECT "

@@ -61,9 +61,9 @@ func (l *location) storedCells() (n int) {
 	return n
 }
 
-// TestWindowsOutgrowARecord has more groups than fit the single record of state format 1, and more rows than one transaction
+// TestWindowStateCanExceedSingleRecordLimit has more groups than fit the single record of state format 1, and more rows than one transaction
 // emits. The runner restarts while the window closes.
-func TestWindowsOutgrowARecord(t *testing.T) {
+func TestWindowStateCanExceedSingleRecordLimit(t *testing.T) {
 	t.Parallel()
 	const keys = 50_000
 	atLocation(t, func(l *location) {
@@ -210,7 +210,7 @@ func TestAFullStateRefusesNewGroups(t *testing.T) {
 	})
 }
 
-func TestLocalStateStaysWhereItIs(t *testing.T) {
+func TestLocalStateCannotBeMovedOrReplicated(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		local, verbs := sumProgram("@App:state('local')"), pipelines.Of(l.service)

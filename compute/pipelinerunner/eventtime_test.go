@@ -86,8 +86,8 @@ func (l *location) property(name, property string) (values []string) {
 }
 
 // During a network partition, open windows emit provisional rows (early results), which are later finalized or retracted. The
-// test stops the fabric's watermark, which is all that a pipeline sees of a partition.
-func TestProvisionalRowsDuringACut(t *testing.T) {
+// test simulates the outage by stopping the fabric's watermark, which is all that a pipeline sees of it.
+func TestProvisionalRowsDuringNetworkPartition(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:language('2') @App:placement('one') @App:provisional('10 sec') CREATE STREAM s (k LONG, at LONG) WITH (event.time = 'at');

@@ -17,7 +17,7 @@ func (l *location) wantError(err error, want string) {
 
 // An input stream cannot be dropped while its pipeline has provisional rows: early results of open windows, which still have to
 // be finalized or retracted.
-func TestProvisionalRowsKeepTheirInputStream(t *testing.T) {
+func TestProvisionalRowsBlockDropOfInputStream(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		drop := func(name string) error { return api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), name) }
@@ -32,7 +32,7 @@ func TestProvisionalRowsKeepTheirInputStream(t *testing.T) {
 	})
 }
 
-func TestProvisionalRowsKeepTheirInputCollection(t *testing.T) {
+func TestProvisionalRowsBlockDropOfInputCollection(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.createCollection(api.CollectionRequest{Name: "s", Events: true})

@@ -116,7 +116,7 @@ func (l *location) linkRecord(name string) partition.Record {
 	return record
 }
 
-func TestKafkaRecordsCountOnce(t *testing.T) {
+func TestKafkaRecordsAreProcessedExactlyOnce(t *testing.T) {
 	t.Parallel()
 	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	b.produce(0, `{"v":1}`, `broken`, `{"v":"text"}`, `[{"event":{"v":2}},{"v":3}]`)
@@ -145,7 +145,7 @@ func TestKafkaRecordsCountOnce(t *testing.T) {
 	}
 }
 
-func TestKafkaSourceStarts(t *testing.T) {
+func TestKafkaSourceStartOffsets(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string][]string{
 		`, optional.configuration = 'auto.offset.reset:latest, max.poll.records:5'`: {"9"},
@@ -220,8 +220,8 @@ func TestKafkaSinkRepeatsNothing(t *testing.T) {
 	}
 }
 
-// TestKafkaSinkOutlivesItsProgram removes a sink while the broker refuses to end its transactions.
-func TestKafkaSinkOutlivesItsProgram(t *testing.T) {
+// TestKafkaRemovedSinkSendsRemainingRows removes a sink while the broker refuses to end its transactions.
+func TestKafkaRemovedSinkSendsRemainingRows(t *testing.T) {
 	t.Parallel()
 	b, l := newBroker(t), newNetworkedLocation(t, loopback)
 	var healed atomic.Bool

@@ -86,7 +86,8 @@ func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 	b.wantKeys("1", "2")
 }
 
-func TestKafkaUnsentRowsKeepTheirProgram(t *testing.T) {
+// A definition keeps at most 32 earlier programs. A deployment is refused if it would push out the one that declares a sink with unsent rows.
+func TestKafkaDeployRefusesToForgetSinkWithUnsentRows(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(l.stalledSinkProgram())

@@ -24,7 +24,7 @@ type failingBacklog struct {
 func (b failingBacklog) Backlog(context.Context, string, string) (int64, error) { return 0, b.err }
 
 // A deployment that removes a Kafka sink fails if the sink's backlog cannot be read, unless its outbox stream was dropped.
-func TestASinkWithAnUnknownBacklogIsKept(t *testing.T) {
+func TestSinkRemovalFailsIfBacklogIsUnreadable(t *testing.T) {
 	t.Parallel()
 	busy, dropped := errcode.Fail(errcode.Overloaded, "busy"), errcode.Fail(errcode.CollectionNotFound, "dropped")
 	for cause, want := range map[error]error{busy: busy, dropped: nil} {

@@ -42,9 +42,9 @@ func (g subscriptionGuard) Unsubscribe(_ context.Context, _, subscription string
 	return nil
 }
 
-// TestSnapshotIsNoDrop empties the fabric, as the first chunk of a snapshot does. The runner must not mistake that for a
+// TestSnapshotInstallIsNotMistakenForDrop empties the fabric, as the first chunk of a snapshot does. The runner must not mistake that for a
 // dropped pipeline: removing its subscription could take effect after the last chunk.
-func TestSnapshotIsNoDrop(t *testing.T) {
+func TestSnapshotInstallIsNotMistakenForDrop(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.restartWith(func(db compute.Database) compute.Database { return subscriptionGuard{db, l.t} })

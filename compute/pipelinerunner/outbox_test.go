@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// TestRetirementSparesALaterDeployment retires the sinks of a run whose definition was replaced, before the supervisor stops that run.
-func TestRetirementSparesALaterDeployment(t *testing.T) {
+// A definition lists the sinks that deployments have removed until their queued rows are sent. A run whose definition was
+// replaced, and which the supervisor has not stopped yet, must not clear that list in the new definition.
+func TestStaleRunKeepsFormerSinksOfNewDefinition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFabric(t)

@@ -48,9 +48,9 @@ func newProgram(t *testing.T, d *Definition) *Program {
 	return p
 }
 
-// TestStatesKnowTheirQueries resumes stored states after the program's two queries were swapped, and checks that each keeps its
+// TestStateFollowsReorderedQueries resumes stored states after the program's two queries were swapped, and checks that each keeps its
 // own count. Both samples have counted two low values and a high one.
-func TestStatesKnowTheirQueries(t *testing.T) {
+func TestStateFollowsReorderedQueries(t *testing.T) {
 	t.Parallel()
 	const (
 		input        = "CREATE STREAM s (v LONG); "
@@ -102,7 +102,7 @@ func TestStatesKnowTheirQueries(t *testing.T) {
 
 // A location receives a partition with the state of the next program while it still runs the previous one. It must refuse to
 // resume instead of discarding the aggregates.
-func TestStatesOfTheNextProgram(t *testing.T) {
+func TestStateOfNewerDeploymentIsRefused(t *testing.T) {
 	t.Parallel()
 	const counts = "CREATE STREAM s (v LONG); INSERT INTO n SELECT count() AS n FROM s; "
 	f := newFabric(t)
@@ -120,8 +120,9 @@ func TestStatesOfTheNextProgram(t *testing.T) {
 	}
 }
 
-// TestLocalCommitsOutliveTheirRun stops a pipeline with the placement everywhere while it commits. The next run has to find the result of that commit.
-func TestLocalCommitsOutliveTheirRun(t *testing.T) {
+// A pipeline with the placement "everywhere" stores its checkpoint even if its context is already canceled. Nothing fences that
+// commit, so it must finish before the next run reads the state.
+func TestLocalCommitCompletesAfterCancellation(t *testing.T) {
 	t.Parallel()
 	f := newFabric(t)
 	d := &Definition{id: "i", Text: `@App:placement('everywhere') CREATE STREAM s (x LONG); CREATE TABLE LOCAL t (x LONG); INSERT INTO t SELECT x FROM s;`}

@@ -26,8 +26,8 @@ func TestWindowsCloseWithoutMessages(t *testing.T) {
 	})
 }
 
-// TestRestartsKeepTotals repeatedly restarts the runner while it processes messages of two streams. Each message is counted once.
-func TestRestartsKeepTotals(t *testing.T) {
+// TestRestartsKeepAggregates repeatedly restarts the runner while it processes messages of two streams. Each message is counted once.
+func TestRestartsKeepAggregates(t *testing.T) {
 	t.Parallel()
 	const restarts = 20
 	for _, placement := range []string{"origin", "key", "one", "everywhere"} {
@@ -179,8 +179,8 @@ func TestLoopsThroughQuerySinksEnd(t *testing.T) {
 	})
 }
 
-// TestTriggersFireEverywhere runs a program that has neither an input nor a subscription.
-func TestTriggersFireEverywhere(t *testing.T) {
+// TestTriggerFiresWithPlacementEverywhere runs a program that has neither an input nor a subscription.
+func TestTriggerFiresWithPlacementEverywhere(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.deploy(`@App:placement('everywhere') CREATE TRIGGER tick EVERY 1 min; CREATE STREAM LOCAL out (n LONG); INSERT INTO out SELECT count() AS n FROM tick;`)

@@ -33,7 +33,7 @@ func (s *slowSandbox) Run(ctx context.Context, _ *sandbox.Function, event []byte
 }
 
 // If the sandbox process dies during a JavaScript call, the call is retried and its event does not become a fault (dead letter).
-func TestLostSandboxIsNoFault(t *testing.T) {
+func TestScriptCallIsRetriedAfterSandboxLoss(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
 		l.stop()

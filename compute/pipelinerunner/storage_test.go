@@ -8,12 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-func TestStateWaitsForTheStorageOfItsTenant(t *testing.T) {
+func TestStateGrowthBlocksAtTenantStorageLimit(t *testing.T) {
 	t.Parallel()
 	checkBlocksAtStorageLimit(t, "INSERT INTO b SELECT k, count() AS n FROM a GROUP BY k;")
 }
 
-func TestTableRowsWaitForTheStorageOfTheirTenant(t *testing.T) {
+func TestTableWritesBlockAtTenantStorageLimit(t *testing.T) {
 	t.Parallel()
 	checkBlocksAtStorageLimit(t, "CREATE TABLE b (k LONG); INSERT INTO b SELECT k FROM a;")
 }

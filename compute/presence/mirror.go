@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/room"
 )
 
-// Mirror keeps a copy of the guests (clients in presence rooms) of other locations while the streams to those locations are
-// open. Older releases send their guest list only once per stream, so when a fabric moves to another machine, its new Rooms
+// Mirror keeps a copy of the guests (clients in presence rooms) of other locations while the connections to those locations are
+// open. Older releases send their guest list only once per connection, so when a fabric moves to another machine, its new Rooms
 // gets the list from the Mirror. The zero value is ready to use, and it is safe for concurrent use.
 type Mirror struct {
 	mu    sync.Mutex
@@ -29,7 +29,7 @@ func (m *Mirror) Receive(location string, frame []byte) error {
 	return err
 }
 
-// Down forgets the guests of a location whose stream has ended.
+// Down forgets the guests of a location whose connection has ended.
 func (m *Mirror) Down(location string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

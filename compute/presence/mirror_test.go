@@ -63,7 +63,7 @@ func (p *pair) expectGuests(want ...string) {
 
 // A location that replaces its Rooms while the connection stays up learns the other's guests again: by request or, with an
 // older peer, from its Mirror.
-func TestNewRoomsOnALivingStream(t *testing.T) {
+func TestReplacedRoomsRecoverRemoteGuests(t *testing.T) {
 	t.Parallel()
 	for _, older := range []bool{false, true} {
 		p := &pair{t: t, rooms: map[string]*Rooms{}, older: older}

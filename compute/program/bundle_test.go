@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
+// Errors are mapped to source positions with at most one read of the source map, and for at most 100 stack frames.
 func TestMappingErrorsTakesBoundedWork(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"first.ts", "second.ts"} {

@@ -39,7 +39,7 @@ func loadWithLongTimeout(t testing.TB, code string, strict bool) *quickjs.Instan
 	return i
 }
 
-func TestGlobalsAgreeWithNode(t *testing.T) {
+func TestGlobalsMatchRecordedNodeJSResults(t *testing.T) {
 	t.Parallel()
 	var recorded map[string][]string
 	if err := json.Unmarshal([]byte(fileText(t, "testdata/globals.json")), &recorded); err != nil {

@@ -80,8 +80,8 @@ func TestResults(t *testing.T) {
 	}
 }
 
-// TestFolder checks that an engine caches its compiled code in a folder, and still starts if that cache is damaged.
-func TestFolder(t *testing.T) {
+// TestCompilationCache checks that an engine caches its compiled code in a folder, and still starts if that cache is damaged.
+func TestCompilationCache(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	for _, damaged := range []bool{false, true} {
@@ -176,7 +176,7 @@ func TestLimits(t *testing.T) {
 }
 
 // A call stops when its context is canceled.
-func TestGoneCaller(t *testing.T) {
+func TestCanceledContextStopsCall(t *testing.T) {
 	t.Parallel()
 	i, err := load(t, `export default () => { while (true) {} }`, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})
 	if err != nil {
@@ -250,8 +250,8 @@ func TestLogs(t *testing.T) {
 	}
 }
 
-// TestManyCalls checks that the memory of an instance does not grow over many calls.
-func TestManyCalls(t *testing.T) {
+// TestRepeatedCallsDoNotGrowMemory checks that the memory of an instance does not grow over many calls.
+func TestRepeatedCallsDoNotGrowMemory(t *testing.T) {
 	t.Parallel()
 	i, err := load(t, `let n = 0; export default event => { n++; return {n, sum: event.items.reduce((sum, item) => sum + item.price * item.count, 0)} }`, quickjs.DefaultLimits())
 	if err != nil {

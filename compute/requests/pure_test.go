@@ -21,7 +21,7 @@ func networks(texts string) (out []netip.Prefix) {
 }
 
 // The metadata and internal service addresses of cloud platforms are refused even inside a broad allowed network. They must be listed specifically.
-func TestPlatformAddressesNeedTheirOwnNetwork(t *testing.T) {
+func TestCloudPlatformAddressesNeedSpecificAllowlistEntry(t *testing.T) {
 	t.Parallel()
 	wide := networks("0.0.0.0/0 ::/0 100.64.0.0/10 fd00::/8 64:ff9b::/96")
 	for text := range strings.FieldsSeq(`169.254.169.254 169.254.170.2 169.254.0.23 168.63.129.16 ::ffff:168.63.129.16 64:ff9b::168.63.129.16 100.100.100.200 192.0.0.192

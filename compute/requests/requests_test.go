@@ -24,8 +24,8 @@ func options(t *testing.T, text string) value.Value {
 	return v
 }
 
-// TestPublic checks which addresses count as public. It opens no connection.
-func TestPublic(t *testing.T) {
+// TestOnlyPublicAddressesAreAllowedByDefault checks which addresses count as public. It opens no connection.
+func TestOnlyPublicAddressesAreAllowedByDefault(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"8.8.8.8": true, "2606:4700::1111": true, "1.1.1.1": true, "::ffff:8.8.8.8": true,

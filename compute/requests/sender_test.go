@@ -96,7 +96,7 @@ func scriptedHandler(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestOutcomes(t *testing.T) {
+func TestSendClassifiesResponses(t *testing.T) {
 	t.Parallel()
 	server, s := serve(t, scriptedHandler), newSender(t, networks(loopback), nil)
 	for _, c := range []struct {

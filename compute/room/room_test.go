@@ -199,7 +199,7 @@ func TestLocationThatOpensLate(t *testing.T) {
 }
 
 // Local guests and messages are not sent to other locations.
-func TestRoomsThatAreAlone(t *testing.T) {
+func TestLocalGuestsAreNotShared(t *testing.T) {
 	t.Parallel()
 	p := newCluster(t, 1)
 	p.healAndDrain()
@@ -215,8 +215,8 @@ func TestRoomsThatAreAlone(t *testing.T) {
 	}
 }
 
-// FuzzHeard checks that no frame from another location removes a local guest.
-func FuzzHeard(f *testing.F) {
+// FuzzReceive checks that no frame from another location removes a guest of this one.
+func FuzzReceive(f *testing.F) {
 	f.Add([]byte(`{"all":true,"in":[{"room":"a","id":"x","data":{"n":1}}]}`))
 	f.Add([]byte(`{"out":[{"room":"a","id":"kim"}],"says":[{"room":"a","message":null}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/quickjs"
 )
 
-// TestCallerGoesWhileCodeLoads cancels calls before the process has their code. They must be reported as canceled, not as failed.
-func TestCallerGoesWhileCodeLoads(t *testing.T) {
+// TestCancellationWhileCodeLoads cancels calls before the process has their code. They must be reported as canceled, not as failed.
+func TestCancellationWhileCodeLoads(t *testing.T) {
 	t.Parallel()
 	p := newProcess(t)
 	const source = "export default () => { for (;;); }"

@@ -8,7 +8,7 @@ import (
 // EngineFolder holds the compiled engine, which all pools and processes of the tests share. TestMain fills it.
 var EngineFolder string
 
-// KillProcessesOf kills the processes in which a function and an action of the owner would run, as the watchdog does for stuck ones.
+// KillProcessesOf kills the child processes in which a tenant's function and its action would run, as the watchdog does for stuck ones.
 func (p *Process) KillProcessesOf(owner string) {
 	forActions, leave := p.acquireActionProcess(owner)
 	defer leave()

@@ -90,7 +90,7 @@ func TestModules(t *testing.T) {
 }
 
 // A call that waits while another call compiles its module keeps sending heartbeats (Alive), so that it is not killed as stuck.
-func TestModuleForTwoCalls(t *testing.T) {
+func TestCallSendsHeartbeatsWhileAnotherCompilesItsModule(t *testing.T) {
 	t.Parallel()
 	p := sandbox.NewCachedPool(quickjs.DefaultLimits())
 	t.Cleanup(p.Close)
@@ -208,11 +208,11 @@ func TestCompileNested(t *testing.T) {
 	}
 }
 
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentCalls(t *testing.T) {
 	t.Parallel()
 	forEachRunner(t, func(t *testing.T, r functionRunner) {
 		var all sync.WaitGroup
-		for n := range 12 { // more than there are lanes
+		for n := range 12 { // more than the calls that get dedicated pipes to the child (laneCount)
 			f := jsFunction(strings.Repeat("f", n%3+1), `export default (event, db) => { let s = 0; for (const x of event) s += x; return [s, db.query('q', {s})[1].s] }`)
 			all.Go(func() {
 				for range 50 {
@@ -228,7 +228,7 @@ func TestManyAtOnce(t *testing.T) {
 }
 
 // A running call fails when its context is canceled.
-func TestCallerGoes(t *testing.T) {
+func TestCanceledCallFails(t *testing.T) {
 	t.Parallel()
 	forEachRunner(t, func(t *testing.T, r functionRunner) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -249,9 +249,9 @@ func (l cancelingHost) Ask(string, []byte) []byte {
 }
 func (cancelingHost) Alive() {}
 
-// TestLongOperation runs a function that the engine cannot interrupt. Its process is killed, a concurrent call fails with
+// TestUninterruptibleFunctionKillsItsProcess runs a function that the engine cannot interrupt. Its process is killed, a concurrent call fails with
 // ErrLost, and the next call gets a new process.
-func TestLongOperation(t *testing.T) {
+func TestUninterruptibleFunctionKillsItsProcess(t *testing.T) {
 	t.Parallel()
 	p := newProcess(t)
 	blocked, release := make(chan struct{}), make(chan struct{})
@@ -286,8 +286,8 @@ func (h blockingHost) Ask(string, []byte) []byte {
 }
 func (blockingHost) Alive() {}
 
-// TestIdle checks that the instances of unused functions are freed after a while.
-func TestIdle(t *testing.T) {
+// TestIdleInstancesAreFreed checks that the instances of unused functions are freed after a while.
+func TestIdleInstancesAreFreed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := sandbox.NewCachedPool(quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 1 << 20, HostCalls: 1})

@@ -17,8 +17,8 @@ type manualClock struct {
 
 func (j *manualClock) Monotonic() time.Duration { return j.now }
 
-// TestSilence checks that the watchdog distinguishes a stuck function from a process that gets no CPU time.
-func TestSilence(t *testing.T) {
+// TestWatchdogTellsStuckFromStarved checks that the watchdog distinguishes a stuck function from a process that gets no CPU time.
+func TestWatchdogTellsStuckFromStarved(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
 	if err != nil {

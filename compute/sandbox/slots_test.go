@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 )
 
-// Call slots are shared fairly: one owner of functions cannot take all, and a freed slot goes to the waiting owner that holds fewer.
-func TestPlaces(t *testing.T) {
+// One owner (tenant) cannot take all call slots, and a freed slot goes to the waiting owner that holds the fewest.
+func TestCallSlotsAreSharedFairly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var p callSlots

@@ -8,19 +8,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// answering closes called at a host call, and answers it once release is closed.
-type answering struct{ called, release chan struct{} }
+// gatedHost closes called at a host call, and answers it once release is closed.
+type gatedHost struct{ called, release chan struct{} }
 
-func (a answering) Ask(string, []byte) []byte {
+func (a gatedHost) Ask(string, []byte) []byte {
 	close(a.called)
 	<-a.release
 	return []byte("7")
 }
-func (answering) Alive() {}
+func (gatedHost) Alive() {}
 
-// TestSuccession starts a replacement process while a function runs. New calls go to the replacement, and the old process exits
+// TestSuccessorProcessTakesNewCalls starts a replacement process while a function runs. New calls go to the replacement, and the old process exits
 // when the function returns.
-func TestSuccession(t *testing.T) {
+func TestSuccessorProcessTakesNewCalls(t *testing.T) {
 	t.Parallel()
 	program, err := os.Executable()
 	if err != nil {
@@ -29,7 +29,7 @@ func TestSuccession(t *testing.T) {
 	p := NewProcess([]string{program, "run-functions", EngineFolder}, env.RealClock(), slog.New(slog.DiscardHandler))
 	t.Cleanup(p.Close)
 	f := Function{Key: "f", Name: "f", Source: func() (string, error) { return "export default (event, db) => db.get('a', 'b')", nil }}
-	held := answering{make(chan struct{}), make(chan struct{})}
+	held := gatedHost{make(chan struct{}), make(chan struct{})}
 	result := make(chan string)
 	go func() {
 		r, err := p.Run(t.Context(), &f, []byte("{}"), held)
@@ -50,7 +50,7 @@ func TestSuccession(t *testing.T) {
 		t.Error("the next process has not loaded the function")
 		return "", nil
 	}
-	if r, err := p.Run(t.Context(), &f, []byte("{}"), answering{make(chan struct{}), done}); err != nil || string(r.Value) != "7" || p.active != next || next == old {
+	if r, err := p.Run(t.Context(), &f, []byte("{}"), gatedHost{make(chan struct{}), done}); err != nil || string(r.Value) != "7" || p.active != next || next == old {
 		t.Errorf("in the next process: %s, %v", r.Value, err)
 	}
 	close(held.release)

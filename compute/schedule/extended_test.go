@@ -30,6 +30,7 @@ func timesAfter(s *schedule.Schedule, after int64, count int) (times []int64) {
 	return times
 }
 
+// Extended syntax, which older releases cannot read, covers time zones, macros, full names and ranges that wrap around.
 func TestExtendedSyntaxHasPlainEquivalents(t *testing.T) {
 	t.Parallel()
 	for extended, plain := range map[string]string{

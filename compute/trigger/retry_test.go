@@ -110,8 +110,9 @@ func TestRetryAfterSurvivesARestart(t *testing.T) {
 	})
 }
 
-// While the fabric has a location of an older version, no request is stored that this version would send incorrectly.
-func TestRequestsBesideAnOlderLocation(t *testing.T) {
+// While a member of the fabric lacks feature.Webhooks, requests and sinks with a signature or their own idempotency key are
+// refused. Retry-After is still honoured.
+func TestWebhookOptionsAreRefusedBelowFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReceiver(t)
 	inLocation(t, func(l *location) {

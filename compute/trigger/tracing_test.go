@@ -93,7 +93,7 @@ func TestMessagesOfOneTransactionKeepTheirOwnTraces(t *testing.T) {
 }
 
 // An idempotent retry with a different trace is still recognized as a duplicate. The message keeps the first trace.
-func TestARepeatMayHaveAnotherTrace(t *testing.T) {
+func TestIdempotentRetryMayHaveAnotherTrace(t *testing.T) {
 	t.Parallel()
 	inTracedLocation(t, func(l *tracedLocation) {
 		for _, name := range []string{"first", "second", ""} {

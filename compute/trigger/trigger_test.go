@@ -90,7 +90,7 @@ func TestDropRemovesTheSubscription(t *testing.T) {
 	})
 }
 
-func TestLoopEnds(t *testing.T) {
+func TestSelfTriggeringFunctionStopsAtDepthLimit(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		l.deploy(functions.DeployRequest{Name: "echo", Stream: "in", Attempts: 1}, func(event value.Value, ask func(string, ...string)) error {
@@ -175,7 +175,7 @@ func TestTimersFireOnceWhenDue(t *testing.T) {
 	})
 }
 
-func TestReports(t *testing.T) {
+func TestLogsAndMetricsArePublished(t *testing.T) {
 	t.Parallel()
 	inLocation(t, func(l *location) {
 		logEvent := func(event value.Value, ask func(string, ...string)) error { ask("log", event.String()); return nil }

@@ -21,8 +21,8 @@ export default function (event: Event, db: Database): string {
 }
 `
 
-// TestPlaces checks that the source map translates positions in the compiled code back to the TypeScript.
-func TestPlaces(t *testing.T) {
+// TestSourceMapPositions checks that the source map translates positions in the compiled code back to the TypeScript.
+func TestSourceMapPositions(t *testing.T) {
 	t.Parallel()
 	compiled, err := typescript.Compile("greet.ts", greet)
 	if err != nil {
@@ -64,7 +64,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-func FuzzPlace(f *testing.F) {
+func FuzzPosition(f *testing.F) {
 	compiled, err := typescript.Compile("greet.ts", greet)
 	if err != nil {
 		f.Fatal(err)

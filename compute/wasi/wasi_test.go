@@ -127,7 +127,7 @@ func TestBadModules(t *testing.T) {
 }
 
 // A call stops when its context is canceled.
-func TestGoneCaller(t *testing.T) {
+func TestCanceledContextStopsCall(t *testing.T) {
 	t.Parallel()
 	m, err := engine(t, quickjs.Limits{Memory: 16 << 20, Time: time.Hour, Result: 100, HostCalls: 3}).Compile(t.Context(), wasitest.Program(wasitest.Forever, 0, ""), host{})
 	if err != nil {

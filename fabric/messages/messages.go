@@ -38,7 +38,7 @@ type Batch struct {
 	Stamp   clock.Stamp
 	At      int64  // when it arrived, Unix milliseconds
 	Data    []byte // see codec.ReadMessages; valid during the visit only
-	divided bool   // compaction has divided the batch
+	divided bool   // compaction or an erasure has split the batch
 }
 
 // End is the index after the last message.
@@ -80,7 +80,7 @@ func (l Log) key(letter byte) []byte {
 
 func (l Log) batchKey(n uint64) []byte { return layout.Long(l.key(byNumber), n) }
 
-// partKey is the key of a record that begins at a message, after compaction has divided the batch.
+// partKey is the key of a record that begins at a message, after compaction or an erasure has split the batch.
 func (l Log) partKey(at Position) []byte { return layout.Number(l.batchKey(at.Number), at.Index) }
 
 func (l Log) keyOf(b *Batch) []byte {

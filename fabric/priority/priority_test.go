@@ -26,7 +26,8 @@ func TestYieldWaitsOnlyForEarlierCommits(t *testing.T) {
 	})
 }
 
-// A quantum is the budget of time and bytes for one batch of background work. When it expires, the work yields to local commits.
+// A quantum is the budget of time and bytes for one group commit of remote log entries. When it expires, the group ends, so
+// that local commits can run.
 func TestQuantum(t *testing.T) {
 	t.Parallel()
 	const ms, peers = time.Millisecond, 2

@@ -62,7 +62,7 @@ func insert(t *testing.T, f *fabric.Fabric, collection, key, doc string) error {
 	return err
 }
 
-// syncDefinitions synchronizes the definitions of geo-partitioned collections between a region and its parent.
+// syncDefinitions copies the parent's definitions of geo-partitioned collections to a region.
 func syncDefinitions(t *testing.T, region *fabric.Fabric) {
 	t.Helper()
 	must(t, New(region, env.Real().Clock).Sync(t.Context()))

@@ -133,7 +133,7 @@ func TestHotQueue(t *testing.T) {
 }
 
 // Queries, single writes, atomic batches and interactive transactions contend for one document. Only the interactive ones may fail with a conflict.
-func TestHotDocumentOfAll(t *testing.T) {
+func TestHotDocumentWithMixedWriters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.places()
@@ -229,8 +229,8 @@ func (t *tx) retry() *tx {
 	return &tx{t.world, next}
 }
 
-// A retried transaction holds a claim (lock) on the data that it read, so a concurrent write must wait for it.
-func TestOthersWaitForAClaim(t *testing.T) {
+// A retried transaction holds a lock on the data that it read, so a concurrent write must wait for it.
+func TestWritesWaitForLockOfRetriedTransaction(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.places()
@@ -241,7 +241,7 @@ func TestOthersWaitForAClaim(t *testing.T) {
 		_, err := w.f.Commit(w.ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Update, "places", "a", parse(t, `{"other":true}`))}})
 		written <- err
 	}()
-	w.put("places", "b", `{}`) // not blocked by the claim
+	w.put("places", "b", `{}`) // not blocked by the lock
 	x.read("places", "a")
 	x.do(rows.Update, "places", "a", `{"n":3}`)
 	x.commits()
@@ -251,8 +251,8 @@ func TestOthersWaitForAClaim(t *testing.T) {
 	}
 }
 
-// A claim is released whether its transaction gives up while waiting for it or while holding it.
-func TestClaimsEnd(t *testing.T) {
+// A lock is released whether its transaction gives up while waiting for it or while holding it.
+func TestAbandonedRetryReleasesLock(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.places()

@@ -8,7 +8,7 @@ import (
 )
 
 // Queries can look a stream up by name, to publish to it, but lists of collections omit it.
-func TestStreamsAreNoCollectionsOfDocuments(t *testing.T) {
+func TestCollectionListOmitsStreams(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, spec := range []fabric.CollectionSpec{{Name: "events", Type: 2, Stream: &fabric.StreamSpec{}}, {Name: "docs", Type: 2}} {

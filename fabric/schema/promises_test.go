@@ -18,7 +18,7 @@ func mustParse(t *testing.T, text string) value.Value {
 }
 
 // Promises, the constraints of a collection, round-trip through their stored text.
-func TestPromisesSurviveTheirText(t *testing.T) {
+func TestPromisesRoundTrip(t *testing.T) {
 	t.Parallel()
 	p, err := ParseInvariants(mustParse(t, `{"unique":[["email"],["country","passport.number"]],"check":["end > start"],
 		"reference":{"customer":"customers","shop":{"collection":"shops","onConflict":"child"}},"increasing":["highest.amount"]}`))
@@ -34,7 +34,7 @@ func TestPromisesSurviveTheirText(t *testing.T) {
 	}
 }
 
-func TestContradictoryPromisesAreRefused(t *testing.T) {
+func TestMalformedConstraintsAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`{"uniqe":[["a"]]}`, `{"unique":["email"]}`, `{"unique":[[]]}`, `{"unique":[["a"],["a"]]}`, `{"unique":[["a[*].b"]]}`, `{"unique":[["_key"]]}`,
 		`{"check":"a > b"}`, `{"check":[" "]}`, `{"reference":["a"]}`, `{"reference":{"a":1}}`, `{"reference":{"a":{"collection":"b","onConflict":"both"}}}`, `[1]`} {
@@ -55,7 +55,7 @@ func TestContradictoryPromisesAreRefused(t *testing.T) {
 }
 
 // A constraint that is withdrawn and declared again must be activated again: the earlier activation does not apply.
-func TestActivationIsOfOneDeclaration(t *testing.T) {
+func TestRedeclaredConstraintNeedsNewActivation(t *testing.T) {
 	t.Parallel()
 	declare := func(p Promises, number uint64, invariants string) Promises {
 		v := mustParse(t, invariants)

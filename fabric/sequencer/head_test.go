@@ -12,7 +12,7 @@ import (
 )
 
 // The head record stores the version vector. The test grows the vector to 200 rows, shrinks it, and reads it back after each group commit.
-func TestHeadsOfLongVectors(t *testing.T) {
+func TestHeadStoresLongVectorsCompactly(t *testing.T) {
 	t.Parallel()
 	r, rng := newRig(t, clock.MaxTime), rand.New(rand.NewPCG(1, 2))
 	const origins, groups = 200, 4000

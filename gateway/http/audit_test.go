@@ -79,7 +79,7 @@ func TestAuditLog(t *testing.T) {
 }
 
 // The audit log cannot be modified, and only administrators of _system can read it.
-func TestAuditLogIsKept(t *testing.T) {
+func TestAuditLogIsReadOnlyAndRestricted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.open("demo", "shop")
@@ -113,7 +113,7 @@ func TestAuditLogIsKept(t *testing.T) {
 }
 
 // Operations that need administrator rights or more are always audited; reads are not.
-func TestWhatIsNoted(t *testing.T) {
+func TestWhichOperationsAreAudited(t *testing.T) {
 	t.Parallel()
 	audited := map[string]bool{}
 	for _, o := range openapi.All() {
@@ -128,7 +128,7 @@ func TestWhatIsNoted(t *testing.T) {
 }
 
 // A change feed on the audit log delivers new entries.
-func TestAuditLogIsFollowed(t *testing.T) {
+func TestAuditLogChangeFeed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	feed := getWithoutHeaders(t, "http://"+w.listen()+base+"/changes?since=now&collection=_audit&"+"ticket="+field(t, w.good(201, "POST", base+"/changes/ticket?collection=_audit", ""), "ticket").Str())

@@ -18,7 +18,7 @@ func (s *recordingConn) Write(b []byte) (int, error) {
 }
 
 // Writes between hold and release are coalesced into one write to the connection.
-func TestHeldMessagesLeaveTogether(t *testing.T) {
+func TestBatchConnCoalescesWrites(t *testing.T) {
 	t.Parallel()
 	underlying := &recordingConn{}
 	conn := &batchConn{Conn: underlying}

@@ -47,7 +47,7 @@ func (w *world) expectCount(collection, want string) {
 
 // A request that timed out may have been committed. On every bulk route, a retry with the same idempotency key reports the
 // outcome and writes nothing twice.
-func TestBulkCallsThatRanIntoTheirDeadline(t *testing.T) {
+func TestBulkRetryAfterTimeoutWritesOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // a deadline passes only when the call waits for the disk
 		w := newWorld(t)

@@ -7,7 +7,7 @@ import (
 )
 
 // A client repeats a request whose commit is still waiting for the disk.
-func TestRepeatBehindItsSharedCommitIsAnsweredFromIt(t *testing.T) {
+func TestBulkRetryReplaysCommitInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -29,7 +29,7 @@ func TestRepeatBehindItsSharedCommitIsAnsweredFromIt(t *testing.T) {
 
 // The writes of a caller with a row filter run in an interactive transaction. Here the retry begins its transaction before the
 // first commit is visible.
-func TestRestrictedRepeatBehindItsCommitIsAnsweredFromIt(t *testing.T) {
+func TestRetryWithRowFilterReplaysCommitInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -42,7 +42,7 @@ func TestLiveQueriesTakeNoStorageOfTheTenant(t *testing.T) {
 }
 
 // Under bounded staleness a live query must be re-executed, because incremental updates do not wait for the location to catch up.
-func TestLiveQueriesOverBoundedCollectionsRunAgain(t *testing.T) {
+func TestBoundedStalenessReexecutesLiveQueries(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	write := followIncrementally(w, t)
@@ -54,7 +54,7 @@ func TestLiveQueriesOverBoundedCollectionsRunAgain(t *testing.T) {
 }
 
 // The metrics for the inputs and outputs (connections) of functions and pipelines do not count data that the caller cannot read.
-func TestConnectionsCountNothingHidden(t *testing.T) {
+func TestConnectionMetricsOmitUnreadableData(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)

@@ -74,7 +74,7 @@ func checkDerivedStreams(w *world) {
 }
 
 // The restrictions stay after the pipeline, function or subscription that filled a stream is dropped, because its messages stay too.
-func TestDerivedStreamsFollowTheirSources(t *testing.T) {
+func TestDerivedStreamsRequireAccessToSources(t *testing.T) {
 	t.Parallel()
 	w := derivedWorld(t)
 	for _, path := range []string{"/pipelines/p", "/functions/f", "/streams/customers:events/subscriptions/a"} {
@@ -112,8 +112,8 @@ func TestDerivedStreamsOfEarlierVersions(t *testing.T) {
 	checkDerivedStreams(w)
 }
 
-// TestRetainedMessagesFollowTheirStream reads the collection of retained messages with a role that excludes only the stream.
-func TestRetainedMessagesFollowTheirStream(t *testing.T) {
+// TestRetainedMessagesRequireAccessToStream reads the collection of retained messages with a role that excludes only the stream.
+func TestRetainedMessagesRequireAccessToStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/doors", "")
@@ -149,7 +149,7 @@ func TestNewSourcesEndOpenReads(t *testing.T) {
 }
 
 // A mere writer cannot send dead letters to a stream that is in use, because the new source would lock out the stream's readers.
-func TestDeadLettersCloseNoStreamOfOthers(t *testing.T) {
+func TestWriterCannotDeadLetterToStreamInUse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, stream := range []string{"jobs", "news", "empty"} {

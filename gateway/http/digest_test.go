@@ -10,7 +10,7 @@ import (
 
 // A digest (state checksum) reads the whole fabric, so it gets the timeout of a query instead of the default deadline. A
 // deadline set by the caller still applies.
-func TestDigestHasTheTimeOfAQuery(t *testing.T) {
+func TestDigestUsesQueryTimeout(t *testing.T) {
 	t.Parallel()
 	w := limitedWorld(t, api.Limits{BodyBytes: 8 << 20, Deadline: time.Nanosecond})
 	base := "/_fabric/_system/_api"

@@ -145,7 +145,7 @@ func TestMovesFailNoShortRequest(t *testing.T) {
 
 // Open transactions, cursors and leases block the move of a fabric to another machine. A move closes WebSockets, and keeps
 // transaction outcomes, query settings and function logs.
-func TestWhatAMoveWaitsForEndsAndKeeps(t *testing.T) {
+func TestFabricMoveWithOpenClientState(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	w.moveFabric("b", false)

@@ -99,7 +99,7 @@ func TestWhichMachineAnswersAQuery(t *testing.T) {
 	}
 }
 
-func TestFollowedPlansKeepUpWithTheSchema(t *testing.T) {
+func TestFollowerQueryPlansTrackSchemaChanges(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	const text = "FOR d IN c FILTER d.n == 7 RETURN d.n"

@@ -64,7 +64,7 @@ func (w *world) followNotes(address, ticket string) (awaitEnd func()) {
 	}
 }
 
-func TestEndUsersShareNothing(t *testing.T) {
+func TestEndUsersAreIsolated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
 	a, b, now := w.trustIssuer("a", "customer"), w.trustIssuer("b", "customer"), time.Now()
@@ -206,7 +206,7 @@ func TestEndUsersRepeatACallWithOtherClaims(t *testing.T) {
 }
 
 // A function with runAs "caller" has the permissions of the end user who calls it.
-func TestEndUsersLendTheirRights(t *testing.T) {
+func TestEndUsersPermissionsApplyWithRunAsCaller(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t).withNotes()
 	ann := asBearer(w.trustIssuer("a", "customer").Token(time.Now(), "ann", nil))

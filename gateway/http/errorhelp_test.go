@@ -6,7 +6,7 @@ import (
 )
 
 // A caller who may only run a function gets neither the details of a constraint violation nor a link to the logs.
-func TestUncaughtBrokenPromiseForARunner(t *testing.T) {
+func TestRunOnlyCallerSeesNoConstraintDetails(t *testing.T) {
 	t.Parallel()
 	w := newPromiseWorld(t)
 	w.deploy("careless", `export default (event, db) => { db.update('shows', 'b', {seats: -1}) }`, "")

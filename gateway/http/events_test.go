@@ -59,7 +59,7 @@ func TestEventsFollowTheRightsOfTheCollection(t *testing.T) {
 }
 
 // A change event can become a dead letter even if its two documents exceed the size limit for published messages.
-func TestLargeEventsCanDie(t *testing.T) {
+func TestOversizedEventBecomesDeadLetter(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"scans","events":true}`)

@@ -71,7 +71,7 @@ func TestKeysAndUsersAreCreatedWithRoles(t *testing.T) {
 	wantText(t, w.good(201, "POST", "/_api/key", `{"keyid":"all"}`), `"unlimited":true`)
 }
 
-func TestRolesThatCannotBeGivenCreateNothing(t *testing.T) {
+func TestRefusedRoleAssignmentCreatesNoUserOrKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ann := w.createUser("ann")
@@ -204,7 +204,7 @@ func TestAuditLogHasNoUserData(t *testing.T) {
 	}
 }
 
-func TestStoredRestrictionsOfEventsCloseTheStream(t *testing.T) {
+func TestStoredRestrictionOnEventStreamDeniesAccess(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"orders","events":true}`)
@@ -218,7 +218,7 @@ func TestStoredRestrictionsOfEventsCloseTheStream(t *testing.T) {
 }
 
 // Having only the right to run a saved query does not cause errors about data to be redacted.
-func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
+func TestRunOnlySavedQueryDoesNotRedactErrors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/restql", `{"query":{"name":"report","value":"RETURN 1"}}`)
@@ -232,7 +232,7 @@ func TestHiddenSavedQueriesLeaveErrorsWhole(t *testing.T) {
 	}
 }
 
-func TestUnreadableFunctionKeepsItsStreamsClosed(t *testing.T) {
+func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	writer := w.caller("writer", `{"fabric":["read","write"]}`)

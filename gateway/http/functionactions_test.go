@@ -77,7 +77,7 @@ const failsTwice = `export default (event, db, { id }) => {
   return n
 }`
 
-func TestActionKeepsItsIDForAKey(t *testing.T) {
+func TestActionIDIsStablePerIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"runs"}`)

@@ -112,8 +112,8 @@ export default (event, db) => db.query('FOR o IN orders FILTER shop::price(o, 0.
 	}
 }
 
-// TestScripts runs JavaScript transactions as the drivers of AQL databases send them.
-func TestScripts(t *testing.T) {
+// TestJavaScriptTransactions runs JavaScript transactions as the drivers of AQL databases send them.
+func TestJavaScriptTransactions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"accounts"}`)
@@ -162,8 +162,8 @@ func TestLostFunctionVersion(t *testing.T) {
 	}
 }
 
-// TestModules deploys a program in WebAssembly, which uses the database like other functions.
-func TestModules(t *testing.T) {
+// TestWebAssemblyFunctions deploys a program in WebAssembly, which uses the database like other functions.
+func TestWebAssemblyFunctions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"seats"}`)

@@ -112,7 +112,7 @@ func TestSecrets(t *testing.T) {
 }
 
 // Publishing to a function's stream of outgoing requests needs the right to deploy functions if that function has secrets.
-func TestRequestsOfOthers(t *testing.T) {
+func TestPublishingRequestsWithSecretsNeedsDeployRight(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "PUT", base+"/secrets/mail-key", `{"value":"hunter2"}`)
@@ -170,7 +170,7 @@ export default (event, db, { secrets }) => {
 }
 
 // A function without timers does not subscribe to a user's existing stream that happens to be named NAME-timers.
-func TestOwnStreamOfTimers(t *testing.T) {
+func TestFunctionWithoutTimersIgnoresTimersStream(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/order-timers", "")

@@ -12,7 +12,7 @@ func functionOptions() []string {
 	return []string{"strict", "action", "runAs", "tickets", "limits", "sourceMap"}
 }
 
-// readFunctionOptions reads the members of functionOptions.
+// readFunctionOptions decodes the JSON fields that functionOptions lists into d. It records errors in f.
 func readFunctionOptions(f *fields, d *functions.DeployRequest) {
 	d.Strict, d.Action, d.Tickets, d.SourceMap = f.flag("strict", false), f.flag("action", false), readNames(f, "tickets"), f.text("sourceMap")
 	runAs := f.text("runAs")

@@ -11,7 +11,7 @@ import (
 )
 
 // The optimizer must not move a function call ahead of the condition that excludes the rows for which the function throws.
-func TestFunctionsWaitForTheirRows(t *testing.T) {
+func TestFunctionCallsAreNotHoistedAboveFilters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"orders"}`)
@@ -42,7 +42,7 @@ func TestFunctionsWaitForTheirRows(t *testing.T) {
 }
 
 // An error that a script throws is reported as a function failure, whatever its code property says.
-func TestScriptsThrowWhatTheyLike(t *testing.T) {
+func TestScriptErrorsAreFunctionFailures(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, code := range []string{`"no-money"`, `402`, `"internal"`} {
@@ -54,7 +54,7 @@ func TestScriptsThrowWhatTheyLike(t *testing.T) {
 }
 
 // At the limit of user-defined query functions, one can still be replaced, but none added.
-func TestFullOfFunctionsForQueries(t *testing.T) {
+func TestQueryFunctionLimitAllowsReplacement(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(201, "POST", base+"/aqlfunction", `{"name":"shop::price","code":"x => x"}`)

@@ -112,7 +112,7 @@ func TestUncaughtBrokenPromise(t *testing.T) {
 }
 
 // Writes that are valid only at the end of their transaction do not throw, also when other writes of the same call do.
-func TestFunctionValidAtItsEnd(t *testing.T) {
+func TestFunctionConstraintsAreDeferredToCommit(t *testing.T) {
 	t.Parallel()
 	w := newPromiseWorld(t)
 	const code = `export default (event, db) => {

@@ -325,7 +325,7 @@ func (w *world) awaitMessages(stream string, want int) (out []string) {
 }
 
 // A function that keeps triggering itself, through change events or the replies to its requests, is stopped with a dead letter.
-func TestFunctionLoopOfChanges(t *testing.T) {
+func TestSelfTriggeringFunctionIsStopped(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"counts","events":true}`)

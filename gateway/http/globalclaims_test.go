@@ -78,7 +78,7 @@ func TestFirstConsumersShareOneClaim(t *testing.T) {
 // A consumer holds a lease while its partition gets a new term, so its acknowledgement is refused. The next consumer must
 // receive the message at once and commit, whether it was already waiting or joins before that refusal. With a full window of
 // unacknowledged messages, the subscription does not read the stream and cannot notice the new term that way.
-func TestConsumersOfAnEarlierTerm(t *testing.T) {
+func TestNewTermFencesLeaseAndRedelivers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		window int

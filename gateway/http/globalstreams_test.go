@@ -86,7 +86,7 @@ func TestRemoveGlobal(t *testing.T) {
 }
 
 // A message that exhausts its attempts goes to a replicated dead-letter stream.
-func TestDeadLettersOfGlobal(t *testing.T) {
+func TestGlobalSubscriptionDeadLetters(t *testing.T) {
 	t.Parallel()
 	w := newCrewWorld(t, `"type":"shared","attempts":2,"retryDelay":1`)
 	messageIDs := field(t, w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1,"key":"k"},{"value":2}]`), "result").Items()
@@ -176,8 +176,8 @@ func TestAcknowledgeGlobalInTransactions(t *testing.T) {
 	w.crewPull(t, 0, "")
 }
 
-// TestRefusalsOfGlobal checks that invalid declarations and leases are refused.
-func TestRefusalsOfGlobal(t *testing.T) {
+// TestGlobalSubscriptionRejectsInvalidRequests checks that invalid declarations and leases are refused.
+func TestGlobalSubscriptionRejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
 	w := newCrewWorld(t, `"type":"shared"`)
 	for _, body := range []string{`{"scope":"global","type":"exclusive"}`, `{"scope":"local"}`, `{"scope":"planet"}`} {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestGraphDocumentsNameNoHiddenCollection(t *testing.T) {
+func TestGraphDefinitionsDoNotLeakHiddenCollections(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

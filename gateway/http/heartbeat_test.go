@@ -13,7 +13,7 @@ import (
 )
 
 // Browser scripts cannot see WebSocket pings, so they can request heartbeat messages instead.
-func TestSocketsBeat(t *testing.T) {
+func TestWebSocketsSendHeartbeats(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

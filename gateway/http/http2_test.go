@@ -91,7 +91,7 @@ func TestManyFeedsOverOneConnection(t *testing.T) {
 }
 
 // Each HTTP/2 stream has its own write timeout: a slow reader gets everything, and a stalled one is cut off without affecting the others.
-func TestStreamsHaveTheirOwnTime(t *testing.T) {
+func TestHTTP2WriteTimeoutIsPerStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -122,7 +122,7 @@ func TestStreamsHaveTheirOwnTime(t *testing.T) {
 }
 
 // An unauthenticated HTTP/2 client that does not read its response times out, for both a short reply and a console page.
-func TestStrangersHaveTheirTime(t *testing.T) {
+func TestStalledUnauthenticatedClientTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -61,7 +61,7 @@ func wantMembers(t *testing.T, reply value.Value, want map[string]string) {
 }
 
 // Imports detect the formats, encodings and quirks of real-world files.
-func TestImportReadsFilesAsPeopleHaveThem(t *testing.T) {
+func TestImportDetectsFormatAndEncoding(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const feature = `{"geometry":{"coordinates":[8.5,47.4],"type":"Point"},"properties":{"town":"Zürich"},"type":"Feature"}`
@@ -111,7 +111,7 @@ func TestImportReadsFilesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-func TestImportTakesDeclaredJSONAsItIsWritten(t *testing.T) {
+func TestImportWithExplicitTypeDoesNotConvertJSON(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const document = `{"_key":"k","at":{"$date":"2024-05-01T00:00:00Z"},"features":[{"type":"Feature"}],"type":"FeatureCollection"}`
@@ -125,7 +125,7 @@ func TestImportTakesDeclaredJSONAsItIsWritten(t *testing.T) {
 }
 
 // An import derives _key from a column, and adds the collection prefixes to _from and _to.
-func TestImportMakesKeysAndHandlesOfColumns(t *testing.T) {
+func TestImportDerivesKeysAndEdgeEndsFromColumns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"e","type":3}`)
@@ -159,7 +159,7 @@ func TestImportTakesAnEmptyNullText(t *testing.T) {
 	wantMembers(t, reply, map[string]string{"preview": `[{"a":1,"b":null,"c":""}]`})
 }
 
-func TestImportOfAFileNeverSucceedsWithNothing(t *testing.T) {
+func TestFileImportFailsIfNoRowIsAccepted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
@@ -222,7 +222,7 @@ func TestImportDryRun(t *testing.T) {
 	wantMembers(t, truncated, map[string]string{"preview": `[{"n":1}]`})
 }
 
-func TestImportIsAStream(t *testing.T) {
+func TestImportWritesBatchesWhileReadingBody(t *testing.T) {
 	t.Parallel()
 	w := limitedWorld(t, api.Limits{BodyBytes: 4 << 10, Items: 10})
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)

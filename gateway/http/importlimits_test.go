@@ -41,7 +41,7 @@ func TestImportUnpacksUncompressedJSONLines(t *testing.T) {
 }
 
 // Exported documents are imported as plain JSON: repeating the import returns 201 with an error count, not an error status.
-func TestImportKeepsTheAnswersForExportedDocuments(t *testing.T) {
+func TestImportTreatsExportedDocumentsAsPlainJSON(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for i, body := range []string{
@@ -74,7 +74,7 @@ func TestImportCountsWhatItUnpacksToDisk(t *testing.T) {
 	wantMembers(t, w.bad(413, 413, "POST", base+"/import?collection=c", body), map[string]string{"errorMessage": "disk space"})
 }
 
-func TestImportUnderAKeyWritesNoRowTwice(t *testing.T) {
+func TestImportWithIdempotencyKeyWritesNoRowTwice(t *testing.T) {
 	t.Parallel()
 	w := limitedWorld(t, api.Limits{Items: 10})
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
@@ -91,7 +91,7 @@ func TestImportUnderAKeyWritesNoRowTwice(t *testing.T) {
 	w.bad(409, 1210, "POST", base+"/import?collection=c&onError=stop", "_key\na\nz\n", "Idempotency-Key", "stopped")
 }
 
-func TestImportsThatNeedMuchMemoryTakeTurns(t *testing.T) {
+func TestMemoryIntensiveImportsWaitForDecoderSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -137,7 +137,7 @@ func TestImportStopsUnpackingAtItsDeadline(t *testing.T) {
 }
 
 // A CSV export has columns for fields that appear only in late rows, and quotes strings that look like other types.
-func TestExportAsCSVHasLateMembersAndKeepsTexts(t *testing.T) {
+func TestCSVExportIncludesLateFieldsAndQuotesStrings(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)

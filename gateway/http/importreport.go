@@ -83,6 +83,7 @@ func (r *importReport) firstError() *api.Error {
 	return atLine(r.badRows[0].err, r.badRows[0].line, -1)
 }
 
+// members returns the report as the JSON fields of the reply.
 func (r *importReport) members(source sourceSummary, dryRun bool) []value.Member {
 	count := func(name string, n int) value.Member { return member(name, value.Int(int64(n))) }
 	members := []value.Member{count("created", r.created), count("updated", r.updated), count("ignored", r.ignored),

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func TestImportWarnsOfNearMisses(t *testing.T) {
+func TestImportWarnsOfLikelyMistakes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"unique":[["Ser.Nr"]]},"schema":{"rule":{"properties":{"town":{}}}}}`)
@@ -44,7 +44,7 @@ func TestImportWarnsOfNearMisses(t *testing.T) {
 	}
 }
 
-func TestLargeParquetFilesTakeTurns(t *testing.T) {
+func TestLargeParquetImportsRunOneAtATime(t *testing.T) {
 	t.Parallel()
 	file := func(metadataBytes int) *bytes.Reader {
 		var out bytes.Buffer

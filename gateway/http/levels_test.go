@@ -31,7 +31,7 @@ func TestStableWriteIsCommitted(t *testing.T) {
 }
 
 // Rechecking the credential of an open feed (request.again) must not repeat the feed's initial wait for other locations.
-func TestFeedGoesOnAlone(t *testing.T) {
+func TestFeedRecheckDoesNotWaitForOtherLocations(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	q := &request{server: w.server, envelope: api.Envelope{Authorization: "apikey " + rootKey, Consistency: "bounded=500ms"}}
@@ -45,7 +45,7 @@ func TestFeedGoesOnAlone(t *testing.T) {
 }
 
 // Wrong passwords from a caller's address throttle new requests, but do not end the caller's open feed.
-func TestFeedOutlivesGuesses(t *testing.T) {
+func TestFeedSurvivesPasswordThrottling(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	withPassword := func(password string) api.Envelope {

@@ -45,8 +45,8 @@ func newShopWorld(t *testing.T) *world {
 	return w
 }
 
-// A caller with a row filter can read and write only its own documents, on every route.
-func TestRowsOfOthersDoNotExist(t *testing.T) {
+// A caller with a row filter can read and write only its own documents. The others appear not to exist.
+func TestRowFilterHidesOtherDocuments(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -84,7 +84,7 @@ func TestRowsOfOthersDoNotExist(t *testing.T) {
 }
 
 // Hidden fields appear in no reply, keep their values, and cannot be written. A role with a "change" list can update only the listed fields.
-func TestFieldsAreHiddenAndFixed(t *testing.T) {
+func TestFieldRulesRestrictReadsAndWrites(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	analyst := w.caller("analyst", `{"collections":{"customers":["read","write"]},"fields":{"customers":{"hide":["password"]}}}`)

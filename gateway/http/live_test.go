@@ -41,7 +41,7 @@ func (l *liveRows) apply(t *testing.T, message string) {
 	}
 }
 
-// openLiveQuery opens a live query.
+// openLiveQuery sends GET /live with the given URL query string, and returns the event stream and the status.
 func openLiveQuery(t *testing.T, address, key, query string) (*bufio.Scanner, int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -60,7 +60,7 @@ func openLiveQuery(t *testing.T, address, key, query string) (*bufio.Scanner, in
 }
 
 // After random writes, the client's rows converge to the result of running the query again.
-func TestLiveQueryIsTheQuery(t *testing.T) {
+func TestLiveQueryConvergesToQueryResult(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
@@ -112,7 +112,7 @@ func TestLiveQueryIsTheQuery(t *testing.T) {
 }
 
 // A live query tracks documents that it looks up by a stored id, even in collections that it has not read before.
-func TestLiveQueryReadsWhatItsDataNames(t *testing.T) {
+func TestLiveQueryTracksDocumentLookups(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()
@@ -172,7 +172,7 @@ func TestLiveQueryRefused(t *testing.T) {
 }
 
 // Identical live queries share their executions, and a write re-executes only those whose filter it matches.
-func TestLiveQueriesShareAndSpareRuns(t *testing.T) {
+func TestLiveQueriesShareAndSkipExecutions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

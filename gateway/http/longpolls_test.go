@@ -13,7 +13,7 @@ import (
 )
 
 // A long poll delivers nothing after its caller has lost access, and the message costs the subscription no attempt.
-func TestLongPollsEndWithAccess(t *testing.T) {
+func TestLongPollFailsWhenAccessIsLost(t *testing.T) {
 	t.Parallel()
 	polls := [][2]string{{"GET", "/messages?wait=60"}, {"POST", "/subscriptions/local/pull?wait=60"}, {"POST", "/subscriptions/global/pull?wait=60"}}
 	for _, loss := range []string{"key", "role", "ticket"} {
@@ -81,7 +81,7 @@ func TestSessionOfALongPollCoversItsMessages(t *testing.T) {
 }
 
 // A request that waits for other locations is refused when its ticket has expired by the end of the wait.
-func TestWaitsEndWithTickets(t *testing.T) {
+func TestRequestFailsIfTicketExpiresDuringWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newShopWorld(t)
@@ -101,8 +101,8 @@ func TestWaitsEndWithTickets(t *testing.T) {
 	})
 }
 
-// A write whose body arrives after its key was removed is refused.
-func TestSlowBodiesEndWithKeys(t *testing.T) {
+// A write whose body arrives after the caller's API key was removed is refused.
+func TestWriteFailsIfAPIKeyIsRemovedDuringUpload(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -91,7 +91,7 @@ func TestActiveUniqueKeyTakesInserts(t *testing.T) {
 }
 
 // A change of properties warns of each constraint (promise) that it removes.
-func TestWithdrawnPromisesAreNamed(t *testing.T) {
+func TestRemovingConstraintsReturnsWarnings(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.settles.Store(true)

@@ -27,7 +27,7 @@ func (w *world) materialize(name, query string) {
 }
 
 // A materialized query reflects each write in the next read, by key, by query or by index.
-func TestMaterializedQueriesFollow(t *testing.T) {
+func TestMaterializedQueriesReflectWrites(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.materialize("sums", `FOR o IN orders COLLECT owner = o.owner AGGREGATE sum = SUM(o.sum) RETURN {owner, sum}`)
@@ -81,7 +81,7 @@ func TestMaterializedQueriesCatchUpDuringAQuery(t *testing.T) {
 	})
 }
 
-func TestMaterializedQueriesRefuse(t *testing.T) {
+func TestMaterializedQueriesRejectWritesAndBadDefinitions(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.materialize("lamps", `FOR p IN products RETURN p`)
@@ -125,7 +125,7 @@ func TestMaterializedQueriesRefuse(t *testing.T) {
 }
 
 // Creating a materialized query needs full read access to its sources. Reading it needs access only to its own rows.
-func TestMaterializedQueriesKeepRights(t *testing.T) {
+func TestMaterializedQueriesEnforcePermissions(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.materialize("cities", `FOR c IN customers RETURN {owner: c._key, city: c.city, password: c.password}`)
@@ -161,7 +161,7 @@ func TestMaterializedQueriesKeepRights(t *testing.T) {
 }
 
 // A materialized query cannot read hidden system collections, even through computed ids.
-func TestMaterializedQueriesLeaveTheSystemAlone(t *testing.T) {
+func TestMaterializedQueriesCannotReadSystemCollections(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.caller("ann", `{}`)

@@ -195,7 +195,7 @@ func newMatrixIn(w *world, callers []*matrixCaller) *matrix {
 
 // commitFingerprint returns a text that changes with every commit, except those of the audit log, which also records refusals.
 func (m *matrix) commitFingerprint() string {
-	if m.keys != nil {
+	if m.keys != nil { // the test data is stored in a region
 		return m.regionalRows()
 	}
 	m.sendUnchecked("GET", base+"/audit?limit=1", "") // waits until the log is written

@@ -24,7 +24,7 @@ const operationsWithoutData = `listCollections getCollection getCollectionProper
 	listStreams getStream nameSubscriptions listSubscriptions setSubscription seekSubscription clearBacklog clearBacklogs acknowledgeMessages extendLease
 	removeSubscription removeSubscriptions listGuests enterRoom`
 
-// These methods of api.Streams return no messages.
+// These methods of api.Streams and api.Consumers return no messages.
 const verbsWithoutData = `Create Declare Exists MayConsume MayPublish MayRead PublishAll Subscribe Subscriptions Subscription Unsubscribe`
 
 // The database also fills these streams, but not with copies of other data. The last two suffixes belong to documents, not streams.
@@ -55,7 +55,7 @@ func sourceMatches(t *testing.T, pattern string, folders ...string) (found []str
 func TestReadMatrixHasEveryPath(t *testing.T) {
 	t.Parallel()
 	known := slices.Concat(strings.Fields(operationsWithoutData), strings.Fields(verbsWithoutData))
-	known = append(known, "Pull") // of a global group, after the checks of Consume
+	known = append(known, "Pull") // reads a global subscription, after Consume has checked the permissions
 	for _, p := range readPaths() {
 		if known = append(known, p.operation); p.operation == "MQTT" {
 			known = append(known, p.variant)

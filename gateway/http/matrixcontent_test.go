@@ -63,7 +63,7 @@ func TestContentIsHidden(t *testing.T) {
 }
 
 // Change feeds apply the same restrictions as reads: over HTTP and WebSockets, in local and in global order.
-func TestFeedsAreLimited(t *testing.T) {
+func TestChangeFeedsApplyReadRestrictions(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
 	address := m.listen()

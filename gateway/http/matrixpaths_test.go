@@ -29,7 +29,7 @@ import (
 // readPath is one way to get stored data out of a location. The tests in matrixreads_test.go try each path under each
 // restriction, and search the reply for canary words such as rowsecret.
 type readPath struct {
-	operation, variant string // the id of an operation, or "MQTT" and a method of api.Streams
+	operation, variant string // the id of an operation, or "MQTT" and a method of api.Streams or api.Consumers
 	perStream          bool   // it is run for every derived stream
 	filtersRows        bool   // a restricted caller gets its own rows instead of a refusal
 	read               readFunc

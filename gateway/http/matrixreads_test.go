@@ -21,7 +21,7 @@ import (
 // restriction is one way to keep a caller from reading. Its role would read the whole fabric without it.
 type restriction struct {
 	member, name   string // member is the role's JSON member under test, such as fields.hide
-	rules          string // members of the role; EACH(x) stands for x under the name of each collection of the shop
+	rules          string // JSON members of the role; EACH(x) expands to "NAME": x for each test collection
 	legacy         bool   // only an earlier version would have stored the role
 	forbiddenWords []string
 	ownRows        bool // the caller still reads its own documents
@@ -219,7 +219,7 @@ func TestReadMatrixAtAFollower(t *testing.T) {
 		w.moveFabric("b", false)
 	}
 	m := newReadMatrix(t, w.world, w.runner.Load().server.service)
-	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the shop lists every query as slow
+	w.good(200, "PUT", base+"/query/properties", `{"slowQueryThreshold":3600}`) // the fixture sets the threshold to 0
 	before := w.server.service.Figures().Started
 	checkReadMatrix(t, m)
 	answered := int(w.server.service.Figures().Started - before)

@@ -80,7 +80,7 @@ func TestMembershipsDecideReadsAndWrites(t *testing.T) {
 	}
 }
 
-func TestMembershipsReachLiveQueries(t *testing.T) {
+func TestMembershipChangesUpdateLiveQueries(t *testing.T) {
 	t.Parallel()
 	w, kim, lee := memberShop(t)
 	address := w.listen()
@@ -108,7 +108,7 @@ func TestMembershipsReachLiveQueries(t *testing.T) {
 	leeSees("[]")
 }
 
-func TestMembershipsEndFeedsAndTheirTokens(t *testing.T) {
+func TestMembershipChangeInvalidatesFeedAndResumeToken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, kim, lee := memberShop(t)
@@ -144,7 +144,7 @@ func TestMembershipsEndFeedsAndTheirTokens(t *testing.T) {
 	})
 }
 
-func TestMembershipsDoNotOutliveTheirFabric(t *testing.T) {
+func TestMembershipRecheckFailsAfterFabricIsReplaced(t *testing.T) {
 	t.Parallel()
 	w, kim, _ := memberShop(t)
 	var call api.Call

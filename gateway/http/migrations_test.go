@@ -38,7 +38,7 @@ func wantQueryResult(w *world, query, want string) {
 
 const applyDone = `"done":true`
 
-func TestMigrationsOfTheGuide(t *testing.T) {
+func TestMigrationGuideExamples(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/guides/migrations.md")
 	if err != nil {

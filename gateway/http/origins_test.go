@@ -10,7 +10,7 @@ import (
 )
 
 // CORS allows every header that a route reads, and exposes every header that a reply carries.
-func TestHeadersAcrossOrigins(t *testing.T) {
+func TestCORSCoversAllHeaders(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	list := func(a answer, name string) []string { return strings.Split(a.header.Get(name), ", ") }

@@ -42,7 +42,7 @@ func (w *world) orderFeed(since, until string, header []string) (summaries []str
 
 // The feed of a caller with a row rule reports a removal when one of its documents is deleted or changes owner. It reports
 // nothing about documents that the caller could never see.
-func TestFeedsTellWhatLeavesTheView(t *testing.T) {
+func TestRowFilteredFeedReportsRemovals(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -63,9 +63,9 @@ func TestFeedsTellWhatLeavesTheView(t *testing.T) {
 	}
 }
 
-// Once the location has evicted the old versions of changed documents, a caller with a row rule gets 410 and must read again.
+// Once the location has discarded the old versions of changed documents, a caller with a row rule gets 410 and must read again.
 // Feeds of unrestricted callers and feeds from the start still work.
-func TestFeedsOfAPartEndWithWhatIsForgotten(t *testing.T) {
+func TestRowFilteredFeedCannotResumeWithoutOldVersions(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -95,7 +95,7 @@ func TestFeedsOfAPartEndWithWhatIsForgotten(t *testing.T) {
 }
 
 // A caller with a row rule may not list the conflicts of that collection. An empty list would wrongly suggest that there are none.
-func TestConflictsOfAPartAreRefused(t *testing.T) {
+func TestRowFilteredCallerCannotListConflicts(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read"],"products":["read"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -105,7 +105,7 @@ func TestConflictsOfAPartAreRefused(t *testing.T) {
 }
 
 // An insert-only caller gets the same explicit 403 for other writes, whether or not the document exists.
-func TestInsertingAloneIsSaid(t *testing.T) {
+func TestInsertOnlyCallerCannotModifyDocuments(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["write"]}}`)

@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An administrator who is restricted to some rows (a "part" of the collection) cannot delete the other rows with an overwriting import.
-func TestPartsAreNotEmptied(t *testing.T) {
+// An administrator who is restricted to some rows of a collection cannot delete the other rows with an overwriting import.
+func TestRowFilteredAdminCannotOverwriteCollection(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["admin"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -22,7 +22,7 @@ func TestPartsAreNotEmptied(t *testing.T) {
 }
 
 // A ticket with a subset of its creator's roles still obeys the deny rules of the other roles.
-func TestTicketsKeepWhatIsDenied(t *testing.T) {
+func TestTicketsInheritDenyRules(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ctx := t.Context()
@@ -45,7 +45,7 @@ func TestTicketsKeepWhatIsDenied(t *testing.T) {
 
 // The description of a collection reveals neither a referenced collection that the caller cannot see, nor the key counter,
 // which counts other users' documents.
-func TestCollectionsTellNothingOfOthers(t *testing.T) {
+func TestCollectionDescriptionsLeakNoHiddenData(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"notes","invariants":{"reference":{"about":"secrets"}}}`)
@@ -63,7 +63,7 @@ func TestCollectionsTellNothingOfOthers(t *testing.T) {
 }
 
 // For a caller with hidden fields, a retry with the same idempotency key returns the same keys and revisions as the first call.
-func TestRepeatsOfParts(t *testing.T) {
+func TestIdempotentRetryWithHiddenFields(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"customers":["read","write"],"products":["read","write"]},"fields":{"customers":{"hide":["password"]}}}`)
@@ -93,7 +93,7 @@ func TestRepeatsOfParts(t *testing.T) {
 }
 
 // A caller with hidden fields gets no digest of the fabric, because it could test guesses of the hidden values against it.
-func TestDigestsAreOfWhatIsSeen(t *testing.T) {
+func TestDigestIsRefusedWithHiddenFields(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"fabric":["read"],"fields":{"customers":{"hide":["password"]}}}`)
@@ -102,7 +102,7 @@ func TestDigestsAreOfWhatIsSeen(t *testing.T) {
 }
 
 // If permissions are revoked while a request waits for newer data, the request is refused.
-func TestRightsAreThoseAfterTheWait(t *testing.T) {
+func TestPermissionsAreRecheckedAfterConsistencyWait(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.good(200, "PUT", base+"/collection/orders/properties", `{"consistency":"bounded=500ms"}`)
@@ -123,7 +123,7 @@ func TestRightsAreThoseAfterTheWait(t *testing.T) {
 }
 
 // The error of a write conflict does not name the document that the other transaction changed.
-func TestConflictsNameNothing(t *testing.T) {
+func TestWriteConflictDoesNotLeakHiddenKey(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]},"rows":{"orders":"d.owner == @user"}}`)
@@ -138,7 +138,7 @@ func TestConflictsNameNothing(t *testing.T) {
 }
 
 // A caller who may run a query worker (saved query) but not read it never sees its text in a list, a profile or the error of a later batch.
-func TestTextsOfWorkersAreNotShown(t *testing.T) {
+func TestRunOnlyCallerCannotSeeSavedQueryText(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	w.good(200, "POST", base+"/restql", `{"query":{"name":"report","value":"FOR i IN 1..@most RETURN i < 3 ? i : ASSERT(false, 'secretword')","parameter":{"most":2}}}`)
@@ -170,7 +170,7 @@ func TestTextsOfWorkersAreNotShown(t *testing.T) {
 }
 
 // Metrics and events cover only the location itself and the fabrics in which the caller has a permission.
-func TestFiguresAreOfFabricsThatExist(t *testing.T) {
+func TestMetricsAndEventsOmitInaccessibleFabrics(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events_total"}, []string{"fabric"})

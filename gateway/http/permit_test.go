@@ -12,7 +12,7 @@ import (
 )
 
 // Every operation that is not public refuses unauthenticated requests. Root-only operations refuse other users before they parse the body.
-func TestRightsOfTheTable(t *testing.T) {
+func TestOperationsRefuseUnauthorizedCallers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ctx := context.Background()

@@ -11,9 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPipelinesThatReadWhatTheyHadRead removes the first of a pipeline's two inputs, and then makes it the only input. That
+// TestPipelineKeepsSubscriptionWhenInputsChange removes the first of a pipeline's two inputs, and then makes it the only input. That
 // stream must have the pipeline's subscription throughout.
-func TestPipelinesThatReadWhatTheyHadRead(t *testing.T) {
+func TestPipelineKeepsSubscriptionWhenInputsChange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, streams := range []string{"ab", "b", "a"} {
@@ -28,8 +28,8 @@ func TestPipelinesThatReadWhatTheyHadRead(t *testing.T) {
 	}
 }
 
-// TestTrialsReadNothingOfTheSystem checks that a trial (the dry run of a pipeline) cannot join with system collections.
-func TestTrialsReadNothingOfTheSystem(t *testing.T) {
+// The dry run of a pipeline cannot join with system collections.
+func TestPipelineDryRunCannotReadSystemCollections(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, table := range []string{"_users", "_pipelines", "_fabrics"} {
@@ -42,8 +42,8 @@ func TestTrialsReadNothingOfTheSystem(t *testing.T) {
 	}
 }
 
-// TestPipelinesReadNoFaultsOfTheirOwn checks that a pipeline cannot read its own dead-letter stream, which could loop forever.
-func TestPipelinesReadNoFaultsOfTheirOwn(t *testing.T) {
+// TestPipelineCannotReadItsOwnFaults checks that a pipeline cannot read its own dead-letter stream, which could loop forever.
+func TestPipelineCannotReadItsOwnFaults(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const program = `{"text":"CREATE STREAM faults (error LONG) WITH (stream = 'p-faults'); INSERT INTO out SELECT error FROM faults;"}`
@@ -71,8 +71,8 @@ func TestJoinsByFieldsWithAndWithoutIndex(t *testing.T) {
 	}
 }
 
-// TestTrialsEndWithTheirCaller checks that a dry run stops at the request's deadline.
-func TestTrialsEndWithTheirCaller(t *testing.T) {
+// TestPipelineDryRunStopsAtDeadline checks that a dry run stops at the request's deadline.
+func TestPipelineDryRunStopsAtDeadline(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	got := w.call("POST", base+"/pipelines/try", `{"text":"CREATE STREAM s (k LONG); INSERT INTO o SELECT k FROM s;","messages":[{"value":{"k":1}}]}`, "Selvedge-Deadline", "1ns")
@@ -81,8 +81,8 @@ func TestTrialsEndWithTheirCaller(t *testing.T) {
 	}
 }
 
-// TestPipelinesWarnOfNames expects a warning when the name of a new input looks like a misspelling of an existing stream.
-func TestPipelinesWarnOfNames(t *testing.T) {
+// TestPipelineWarnsOfMisspelledInput expects a warning when the name of a new input looks like a misspelling of an existing stream.
+func TestPipelineWarnsOfMisspelledInput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/readings", "")

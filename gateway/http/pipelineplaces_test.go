@@ -33,8 +33,8 @@ func TestPipelinesAtSomeLocations(t *testing.T) {
 	expectLocations(w.good(200, "GET", base+"/pipelines/p", ""), `["`+location+`"]`)
 }
 
-// TestTrialsOfCollections dry-runs a pipeline whose source is a collection. The input can be a plain document or a change event.
-func TestTrialsOfCollections(t *testing.T) {
+// TestPipelineDryRunWithCollectionSource dry-runs a pipeline whose source is a collection. The input can be a plain document or a change event.
+func TestPipelineDryRunWithCollectionSource(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const program = `"text":"CREATE SOURCE sales WITH (type = 'database') (sum LONG); INSERT INTO large SELECT sum FROM sales;"`

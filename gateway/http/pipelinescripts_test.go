@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func TestFunctionsOfProgramsRunInTheSandbox(t *testing.T) {
+func TestPipelineScriptsRunInTheSandbox(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	program := func(body string) string {

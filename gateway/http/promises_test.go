@@ -48,7 +48,7 @@ func TestPromisesAreDeclared(t *testing.T) {
 	}
 }
 
-func TestPromisesThatCannotBeKeptAreRefused(t *testing.T) {
+func TestUnenforceableConstraintsAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.settles.Store(true)
@@ -84,7 +84,7 @@ func TestPromisesThatCannotBeKeptAreRefused(t *testing.T) {
 	w.bad(400, 10, "PUT", collection+"/brief/properties", `{"invariants":{"unique":[["a"]]}}`)
 }
 
-func TestChecksAreKept(t *testing.T) {
+func TestCheckConstraintsAreEnforced(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.settles.Store(true)
@@ -115,8 +115,8 @@ func TestChecksAreKept(t *testing.T) {
 	w.bad(400, 10, "PUT", properties, `{"crdt":{"end":{"type":"max"}}}`)
 }
 
-// TestRepeatedValuesInQueries checks that a query cannot duplicate a unique value, but can swap two of them.
-func TestRepeatedValuesInQueries(t *testing.T) {
+// TestQueriesObeyUniqueConstraints checks that a query cannot duplicate a unique value, but can swap two of them.
+func TestQueriesObeyUniqueConstraints(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.settles.Store(true)

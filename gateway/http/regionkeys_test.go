@@ -23,7 +23,7 @@ func (w *regionWorld) expectReply(text, request string, header ...string) {
 
 // Keys in a region (geo-partition) have its name as a prefix. An overwrite that omits the prefix must still find the stored
 // document, and obey the row rule for it.
-func TestKeysWithoutTheirRegionMeetTheStoredDocument(t *testing.T) {
+func TestOverwriteWithoutRegionPrefixFindsStoredDocument(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	for i, placement := range []string{`{"by":"region"}`, `{"here":["eu"]}`, `{"shardBy":"_key","shards":2}`} {
@@ -47,7 +47,7 @@ func TestKeysWithoutTheirRegionMeetTheStoredDocument(t *testing.T) {
 	}
 }
 
-func TestKeysNeedNoShard(t *testing.T) {
+func TestKeysWorkWithoutShardPrefix(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	w.server = w.outsider // a location that stores none of the regions
@@ -105,7 +105,7 @@ func TestCopyingLocationRelaysNoRegionalRequest(t *testing.T) {
 	w.expectReply("allows no forwarding", `POST /document/people {"region":"eu"}`)
 }
 
-func TestFirstStepsInARegion(t *testing.T) {
+func TestRegionalRequestsReportCommonMistakes(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"people","placement":{"by":"region"}}`)

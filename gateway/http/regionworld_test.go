@@ -52,7 +52,7 @@ func (w *regionWorld) startServer(location string) *Server {
 	return server
 }
 
-// placeShop creates the collections of the shop with a placement that puts their rows into eu.
+// placeShop creates the collections and streams of the authorization matrix (the shop) with a placement that puts their rows into eu.
 func (w *regionWorld) placeShop() {
 	const placed = `{"placement":{"here":["eu","us"]}`
 	var pairs []string

@@ -14,7 +14,7 @@ import (
 )
 
 // Revoking a caller's permissions ends its feeds, cursors and transactions. Its feed delivers nothing that was written afterwards.
-func TestRevocationEndsWhatIsOpen(t *testing.T) {
+func TestRevocationEndsFeedsCursorsAndTransactions(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read","write"]}}`)
@@ -49,7 +49,7 @@ func TestRevocationEndsWhatIsOpen(t *testing.T) {
 }
 
 // An idle feed ends soon after its caller loses access, and is not affected when another caller does.
-func TestQuietFeedsEndWithTheRight(t *testing.T) {
+func TestIdleFeedEndsOnRevocation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newShopWorld(t)

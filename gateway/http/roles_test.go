@@ -94,7 +94,7 @@ func TestLimitedCredentialsStayLimited(t *testing.T) {
 }
 
 // Losing its last grant does not make a key unrestricted. Only root can lift the restriction.
-func TestTheLastGrantLimitsUntilRootFrees(t *testing.T) {
+func TestKeyStaysRestrictedAfterLosingLastGrant(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(201, "POST", base+"/database", `{"name":"shop"}`)
@@ -118,7 +118,7 @@ func TestTheLastGrantLimitsUntilRootFrees(t *testing.T) {
 }
 
 // Every route shows a fabric's metadata only to callers who may read the whole fabric.
-func TestMetadataIsForReaders(t *testing.T) {
+func TestFabricMetadataNeedsReadPermission(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	ann := w.createUser("ann")
@@ -170,7 +170,7 @@ func TestTicketsForFabricsOverHTTP(t *testing.T) {
 }
 
 // Feeds, cursors and transactions end for a caller whose rights change.
-func TestChangedRightsEndWhatIsOpen(t *testing.T) {
+func TestRoleChangeEndsFeedsCursorsAndTransactions(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

@@ -68,7 +68,7 @@ func TestRoom(t *testing.T) {
 	expectSocketText(t, inOtherRoom, `{"message":1}`) // no message of room a came before it
 }
 
-func TestRoomRefuses(t *testing.T) {
+func TestRoomRejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

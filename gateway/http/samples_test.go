@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// sample is an example request for one API operation. The permission matrix test (matrix_test.go) sends it as each party, that
-// is, each kind of caller. Defaults come from the shop fixture: the document orders/a1, the graph roads and the saved query
-// report. In query and body, $IN is the collection, $ID the resource's id and $ME the party's name.
+// sample is an example request for one API operation. The authorization matrix (matrix_test.go) sends it as each kind of
+// caller. Defaults come from the shop fixture: the document orders/a1, the graph roads and the saved query report. In query and
+// body, $IN is the collection, $ID the resource's id and $ME the caller's name.
 type sample struct {
 	collection, id, query, body string
 	header                      []string
@@ -20,19 +20,19 @@ type sample struct {
 	writeKind                   string                                  // "update" or "replace", if it changes an existing document
 	fails                       bool                                    // fails even for root: the server always refuses it, or it does not apply to this fixture
 	tenantWide                  bool                                    // only unrestricted callers may apply it to another user's resource
-	otherFabric                 bool                                    // targets a fabric in which no party has roles
+	otherFabric                 bool                                    // targets a fabric in which no caller has roles
 	setup                       func(m *matrix, p *matrixCaller) string // creates the resource, and returns its id
 }
 
 // anyRight is satisfied by any permission, since each lets the caller know that the resource exists.
 const anyRight operation.Right = "any"
 
-// shopCollections are those to which parties have rights.
+// shopCollections are the collections and streams to which matrixCaller.shopRights apply.
 var shopCollections = []string{"orders", "links", "pairs", "points", "lots", "bank", "news"}
 
 const aDocument = `{"owner":"rows","sum":7}`
 
-// setupByPost returns a setup function that posts body as the party. The id is the given member of the reply, or the job id if member is empty.
+// setupByPost returns a setup function that posts body as the caller. The id is the given member of the reply, or the job id if member is empty.
 func setupByPost(path, body, member string, header ...string) func(m *matrix, p *matrixCaller) string {
 	return func(m *matrix, p *matrixCaller) string {
 		a := m.call("POST", base+path, body, append(append([]string{}, p.header...), header...)...)
@@ -53,7 +53,7 @@ var (
 	aJob         = setupByPost("/query", `{"query":"RETURN 1"}`, "", asyncHeader, "store")
 )
 
-// aUser returns the party's user name, or that of another user if the party is root.
+// aUser returns the caller's user name, or that of another user if the caller is root.
 func aUser(_ *matrix, p *matrixCaller) string {
 	if p.root {
 		return userCanary
@@ -61,7 +61,7 @@ func aUser(_ *matrix, p *matrixCaller) string {
 	return p.name
 }
 
-// aKey creates an API key for the party's user, and returns its id.
+// aKey creates an API key for the caller's user, and returns its id.
 func aKey(m *matrix, p *matrixCaller) string {
 	id := "spare" + p.name
 	_ = m.access.DropKey(m.t.Context(), "demo", id) // usually does not exist
@@ -71,7 +71,7 @@ func aKey(m *matrix, p *matrixCaller) string {
 	return id
 }
 
-// aToken creates an access token for the party's user, and returns "user/number".
+// aToken creates an access token for the caller's user, and returns "user/number".
 func aToken(m *matrix, p *matrixCaller) string {
 	existing, err := m.access.AccessTokens("demo", p.name)
 	if err != nil {
@@ -100,7 +100,7 @@ func aQuery(m *matrix, p *matrixCaller) string {
 	return field(m.t, list[len(list)-1], "id").Str()
 }
 
-// request builds the sample's request for party p. If own is set, it targets a resource of p, and otherwise one of the first party.
+// request builds the sample's request for p. The setup function runs as p if own is set, and otherwise as root.
 func (s *sample) request(m *matrix, p *matrixCaller, o *openapi.Operation, own bool) (method, path, body string) {
 	collection, id := s.collection, s.id
 	if collection == "" {

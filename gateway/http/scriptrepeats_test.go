@@ -3,7 +3,7 @@ package http
 import "testing"
 
 // A transaction script runs once per caller and idempotency key. A retry gets the first result.
-func TestScriptIsRepeatedOnceUnderItsKey(t *testing.T) {
+func TestScriptRunsOncePerIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
@@ -31,7 +31,7 @@ func TestScriptIsRepeatedOnceUnderItsKey(t *testing.T) {
 	w.bad(422, 30012, "POST", base+"/transaction", `{"action":"function () { return 1 }","params":1}`, "Idempotency-Key", "one")
 }
 
-func TestScriptRepeatHasTheFirstRevision(t *testing.T) {
+func TestScriptRetryReturnsOriginalRevision(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)

@@ -9,7 +9,7 @@ import (
 )
 
 // The fast path decodePlainQuery either declines a request or agrees with decodeQuery.
-func TestPlainQueryDecodesLikeAnyOther(t *testing.T) {
+func TestQueryDecodingFastPathMatchesFullDecoder(t *testing.T) {
 	t.Parallel()
 	for members, plain := range map[string]bool{
 		``: true, `,"bindVars":{"k":1}`: true, `,"batchSize":7,"options":{}`: true,

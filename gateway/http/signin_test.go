@@ -140,7 +140,7 @@ func TestSignInRefusals(t *testing.T) {
 }
 
 // The redirect after a sign-in can lead only to a page of the console.
-func TestReturnStaysInTheConsole(t *testing.T) {
+func TestSignInRedirectsOnlyToTheConsole(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"": "/console/planet", "/console/": "/console/", "/console/data/c/a%2Fb?x=1": "/console/data/c/a%2Fb?x=1"} {
 		if got, err := consolePath(text); got != want || err != nil {

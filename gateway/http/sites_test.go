@@ -135,7 +135,7 @@ func TestSitePageNeedsATicket(t *testing.T) {
 }
 
 // Anonymous downloads are refused before they use up the tenant's egress quota, so its API requests still work.
-func TestVisitsLeaveTheTenantAReserve(t *testing.T) {
+func TestSiteDownloadsLeaveEgressQuotaForAPI(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "PUT", base+"/site", `{"files":{"film":"`+strings.Repeat("AAAA", 200_000)+`"}}`)

@@ -42,7 +42,7 @@ func TestSocketCreatesStreamAsAnOperation(t *testing.T) {
 	w.expectAudited("createStream", "refused", "done")
 }
 
-func TestDenialOfSayInRoomHoldsForGuests(t *testing.T) {
+func TestDeniedRoomBroadcastIsRefusedOverWebSocket(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/boards", "")

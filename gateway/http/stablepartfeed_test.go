@@ -7,7 +7,7 @@ import (
 )
 
 // At the consistency level stable, a feed also reports documents that leave the caller's row rule, even if the caller read them before it connected.
-func TestStableFeedsReportWhatLeavesTheView(t *testing.T) {
+func TestStableRowFilteredFeedReportsRemovals(t *testing.T) {
 	t.Parallel()
 	w := newShopWorld(t)
 	ann := w.caller("ann", `{"collections":{"orders":["read"]},"rows":{"orders":"d.owner == @user"}}`)

@@ -85,7 +85,7 @@ func (s *slowReader) Read(b []byte) (int, error) {
 }
 
 // A slow but steady client receives each kind of long response in full, and can then reuse the connection.
-func TestSlowReadersGetAll(t *testing.T) {
+func TestSlowReadersGetCompleteResponses(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ name, method, path, body string }{
 		{"export", "GET", "/export/c?limit=0", ""},
@@ -123,7 +123,7 @@ func TestSlowReadersGetAll(t *testing.T) {
 }
 
 // A client that stops reading is disconnected, and its connection slot is freed.
-func TestReadersThatTakeNothingAreCutOff(t *testing.T) {
+func TestStalledReadersAreDisconnected(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/export/c?limit=0", "/changes?since=start", "/document/c/k0001"} {
 		t.Run(path, func(t *testing.T) {

@@ -147,7 +147,7 @@ func TestPrivateSubscriptions(t *testing.T) {
 }
 
 // No caller, not even root, can consume or manage the subscription of a function or pipeline.
-func TestSubscriptionsOfWorkersAreTheirOwn(t *testing.T) {
+func TestFunctionAndPipelineSubscriptionsAreReserved(t *testing.T) {
 	t.Parallel()
 	for _, global := range []string{"true", "false"} {
 		w := newWorld(t)
@@ -179,7 +179,7 @@ func TestSubscriptionsOfWorkersAreTheirOwn(t *testing.T) {
 	w.expectStatus(400, [][3]string{{"PUT", base + "/pipelines/next", program}})
 }
 
-func TestReadersLeaveRoomForSubscriptions(t *testing.T) {
+func TestNonAdminsCannotExhaustSubscriptionLimit(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"local", "global"} {
 		w := limitedWorld(t, api.Limits{Streams: api.StreamLimits{Subscriptions: 10}})
@@ -198,7 +198,7 @@ func TestReadersLeaveRoomForSubscriptions(t *testing.T) {
 	}
 }
 
-func TestPutKeepsWhatItDoesNotName(t *testing.T) {
+func TestPutKeepsOmittedSettings(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"local", "global"} {
 		w := newWorld(t)
@@ -226,7 +226,7 @@ func TestPutKeepsWhatItDoesNotName(t *testing.T) {
 	}
 }
 
-func TestWriteAlonePublishes(t *testing.T) {
+func TestWriteOnlyCallerCanPublishButNotConsume(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

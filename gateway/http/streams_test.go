@@ -105,8 +105,8 @@ func TestPull(t *testing.T) {
 	}
 }
 
-// TestDeclareAgain redeclares a subscription, as a consumer does at each start. The subscription keeps its position.
-func TestDeclareAgain(t *testing.T) {
+// A consumer declares its subscription at each start, which must not move it.
+func TestRedeclaredSubscriptionKeepsPosition(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/orders", "")
@@ -146,7 +146,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-func TestTheLastMessages(t *testing.T) {
+func TestReadLastNMessages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(202, "POST", base+"/streams/s", "")
@@ -335,7 +335,7 @@ func TestChangesOfACollectionAsMessages(t *testing.T) {
 }
 
 // A WebSocket creates a missing stream only if its name has the prefix that the drivers of the compatible API add.
-func TestSocketsMakeStreamsOfPublishedClients(t *testing.T) {
+func TestWebSocketCreatesOnlyPrefixedStreams(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	address := w.listen()

@@ -10,7 +10,7 @@ import (
 
 // At the consistency level strong, a transaction that writes must also reach the owning locations (homes) of the collections
 // that it has read. In this test they are unreachable.
-func TestStrongTransactionsNeedWhatTheyRead(t *testing.T) {
+func TestStrongCommitFailsIfHomeOfReadIsUnreachable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -40,7 +40,7 @@ func (w *world) exhaust(limit, method, path, body string, header ...string) {
 	w.t.Errorf("%s was never refused", path)
 }
 
-func TestSubjectRates(t *testing.T) {
+func TestEndUserRateLimits(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, body := range []string{`{"stream":1}`, `{"streams":-1}`, `{"streams":0.5}`, `[]`} {
@@ -60,7 +60,7 @@ func TestSubjectRates(t *testing.T) {
 }
 
 // The limit "streams" counts an end user's open cursors, transactions, jobs and feeds together.
-func TestSubjectStreams(t *testing.T) {
+func TestEndUserOpenResourceLimit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)
@@ -92,7 +92,7 @@ func TestSubjectStreams(t *testing.T) {
 	w.good(201, "POST", base+"/cursor", reads, w.subjectTicket("bob")...)
 }
 
-func TestSubjectStaysOnOneMachine(t *testing.T) {
+func TestLimitedEndUserIsServedByOneMachine(t *testing.T) {
 	t.Parallel()
 	w := newMachinesWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c"}`)

@@ -11,7 +11,7 @@ import (
 )
 
 // Each operation has a handler, each handler an operation, and each form of each path leads to its operation.
-func TestOperationsAreFound(t *testing.T) {
+func TestEveryOperationIsRouted(t *testing.T) {
 	t.Parallel()
 	all := openapi.All()
 	tree, err := newRoutes(all, handlers)
@@ -67,7 +67,7 @@ func TestOperationsAreFound(t *testing.T) {
 }
 
 // The method decides whether a path segment is a literal or a parameter: a fabric may be called "user".
-func TestPathsThatTwoOperationsFit(t *testing.T) {
+func TestAmbiguousPathsAreRoutedByMethod(t *testing.T) {
 	t.Parallel()
 	tree, err := newRoutes(openapi.All(), handlers)
 	if err != nil {

@@ -66,7 +66,7 @@ func TestRetainedMessagesWaitForTheBacklog(t *testing.T) {
 
 // A topic is stored in the stream that its first level names, or else in the default stream. A backlog in the default stream
 // must not hold up the others.
-func TestOwnStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
+func TestDedicatedStreamsDoNotWaitForTheDefaultStream(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		b.publish("before")

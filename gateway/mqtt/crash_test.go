@@ -78,7 +78,7 @@ func (c *echoClient) handle(p *packets.Packet) (answer byte) {
 }
 
 // The connection breaks, or the location crashes, after each packet of an exchange in turn. Every round reuses the same packet ids.
-func TestEveryPacketMayBeTheLast(t *testing.T) {
+func TestQoSHoldsAfterFailureAtAnyPacket(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {
 		for _, crash := range []bool{false, true} {
@@ -159,7 +159,7 @@ func TestReplacedRetainedMessageIsNotSentAgain(t *testing.T) {
 	})
 }
 
-func TestExpiryCountsFromTheStartAfterACrash(t *testing.T) {
+func TestSessionExpiryCountsFromRestartAfterCrash(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(_ *testing.T, b *broker) {
 		connectFor := func(client string) connectPacket {
@@ -213,7 +213,7 @@ func (b *broker) storeLegacySession(client, stream, filter string) (string, *api
 	return c.OwnSubscription, c
 }
 
-func TestSessionsOfEarlierVersionsGoOn(t *testing.T) {
+func TestLegacySessionsAreResumed(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		streams, consumers := api.StreamsOf(b.service), api.ConsumersOf(b.service)
@@ -245,7 +245,7 @@ func TestSessionsOfEarlierVersionsGoOn(t *testing.T) {
 }
 
 // An offline session keeps its undelivered messages, and no others, beyond the stream's retention.
-func TestAbsentSessionsHoldTheirMessages(t *testing.T) {
+func TestOfflineSessionKeepsMessagesPastRetention(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		streams, h := api.StreamsOf(b.service), persistentConnect(4, "a")

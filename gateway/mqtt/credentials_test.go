@@ -47,7 +47,7 @@ func TestTicketExpiryEndsTheConnection(t *testing.T) {
 	})
 }
 
-func TestTicketsEndWithTheirIssuer(t *testing.T) {
+func TestTicketIsRevokedWithItsAPIKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newFleet(t)

@@ -28,7 +28,7 @@ func (b *broker) publishByHTTP(stream string, m api.StreamMessage) {
 
 // A topic is stored in the stream that its first level names, or else in the default stream. Subscriptions keep working while
 // that stream is created and dropped.
-func TestFiltersFollowTheirTopics(t *testing.T) {
+func TestSubscriptionsSurviveStreamCreationAndDrop(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		filters := []string{"alarms/#", "#", "+/a", "$share/GROUP/alarms/#", "$share/GROUP/#"}
@@ -72,7 +72,7 @@ func TestFiltersFollowTheirTopics(t *testing.T) {
 	})
 }
 
-func TestRetainedMessagesFollowTheirTopics(t *testing.T) {
+func TestRetainedMessagesSurviveStreamCreation(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(_ *testing.T, b *broker) {
 		writer := b.newPeer(5, "writer")
@@ -171,7 +171,7 @@ func TestPersistentSessionsWaitForDueMessages(t *testing.T) {
 	})
 }
 
-func TestGroupsGiveUnacknowledgedMessagesToOthers(t *testing.T) {
+func TestSharedSubscriptionRedeliversToAnotherClient(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"local", api.ScopeGlobal} {
 		withBroker(t, func(t *testing.T, b *broker) {

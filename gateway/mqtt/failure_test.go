@@ -123,7 +123,7 @@ func TestKeepAliveHoldsBehindABlockedWrite(t *testing.T) {
 	}
 }
 
-// The group cannot join a new stream, so the session resumes its first filter and not its last.
+// The shared subscription cannot join a new stream, so the session resumes its first filter and not its last.
 func TestFailedResumeLosesNoMessage(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {

@@ -112,7 +112,7 @@ func TestSessionsBeyondTheListAreCountedAndMoved(t *testing.T) {
 }
 
 // One ticket can have at most 100 stored sessions.
-func TestTicketHasFewSessions(t *testing.T) {
+func TestSessionsPerTicketAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newFleet(t)
@@ -127,7 +127,7 @@ func TestTicketHasFewSessions(t *testing.T) {
 	})
 }
 
-func TestUnreadableOldSessionRefusesNobody(t *testing.T) {
+func TestCorruptLegacySessionDoesNotBlockOtherClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t, api.Limits{})

@@ -136,7 +136,7 @@ func TestParkedMessagesOfASessionAreRemoved(t *testing.T) {
 }
 
 // After a reconnect, an in-flight parked message is resent once. The shared subscription does not deliver its own copy as well.
-func TestAResumedFlightStandsForTheCopyOfItsGroup(t *testing.T) {
+func TestParkedSharedMessageIsResentOnceAfterReconnect(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		retention := 10 * time.Second

@@ -50,7 +50,7 @@ type publisher struct {
 	failed     bool // a packet was left unanswered; later ones must not overtake it, because the client will send it again
 }
 
-// maxQueuedBytes limits the queue of a publisher, and that of a feed.
+// maxQueuedBytes limits the queue of a publisher, the queue of a subscriber's stream reader (feed), and the size of a merged commit.
 const maxQueuedBytes = 4 << 20
 
 func newPublisher(n *session, stored *mqttstore.Session) *publisher {

@@ -45,7 +45,7 @@ func (r *receiver) run(d *device, dropAt byte) {
 	}
 }
 
-func TestBrokenDeliveriesContinue(t *testing.T) {
+func TestInterruptedQoS2DeliveryResumes(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {
 		for _, c := range []struct {
@@ -80,7 +80,7 @@ func TestBrokenDeliveriesContinue(t *testing.T) {
 }
 
 // Many messages are queued, and the connection breaks again and again.
-func TestBacklogArrivesOnceThroughBreaks(t *testing.T) {
+func TestBacklogArrivesOnceDespiteDisconnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}
@@ -119,7 +119,7 @@ func TestResumeWithoutExpiry(t *testing.T) {
 	})
 }
 
-func TestSharedFiltersOutliveOthers(t *testing.T) {
+func TestSharedSubscriptionSurvivesUnrelatedUnsubscribe(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, r := newBroker(t, api.Limits{}), receiver{held: map[uint16]string{}}

@@ -179,7 +179,7 @@ func TestSharedGroupsKeepDevicesApart(t *testing.T) {
 	})
 }
 
-func TestGroupOfTheDefaultStreamKeepsItsMessages(t *testing.T) {
+func TestDeviceCannotTakeSharedMessagesOfDefaultStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newFleet(t)

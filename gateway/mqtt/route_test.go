@@ -115,7 +115,7 @@ type certifiedPipe struct{ net.Conn }
 func (certifiedPipe) PeerCertificates() []*x509.Certificate { return []*x509.Certificate{{}} }
 
 // A forwarded connection keeps the client's address, its certificates, and whether it is local.
-func TestRouteKeepsTheOrigin(t *testing.T) {
+func TestRouteKeepsClientAddressAndCertificates(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{true, false} {
 		withBroker(t, func(t *testing.T, b *broker) {
@@ -195,7 +195,7 @@ func (u hijackableWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return u.conn, bufio.NewReadWriter(bufio.NewReader(u.conn), bufio.NewWriter(u.conn)), nil
 }
 
-func TestRouteMoveOutlastsASilentWebSocket(t *testing.T) {
+func TestRouteMoveClosesUnresponsiveWebSocket(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
 		b.service.Routes = routing.NewTable(routing.Config{Clock: env.RealClock()})

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-func TestShortAcksAreReadAsByTheDecoder(t *testing.T) {
+func TestShortAckFastPathMatchesDecoder(t *testing.T) {
 	t.Parallel()
 	accepted := 0
 	for first := range 256 {

@@ -48,7 +48,7 @@ type sources struct {
 	deferred      []mqttstore.Deferral // delayed messages that wait for their due time
 
 	retryScheduled bool        // retryDue is set, or will be
-	retryDue       atomic.Bool // it is time to try postponed groups again
+	retryDue       atomic.Bool // it is time to retry the shared subscriptions that attach has postponed
 }
 
 // restore takes over a stored session. refresh then begins to read.

@@ -63,7 +63,7 @@ func TestTicketInheritsAttributesInPatterns(t *testing.T) {
 }
 
 // A device that has only topic patterns can create at most 10 shared subscriptions, but can join existing ones.
-func TestPatternsAllowFewGroups(t *testing.T) {
+func TestSharedSubscriptionsPerDeviceAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newFleet(t)

@@ -9,7 +9,7 @@ import (
 
 // A tail reads a stream once on behalf of all sessions' readers (feeds). A reader that is added while the tail fails must
 // either be rejected or be notified of the failure.
-func TestNobodyJoinsAnEndedTail(t *testing.T) {
+func TestFailingTailRejectsOrNotifiesNewFeeds(t *testing.T) {
 	t.Parallel()
 	for range 500 {
 		streamTail := &tail{}

@@ -47,9 +47,9 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// TestTopicsAreKeys compares filter matching with a reference implementation, and checks that a topic survives the round trip
+// TestTopicMatchingAndKeyRoundTrip compares filter matching with a reference implementation, and checks that a topic survives the round trip
 // through a stream name and a message key.
-func TestTopicsAreKeys(t *testing.T) {
+func TestTopicMatchingAndKeyRoundTrip(t *testing.T) {
 	t.Parallel()
 	level := rapid.SampledFrom([]string{"", "a", "b", "orders", "mqtt", "$x"})
 	wild := rapid.SampledFrom([]string{"", "a", "b", "orders", "+", "#"})
@@ -90,9 +90,9 @@ func referenceMatch(filter, topic []string) bool {
 	return len(filter) == len(topic)
 }
 
-// TestTailsFindWhoWants adds and removes filters in the trie of a tail (the shared reader of a stream), and compares a lookup
+// TestFilterTreeAgreesWithLinearMatching adds and removes filters in the trie of a tail (the shared reader of a stream), and compares a lookup
 // with matching each filter separately.
-func TestTailsFindWhoWants(t *testing.T) {
+func TestFilterTreeAgreesWithLinearMatching(t *testing.T) {
 	t.Parallel()
 	name := rapid.SampledFrom([]string{"", "a", "b", "$x"})
 	wild := rapid.SampledFrom([]string{"", "a", "b", "+", "#"})

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-func TestSuspendedDeadlineBeginsAgain(t *testing.T) {
+func TestResumeRestartsTheFullTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := After(t.Context(), env.Real().Clock, 5*time.Second)
@@ -26,7 +26,7 @@ func TestSuspendedDeadlineBeginsAgain(t *testing.T) {
 	})
 }
 
-func TestCallerEndsSuspendedWork(t *testing.T) {
+func TestCancelEndsSuspendedContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := After(t.Context(), env.Real().Clock, time.Hour)
 	defer Suspend(ctx)()

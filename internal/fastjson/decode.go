@@ -26,7 +26,8 @@ func (v View) MarshalJSON() ([]byte, error) { return v, nil }
 // Decoder caches how types are decoded. The zero value is ready for concurrent use.
 type Decoder struct{ plans sync.Map }
 
-// target returns a nil plan unless out points to a zero value of a supported type. Only then can a failed attempt be undone.
+// target returns the value that out points to, and the plan for decoding its type. The plan is nil unless that value is zero
+// and its type is supported, because only then can a failed attempt be undone.
 func (d *Decoder) target(out any) (reflect.Value, *plan) {
 	v := reflect.ValueOf(out)
 	if v.Kind() != reflect.Pointer || v.IsNil() || !v.Elem().IsZero() {

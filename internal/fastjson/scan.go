@@ -14,7 +14,7 @@ type scanner struct {
 	text       []byte
 	at         int
 	depth      int
-	escapeHTML bool       // in a json.RawMessage
+	escapeHTML bool       // escape HTML characters when decoding into a json.RawMessage, as json.Marshal does
 	names      [16]string // the last name at each position of a map, because rows repeat their names
 }
 

@@ -159,7 +159,7 @@ func TestEachPartHasItsOwnReply(t *testing.T) {
 }
 
 // A part inherits the host, credentials and path prefix of the request that opened the connection, and can reach only the allowed routes.
-func TestPartsStayWithinTheOpeningRequest(t *testing.T) {
+func TestPartsInheritCredentialsAndPathPrefix(t *testing.T) {
 	t.Parallel()
 	withRig(t, nil, func(t *testing.T, r *rig) {
 		if got := r.expect(t, "/document/c/a%2Fb?x=1", nil); got != "/_api/document/c/a%2Fb?x=1 localhost pipe [mine] [eu] [] []\n" {
@@ -182,7 +182,7 @@ func TestCancellationEndsOnePart(t *testing.T) {
 		if synctest.Wait(); !errors.Is(err, context.DeadlineExceeded) || r.waiting.Load() != 1 {
 			t.Errorf("%v, and %d parts still run", err, r.waiting.Load())
 		}
-		r.expect(t, "/cursor", ErrNotRun) // the connection was silent
+		r.expect(t, "/cursor", ErrNotRun) // the client has retired the connection, because no frame arrived during the cancelled call
 		close(r.release)
 		advanceTime(2 * redialDelay)
 		r.triggerDial()
@@ -219,7 +219,7 @@ func TestShutdownDrains(t *testing.T) {
 	}
 }
 
-func TestServerBoundsAClient(t *testing.T) {
+func TestServerLimitsPartsAndBufferedReplies(t *testing.T) {
 	t.Parallel()
 	withRig(t, nil, func(t *testing.T, r *rig) {
 		stream, err := r.endpoint.dial(t.Context())

@@ -12,7 +12,7 @@ import (
 
 const parent tracing.Context = "0123456789abcdef01234567"
 
-func TestOffAllocatesNothing(t *testing.T) {
+func TestNilTracerAllocatesNothing(t *testing.T) {
 	var off *tracing.Tracer
 	ctx, header := t.Context(), parent.Traceparent()
 	allocations := testing.AllocsPerRun(10, func() {

@@ -21,7 +21,7 @@ import (
 )
 
 // The wrapper that records batches for the backup log passes the kv.DB conformance suite.
-func TestRecorderKeepsTheContract(t *testing.T) {
+func TestRecorderPassesKVConformance(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(*testing.T) kv.DB {
 		s := NewShipper(Config{DB: memory.New(memory.Options{}), Env: env.Real(), Repository: &Repository{}, BufferBytes: 1 << 20})
@@ -31,7 +31,7 @@ func TestRecorderKeepsTheContract(t *testing.T) {
 }
 
 // Point-in-time restore reproduces the store at any time that the backup covers, and refuses earlier and later times.
-func TestEveryMomentIsRestored(t *testing.T) {
+func TestPointInTimeRestore(t *testing.T) {
 	t.Parallel()
 	withHarness(t, func(w *harness) {
 		kvtest.Put(w, w.cfg.DB, "older", "a secret text", "\xffmachine", "1")
@@ -129,7 +129,7 @@ func TestOnlyDurableBatchesAreShipped(t *testing.T) {
 	})
 }
 
-func TestOutageOfAnHour(t *testing.T) {
+func TestBackupResumesAfterObjectStoreOutage(t *testing.T) {
 	t.Parallel()
 	for name, valueBytes := range map[string]int{"within the buffer": 100, "beyond the buffer": 100_000} {
 		t.Run(name, func(t *testing.T) {
@@ -157,7 +157,7 @@ func TestOutageOfAnHour(t *testing.T) {
 	}
 }
 
-func TestCrashAndStop(t *testing.T) {
+func TestCrashLosesUnshippedWritesButStopShipsThem(t *testing.T) {
 	t.Parallel()
 	withHarness(t, func(w *harness) {
 		w.start()
@@ -260,7 +260,7 @@ func TestKeyRotation(t *testing.T) {
 	})
 }
 
-func TestClockThatIsSetBack(t *testing.T) {
+func TestClockSetBackStartsNewGeneration(t *testing.T) {
 	t.Parallel()
 	withHarness(t, func(w *harness) {
 		w.start()

@@ -7,6 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// The kinds of operations in the chunks and log segments of a backup. The package comment describes the encoding.
 const (
 	opVoid byte = iota // overwrites a batch that the store refused, so that replay skips it
 	opSet

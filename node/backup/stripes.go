@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// stripeLocks order the batches that may write the same key, so that the log has them in the order of the store. Other batches commute.
+// stripeLocks serialize the write batches that may touch the same key, so that the backup's log has them in the order in which
+// the store applied them. Other batches commute. Keys are hashed to the locks by their prefix.
 type stripeLocks [64]sync.Mutex
 
 // stripePrefixBytes is the length of a fabric's prefix, so that fabrics seldom wait for each other. Any length is correct.

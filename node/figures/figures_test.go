@@ -36,7 +36,7 @@ func latestValues(r *figures.Recorder, span int, now int64) (out []float64) {
 }
 
 // Samples are aggregated into the coarser steps of the longer time ranges.
-func TestStepsAreSummedUp(t *testing.T) {
+func TestSamplesAreDownsampled(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
 	r := open(t, db, testMetrics)
@@ -90,7 +90,7 @@ func TestSpans(t *testing.T) {
 }
 
 // Reopening with a different list of metrics keeps the history of those that remain.
-func TestOtherFigures(t *testing.T) {
+func TestChangedMetricListKeepsHistory(t *testing.T) {
 	t.Parallel()
 	db := memory.New(memory.Options{})
 	if err := open(t, db, testMetrics).Add(startMs, []float64{1, 2}); err != nil {

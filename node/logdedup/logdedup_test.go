@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// TestRepeats checks that a failure logged ten times a second for two hours is written at growing intervals, and that different
+// TestRepeatedRecordsAreSuppressed checks that a failure logged ten times a second for two hours is written at growing intervals, and that different
 // records are not suppressed.
-func TestRepeats(t *testing.T) {
+func TestRepeatedRecordsAreSuppressed(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	h := slog.Handler(New(slog.NewTextHandler(&out, nil)))

@@ -106,7 +106,8 @@ func (ps *peers) byName(name string) *peer {
 	return nil
 }
 
-// nextHop returns the next hop to a machine, or nil. The owner has the empty name, and may reach a machine that does not answer here.
+// nextHop returns the peer through which to reach the named machine, or nil. That is the machine itself if it answers polls,
+// and otherwise the owner, which may still reach it. The empty name stands for the owner.
 func (ps *peers) nextHop(v *view, name string) *peer {
 	if p := ps.byName(name); p != nil && p.current.Load() != nil {
 		return p

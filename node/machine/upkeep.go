@@ -91,6 +91,7 @@ func (u *maintenance) checkDisk() int64 {
 	return int64(usage.TotalBytes)
 }
 
+// retention says how much of the Raft log the other machines still need, going by the positions that they last reported.
 func (u *maintenance) retention(diskBytes int64) replicated.Retention {
 	keep := replicated.Retention{Needed: math.MaxUint64, NeededByUp: math.MaxUint64, RetainBytes: min(diskBytes/retainedShare, maxRetainedBytes)}
 	for _, p := range u.peers.all() {

@@ -126,7 +126,7 @@ func TestRenewedWithoutRestart(t *testing.T) {
 }
 
 // An invalid replacement is reported once, and the old certificate stays in use.
-func TestKeepsTheOldOne(t *testing.T) {
+func TestInvalidReplacementKeepsOldCertificate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
@@ -161,7 +161,7 @@ func TestKeepsTheOldOne(t *testing.T) {
 }
 
 // The Keeper warns daily from two weeks before a certificate expires until it is renewed.
-func TestTellsOfTheEnd(t *testing.T) {
+func TestWarnsBeforeExpiry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
@@ -192,7 +192,7 @@ func TestTellsOfTheEnd(t *testing.T) {
 }
 
 // Pair fails and names the setting if the files are missing at startup.
-func TestNothingToBeginWith(t *testing.T) {
+func TestMissingFilesFailAtStartup(t *testing.T) {
 	t.Parallel()
 	k := renewal.New(renewal.Config{Clock: env.RealClock(), Read: os.ReadFile})
 	if _, err := k.Pair("http.tls", filepath.Join(t.TempDir(), "none.pem"), "none.pem"); err == nil || !strings.Contains(err.Error(), "http.tls: ") {

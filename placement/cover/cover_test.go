@@ -60,8 +60,8 @@ func optimalWeight(p Problem) (weight float64) {
 	return weight
 }
 
-// TestAgainstAllChoices compares the result of Choose with the brute-force optimum.
-func TestAgainstAllChoices(t *testing.T) {
+// TestChooseIsNearOptimal compares the result of Choose with the brute-force optimum.
+func TestChooseIsNearOptimal(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	const problems = 3000
@@ -92,7 +92,7 @@ func TestAgainstAllChoices(t *testing.T) {
 }
 
 // checkLocalOptimum fails if adding a set within the budget or swapping one would cover more weight, or if a chosen set is
-// redundant. It also checks Next and Sole.
+// redundant. It also checks BestAddition and UniquePoints.
 func checkLocalOptimum(t *testing.T, c *Choice) {
 	t.Helper()
 	next, gain := c.BestAddition()
@@ -126,7 +126,7 @@ func checkLocalOptimum(t *testing.T, c *Choice) {
 }
 
 // The greedy step picks the middle set first, which leaves one outer point uncovered. The swap step must correct that.
-func TestExchangeMendsGreed(t *testing.T) {
+func TestSwapCorrectsGreedyChoice(t *testing.T) {
 	t.Parallel()
 	p := Problem{Weights: []float64{2, 3, 3, 2}, Budget: 2}
 	for _, points := range [][]int{{1, 2}, {0, 1}, {2, 3}} {
@@ -142,7 +142,7 @@ func TestExchangeMendsGreed(t *testing.T) {
 	}
 }
 
-func TestStop(t *testing.T) {
+func TestChooseStopsOnErrorOrEmptyProblem(t *testing.T) {
 	t.Parallel()
 	stop := errors.New("stop")
 	set := NewSet(1)

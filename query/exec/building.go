@@ -26,7 +26,7 @@ func (t *task) eachDocument(c *rows.Collection, visit func(doc *rows.Row) bool) 
 	if err != nil {
 		return err
 	}
-	for t.step() == nil && cursor.Next() {
+	for t.step() == nil && cursor.Next() { // step fails if the query must stop
 		t.stats.ScannedFull++
 		if !visit(cursor.Row()) {
 			break
@@ -66,7 +66,8 @@ type keyDistance struct {
 	metres float64
 }
 
-// byDistance scans the collection of a geo index (p) for the documents that meet the conditions q.
+// byDistance scans the collection of the geo index p for the documents that meet the search conditions q, and sorts them by
+// distance. x is the running index step, which receives the distance of each result.
 func (t *task) byDistance(p *places, x *index, q asked) (*distanceScan, error) {
 	m := &distanceScan{x: x}
 	err := t.eachDocument(p.collection, func(doc *rows.Row) bool {

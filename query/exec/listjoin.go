@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listTable finds the elements of an array by key. The first search of an array is a scan, and the second in a row builds a hash table.
-// The table survives resets, so that a subquery that runs for each outer row hashes once.
+// listTable finds the elements of an array by key, for a join. The first search of an array is a scan, and a second consecutive
+// search of the same array builds a hash table. The table survives resets, so that a subquery that runs for each outer row
+// hashes once.
 type listTable struct {
 	t          *task
 	key, probe closure.Eval

@@ -8,7 +8,7 @@ import (
 )
 
 // countGroups replaces the INTO of a COLLECT by a count if only the length of each group is read. That requires an INTO
-// expression that can neither warn nor fail.
+// expression that can neither warn nor fail, and that no later COLLECT ... INTO captures the group (gathered).
 func (w rewriter) countGroups(p *Plan) bool {
 	changed := false
 	for i, n := range slices.Backward(p.nodes) {
@@ -94,7 +94,7 @@ func (w rewriter) extremeOfSubquery(s *SubqueryNode, above []Node) bool {
 		return function == ""
 	})
 	result, ok := s.Plan.nodes[end].(*Return)
-	if !ok || function == "" || w.needed(w.whole)[s.Out] != 1 {
+	if !ok || function == "" || w.needed(w.whole)[s.Out] != 1 { // needed counts the readers of each variable
 		return false
 	}
 	lookup := w.extremeLookup(s.Plan.nodes[first:end], function, result.Expr)

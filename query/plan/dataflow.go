@@ -250,7 +250,7 @@ func (d *dataflow) reads(n Node) varSet {
 	for _, p := range plansOf(n) {
 		out.union(d.planReads(p))
 	}
-	for _, v := range slices.Concat(sets(n), own(n)) {
+	for _, v := range slices.Concat(sets(n), own(n)) { // the variables that n declares
 		delete(out, v)
 	}
 	return out

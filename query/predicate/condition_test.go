@@ -63,7 +63,7 @@ func TestConditionsHoldOnlyWhenTrue(t *testing.T) {
 }
 
 // Bind fails if a caller attribute that the condition uses, here @user, is missing or null.
-func TestConditionsWithoutTheirAttributes(t *testing.T) {
+func TestBindFailsWithoutCallerAttribute(t *testing.T) {
 	t.Parallel()
 	c, err := predicate.NewCondition("d.public OR d.owner == @user")
 	if err != nil {

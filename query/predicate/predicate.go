@@ -45,7 +45,7 @@ type part struct {
 	test   closure.Test
 }
 
-// maxMemory bounds the bytes that functions allocate during an evaluation.
+// maxMemory bounds each single allocation of an evaluation, in bytes. Allocations are not added up.
 const maxMemory = 16 << 20
 
 // Compile parses and compiles a predicate.

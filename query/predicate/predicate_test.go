@@ -55,7 +55,7 @@ func TestPredicatesOfDocuments(t *testing.T) {
 }
 
 // Compile rejects malformed predicates, and those that depend on anything but the fields of one document.
-func TestPredicatesThatDependOnMore(t *testing.T) {
+func TestInvalidPredicatesAreRejected(t *testing.T) {
 	t.Parallel()
 	for text, why := range map[string]string{
 		"": "expected", "a >": "expected", "1 < 2": "names no field", "a > @b": "no parameters", "a.@b > 1": "no parameters", "a > DATE_NOW()": "another result", "a > RAND()": "another result",

@@ -29,7 +29,7 @@ var integerMeanings = []Meaning{
 		`[[9007199254740992,null],[9007199254740993,null]]`},
 }
 
-// neighbour picks an integer that rounds to the same float64 as another one.
+// neighbour picks an integer at or beyond the limit of float64's precision. Some of the choices round to the same float64.
 func neighbour(s *source) value.Value {
 	v, _ := value.Number(pick(s, "9007199254740991", "9007199254740992", "9007199254740993", "369553424691494912", "369553424691494913", "9223372036854775808", "18446744073709551615"))
 	return v

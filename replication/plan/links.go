@@ -8,9 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// chooseLinks picks the links; a link exists if either end picks it. Links to the nearest
-// member in each direction keep detours short. Far links are picked by a hash of both names,
-// so that they stay the same when a member joins.
+// chooseLinks decides which members of a sparse fabric replicate directly to each other, and returns each member's neighbours
+// as indexes into p.members. A link exists if either end picks it. Links to the nearest member in each compass direction keep
+// detours short. Far links are picked by a hash of both names, so that most of them stay the same when a member joins.
 func (p *Plan) chooseLinks(s Shape) [][]uint16 {
 	n := len(p.members)
 	linked := make([]bool, n*n)
@@ -60,7 +60,7 @@ func (p *Plan) chooseLinks(s Shape) [][]uint16 {
 	return out
 }
 
-// bandStart returns the rank at which the k-th band of far locations begins: n (k/(far+1))^1.5.
+// bandStart returns where the k-th band begins in a list of members sorted by delay: at n (k/(far+1))^1.5. A member picks one far link in each band.
 func bandStart(n, k, far int) int {
 	cube := func(x int) float64 { return float64(x * x * x) }
 	return int(math.Sqrt(float64(n*n) * cube(k) / cube(far+1)))

@@ -36,7 +36,7 @@ func shapes() []Shape {
 	return []Shape{Default(), {Near: 1, Directions: 2, Far: 1, Children: 2}, {Near: 1, Children: 1}, {Mesh: 3, Directions: 4, Children: 4}, {Far: 1, Children: 3}}
 }
 
-func TestTreesReachAll(t *testing.T) {
+func TestRelayTreesReachEveryMember(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(100) {
 		rng := rand.New(rand.NewSource(seed))
@@ -122,9 +122,9 @@ func countComponents(p *Plan, members []member.Member, without clock.Origin) int
 	return n
 }
 
-// TestLoad checks the guaranteed bounds with 300 locations: an origin sends at most four copies of its log, and no location
+// TestRelayLoadIsBounded checks the guaranteed bounds with 300 locations: an origin sends at most four copies of its log, and no location
 // relays more than twice the mean.
-func TestLoad(t *testing.T) {
+func TestRelayLoadIsBounded(t *testing.T) {
 	t.Parallel()
 	for seed := range int64(3) {
 		members := randomMembers(rand.New(rand.NewSource(seed)), 300)
@@ -166,8 +166,8 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestLinksStay checks that few of the existing links change when a location joins.
-func TestLinksStay(t *testing.T) {
+// TestJoinKeepsMostLinks checks that few of the existing links change when a location joins.
+func TestJoinKeepsMostLinks(t *testing.T) {
 	t.Parallel()
 	members := randomMembers(rand.New(rand.NewSource(5)), 201)
 	before, after := New(members[:200], Default()), New(members, Default())

@@ -39,7 +39,7 @@ func (r *Reader) tooLongError() error {
 	return fmt.Errorf("the row is longer than %d bytes; remove it from the file", r.limits.Row)
 }
 
-// skipMissing consumes the entries that stand for a null or for an empty list.
+// skipMissing checks whether the field's next value is null or an empty list. If so, it consumes that entry from each of the field's columns.
 func (f *field) skipMissing(rep byte) (skipped bool, err error) {
 	if _, def, err := f.columns[0].levels(); err != nil || def >= f.def {
 		return false, err

@@ -64,7 +64,7 @@ func (c *column) releasePage() {
 	c.pageBytes, c.entry, c.count, c.nextValue = 0, 0, 0, 0
 }
 
-// reserve is called before memory is allocated for the current page.
+// reserve charges bytes against the reader's limits. It is called before memory is allocated for the current page.
 func (c *column) reserve(bytes int64) error {
 	r := c.reader
 	if bytes < 0 {

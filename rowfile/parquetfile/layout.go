@@ -37,7 +37,7 @@ const (
 	kindJSON
 )
 
-// memberStats summarises the values that the documents have under one name.
+// memberStats summarises the values of one top-level JSON field across all exported documents. Writer chooses the type of the field's column from it.
 type memberStats struct {
 	name                  string
 	kind                  columnKind

@@ -210,8 +210,8 @@ func (r *Reader) nextGroup() error {
 	return nil
 }
 
-// mergeRest adds the members of layout.Rest. If another program has changed a
-// column since the export, the column's value wins.
+// mergeRest adds the JSON object of the overflow column (layout.Rest), which holds what the typed columns cannot represent. If
+// another program has changed a typed column since the export, that column's value wins.
 func mergeRest(document, rest []byte) ([]byte, error) {
 	columns, err := parseJSON(document)
 	if err != nil {

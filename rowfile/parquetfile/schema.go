@@ -37,7 +37,8 @@ type field struct {
 	children   []*field
 	columns    []*column // the columns of all leaves under this field
 	scalar     scalarConverter
-	// These flags come from an export's layout: NULL means that the document lacks the member; the column holds the members that fit no other column.
+	// Files from Writer set these flags in their metadata. nullIsAbsent: NULL means that the document lacks the member. isRest:
+	// this is the overflow column, with the members that fit no other column.
 	nullIsAbsent, isRest bool
 }
 

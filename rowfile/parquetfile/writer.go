@@ -32,7 +32,7 @@ type Writer struct {
 	buffer     *bufio.Writer
 	members    map[string]*memberStats // by lower-case name, because SQL engines can't tell "id" from "ID"
 	documents  int64
-	hasRest    bool // a member has no column of its own, and goes to layout.Rest
+	hasRest    bool // a member has no column of its own, and goes to the overflow column (layout.Rest)
 	groupBytes int  // rowGroupBytes, except in tests
 }
 

@@ -50,7 +50,7 @@ func roundTrip(t rapid.TB, dir string, groupBytes int, documents []string) []byt
 	return file.Bytes()
 }
 
-func TestDocumentsSurviveParquet(t *testing.T) {
+func TestDocumentsRoundTripThroughParquet(t *testing.T) {
 	t.Parallel()
 	quoted := func(s string) string { return value.String(s).String() }
 	kinds := []*rapid.Generator[string]{
@@ -118,7 +118,7 @@ func TestMembersOfOneTypeAreNativeColumns(t *testing.T) {
 }
 
 // The _rest column holds what the typed columns cannot represent exactly. If another program has edited a typed column, that value wins.
-func TestChangedColumnWinsOverTheRest(t *testing.T) {
+func TestEditedColumnOverridesRestColumn(t *testing.T) {
 	t.Parallel()
 	got, err := mergeRest([]byte(`{"a":2.5,"b":1.5,"c":3}`), []byte(`{"a":1.50,"b":1.50,"c":null,"d":null}`))
 	if want := `{"a":2.5,"b":1.50,"c":3,"d":null}`; err != nil || string(got) != want {

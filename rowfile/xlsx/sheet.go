@@ -214,8 +214,8 @@ type Range struct{ Left, Top, Right, Bottom int }
 
 var mergeTag = regexp.MustCompile(`^(?:[\w.-]+:)?mergeCell\s[^>]*?\bref\s*=\s*["']([A-Z]{1,3}\d{1,9}):([A-Z]{1,3}\d{1,9})["']`)
 
-// Merges returns the first ranges of merged cells. They are stored after all rows, so it searches the bytes for their
-// tags, which is much faster than parsing the sheet twice.
+// Merges returns the ranges of merged cells, at most maxMerges. They are stored after all rows, so it searches the bytes for
+// their tags, which is much faster than parsing the sheet twice.
 func (w *Workbook) Merges(sheet Sheet) (merges []Range, err error) {
 	part, err := w.open(sheet.part)
 	if err != nil {

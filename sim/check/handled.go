@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// HandledOnce checks the results that one location shows for a subscription that all locations share.
-// A result has the form MESSAGE:OUTCOME:PAYLOAD:HANDLER,
-// where the outcome is "done" or "fault". No message may have two results, and exactly the payloads that end with "!" must be faults. At the
-// end of a run, published lists all messages, and each must have a result.
+// HandledOnce checks exactly-once processing, from the results that one location (site) shows for a subscription that all
+// locations share. A result has the form MESSAGE:OUTCOME:PAYLOAD:HANDLER, where the outcome is "done" or "fault" (a dead
+// letter). No message may have two results, and exactly the payloads that end with "!" must be faults. At the end of a run,
+// published lists all messages, and each must have a result.
 func HandledOnce(r *Report, site string, results, published []string) {
 	counts := map[string]int{}
 	for _, result := range results {
@@ -28,8 +28,9 @@ func HandledOnce(r *Report, site string, results, published []string) {
 	}
 }
 
-// SentAsCommitted checks the outgoing requests at the end of a run. Every result that is not a fault needs at least one request, and every
-// request needs a committed result. sent has the requests by result; false excuses one whose sender may have lost commits.
+// SentAsCommitted checks the outgoing requests at the end of a run. Every result that is not a fault needs at least one
+// request, and every request needs a committed result. sent has a key for each result whose request was sent. Its value is
+// false if the sender may have lost commits; that request then needs no result.
 func SentAsCommitted(r *Report, site string, results []string, sent map[string]bool) {
 	committed := map[string]bool{}
 	for _, result := range results {

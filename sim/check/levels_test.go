@@ -8,7 +8,7 @@ import (
 
 // A write that b stored before its disk was rolled back still counts as having had two copies, since no location could have
 // known otherwise. A later write, which b never had, does not.
-func TestCopiesOnADiskThatWasSetBack(t *testing.T) {
+func TestCopiesCountWritesFromBeforeDiskRollback(t *testing.T) {
 	t.Parallel()
 	l := book(t)                       // a ledger: the checker's record of all commits
 	a, b := Book("a", 1), Book("b", 2) // the ledger's names for the two locations

@@ -11,7 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Link is a field by which documents of one collection refer to documents of another.
+// Link is a foreign key: documents of the collection From refer to documents of To by Field.
 type Link struct {
 	From, Field, To string
 	HideChild       bool // a concurrent removal of the parent (in To) hides the child; otherwise the child keeps the parent visible

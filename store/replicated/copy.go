@@ -71,7 +71,7 @@ func ReceiveCopy(store *pebble.DB, log *Log, group uint64, from io.Reader, progr
 		return fmt.Errorf("the copy is at index %d of group %x, from which the log of group %x cannot continue", position.Index, position.Group, group)
 	}
 	b := store.NewBatch()
-	if err := store.Groups.Delete(store, b, []byte{0}, []byte(positionKey)); err != nil {
+	if err := store.Groups.Delete(store, b, []byte{0}, []byte(positionKey)); err != nil { // Groups are encryption groups, unrelated to the raft group
 		return err
 	}
 	Position{Group: group, Partial: true}.addTo(b)

@@ -22,8 +22,9 @@ type Delegate struct {
 
 var _ kv.DB = (*Delegate)(nil)
 
-// Delegate waits until the store has the batches that preceded the grant. If that fails, or the token was used or revoked,
-// the result has already ended. send passes a batch to Grant.Apply, at most once.
+// Delegate returns the write handle for a token, once the store has the batches that preceded its Grant. If that wait fails, or
+// the token was used or revoked, the handle is already invalid: see its Err. send must pass a batch to Grant.Apply at the
+// leader, at most once.
 func (r *Replica) Delegate(ctx context.Context, token Token, send func(ctx context.Context, batch []byte) (Commit, error)) *Delegate {
 	d := &Delegate{guardedStore: guardStore(ctx, r.cfg.Store), replica: r, send: send}
 	if err := d.begin(token); err != nil {

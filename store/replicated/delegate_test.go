@@ -118,7 +118,7 @@ func ignoredFence(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-func TestDelegateEnds(t *testing.T) {
+func TestDelegateEndsOnRevocationRestartOrNewOwner(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		w, m := c.awaitOwner(), c.machines[1]
@@ -173,7 +173,7 @@ func TestRevokeWaitsForBatches(t *testing.T) {
 	})
 }
 
-func TestSampleFence(t *testing.T) {
+func TestFenceRecordMatchesGoldenBytes(t *testing.T) {
 	t.Parallel()
 	const sample = "\x01\x03" + uint64Padding + "\x02" + uint64Padding + "\x04" + "\x00\x00\x00\x00" + uint64Padding + "\x05"
 	wantText(t, string(record{leaseRecord, 2, 4, 0, encodeFence(5)}.encode()), sample)
@@ -183,6 +183,7 @@ func TestSampleFence(t *testing.T) {
 	wantText(t, kvtest.Dump(t, m.store, nil, nil), "") // the store is unchanged, as on an older version without fences
 }
 
+// delegateSinceClaim is a Delegate whose metrics exclude the batches that set up the Raft group and its owner.
 type delegateSinceClaim struct {
 	*Delegate
 	owner sinceClaim
@@ -190,7 +191,7 @@ type delegateSinceClaim struct {
 
 func (d delegateSinceClaim) Metrics() kv.Metrics { return d.owner.Metrics() }
 
-func TestDelegateConforms(t *testing.T) {
+func TestDelegatePassesKVConformanceSuite(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(t *testing.T) kv.DB {
 		owner := startOwner(t, soleMember(t))

@@ -32,7 +32,7 @@ func wantText(t testing.TB, got, want string) {
 	}
 }
 
-func TestSamplesAreWritten(t *testing.T) {
+func TestEncodingMatchesVersion1Samples(t *testing.T) {
 	t.Parallel()
 	m, log := newStateMachine(t), openLog(t)
 	b := m.store.NewBatch()
@@ -56,7 +56,7 @@ func TestSamplesAreWritten(t *testing.T) {
 	wantText(t, stream.String(), sampleCopy)
 }
 
-func TestSamplesAreRead(t *testing.T) {
+func TestVersion1SamplesAreReadable(t *testing.T) {
 	t.Parallel()
 	cfg, db := soleMember(t), openStore(t)
 	kvtest.Put(t, db, "s", sampleSnapshot, "vCurrentTerm", uint64Padding+"\x03", "x"+uint64Padding+"\x09", sampleEntry)

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// ErrLog marks a failure of the log's store, as opposed to the replicated one.
+// ErrLog marks a failure of the store that holds the raft log, as opposed to the replicated store.
 var ErrLog = errors.New("the shared log has failed on this machine")
 
 // guardedLog stops the replica when the disk fails. Raft panics if it cannot read an entry or store a term, so those calls

@@ -87,7 +87,7 @@ func belowPosition(upper []byte) []byte {
 	return upper
 }
 
-// ownerSnapshot hides the position from scans.
+// ownerSnapshot is the snapshot of an Owner or a Delegate. Its scans exclude the reserved key of the Position.
 type ownerSnapshot struct{ kv.Snapshot }
 
 // Scan implements kv.Reader.

@@ -84,6 +84,7 @@ func reusedID(c *cluster, mutated bool) error {
 	return c.violations(first, behind)
 }
 
+// earlyAcknowledgement writes at an isolated owner (the writing leader). If mutated, the write is acknowledged before it is committed.
 func earlyAcknowledgement(c *cluster, mutated bool) error {
 	w := c.awaitOwner()
 	if w.isolate(); mutated {
@@ -121,6 +122,7 @@ func writeBypassingLog(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
+// incompleteCopy makes a machine catch up with a full copy of the store. If mutated, the copy loses its batches.
 func incompleteCopy(c *cluster, mutated bool) error {
 	leaveBehind(c)
 	c.machines[2].dropsFrames.Store(mutated)

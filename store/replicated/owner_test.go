@@ -59,7 +59,7 @@ func (s sinceClaim) Metrics() kv.Metrics {
 	return m
 }
 
-func TestOwnerConforms(t *testing.T) {
+func TestOwnerPassesKVConformanceSuite(t *testing.T) {
 	t.Parallel()
 	kvtest.Run(t, func(t *testing.T) kv.DB {
 		owner := startOwner(t, soleMember(t))

@@ -52,7 +52,7 @@ func PositionOf(store kv.Reader) (Position, error) {
 	return decodePosition(data)
 }
 
-// Detach makes a copy of a replicated store an ordinary one.
+// Detach removes the Position from a store, which turns a copy of a replicated store into a standalone one.
 func Detach(store kv.DB) error {
 	if err := checkNotPartial(store); err != nil {
 		return err

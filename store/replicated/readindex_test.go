@@ -71,7 +71,8 @@ func skippedAwait(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// followerAhead reads at a follower and then at the owner, while the owner has not yet applied a committed batch.
+// followerAhead reads at a follower and then at the owner, while the owner has not yet applied a committed batch. If mutated,
+// the owner announces that commit to the follower too early.
 func followerAhead(c *cluster, mutated bool) error {
 	w := c.awaitOwner()
 	w.appliesLate.Store(true)
@@ -87,7 +88,8 @@ func followerAhead(c *cluster, mutated bool) error {
 	return c.violations(c.machines...)
 }
 
-// uncheckedTerm awaits a commit at a deposed leader, whose log has a different entry at that index.
+// uncheckedTerm awaits a commit at a deposed leader, whose log has a different entry at that index. If mutated, the commit
+// names the old term, so that entry passes for it.
 func uncheckedTerm(c *cluster, mutated bool) error {
 	old := c.awaitOwner()
 	term := old.replica.raft.CurrentTerm()
@@ -108,7 +110,7 @@ func uncheckedTerm(c *cluster, mutated bool) error {
 }
 
 // A follower that already has an entry applies it in Await, without waiting for Raft to announce the commit.
-func TestAwaitNeedsNoMessageOfRaft(t *testing.T) {
+func TestAwaitAppliesEntryBeforeRaftAnnouncesCommit(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		w, follower := c.awaitOwner(), c.machines[1]

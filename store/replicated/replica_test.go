@@ -23,7 +23,7 @@ func wantError(t testing.TB, err error, targets ...error) {
 }
 
 // A machine that returns after the entries it needs were truncated catches up promptly, with a single copy of the store.
-func TestReturnAfterTheCutTakesOneCopy(t *testing.T) {
+func TestCatchUpAfterLogTruncationNeedsOneCopy(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		late := c.machines[2]
@@ -62,7 +62,7 @@ func TestTrimKeepsWhatOthersNeed(t *testing.T) {
 }
 
 // The leader resends entries for which it got no reply. The follower must accept them even if it has since truncated them from its log.
-func TestFollowerAcceptsWhatItHasCut(t *testing.T) {
+func TestFollowerAcceptsResentTruncatedEntries(t *testing.T) {
 	t.Parallel()
 	simulate(t, threeMachines, func(c *cluster) {
 		follower := c.machines[2]

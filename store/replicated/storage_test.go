@@ -20,7 +20,7 @@ func newStateMachine(t testing.TB) *stateMachine {
 }
 
 // A large batch is split over several log records. It is applied only if all parts arrive in order, with no change of owner in between.
-func TestBatchCountsOnlyWithAllItsParts(t *testing.T) {
+func TestSplitBatchIsAppliedOnlyWhenComplete(t *testing.T) {
 	t.Parallel()
 	data := []byte(sampleBatch)
 	first, second, last := record{partRecord, 2, 1, 0, data[:5]}, record{partRecord, 2, 1, 1, data[5:14]}, record{batchRecord, 2, 1, 2, data[14:]}

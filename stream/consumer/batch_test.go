@@ -105,8 +105,8 @@ func TestRandomFailures(t *testing.T) {
 	}
 }
 
-// TestStepsAdapt checks that batches grow up to the limit while there is a backlog, and are bisected to isolate a failing message.
-func TestStepsAdapt(t *testing.T) {
+// TestBatchesGrowAndSplitOnFailure checks that batches grow up to the limit while there is a backlog, and are bisected to isolate a failing message.
+func TestBatchesGrowAndSplitOnFailure(t *testing.T) {
 	t.Parallel()
 	s := &fakeHandler{poison: map[int]bool{10: true}, busy: func() bool { return false }}
 	for m := range 40 {

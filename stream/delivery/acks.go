@@ -52,7 +52,8 @@ func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack
 	}
 }
 
-// prepareAcks returns nil and no error when dead letters have to be stored first, because the position counts them as done.
+// prepareAcks does the work of PrepareAcks; the caller holds the lock s.storing. It returns nil and no error if dead letters
+// must be stored first, because the new position would count them as acknowledged.
 func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,7 +26,7 @@ func (w *harness) commitAck(ack Ack, committed bool) error {
 }
 
 // An acknowledgement in a transaction takes effect if and only if the transaction commits.
-func TestSettle(t *testing.T) {
+func TestTransactionalAckTakesEffectOnlyOnCommit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Timeout: time.Minute, Backoff: time.Second, MaxBackoff: time.Minute})

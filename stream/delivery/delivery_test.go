@@ -154,7 +154,7 @@ func (w *harness) expectNoMessage(c *Consumer) {
 	}
 }
 
-func TestASubscriptionGoesOnWhereItsConsumersStopped(t *testing.T) {
+func TestSubscriptionResumesFromStoredPosition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{})
@@ -211,7 +211,7 @@ func TestFlushMakesAcknowledgementsDurable(t *testing.T) {
 	})
 }
 
-func TestASlowConsumerDelaysNobody(t *testing.T) {
+func TestSlowConsumerDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeStream()
@@ -239,7 +239,7 @@ func TestASlowConsumerDelaysNobody(t *testing.T) {
 	})
 }
 
-func TestAcknowledgementsOfOthers(t *testing.T) {
+func TestOnlyTheHolderMayAcknowledge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Timeout: time.Minute})
@@ -272,7 +272,7 @@ func TestAcknowledgementsOfOthers(t *testing.T) {
 }
 
 // A message that has exhausted its attempts is stored as a dead letter, together with a position that has passed it.
-func TestDeadMessagesLeaveWithThePosition(t *testing.T) {
+func TestDeadLettersAreStoredWithThePosition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("bad", "good"), subscription.Config{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Minute})
@@ -301,7 +301,7 @@ func TestDeadMessagesLeaveWithThePosition(t *testing.T) {
 	})
 }
 
-func TestReplaceEndsConsumersAndKeepsWhatTheyDid(t *testing.T) {
+func TestReplaceEndsConsumersAndStoresTheirAcks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b"), subscription.Config{})
@@ -328,7 +328,7 @@ func TestReplaceEndsConsumersAndKeepsWhatTheyDid(t *testing.T) {
 }
 
 // Unacknowledged messages that retention has removed are not redelivered.
-func TestMessagesThatAreGoneAreDone(t *testing.T) {
+func TestExpiredMessagesAreNotRedelivered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{})
@@ -399,7 +399,7 @@ func checkNothingIsLost(t *testing.T, r env.Rand) {
 }
 
 // HasNext waits until the stream has been read for the consumer, so it does not miss an available message.
-func TestMore(t *testing.T) {
+func TestHasNextWaitsForTheFirstRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a", "b", "c"), subscription.Config{Mode: subscription.Shared, Attempts: 1})
@@ -419,7 +419,7 @@ func TestMore(t *testing.T) {
 	})
 }
 
-func TestASubscriptionIsFreeWhenItsLastConsumerHasLeft(t *testing.T) {
+func TestWhileIdleSucceedsAfterLastConsumerLeaves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a"), subscription.Config{})
@@ -436,7 +436,7 @@ func TestASubscriptionIsFreeWhenItsLastConsumerHasLeft(t *testing.T) {
 }
 
 // Skipping filtered-out messages stores the position only rarely, while an acknowledgement stores it promptly.
-func TestPassingStoresSeldom(t *testing.T) {
+func TestSkippedMessagesRarelyStoreThePosition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream(), subscription.Config{})
@@ -504,7 +504,7 @@ func TestOnlyWantedMessages(t *testing.T) {
 }
 
 // A consumer that joins while the subscription is shutting down after its last consumer gets a fresh Start, with its own filter.
-func TestJoiningWhatEnds(t *testing.T) {
+func TestJoinDuringShutdownRestartsTheSubscription(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream(), subscription.Config{})
@@ -519,7 +519,7 @@ func TestJoiningWhatEnds(t *testing.T) {
 	})
 }
 
-func TestAFailedMessageWaitsAlsoWhenItsConsumersLeave(t *testing.T) {
+func TestRetryBackoffSurvivesWithoutConsumers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHarness(t, newFakeStream("a"), subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Minute})

@@ -58,7 +58,8 @@ func (s *runner) fill() (more bool, err error) {
 // roomCheckInterval is how often a subscription whose table of parked messages is full checks it for room.
 const roomCheckInterval = 10 * time.Second
 
-// checkRoom calls Lot.CheckRoom if that is due. The caller holds mu, which it releases while it waits.
+// checkRoom periodically checks whether a full table of parked messages accepts more again. The caller holds mu, which
+// checkRoom releases while it waits.
 func (s *runner) checkRoom() error {
 	if !s.lot.Full() || s.clock.Monotonic() < s.nextRoomCheck {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 // If the last consumer's lease expires on a message's final attempt, the message is dead-lettered without waiting for another
 // consumer. The subscription stops even if that write fails.
-func TestTheLastConsumerLeavesNoDeadMessages(t *testing.T) {
+func TestExpiryOfLastLeaseStoresDeadLetters(t *testing.T) {
 	t.Parallel()
 	for name, storeErr := range map[string]error{"stored": nil, "broken": errors.New("disk")} {
 		t.Run(name, func(t *testing.T) {

@@ -25,6 +25,7 @@ type reader struct {
 	bytes int
 }
 
+// batch is a cache entry: the decoded messages that one transaction has published.
 type batch struct {
 	number   uint64
 	bytes    int

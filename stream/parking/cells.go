@@ -208,14 +208,15 @@ func ReadCopy(source Source, ref Ref) (data []byte, err error) {
 	return data, err
 }
 
-// Summary describes a lot.
+// Summary describes the parked messages of a subscription or partition.
 type Summary struct {
 	Messages int64
 	Skipped  int64 // messages that expired while they were parked
 	Due      int64 // when the first message can be delivered, in Unix milliseconds; valid if there are Messages
 }
 
-// Summary reads one cell, unless a truncation has removed only some of the messages.
+// Summary counts the parked messages. It reads only the header, except that it must also scan the messages that a truncation of
+// the stream has removed, if others remain.
 func (v *View) Summary() (Summary, error) {
 	h := v.header()
 	if h.newest.Less(v.Truncated) {

@@ -41,6 +41,8 @@ func (s *Subscription) Backlogs(v *fabric.View, coll *fabric.Collection, all []P
 	return counts, err
 }
 
+// countBacklogs counts the unhandled messages of each partition. A checkpoint covers the messages up to its version vector
+// Done, except for the ranges in Pending, so the count is the messages after Done plus those pending ones.
 func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, checkpoints []Checkpoint) ([]int64, error) {
 	var uncovered fabric.MessageCount
 	pending := map[clock.Stamp]bool{} // the batches that a checkpoint covers in part
@@ -84,7 +86,7 @@ func eachKey(v *fabric.View, coll *fabric.Collection, stamp clock.Stamp, visit f
 		for index := b.First; more && r.Next(&m); index++ {
 			more = visit(index, m.Key)
 		}
-		return more && b.Divided()
+		return more && b.Divided() // another fragment of the batch may follow
 	})
 }
 

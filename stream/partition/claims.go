@@ -24,8 +24,8 @@ func (s *Status) OwnedBy(o clock.Origin) bool { return s.Home == o && s.Term != 
 // Claim is one transaction that takes ownership of partitions by beginning new terms.
 type Claim struct{ Partitions []Status }
 
-// Transaction returns the writes of the claim. Commit waits for their outcome even after its deadline, because a term that is committed
-// after its claim has finished would fence consumers.
+// Transaction returns the transaction that writes a new term for each partition. Fabric.Commit waits for its outcome even after
+// the deadline: a term that was committed after its claim had been given up would fence out running consumers.
 func (c *Claim) Transaction(newTerm func() string) fabric.Transaction {
 	t := fabric.Transaction{Certain: true} // wait for the outcome even after the deadline
 	for i := range c.Partitions {

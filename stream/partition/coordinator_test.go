@@ -79,7 +79,7 @@ func TestClaimOutlivesItsRequest(t *testing.T) {
 
 // While a claim is in flight, this location can already be the partition's home but still have the old term. Consumers must
 // wait until the claim finishes.
-func TestConsumersWaitForTheTerm(t *testing.T) {
+func TestConsumersWaitForClaimInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newUnclaimedSet(t, "exclusive")
@@ -126,9 +126,9 @@ func TestWorkerKeepsItsPartitionBetweenPulls(t *testing.T) {
 	})
 }
 
-// TestPartitionThatReturns advances a partition's checkpoint as another location would, before ownership returns within the
+// TestOpenReloadsCheckpointAdvancedElsewhere advances a partition's checkpoint as another location would, before ownership returns within the
 // same term. Open must resume from that checkpoint.
-func TestPartitionThatReturns(t *testing.T) {
+func TestOpenReloadsCheckpointAdvancedElsewhere(t *testing.T) {
 	t.Parallel()
 	s := newUnclaimedSet(t, "exclusive")
 	key := s.sub.Key(Whole())

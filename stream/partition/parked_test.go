@@ -162,7 +162,7 @@ func (s *subscriber) countMessages(name string) int64 {
 	return n
 }
 
-func TestDelayedMessagesTakeNoRoom(t *testing.T) {
+func TestDelayedMessagesDoNotOccupyTheWindow(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"exclusive", "shared", "key-shared"} {
 		forLocalAndGlobal(t, kind, func(t *testing.T, s *subscriber) {
@@ -304,9 +304,9 @@ func TestTruncationAndSeekClearParkedMessages(t *testing.T) {
 	})
 }
 
-// TestEarlierPositionsAreParked stores a position that lists a full window of delayed messages as unacknowledged, as older
+// TestDelayedMessagesInLegacyPositionAreParked stores a position that lists a full window of delayed messages as unacknowledged, as older
 // versions did. They must be parked. In the second round they already are, as after a snapshot has rolled the position back.
-func TestEarlierPositionsAreParked(t *testing.T) {
+func TestDelayedMessagesInLegacyPositionAreParked(t *testing.T) {
 	t.Parallel()
 	forLocalAndGlobal(t, "exclusive", func(t *testing.T, s *subscriber) {
 		late := numberedPayloads("late", smallWindow)
@@ -391,7 +391,7 @@ func TestAnotherLocationClaimsOverdueMessages(t *testing.T) {
 }
 
 // Dropping a stream ends its consumers, even one that cannot accept more messages.
-func TestADropEndsAConsumerWithoutRoom(t *testing.T) {
+func TestDroppingStreamEndsConsumerWithFullWindow(t *testing.T) {
 	t.Parallel()
 	forLocalAndGlobal(t, "exclusive", func(t *testing.T, s *subscriber) {
 		s.publish("", 0, "held")

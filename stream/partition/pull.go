@@ -208,8 +208,8 @@ func (s *Set) pinCallbacks(p Partition, worker bool) (busy func() bool, ended fu
 	}
 }
 
-// drainReady collects the messages that are ready. caughtUp reports that the pull is full, or that every partition was read
-// since its consumer joined.
+// drainReady collects the messages that are ready. caughtUp reports that the pull has its maximum number of messages, or that
+// every partition was read since its consumer joined.
 func (p *puller) drainReady() (caughtUp bool, err error) {
 	caughtUp = true
 	for i := range p.consumers {

@@ -14,7 +14,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// flakyStore fails the scans of a stream's stamps while failing is set.
+// flakyStore fails the scans of a stream's index by commit stamp, whose key prefix ends in "s", while failing is set.
 type flakyStore struct {
 	kv.DB
 	failing atomic.Bool

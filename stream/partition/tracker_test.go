@@ -207,7 +207,8 @@ func (p *pair) handle(rng *rand.Rand, owner int, part partition.Partition, r par
 	return r
 }
 
-// TestSeekCoversTheEarlierBatchesOfEachOrigin ends the stream with more bytes than a seek reads ahead, or with few.
+// After a seek, the cursor's version vector Done must cover exactly the batches before the new position, from both publishing
+// locations. With the large size, the batches after the position exceed what a seek reads ahead.
 func TestSeekCoversTheEarlierBatchesOfEachOrigin(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 512 << 10} {

@@ -1,5 +1,6 @@
-// Package retained stores the last message of each key of a stream. Retained messages are documents of the collection STREAM-retained, which
-// replicate as other documents do, can be queried and do not expire. The package checks no permissions.
+// Package retained implements MQTT's retained messages: it stores the last such message of each key of a stream. They are
+// documents of the collection STREAM-retained, which replicate as other documents do, can be queried and do not expire. The
+// package checks no permissions.
 package retained
 
 import (

@@ -2,7 +2,7 @@ package subscription
 
 import "slices"
 
-// HasExhausted reports whether a message has used up its attempts and is not yet on its way to the dead-letter stream.
+// HasExhausted reports whether any message has used up its attempts and is still waiting to be dead-lettered.
 func (m *Machine) HasExhausted() bool {
 	return slices.ContainsFunc(m.items, func(it item) bool {
 		return it.state == deadLettering || it.state == failedUnstored && m.Attempts > 0 && it.failedAttempts >= m.Attempts

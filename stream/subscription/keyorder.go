@@ -2,7 +2,9 @@ package subscription
 
 import "slices"
 
-// blockedKeys holds the keys of a KeyShared subscription that have a message awaiting a retry. In other modes it is nil and blocks nothing.
+// blockedKeys preserves the order of each key's messages in a KeyShared subscription: while one awaits a retry, the later ones
+// are held back. It is indexed by the hash of the key, and identifies messages by their sequence numbers in the Machine's
+// in-memory window. In other modes it is nil and blocks nothing.
 type blockedKeys map[uint64]*blockedKey
 
 type blockedKey struct {

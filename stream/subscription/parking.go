@@ -43,7 +43,8 @@ func (w *window) InTransit(id ID) bool {
 	return it.state == parking || id.Recalled() && !it.delivered && it.state != done
 }
 
-// Unpark lets Done accept a message in transit, if its last delivery went to this consumer. The caller calls Done next, and has no commit under way.
+// Unpark prepares a late acknowledgement of a message for which InTransit holds. It reports false unless the last delivery went
+// to this consumer. The caller must have no commit in flight, and calls Done next.
 func (w *window) Unpark(id ID, consumer uint64) bool {
 	number, _ := w.find(id)
 	if !w.InTransit(id) || w.at(number).failedBy != consumer {

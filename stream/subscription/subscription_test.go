@@ -402,7 +402,7 @@ func offerKeys(m *Machine, keys ...uint64) {
 	m.Offer(list)
 }
 
-func TestSharing(t *testing.T) {
+func TestSharedModeSpreadsMessagesOverConsumers(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: Shared, Window: 10}, Position{})
 	for c := range uint64(3) {
@@ -432,7 +432,7 @@ func TestTakeoverKeepsOrder(t *testing.T) {
 }
 
 // A key stays with its consumer while it has messages in flight, even if other consumers join.
-func TestKeyStays(t *testing.T) {
+func TestKeyStaysWithItsConsumerWhileInFlight(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: KeyShared, Window: 100}, Position{})
 	if err := m.Join(1, 50); err != nil {
@@ -464,7 +464,7 @@ func TestKeyStays(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidAcknowledgementsAreRejected(t *testing.T) {
 	t.Parallel()
 	m := New(Config{Mode: Shared, Window: 10}, Position{})
 	m.Offer([]Message{{ID: ID{1, 0}}, {ID: ID{1, 1}}})

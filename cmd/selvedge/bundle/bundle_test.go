@@ -24,7 +24,7 @@ func writeFolder(t *testing.T, files ...string) string {
 	return root
 }
 
-func TestFilesAndPackagesAreBundledAlikeEverywhere(t *testing.T) {
+func TestBundleIsIndependentOfRootFolder(t *testing.T) {
 	t.Parallel()
 	files := []string{
 		"functions/f.ts", "import { a } from '../lib/a.js'\nimport b from 'b'\nimport c from '../c.json'\nimport page from '../p.html'\nexport default () => [a, b, c, page]",
@@ -98,7 +98,7 @@ func TestExampleOfTheGuide(t *testing.T) {
 	}
 }
 
-func TestBrowserHasTheClient(t *testing.T) {
+func TestBrowserBundlesEmbeddedOrInstalledClient(t *testing.T) {
 	t.Parallel()
 	const app = "import { connect } from '@selvedge-db/client'\nconnect({})"
 	if r, err := Browser(writeFolder(t, "app.ts", app), "app.ts"); err != nil || !strings.Contains(r.Code, "SelvedgeError") || len(r.Inputs) != 1 {

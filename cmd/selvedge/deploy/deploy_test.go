@@ -60,7 +60,7 @@ func (s scriptedLocation) prepare(t *testing.T, manifest string, environment map
 	return Target{Client: c, Getenv: func(name string) string { return environment[name] }, Messages: io.Discard}.Prepare(t.Context(), p, true)
 }
 
-func TestApplyWaits(t *testing.T) {
+func TestApplyWaitsForLockOrJoiningLocation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		upgrade := func(lowest uint32) reply {

@@ -164,7 +164,7 @@ func TestAliasesAreBounded(t *testing.T) {
 	wantProblems(t, writeProject(t, texts{ManifestFile: manifest}), "aliases expand to more than")
 }
 
-func TestAllProblemsAtOnce(t *testing.T) {
+func TestLoadReportsAllProblemsAtOnce(t *testing.T) {
 	t.Parallel()
 	dir := writeProject(t, texts{ManifestFile: "functions:\n  gret:\n", "functions/greet.js": "", "functions/greet.ts": "", "functions/x.py": "",
 		"functions/bad.ts": "import '../lib/bad'", "lib/bad.ts": "\n\nlet x = = 1",

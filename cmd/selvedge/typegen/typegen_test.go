@@ -9,7 +9,7 @@ import (
 )
 
 // The tests of the JavaScript client run tsc over the same project.
-func TestShop(t *testing.T) {
+func TestTypesOfShopProject(t *testing.T) {
 	t.Parallel()
 	definition, err := os.ReadFile("testdata/shop/selvedge.yaml")
 	if err != nil {

@@ -27,7 +27,7 @@ func summary(f *File) string {
 	return strings.Join(parts, ", ")
 }
 
-func TestFilesAsPeopleHaveThem(t *testing.T) {
+func TestReadAcceptsCommonFormats(t *testing.T) {
 	t.Parallel()
 	known := loadCities()
 	for name, c := range map[string]struct{ text, want string }{
@@ -63,7 +63,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 }
 
 // Users with a country but no known city are distributed over the country's cities by population.
-func TestCountryAlone(t *testing.T) {
+func TestCountryOnlyUsersAreDistributed(t *testing.T) {
 	t.Parallel()
 	f, err := Read(rowfile.Input{Stream: strings.NewReader("city,country,users\n,Italy,600\nHamlet,Italy,400\n,USA,10\n,Nowhere,5\n")}, loadCities())
 	if err != nil {
@@ -90,8 +90,8 @@ func TestRowsWithoutACountAreNoted(t *testing.T) {
 	}
 }
 
-// Each error names the line, and says what to do.
-func TestErrorsNameLineAndCure(t *testing.T) {
+// An error names the line, if it concerns one, and says what is wrong or what to do.
+func TestErrorsNameLineAndRemedy(t *testing.T) {
 	t.Parallel()
 	known := loadCities()
 	for text, want := range map[string][]string{

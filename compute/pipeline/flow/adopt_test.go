@@ -81,7 +81,7 @@ func TestChangedProgramsKeepState(t *testing.T) {
 
 // When a program has two queries with identical windows, a change must not mix up their aggregates. Before the change, s
 // receives the values 1, 2 and 9, and r receives 100.
-func TestQueriesKeepTheirOwnTotals(t *testing.T) {
+func TestRedeployKeepsAggregatesOfSimilarQueriesApart(t *testing.T) {
 	t.Parallel()
 	const (
 		streams = "@App:placement('one') CREATE STREAM s (v LONG); CREATE STREAM r (v LONG); CREATE TABLE t (_key STRING, n LONG); "

@@ -122,7 +122,7 @@ func checkChain(t *testing.T, seed uint64, mutate func(*flow.Step), chain ...nai
 	return len(rows), nil
 }
 
-func TestArrivalChangesNoResult(t *testing.T) {
+func TestResultsAreIndependentOfArrivalOrder(t *testing.T) {
 	t.Parallel()
 	queries := naiveQueries()
 	for i, first := range queries {
@@ -142,7 +142,7 @@ func TestArrivalChangesNoResult(t *testing.T) {
 }
 
 // checkChain detects bugs in event-time handling that are injected on purpose.
-func TestMutantsOfEventTimeFail(t *testing.T) {
+func TestInjectedEventTimeBugsAreDetected(t *testing.T) {
 	t.Parallel()
 	arrivals := uint16(0)
 	for name, mutate := range map[string]func(*flow.Step){
@@ -166,17 +166,17 @@ func checkNetworkPartition(t *testing.T, q naiveQuery, seed uint64, tamper func(
 	text := strings.ReplaceAll(q.text, "$", "s")
 	c := newArrivalCheck(t, "@App:provisional('1 sec') "+twoStreams+"INSERT INTO o SELECT "+text+" HAVING v % 2 == 0;", seed)
 	c.tamper = tamper
-	behindCut := map[bool][]flow.Event{}
+	byWithheld := map[bool][]flow.Event{}
 	for _, e := range c.events {
-		cut := e.Origin == 3 && e.At > 150
-		behindCut[cut] = append(behindCut[cut], e)
+		withheld := e.Origin == 3 && e.At > 150
+		byWithheld[withheld] = append(byWithheld[withheld], e)
 	}
-	if c.deliver(behindCut[false], 150, 1150); slices.ContainsFunc(c.rows, func(r flow.Row) bool { return r.Revision != nil }) {
+	if c.deliver(byWithheld[false], 150, 1150); slices.ContainsFunc(c.rows, func(r flow.Row) bool { return r.Revision != nil }) {
 		t.Error("a provisional row has come early")
 	}
 	c.deliver(nil, 150, 1300)
 	c.deliver(nil, 0, 9000) // after a restart, the location does not know up to when the logs are complete
-	c.deliver(behindCut[true], endOfTime, endOfTime)
+	c.deliver(byWithheld[true], endOfTime, endOfTime)
 	for _, row := range c.rows {
 		if row.Revision != nil {
 			kinds[row.Revision.Kind]++

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// batches buffers entries (cells) in the state table until a part, which is one key of PARTITION WITH, has received a given
-// number of rows. It then releases them in key order, over as many steps (size-limited transactions) as needed.
+// batches buffers the contents of count-based batches in the state table. Each key of PARTITION WITH (a "part") has one open
+// batch. When that has received a given number of rows, its members are released in key order, over as many steps (size-limited
+// transactions) as needed.
 //
 //	openSpace | part       -> the batch that takes rows
 //	memberSpace | id | key -> a member of a batch

@@ -15,9 +15,9 @@ type patternEvent struct {
 	k, v int
 }
 
-// TestBranchesEqualPlainComputations runs patterns over random rows, with restarts in between, and compares the matches with
+// TestBranchingPatternsMatchNaiveModels runs patterns over random rows, with restarts in between, and compares the matches with
 // those of naive implementations.
-func TestBranchesEqualPlainComputations(t *testing.T) {
+func TestBranchingPatternsMatchNaiveModels(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		query string
@@ -151,7 +151,7 @@ func TestLongPatternsAreBounded(t *testing.T) {
 }
 
 // A pattern without EVERY matches only once. If its first row exceeds the state limit, a later row can still start the match.
-func TestOnlyMatchesThatFindNoRoom(t *testing.T) {
+func TestSingleMatchPatternStartsAfterOversizedRow(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{"a=s -> b=s[v == 'b']", "a=s+ -> b=s[v == 'b']"} {
 		run := compile(t, `CREATE STREAM s (v STRING); INSERT INTO o SELECT b.v AS v FROM `+pattern+`;`).New()

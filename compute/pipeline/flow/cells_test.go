@@ -185,7 +185,7 @@ func (c *cellRun) processInRandomSteps(seed uint64, events []flow.Event) (rows [
 	return rows
 }
 
-func TestStepsAndRestartsChangeNothing(t *testing.T) {
+func TestResultsAreIndependentOfStepsAndRestarts(t *testing.T) {
 	t.Parallel()
 	for _, program := range version1Programs() {
 		plan := compile(t, program)
@@ -205,9 +205,9 @@ func TestStepsAndRestartsChangeNothing(t *testing.T) {
 	}
 }
 
-// TestTimerBelowTheBoundIsMissed injects a bug: commits never decrease the stored lower bound of the timers. The comparison
+// TestInjectedTimerBoundBugIsDetected injects a bug: commits never decrease the stored lower bound of the timers. The comparison
 // must then show missing rows.
-func TestTimerBelowTheBoundIsMissed(t *testing.T) {
+func TestInjectedTimerBoundBugIsDetected(t *testing.T) {
 	t.Parallel()
 	plan, events := compile(t, version1Programs()[0]), mixedEvents(1, 120)
 	mutant, dropped := newCellRun(t, plan, nil), 0

@@ -11,7 +11,7 @@ import (
 
 // Sessions and absence patterns emit rows whose event time has already passed. A downstream window must wait for these rows,
 // and not count them as late.
-func TestRowsThatComeLateByThemselves(t *testing.T) {
+func TestDownstreamWindowWaitsForSessionsAndAbsences(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ first, want string }{
 		{`SELECT count() AS n FROM s WINDOW SESSION(30 sec)`, `out{"n":1}`},
@@ -35,7 +35,7 @@ INSERT INTO out SELECT count() AS n FROM between WINDOW TUMBLING_TIME(1 sec);`)
 }
 
 // When one query refuses a row because its state is full, another query that reads the same row still gets it.
-func TestOneFullQueryLeavesTheOthers(t *testing.T) {
+func TestStateLimitInOneQueryDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO all SELECT v FROM s;
 INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 hour); INSERT INTO out SELECT str:length(v) AS n FROM all;`).New()
@@ -50,7 +50,7 @@ INSERT INTO kinds SELECT distinctCount(v) AS n FROM all WINDOW TUMBLING_TIME(1 h
 }
 
 // Replacing each group's short text by a long one counts towards the state limit.
-func TestLongValuesFillWindows(t *testing.T) {
+func TestGrowingValuesCountTowardsStateLimit(t *testing.T) {
 	t.Parallel()
 	for _, window := range []string{"TUMBLING_TIME(1 hour)", "SESSION(1 hour)"} {
 		r := compile(t, `CREATE STREAM s (k LONG, v STRING); INSERT INTO out SELECT k, v FROM s WINDOW `+window+` GROUP BY k;`).New()
@@ -67,7 +67,7 @@ func TestLongValuesFillWindows(t *testing.T) {
 }
 
 // A pattern without EVERY matches only once, but a partial match that expires does not count: the pattern starts again.
-func TestOneMatchThatIsTooLateBeginsAgain(t *testing.T) {
+func TestSingleMatchPatternRestartsAfterTimeout(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO out SELECT a.v AS a, b.v AS b FROM a=s[v < 10] -> b=s[v > 10] WITHIN 1 sec;`)
 	run := plan.New()
@@ -83,7 +83,7 @@ func TestOneMatchThatIsTooLateBeginsAgain(t *testing.T) {
 }
 
 // After an absence (NOT ... FOR), a pattern continues with the first matching row after that period.
-func TestWhatFollowsAnAbsence(t *testing.T) {
+func TestPatternContinuesAfterAbsence(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k STRING, v LONG);
 INSERT INTO out SELECT a.k AS k, c.v AS v FROM EVERY (a=s[v == 1]) -> NOT s[v == 2 AND k == a.k] FOR 5 sec -> c=s[v > 2 AND k == a.k];`).New()

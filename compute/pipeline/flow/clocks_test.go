@@ -20,7 +20,7 @@ func timedEvent(published, at int64, payload string) flow.Event {
 
 // A malformed message, or one with a wrong time, must not make valid messages late. It comes before or between two valid ones,
 // both live and in a backfill.
-func TestWrongMessagesMakeNoOthersLate(t *testing.T) {
+func TestBadMessageDoesNotMakeValidOnesLate(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		validTime int64

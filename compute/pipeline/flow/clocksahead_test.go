@@ -4,7 +4,7 @@ import "testing"
 
 // Earlier versions stored a source clock that ran ahead after an event from the future. Once the source is idle, the watermark
 // must not keep that lead.
-func TestStoredClockFallsBack(t *testing.T) {
+func TestIdleSourceClockLosesItsStoredLead(t *testing.T) {
 	t.Parallel()
 	c := clocks{oneOrigin: true, list: []sourceClock{{published: 1000, eventTime: 61_000}}, combinedWatermark: 61_000}
 	c.advanceIdle(70_000, nil)

@@ -62,7 +62,7 @@ INSERT INTO copies SELECT v FROM a; INSERT INTO o SELECT count() AS n FROM b WIN
 	c.wantAtEnd(`o{"n":1}`)
 }
 
-func TestSwappedDelaysKeepTheirRows(t *testing.T) {
+func TestReorderedDelayQueriesKeepTheirRows(t *testing.T) {
 	t.Parallel()
 	const low, high = "INSERT INTO o SELECT 'low' AS x FROM s[v < 5] WINDOW DELAY(1 min);", "INSERT INTO o SELECT 'high' AS x FROM s[v >= 5] WINDOW DELAY(1 min);"
 	c := newCellRun(t, compile(t, mixedStream2+low+high), nil)
@@ -108,7 +108,7 @@ func TestWindowsWithoutEffectAreRefused(t *testing.T) {
 	}
 }
 
-// heldJoin is a join whose watermark does not advance in steps without Upto, as during a network partition.
+// heldJoin is a join whose watermark stalls while the input is not known to be complete (Step.Upto is 0), as during a network partition.
 const heldJoin = "@App:placement('one') " + mixedStream +
 	"INSERT INTO o SELECT a.v FROM s[p == 0] WINDOW SLIDING_TIME(1 sec) AS a JOIN s[p == 1] WINDOW SLIDING_TIME(1 sec) AS b ON a.k == b.k;"
 
@@ -117,7 +117,7 @@ func sideEvent(side int, at int64) flow.Event {
 }
 
 // Joining a backlog of old rows does not read all the newer rows that the join has stored.
-func TestABacklogDoesNotPassAllNewerRowsOfAJoin(t *testing.T) {
+func TestJoinOfBacklogSkipsNewerRows(t *testing.T) {
 	t.Parallel()
 	const seconds = 300
 	c, pairs := newCellRun(t, compile(t, heldJoin), nil), 0

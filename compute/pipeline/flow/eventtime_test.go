@@ -82,8 +82,8 @@ func TestStoredMonthKeepsItsBounds(t *testing.T) {
 	}
 }
 
-// After a change from 30-day windows to months, a partition's next window starts where its last one ended.
-func TestClosedDaysOfAKeyStayClosed(t *testing.T) {
+// After a change from 30-day windows to months, the next window of a PARTITION WITH key starts where its last one ended.
+func TestMonthWindowStartsAfterClosed30DayWindow(t *testing.T) {
 	t.Parallel()
 	plan := func(size string) *flow.Plan {
 		return compile(t, "CREATE STREAM s (v LONG); PARTITION WITH (v OF s) BEGIN INSERT INTO o SELECT time:date(windowStart()) AS w FROM s WINDOW TUMBLING_TIME("+size+"); END;")
@@ -101,7 +101,7 @@ func TestClosedDaysOfAKeyStayClosed(t *testing.T) {
 }
 
 // The rows of a pattern must be in event-time order, whatever their order of arrival.
-func TestNoMatchRunsBackwards(t *testing.T) {
+func TestPatternMatchesRespectEventTimeOrder(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		pattern string

@@ -64,7 +64,7 @@ func (w *naiveWindow) add(x reading) {
 	w.emit(x, x.time)
 }
 
-func TestAllEventsEqualAPlainWindow(t *testing.T) {
+func TestAllEventsOutputMatchesNaiveWindow(t *testing.T) {
 	t.Parallel()
 	for window, empty := range map[string]naiveWindow{
 		"SLIDING_TIME(200 ms)":           {ms: 200},
@@ -102,7 +102,7 @@ func TestAllEventsEqualAPlainWindow(t *testing.T) {
 }
 
 // Rows expire from a sliding window even if no further event arrives.
-func TestRowsExpireInSilence(t *testing.T) {
+func TestRowsExpireWhileInputIsIdle(t *testing.T) {
 	t.Parallel()
 	run := newCellRun(t, compile(t, mixedStream+"INSERT EXPIRED EVENTS INTO o SELECT v FROM s WINDOW SLIDING_TIME(5 sec);"), nil)
 	if rows := run.do(2000, event(1000, `{"v":7}`)); len(rows) > 0 || run.MillisUntilDue() != 4300 {

@@ -81,8 +81,8 @@ func TestTokenizers(t *testing.T) {
 	}
 }
 
-// TestTimesOfFields takes the event time, which closes windows, from a field of the messages.
-func TestTimesOfFields(t *testing.T) {
+// TestEventTimeFromField takes the event time, which closes windows, from a field of the messages.
+func TestEventTimeFromField(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `@App:lateness('0 ms') CREATE STREAM s (at OBJECT) WITH (event.time = 'at'); INSERT INTO o SELECT count() AS n, windowStart() AS since FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
@@ -92,8 +92,8 @@ func TestTimesOfFields(t *testing.T) {
 	}
 }
 
-// TestExamplesOfWindowsAndTotals runs the reference page's examples of windows and aggregates, with a restart after each row.
-func TestExamplesOfWindowsAndTotals(t *testing.T) {
+// TestWindowAndAggregateExamples runs the reference page's examples of windows and aggregates, with a restart after each row.
+func TestWindowAndAggregateExamples(t *testing.T) {
 	t.Parallel()
 	run := func(query string, rows [][2]int64) (got []string) {
 		plan := compile(t, "@App:lateness('0 ms') CREATE STREAM s (v LONG); INSERT INTO o "+query+";")
@@ -135,7 +135,7 @@ func TestEmptyListsTakeNoRoom(t *testing.T) {
 	}
 }
 
-func TestRowByRow(t *testing.T) {
+func TestStatelessQueriesFilterAndProject(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM readings (machine STRING, temperature DOUBLE);
 INSERT INTO hot SELECT machine, temperature FROM readings[temperature > 30];
@@ -149,7 +149,7 @@ INSERT INTO names SELECT str:upper(machine) AS name, eventTimestamp() AS at FROM
 }
 
 // Windows close as time passes, even if no further event arrives.
-func TestWindowsCloseInSilence(t *testing.T) {
+func TestWindowsCloseWhileInputIsIdle(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `@App:lateness('2 sec')
 CREATE STREAM s (k STRING, v LONG);
@@ -177,9 +177,9 @@ type reading struct {
 	v                int64
 }
 
-// TestWindowsEqualAPlainComputation divides random events into random steps, with restarts in between, and compares with a computation over
+// TestTumblingWindowMatchesNaiveModel divides random events into random steps, with restarts in between, and compares with a computation over
 // all of them at once.
-func TestWindowsEqualAPlainComputation(t *testing.T) {
+func TestTumblingWindowMatchesNaiveModel(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('500 ms')
 CREATE STREAM s (k STRING, v LONG);
@@ -222,7 +222,7 @@ FROM s[v != 3] WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`)
 	}
 }
 
-// naiveTumbling computes the expected rows and the number of late events for TestWindowsEqualAPlainComputation.
+// naiveTumbling computes the expected rows and the number of late events for TestTumblingWindowMatchesNaiveModel.
 func naiveTumbling(events []reading) (rows []string, late uint64) {
 	type id struct {
 		start int64
@@ -403,7 +403,7 @@ INSERT INTO o SELECT str:concat(k, ' ', sum(v)) AS x FROM s WINDOW `+c.window+` 
 	}
 }
 
-func TestRowsGetTheFieldsOfDocuments(t *testing.T) {
+func TestStreamTableJoin(t *testing.T) {
 	t.Parallel()
 	program := `CREATE STREAM s (machine STRING, v DOUBLE);
 CREATE TABLE machines (_key STRING, most DOUBLE);
@@ -447,8 +447,8 @@ from srcCargoStream[weight > 1]#window.lengthBatch(2) select max(weight) as most
 	}
 }
 
-// TestFullWindowsSaySo sends more distinct values than a partition's state can hold. Each event that is not counted is reported as a fault.
-func TestFullWindowsSaySo(t *testing.T) {
+// TestEventsOverStateLimitAreFaults sends more distinct values than a partition's state can hold. Each event that is not counted is reported as a fault.
+func TestEventsOverStateLimitAreFaults(t *testing.T) {
 	t.Parallel()
 	r := compile(t, `CREATE STREAM s (v STRING); INSERT INTO n SELECT distinctcount(v) AS n FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	counted := 0

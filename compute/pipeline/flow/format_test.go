@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// TestStoredCellsGoOn resumes from recorded states in format version 2: a header and cells (key-value pairs). Each line of the
+// TestResumeFromRecordedVersion2State resumes from recorded states in format version 2: a header and cells (key-value pairs). Each line of the
 // file has a program, a digest of the rows that followed, the header, and the keys and values of the cells.
-func TestStoredCellsGoOn(t *testing.T) {
+func TestResumeFromRecordedVersion2State(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/version2.txt")
 	if err != nil || len(text) == 0 {

@@ -98,7 +98,7 @@ func TestLargeTablesNeedAnIndex(t *testing.T) {
 }
 
 // If an index returns more documents than one row may examine, the join reports a fault instead of silently omitting matches.
-func TestJoinsLookAtAllDocuments(t *testing.T) {
+func TestJoinWithTooManyCandidatesIsFault(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); CREATE TABLE t (k LONG, n LONG); INSERT INTO o SELECT t.n AS n FROM s JOIN t ON t.k == s.k AND t.n > 9990;`).New()
 	for documents, want := range map[int][2]int{10_000: {9, 0}, 10_010: {0, 1}} {

@@ -55,7 +55,7 @@ func TestLargeResultsArriveWhole(t *testing.T) {
 }
 
 // Count-based windows that fill while an earlier one is still emitting its results are emitted in order.
-func TestLengthWindowsWaitInOrder(t *testing.T) {
+func TestCountWindowsEmitInOrder(t *testing.T) {
 	t.Parallel()
 	const rows = 20_000
 	plan := compile(t, `CREATE STREAM s (l OBJECT); INSERT INTO o SELECT e.value AS k FROM s#list:tokenize(l) AS e WINDOW TUMBLING_LENGTH(9000) GROUP BY e.value;`)

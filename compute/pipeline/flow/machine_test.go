@@ -59,9 +59,9 @@ func loadTemperatures(t *testing.T) (out []temperature, failed []string) {
 	return out, failed
 }
 
-// TestMachineFailures replays a machine's temperatures through hourly averages and a pattern that detects drops. The result
+// TestTemperatureReplayDetectsFailures replays a machine's temperatures through hourly averages and a pattern that detects drops. The result
 // must equal a naive computation, and include the days on which the machine failed.
-func TestMachineFailures(t *testing.T) {
+func TestTemperatureReplayDetectsFailures(t *testing.T) {
 	t.Parallel()
 	readings, failed := loadTemperatures(t)
 	plan := compile(t, `CREATE STREAM readings (temperature DOUBLE);
@@ -96,7 +96,7 @@ FROM EVERY a=hours[average >= 45] -> b=hours[average < 45] WITHIN 1 hour;`)
 	}
 }
 
-// naiveTemperatureDrops computes the expected rows of TestMachineFailures, and their days.
+// naiveTemperatureDrops computes the expected rows of TestTemperatureReplayDetectsFailures, and their days.
 func naiveTemperatureDrops(readings []temperature) (rows, days []string) {
 	type hour struct {
 		at         time.Time

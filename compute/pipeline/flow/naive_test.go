@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// The naive evaluator states what language 2 means, with loops over all rows in their final order. It shares no code with the operators.
+// The naive evaluator is the reference model for version 2 of the pipeline language. It loops over all rows in their final
+// order, and shares no code with the operators.
 
 // naiveRow is a row of any stream. All have the fields k and v, so any query can read any other.
 type naiveRow struct {

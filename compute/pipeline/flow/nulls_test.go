@@ -92,7 +92,7 @@ func TestMissingFieldsInQueries(t *testing.T) {
 }
 
 // In SET, a missing field does not turn a running total into null.
-func TestSetKeepsATotal(t *testing.T) {
+func TestSetKeepsRunningTotalWhenFieldIsMissing(t *testing.T) {
 	t.Parallel()
 	got := runOverMissing(t, "UPDATE totals SET total = totals.total + c * 2 ON totals._key == k SELECT k, c FROM s")
 	if !strings.HasSuffix(got, `totals{"_key":"k","total":80}`) {
@@ -101,7 +101,7 @@ func TestSetKeepsATotal(t *testing.T) {
 }
 
 // A SET expression that depends only on a missing field of the event stores null.
-func TestSetInventsNoValue(t *testing.T) {
+func TestSetStoresNullForMissingField(t *testing.T) {
 	t.Parallel()
 	got := runOverMissing(t, "UPDATE totals SET total = c * 1.8 + 32 ON totals._key == k SELECT k, c FROM s[n == 1]")
 	if got != `totals{"_key":"k","total":null}` {

@@ -7,11 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pattern is the operator for simple row patterns, in which each element (stage) matches exactly one row. A partial match is
-// stored in a list of the stage that it waits for. If that stage is a NOT ... FOR (an absence) that ends before the match times
-// out, the match is also in the stage's timer queue, which the watermark fires. A row for the next stage whose time is past the
-// period ends the absence without waiting for the watermark. A second timer indexes such matches by part, the key of PARTITION
-// WITH:
+// pattern is the operator for simple row patterns, in which each stage (pattern element) matches exactly one row. A partial
+// match is stored in a list of the stage that it waits for. A NOT ... FOR stage, or absence, is passed in one of two ways: the
+// watermark fires the match's timer, or a row for the next stage arrives with a time past the period. For the second way,
+// another timer indexes these matches by part, the key of PARTITION WITH:
 //
 //	absenceSpace | stage | part: a timer (the end of the period, list | number)
 type pattern struct{ matches }

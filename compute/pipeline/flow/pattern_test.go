@@ -10,8 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestPatternsEqualAPlainComputation matches pairs in random events, with restarts in between, and compares the result with a loop over all pairs.
-func TestPatternsEqualAPlainComputation(t *testing.T) {
+// TestPatternMatchesNaiveModel matches pairs in random events, with restarts in between, and compares the result with a loop over all pairs.
+func TestPatternMatchesNaiveModel(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM s (k STRING, v LONG, id LONG);
 INSERT INTO pairs SELECT a.id AS a, b.id AS b, b.k AS k FROM EVERY a=s[v > 5] -> b=s[v < 3 AND k == a.k] WITHIN 2 sec;`)
@@ -55,7 +55,7 @@ INSERT INTO pairs SELECT a.id AS a, b.id AS b, b.k AS k FROM EVERY a=s[v > 5] ->
 	}
 }
 
-func TestAbsence(t *testing.T) {
+func TestAbsenceMatchesWhenItsPeriodEnds(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('0 ms')
 CREATE STREAM s (door STRING, state STRING);
@@ -100,7 +100,7 @@ func TestRowsAfterAnAbsence(t *testing.T) {
 	}
 }
 
-func TestThreeRowsOnce(t *testing.T) {
+func TestPatternWithoutEveryMatchesOnce(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (v LONG);
 INSERT INTO up SELECT a.v AS a, b.v AS b, c.v AS c FROM a=s -> b=s[v > a.v] -> c=s[v > b.v];`).New()

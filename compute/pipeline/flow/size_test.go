@@ -18,9 +18,9 @@ func deviceEvents(devices int, at, v int64, padding string) (events []flow.Event
 	return events
 }
 
-// TestClosingTakesManySteps releases more rows at once than one step (a batch with its own commit) can emit. At full size they
+// TestLargeReleaseSpansSeveralSteps releases more rows at once than one step (a batch with its own commit) can emit. At full size they
 // exceed even the limit of a transaction.
-func TestClosingTakesManySteps(t *testing.T) {
+func TestLargeReleaseSpansSeveralSteps(t *testing.T) {
 	t.Parallel()
 	devices := testsize.Of(8100, 100_000)
 	events := deviceEvents(devices, 1, 1, "")

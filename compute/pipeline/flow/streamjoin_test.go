@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 )
 
-// TestJoinsEqualAPlainComputation lets random rows of two streams arrive in a random order, in steps with restarts in between, and compares with all
+// TestStreamJoinMatchesNaiveModel lets random rows of two streams arrive in a random order, in steps with restarts in between, and compares with all
 // pairs whose times are near enough.
-func TestJoinsEqualAPlainComputation(t *testing.T) {
+func TestStreamJoinMatchesNaiveModel(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('1 sec') CREATE STREAM a (k STRING, id LONG); CREATE STREAM b (k STRING, id LONG);
 INSERT INTO out SELECT x.id AS a, y.id AS b FROM a[id % 7 != 0] WINDOW SLIDING_TIME(2 sec) AS x JOIN b WINDOW SLIDING_TIME(500 ms) AS y ON x.k == y.k AND x.id != y.id + 1;`)
@@ -64,7 +64,7 @@ INSERT INTO out SELECT x.id AS a, y.id AS b FROM a[id % 7 != 0] WINDOW SLIDING_T
 }
 
 // A step reports the index of an event that is late for one query. A query without a window still processes it.
-func TestLateEventsAreNamed(t *testing.T) {
+func TestStepReportsIndexesOfLateEvents(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (v LONG); INSERT INTO all SELECT v FROM s; INSERT INTO sums SELECT sum(v) AS v FROM s WINDOW TUMBLING_TIME(1 sec);`).New()
 	out := run.Do(&flow.Step{Events: []flow.Event{event(1000, `{"v": 1}`), event(9000, `{"v": 2}`), {Origin: 1, At: 9001, Time: 1500, Payload: []byte(`{"v": 3}`)}}})
@@ -74,7 +74,7 @@ func TestLateEventsAreNamed(t *testing.T) {
 }
 
 // Windows with many groups close over several steps (transactions), each with a bounded number of rows.
-func TestManyRowsAreDivided(t *testing.T) {
+func TestRowLimitSplitsSteps(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); INSERT INTO n SELECT k, count() AS n FROM s WINDOW TUMBLING_TIME(1 sec) GROUP BY k;`).New()
 	var events []flow.Event
@@ -97,7 +97,7 @@ func TestManyRowsAreDivided(t *testing.T) {
 }
 
 // A join that compares each row with thousands of others is split into several steps.
-func TestLongWorkIsDivided(t *testing.T) {
+func TestWorkLimitSplitsSteps(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (k LONG); INSERT INTO o SELECT x.k AS k FROM s WINDOW SLIDING_TIME(1 min) AS x JOIN s AS y ON x.k + 2999 == y.k;`).New()
 	var events []flow.Event

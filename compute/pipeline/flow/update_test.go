@@ -10,7 +10,7 @@ import (
 )
 
 // A state with rows buffered by an output rate is refused by a program whose rows have other fields, or whose rate belongs to another query.
-func TestRowsHeldBackAreOfTheirProgram(t *testing.T) {
+func TestOutputRateStateOfAnotherProgramIsRefused(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM s (a LONG); INSERT INTO last SELECT a FROM s OUTPUT LAST EVERY 1 sec; INSERT INTO all SELECT a FROM s;`).New()
 	runStep(run, 0, event(5, `{"a": 1}`))
@@ -30,7 +30,7 @@ func TestRowsHeldBackAreOfTheirProgram(t *testing.T) {
 }
 
 // A trigger whose schedule has changed follows the new schedule after resuming from the old state.
-func TestTriggersThatChange(t *testing.T) {
+func TestResumedTriggerFollowsNewSchedule(t *testing.T) {
 	t.Parallel()
 	program := func(at string) *flow.Plan {
 		return compile(t, `CREATE TRIGGER tick WITH (`+at+`); INSERT INTO out SELECT eventTimestamp() AS at FROM tick;`)
@@ -62,7 +62,7 @@ func TestTriggersThatChange(t *testing.T) {
 }
 
 // The output of one event is bounded: joining a long text with many rows ends in an error for that event.
-func TestOneEventGivesSoMuch(t *testing.T) {
+func TestOutputOfOneEventIsBounded(t *testing.T) {
 	t.Parallel()
 	run := compile(t, `CREATE STREAM a (x LONG); CREATE STREAM b (text STRING);
 INSERT INTO out SELECT a.x AS x, b.text AS text FROM a WINDOW SLIDING_LENGTH(1000) JOIN b ON a.x > 0;`).New()
@@ -83,7 +83,7 @@ INSERT INTO out SELECT a.x AS x, b.text AS text FROM a WINDOW SLIDING_LENGTH(100
 }
 
 // A join's length window stores the keys of its rows to keep their order. They count towards the state limit, also after a restart.
-func TestKeysOfLastRowsCount(t *testing.T) {
+func TestJoinKeysCountTowardsStateLimit(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `CREATE STREAM a (k STRING); CREATE STREAM b (k STRING);
 INSERT INTO out SELECT a.k AS k FROM a WINDOW SLIDING_LENGTH(100000) JOIN b ON a.k == b.k;`)

@@ -42,7 +42,7 @@ func version1Samples(t testing.TB) (states [][]byte, digests []string) {
 }
 
 // Programs resume from states in format version 1, a single record, both in that format and after conversion to cells (key-value pairs).
-func TestVersion1StatesGoOn(t *testing.T) {
+func TestResumeFromRecordedVersion1State(t *testing.T) {
 	t.Parallel()
 	states, digests := version1Samples(t)
 	events := mixedEvents(1, 2*sampleEvents)[sampleEvents:]

@@ -42,7 +42,7 @@ const (
 )
 
 // An input with a backlog holds back the watermark only for the queries that read it.
-func TestAnUnreadInputHoldsOnlyItsQueries(t *testing.T) {
+func TestBacklogDelaysOnlyQueriesThatReadIt(t *testing.T) {
 	t.Parallel()
 	c, unread := newCellRun(t, compile(t, twoStreams+countQuery+leftJoinQuery), nil), []flow.Source{{Input: 0, Origin: 1}, {Input: 1, Origin: 2}}
 	c.wantStep(flow.Step{Events: oldEvents(0, 1, 100, 5000), Upto: now + day, Unread: unread}, `o{"n":1}`)
@@ -62,7 +62,7 @@ func TestInputsBecomeIdle(t *testing.T) {
 }
 
 // A location that has left the fabric stops holding back the watermark once its events are read.
-func TestAClosedOriginHoldsNothing(t *testing.T) {
+func TestClosedOriginDoesNotHoldBackWatermark(t *testing.T) {
 	t.Parallel()
 	c := newCellRun(t, compile(t, "@App:idle('never') "+twoStreams+countQuery), nil)
 	c.wantStep(flow.Step{Events: append(oldEvents(0, 1, 100, 5000), oldEvents(0, 2, 200)...), Upto: now + day}, ``)
@@ -161,7 +161,7 @@ func TestPatternsOfLanguage1OutOfOrder(t *testing.T) {
 	}
 }
 
-func TestAnAddedInputGetsItsIdleTime(t *testing.T) {
+func TestAddedInputGetsFullIdleTimeout(t *testing.T) {
 	t.Parallel()
 	const program = "@App:idle('1 min') " + twoStreams + countQuery
 	c := newCellRun(t, compile(t, program), nil)

@@ -35,7 +35,7 @@ func TestPageIsCurrent(t *testing.T) {
 	}
 }
 
-func TestDeclarationsAreRead(t *testing.T) {
+func TestDeclarationExamplesParse(t *testing.T) {
 	t.Parallel()
 	for _, d := range pipeline.Declarations() {
 		if _, err := pipeline.Read(d.Example + "; CREATE STREAM s (a INT); INSERT INTO o SELECT a FROM s;"); err != nil || d.Doc == "" {

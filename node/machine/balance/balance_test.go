@@ -36,7 +36,7 @@ func TestPlan(t *testing.T) {
 }
 
 // Under a steady load rebalancing terminates, and no move raises the highest load.
-func TestPlansSettle(t *testing.T) {
+func TestRebalancingConverges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -114,7 +114,7 @@ func TestNotificationsAreNotOvertaken(t *testing.T) {
 }
 
 // A small call completes while a large one is being sent, and cancelling the large one drops its unsent chunks.
-func TestLargeCallIsOvertakenAndWithdrawn(t *testing.T) {
+func TestLargeCallIsOvertakenAndCancelled(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, b *Conn) {
 		a.Start()
@@ -157,7 +157,7 @@ func TestHandlerEndsWithItsCall(t *testing.T) {
 	})
 }
 
-func TestSilenceCloses(t *testing.T) {
+func TestIdleTimeoutClosesConnection(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, _ *Conn) {
 		a.Start()
@@ -168,7 +168,7 @@ func TestSilenceCloses(t *testing.T) {
 	})
 }
 
-func TestLongQueueCloses(t *testing.T) {
+func TestSendQueueOverflowClosesConnection(t *testing.T) {
 	t.Parallel()
 	withPair(t, func(t *testing.T, a, _ *Conn) {
 		a.out.limit = 100

@@ -120,7 +120,7 @@ func TestIncompleteFilterIsDropped(t *testing.T) {
 }
 
 // A filter is built only after enough lookups have missed to justify a scan of that size.
-func TestFailedLookupsPayForTheScan(t *testing.T) {
+func TestFilterIsBuiltOnlyAfterEnoughMisses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{keys: 10, size: 2 * minMisses * bytesPerMiss}

@@ -10,7 +10,7 @@ import (
 )
 
 // Compactions that fail on a corrupt sstable are retried with backoff, which must not delay reads, writes or Close.
-func TestRetriesOverADamagedTablePause(t *testing.T) {
+func TestCompactionRetriesBackOffOnCorruptTable(t *testing.T) {
 	t.Parallel()
 	for part, offset := range map[string]int{"data": 10, "footer": -1} {
 		t.Run(part, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-func TestBatchTravelsAsBytes(t *testing.T) {
+func TestBatchRoundTripsThroughBytes(t *testing.T) {
 	t.Parallel()
 	db, err := pebble.Open("store", pebble.Options{FS: disk.Memory()})
 	if err != nil {

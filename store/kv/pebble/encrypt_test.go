@@ -96,8 +96,8 @@ func mustClose(t *testing.T, db kv.DB) {
 	}
 }
 
-// TestFirstKeyAndBack encrypts a plaintext store, rotates its key, and decrypts it again.
-func TestFirstKeyAndBack(t *testing.T) {
+// TestEncryptRotateAndDecrypt encrypts a plaintext store, rotates its key, and decrypts it again.
+func TestEncryptRotateAndDecrypt(t *testing.T) {
 	t.Parallel()
 	f, other := disk.Memory(), encrypted.NewKey()
 	db := open(t, "store", small(f))
@@ -136,7 +136,7 @@ func TestFirstKeyAndBack(t *testing.T) {
 	}
 }
 
-func TestEarlierFormatsAreRaised(t *testing.T) {
+func TestOpenUpgradesOlderFormatVersions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		options   pebble.Options

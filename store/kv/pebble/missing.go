@@ -9,13 +9,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// missingError is the error in the Damage of a file that does not exist.
+// missingError is the Damage.Err of a store file that does not exist.
 type missingError struct{}
 
 func (missingError) Error() string { return "the file is missing" }
 func (missingError) Unwrap() error { return fs.ErrNotExist }
 
-// damageOf finds the file that a Pebble error refers to.
+// damageOf extracts the corrupt or missing file from a Pebble error. It returns false if the error identifies none.
 func damageOf(err error) (Damage, bool) {
 	if errors.Is(err, pebble.ErrDBNotPristine) { // without this marker the library expects a new store
 		return Damage{"marker.format-version", missingError{}}, true

@@ -100,7 +100,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 }
 
 // Open flushes the WAL to several sstables. If only the first one fits on the disk, it must be removed again.
-func TestOpeningUndone(t *testing.T) {
+func TestOpenRemovesPartialFlushOnFullDisk(t *testing.T) {
 	t.Parallel()
 	f := disk.NewFault(disk.Memory())
 	o := small(f)
@@ -177,8 +177,8 @@ func TestOpenOnBrokenDisk(t *testing.T) {
 	}
 }
 
-// TestNoStoreOnFullDisk checks that creating a store on a full disk fails, and leaves no partial store that blocks a retry.
-func TestNoStoreOnFullDisk(t *testing.T) {
+// TestCreateFailsCleanlyOnFullDisk checks that creating a store on a full disk fails, and leaves no partial store that blocks a retry.
+func TestCreateFailsCleanlyOnFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"create", "write"} {
 		f := disk.NewFault(disk.Memory())
@@ -210,7 +210,7 @@ func (f nearlyFullFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 // SELVEDGE-ROOM is a temporary file that probes for free space. One that a killed process left behind must not make the disk count as full.
-func TestRoomIsGivenBack(t *testing.T) {
+func TestOpenRemovesLeftoverSpaceProbe(t *testing.T) {
 	t.Parallel()
 	f := nearlyFullFS{disk.Memory()}
 	if err := open(t, "store", small(f)).Close(); err != nil {

@@ -20,7 +20,7 @@ func valueOf(t *testing.T, r kv.Reader, key string) string {
 	return string(value)
 }
 
-func TestRecordCacheFollowsEveryChange(t *testing.T) {
+func TestRecordCacheIsInvalidatedByForgetAndReplicatedBatches(t *testing.T) {
 	t.Parallel()
 	for name, remove := range map[string]func(*pebble.DB) error{
 		"forget": func(db *pebble.DB) error { return db.Forget([]byte("a"), []byte("b")) },
@@ -37,7 +37,7 @@ func TestRecordCacheFollowsEveryChange(t *testing.T) {
 			return db.ApplyUnsynced(b)
 		},
 	} {
-		o := locked(disk.Memory())
+		o := locked(disk.Memory()) // options for an encrypted store
 		db := open(t, "store", o)
 		kvtest.Put(t, db, "a", "1")
 		if got := valueOf(t, db, "a") + valueOf(t, db, "a"); got != "11" || o.Records.Metrics().Hits != 1 {

@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env/disk/encrypted"
 )
 
-// rewriter encrypts the files of a store with its present key, or decrypts them. It works below the storage engine.
+// rewriter brings the existing files of a store in line with its encryption keys after they have changed: it encrypts them with
+// the current key, or decrypts them. It rewrites whole files, without involving Pebble.
 type rewriter struct {
 	encryption *encryption
-	guard      *guard
+	guard      *guard  // provides the clock, and reports a fatal disk error
 	disk       disk.FS // without the guard and without encryption
 	dir        string
 	warn       func(error)

@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A yield helps only goroutines that are ready to run: Go polls the network when a processor has nothing else to do. So under a light
-// write load, a flush or compaction works in short bursts and sleeps between them. It runs at full speed once it could fall behind.
+// Flushes and compactions must not delay commits. Yielding the processor (see pacer) helps only goroutines that are ready to
+// run, because Go polls the network when a processor has nothing else to do. So under a light write load, a flush or compaction
+// works in short bursts and sleeps between them. It runs at full speed once it could fall behind.
 const (
 	burstLength     = 200 * time.Microsecond
 	burstPause      = time.Millisecond

@@ -2,8 +2,9 @@ package pebble
 
 import "github.com/selvedge-db/selvedge/internal/env/disk"
 
-// upgradeFile exists in the directory of a store that had format 1, until FinishUpgrade is called. The format file cannot
-// record this, because its version is raised before anything else is written.
+// upgradeFile marks a store whose data still has to be converted from format version 1. It exists in the store's directory
+// until FinishUpgrade is called. The format file cannot record this, because its version is raised before any data is
+// converted.
 const upgradeFile = "SELVEDGE-UPGRADE"
 
 // beginUpgrade durably writes upgradeFile. It must be called before the store's format version is raised.

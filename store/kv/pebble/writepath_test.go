@@ -74,7 +74,7 @@ func TestSortedBatchesAndFilteredReadsMatchAModel(t *testing.T) {
 	}
 }
 
-func TestKeyFilterHidesNothing(t *testing.T) {
+func TestKeyFilterHasNoFalseNegatives(t *testing.T) {
 	t.Parallel()
 	db := openInMemory(t)
 	old, deleted, later := []byte("one space:old"), []byte("one space:deleted"), []byte("one space:later")

@@ -47,7 +47,7 @@ func expectCommits(t *testing.T, o pebble.Options, commits int) (discarded []peb
 	return db.Discarded()
 }
 
-func TestZeroFilledLogOpensWhole(t *testing.T) {
+func TestZeroFilledLogReopensWithoutLoss(t *testing.T) {
 	t.Parallel()
 	forPlainAndEncrypted(t, func(t *testing.T, options func(disk.FS) pebble.Options) {
 		f := vfs.NewCrashableMem()
@@ -118,7 +118,7 @@ func (f appendOnlyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, er
 
 func (appendOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, syscall.ENOSPC }
 
-func TestCommitsGoOnWithoutRoomForZeros(t *testing.T) {
+func TestCommitsSucceedWhenZeroFillRunsOutOfSpace(t *testing.T) {
 	t.Parallel()
 	f := disk.Memory()
 	if err := withBusyLog(t, small(appendOnlyFS{f})).Close(); err != nil {

@@ -122,7 +122,7 @@ func TestFullCacheKeepsItsSizeAndAdmitsHotKeys(t *testing.T) {
 }
 
 // A value that is deleted or overwritten, or whose store is closed, is wiped from the cache's memory.
-func TestNoCopySurvives(t *testing.T) {
+func TestRemovedValueIsWipedFromMemory(t *testing.T) {
 	t.Parallel()
 	key := []byte("key")
 	for name, remove := range map[string]func(Store){
@@ -142,7 +142,7 @@ func TestNoCopySurvives(t *testing.T) {
 	}
 }
 
-func TestWritesAddNoKeys(t *testing.T) {
+func TestWriteWithoutLookupIsNotCached(t *testing.T) {
 	t.Parallel()
 	cache := New(64<<10, kvtest.AllKeys{})
 	write(cache.NewStore(), kv.Operation{Key: []byte("key"), Value: []byte("value")})

@@ -8,7 +8,8 @@ type hashedKey struct {
 	key         []byte
 }
 
-// record is the rest of a segment from the start of a record: a header, the key, the value and padding.
+// record is one encoded cache entry: a header, the key, the value and padding. The slice runs on to the end of its segment, the
+// buffer that holds many entries back to back.
 type record []byte
 
 // The offsets of the header's fields.

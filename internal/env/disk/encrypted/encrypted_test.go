@@ -168,7 +168,7 @@ func TestNoKeyStreamTwice(t *testing.T) {
 }
 
 // After a failed write, all later writes to the file fail: the bytes may be on disk, so their part of the key stream is used up.
-func TestFailedWriteIsTheLast(t *testing.T) {
+func TestWriteErrorIsSticky(t *testing.T) {
 	t.Parallel()
 	faults := disk.NewFault(disk.Memory())
 	f := createFS(t, faults, encrypted.NewKey())
@@ -232,8 +232,8 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestRewriteSparesTheRemoved checks that Rewrite does not recreate a file that was removed.
-func TestRewriteSparesTheRemoved(t *testing.T) {
+// Rewrite must not recreate a file that was removed.
+func TestRewriteSkipsRemovedFile(t *testing.T) {
 	t.Parallel()
 	raw := disk.Memory()
 	f := createFS(t, raw, encrypted.NewKey())
@@ -250,7 +250,7 @@ func TestRewriteSparesTheRemoved(t *testing.T) {
 }
 
 // A table has no encryption header until it is complete. It must not be mistaken for a plaintext file and rewritten.
-func TestRewriteSparesTheUnfinished(t *testing.T) {
+func TestUnfinishedFileIsNotRewritten(t *testing.T) {
 	t.Parallel()
 	f := createFS(t, disk.Memory(), encrypted.NewKey())
 	all := func(string) bool { return true }
@@ -284,7 +284,7 @@ func TestRewriteSparesTheUnfinished(t *testing.T) {
 
 // A group is a set of files that share data keys, which Forget destroys. A file that is added to a forgotten group stays
 // readable when another group is forgotten.
-func TestForgottenGroupMayComeBack(t *testing.T) {
+func TestForgottenGroupGetsANewKey(t *testing.T) {
 	t.Parallel()
 	raw := disk.Memory()
 	if err := raw.MkdirAll(dir, 0o700); err != nil {
