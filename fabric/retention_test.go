@@ -214,6 +214,35 @@ func TestConsumedMessagesAreNotCountedAsSkippedAfterSnapshot(t *testing.T) {
 // The sweep of the first truncation keeps the first batch, which the second truncation removes.
 func TestSecondTruncationRestartsTheSweep(t *testing.T) {
 	t.Parallel()
+	a := newReplicaWithLongTruncation(t)
+	a.do(func() error { _, err := a.core.Upkeep(a.wall); return err })
+	a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
+	a.upkeep()
+	if n := a.count("s"); n != 0 {
+		t.Errorf("the count is %d, want 0", n)
+	}
+}
+
+// A truncation keeps a message with a later stamp, even if that message arrived before the truncated ones.
+// It must remain the stream's first message when the deletion takes several maintenance rounds.
+func TestLongTruncationKeepsTrackOfLaterMessage(t *testing.T) {
+	t.Parallel()
+	a := newReplicaWithLongTruncation(t)
+	a.upkeep()
+	if n := a.count("s"); n != 1 {
+		t.Fatalf("the count is %d after the first truncation, want 1", n)
+	}
+	a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
+	a.upkeep()
+	if n := a.count("s"); n != 0 {
+		t.Errorf("the count is %d after the second truncation, want 0", n)
+	}
+}
+
+// newReplicaWithLongTruncation returns a replica whose stream "s" holds one message that a pending truncation keeps,
+// followed by 600 that it deletes.
+func newReplicaWithLongTruncation(t *testing.T) *replica {
+	t.Helper()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	a.found()
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{}}, nil))
@@ -226,10 +255,5 @@ func TestSecondTruncationRestartsTheSweep(t *testing.T) {
 	}
 	b.do(func() error { _, err := b.core.Truncate("s", b.wall); return err })
 	exchange([]*replica{a, b})
-	a.do(func() error { _, err := a.core.Upkeep(a.wall); return err })
-	a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
-	a.upkeep()
-	if n := a.count("s"); n != 0 {
-		t.Errorf("the count is %d, want 0", n)
-	}
+	return a
 }

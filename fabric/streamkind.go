@@ -322,7 +322,7 @@ func (k *retentionRound) run() (more bool, err error) {
 		return false, err
 	}
 	before, size, next := head, 0, from
-	keptEarlier := false // an earlier batch is kept
+	keptEarlier := from > head.First // this round or a previous one of the truncation has kept a batch
 	err = k.log.Each(c.db, from, func(b *Batch) bool {
 		if more = b.Number >= next && (size > streamRoundBytes || len(k.work.Deletes) >= 2*upkeepChunk); more {
 			return false // a batch is deleted whole
