@@ -128,7 +128,7 @@ type Bound struct {
 
 // evaluation holds the buffers of one evaluation.
 type evaluation struct {
-	env *closure.Env
+	env *environment
 	row []value.Value
 	id  []byte
 }
@@ -138,16 +138,17 @@ func (b *Bound) Condition() *Condition { return b.condition }
 
 func (b *Bound) acquireEvaluation() *evaluation {
 	if t, ok := b.pool.Get().(*evaluation); ok {
-		*t.env.Failed = nil
 		return t
 	}
-	return &evaluation{env: newEnv(&b.condition.shape, b.attributes), row: make([]value.Value, len(b.condition.fields))}
+	return &evaluation{env: newEnvironment(&b.condition.shape, b.attributes), row: make([]value.Value, len(b.condition.fields))}
 }
 
 func (b *Bound) evaluateAndRelease(t *evaluation) bool {
-	holds := b.condition.test(t.env, t.row) && *t.env.Failed == nil
+	holds := t.env.passes(b.condition.test, t.row)
 	clear(t.row) // the pool must not keep the document alive
-	b.pool.Put(t)
+	if t.env.reset() {
+		b.pool.Put(t)
+	}
 	return holds
 }
 

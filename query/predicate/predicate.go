@@ -36,7 +36,7 @@ type Predicate struct {
 	names  []string // the top-level fields, in row order
 	shape  closure.Shape
 	parts  []part
-	envs   sync.Pool // of *closure.Env, one per running evaluation
+	envs   sync.Pool // of *environment, one per running evaluation
 }
 
 // part is one conjunct.
@@ -44,9 +44,6 @@ type part struct {
 	fields []value.Path
 	test   closure.Test
 }
-
-// maxMemory bounds each single allocation of an evaluation, in bytes. Allocations are not added up.
-const maxMemory = 16 << 20
 
 // Compile parses and compiles a predicate.
 func Compile(text string) (*Predicate, error) {
@@ -88,12 +85,15 @@ func (p *Predicate) Fields() []value.Path { return p.fields }
 // Holds reports whether a document satisfies the predicate. It returns false if the
 // evaluation needs too much memory.
 func (p *Predicate) Holds(doc value.Value) bool {
-	env, _ := p.envs.Get().(*closure.Env)
+	env, _ := p.envs.Get().(*environment)
 	if env == nil {
-		env = newEnv(&p.shape, value.Object())
+		env = newEnvironment(&p.shape, value.Object())
 	}
-	defer p.envs.Put(env)
-	*env.Failed = nil
+	defer func() {
+		if env.reset() {
+			p.envs.Put(env)
+		}
+	}()
 	row := make([]value.Value, len(p.names))
 	for i, name := range p.names {
 		row[i], _ = doc.Get(name)
@@ -104,28 +104,11 @@ func (p *Predicate) Holds(doc value.Value) bool {
 			v, exists := doc.At(path)
 			return !exists || v.IsNull()
 		})
-		if !absent && (!conjunct.test(env, row) || *env.Failed != nil) {
+		if !absent && !env.passes(conjunct.test, row) {
 			return false
 		}
 	}
 	return true
-}
-
-// newEnv returns the environment of an evaluation.
-func newEnv(shape *closure.Shape, bind value.Value) *closure.Env {
-	env := &closure.Env{Failed: new(error)}
-	fail := func(err error) { *env.Failed = err }
-	grow := func(bytes int) error {
-		if bytes <= maxMemory {
-			return nil
-		}
-		err := fmt.Errorf("it takes %d bytes, more than %d", bytes, maxMemory)
-		fail(err)
-		return err
-	}
-	env.Grow, env.Context = grow, &fn.Context{Grow: grow, Fail: fail}
-	shape.Begin(env, bind)
-	return env
 }
 
 // freeNames lists the names that stand for fields, sorted.

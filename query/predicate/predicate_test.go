@@ -74,3 +74,22 @@ func TestInvalidPredicatesAreRejected(t *testing.T) {
 		t.Error("a predicate that takes too much memory holds")
 	}
 }
+
+func TestAllocationsOfOneEvaluationAreLimitedTogether(t *testing.T) {
+	t.Parallel()
+	p, err := predicate.Compile("LENGTH((1..copies)[* RETURN REPEAT(text, 4000 + CURRENT)]) > 0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	holds := func(copies int) bool { // each copy takes about 4 MB
+		return p.Holds(parsed(t, fmt.Sprintf(`{"copies":%d,"text":%q}`, copies, strings.Repeat("x", 1000))))
+	}
+	if holds(80) {
+		t.Error("an evaluation allocated 320 MB")
+	}
+	for i := range 3 { // together these exceed the limit
+		if !holds(25) {
+			t.Errorf("evaluation %d was refused 100 MB", i)
+		}
+	}
+}
