@@ -6,7 +6,6 @@
 //   - C8QL is the database's query language. The expressions of a program are translated to its AST.
 //   - The reference system is the service whose API Selvedge is compatible with. Its "classic" syntax uses @source, @sink and @store.
 //   - Language 1 and language 2 are the versions of this language, which a program selects with @App:language; see differences.go.
-//   - A program is "extended" if it has syntax that older releases, those without state tables, reject. All locations must be upgraded to run it.
 //   - A total is an aggregate, such as sum(). A table is a collection. A reply is the response to a sink's HTTP request or saved query.
 //   - A stage is one element of a row pattern, such as a=s in a=s -> b=s. A period is one time bucket of a window or aggregation.
 //   - A state table is the key-value store of a running program, and a cell is one of its entries.
