@@ -15,10 +15,7 @@ const (
 )
 
 // environment is the reusable state in which a compiled expression runs, for one document at a time.
-type environment struct {
-	closure.Env
-	allocated int // bytes, for the current document
-}
+type environment struct{ closure.Env }
 
 // newEnvironment returns an environment with the given bind parameters.
 func newEnvironment(shape *closure.Shape, bind value.Value) *environment {
@@ -36,17 +33,17 @@ func (e *environment) passes(test closure.Test, row []value.Value) bool {
 // reset prepares for the next document. After an error it reports false, and the caller must drop the environment,
 // which may have cached a half-computed value.
 func (e *environment) reset() bool {
-	e.allocated = 0
+	e.Allocated = 0
 	return *e.Failed == nil
 }
 
 func (e *environment) fail(err error) { *e.Failed = err }
 
 func (e *environment) allocate(bytes int) error {
-	if bytes > maxAllocationBytes || bytes > maxEvaluationBytes-e.allocated {
-		e.fail(fmt.Errorf("memory limit: the expression needs %d bytes in addition to %d", bytes, e.allocated))
+	if bytes > maxAllocationBytes || bytes > maxEvaluationBytes-e.Allocated {
+		e.fail(fmt.Errorf("memory limit: the expression needs %d bytes in addition to %d", bytes, e.Allocated))
 		return *e.Failed
 	}
-	e.allocated += bytes
+	e.Allocated += bytes
 	return nil
 }

@@ -81,7 +81,7 @@ func TestAllocationsOfOneEvaluationAreLimitedTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	holds := func(copies int) bool { // each copy takes about 4 MB
+	holds := func(copies int) bool { // each copy takes about 4 MB, and is counted by REPEAT and again by the expansion
 		return p.Holds(parsed(t, fmt.Sprintf(`{"copies":%d,"text":%q}`, copies, strings.Repeat("x", 1000))))
 	}
 	if holds(80) {
@@ -90,6 +90,20 @@ func TestAllocationsOfOneEvaluationAreLimitedTogether(t *testing.T) {
 	for i := range 3 { // together these exceed the limit
 		if !holds(25) {
 			t.Errorf("evaluation %d was refused 100 MB", i)
+		}
+	}
+}
+
+func TestTemporaryValuesOfExpansionsDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	doc := parsed(t, fmt.Sprintf(`{"text":%q}`, strings.Repeat("x", 1000)))
+	for _, clause := range []string{"FILTER", "RETURN"} {
+		p, err := predicate.Compile("LENGTH((1..80)[* " + clause + " REPEAT(text, 4000 + CURRENT) != '']) == 80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !p.Holds(doc) {
+			t.Errorf("%s: 80 temporary values of 4 MB exceeded the limit", clause)
 		}
 	}
 }

@@ -31,6 +31,8 @@ type Env struct {
 	Failed *error
 	// Grow asks for the memory of arrays that expansions make; an error has been put where Failed says.
 	Grow func(bytes int) error
+	// Allocated is a byte count that Grow may keep. Expansions subtract the temporary values of each element from it.
+	Allocated int
 	// Hold asks for memory that is held until the run ends, or gives it back when bytes is negative; nil for no count.
 	Hold func(bytes int) error
 	// Inner is for whoever compiles subqueries within expressions.

@@ -69,7 +69,10 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 		if s.current >= 0 {
 			e.Scratch[s.current] = item
 		}
-		if s.filter != nil && !s.filter(e, row) {
+		before := e.Allocated
+		passes := s.filter == nil || s.filter(e, row)
+		e.Allocated = before // a filter keeps nothing that it allocates
+		if !passes {
 			continue
 		}
 		if skip > 0 {
@@ -77,6 +80,9 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 			continue
 		}
 		item = s.become(e, row, item)
+		if item.Kind() < value.KindString {
+			e.Allocated = before // null, a boolean or a number refers to no temporary value
+		}
 		if e.grow(valueBytes+item.TextLen()) != nil {
 			break
 		}
