@@ -295,7 +295,7 @@ func (s Streams) MayPublish(c *Call, stream string) error {
 	v, _, err := openStream(c, stream, policy.Write)
 	if err == nil {
 		shut(v)
-		err = mayRequest(c, stream) // protects the input streams of functions and pipelines
+		err = mayRequest(c, stream) // protects the outboxes, request streams and timer streams of functions and pipelines
 	}
 	return err
 }

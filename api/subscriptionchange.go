@@ -62,7 +62,7 @@ func checkDeadLetter(c *Call, cursor *stream.Cursor, spec *SubscriptionSpec) err
 	case c.Rights != nil && !c.Rights.Collection(spec.DeadLetter).Right().Has(policy.Write):
 		return AsError(policy.Missing(policy.Write, spec.DeadLetter))
 	}
-	if err := mayRequest(c, spec.DeadLetter); err != nil { // protects the input streams of functions and pipelines
+	if err := mayRequest(c, spec.DeadLetter); err != nil { // protects the outboxes, request streams and timer streams of functions and pipelines
 		return err
 	}
 	if err := checkName("stream for dead messages", spec.DeadLetter, false); err != nil {

@@ -22,8 +22,8 @@ type pendingWant struct {
 func (w *world) planLevels() {
 	rng := w.rng.split()
 	var tick func()
-	tick = func() { // fault injection has ended
-		if w.healed {
+	tick = func() {
+		if w.healed { // fault injection has ended
 			return
 		}
 		if s := pick(&rng, w.sites); s.serves() { // the location accepts requests
