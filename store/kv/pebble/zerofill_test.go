@@ -39,9 +39,15 @@ func expectCommits(t *testing.T, o pebble.Options, commits int) (discarded []peb
 	t.Helper()
 	db := open(t, "store", o)
 	defer db.Close()
+	// One scan, because under the race detector Pebble records a stack trace for each read of an sstable.
+	it, err := db.Scan(key(0), key(commits))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer it.Close()
 	for i := range commits {
-		if got, _, err := db.Get(key(i)); err != nil || !bytes.Equal(got, brief(i)[900:]) {
-			t.Fatalf("commit %d is lost: %v", i, err)
+		if !it.Next() || !bytes.Equal(it.Key(), key(i)) || !bytes.Equal(it.Value(), brief(i)[900:]) {
+			t.Fatalf("commit %d is lost: %v", i, it.Err())
 		}
 	}
 	return db.Discarded()
