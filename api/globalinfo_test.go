@@ -8,6 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
+// blockedReason explains why the location that owns a partition of a subscription cannot hand it over. Each time a location joins, it becomes a new incarnation
+// with its own replica id (origin); "syd.2" is the second incarnation of syd.
 func TestPartitionBlockedReason(t *testing.T) {
 	t.Parallel()
 	state := &MeshState{

@@ -13,7 +13,7 @@ import (
 
 // In a location of several machines, the leader is called the owner. Each fabric runs on one machine, and the others have a read replica (a followed copy): see package routing.
 
-// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour if the request cannot run on this machine now.
+// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the fabric is moving or on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {
@@ -84,7 +84,7 @@ func (r *Request) deferToOwner(err error) error {
 	return err
 }
 
-// enterRoute fails unless the request can run on this machine now.
+// enterRoute registers the request (r.Visit) so that a move of the fabric waits for it, or fails if it cannot run here now.
 func (r *Request) enterRoute(need routing.Need) error {
 	if r.Visit != nil {
 		r.Detour = r.service.Routes.Enter(r.Visit, routing.Fabric{Tenant: r.Call.Tenant, Name: r.Call.FabricName}, need)

@@ -13,8 +13,8 @@ import (
 
 // Functions and pipelines can have more rights than a caller. These checks prevent privilege escalation through their input streams or saved queries.
 
-// mayRequest refuses callers who publish to the stream of outgoing HTTP requests of a function with secrets, unless they administer the fabric: a request can
-// refer to the secrets, and is sent with their values. It also applies the rules for the outboxes of pipelines and the timers of functions.
+// mayRequest lets only administrators of the fabric publish to a pipeline's outbox (its queue of sink calls), to a function's timers, or to the outgoing HTTP
+// requests of a function with secrets. Such a request is sent with the secrets' values.
 func mayRequest(c *Call, stream string) error {
 	if name, ok := pipelinerunner.OwnerOf(stream); ok {
 		return checkOutboxPublish(c, name, stream)

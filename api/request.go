@@ -20,9 +20,9 @@ import (
 // Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
 type Request struct {
 	Operation *operation.Spec
-	Envelope  *Envelope
-	Call      *Call // empty at first; Do fills it in for the handler (see Verb)
-	Codec     Codec // nil if the gateway has decoded the whole request and writes the reply after Do
+	Envelope  *Envelope // the credential and the options that every request carries
+	Call      *Call     // empty at first; Do fills it in for the handler (see Verb)
+	Codec     Codec     // nil if the gateway has decoded the whole request and writes the reply after Do
 
 	Resource    string // the fabric, collection or saved query that the right applies to
 	Transaction string // the id of the transaction that the client names
@@ -272,7 +272,7 @@ func (r *Request) preflight() error {
 func (r *Request) authenticate() error {
 	if r.Codec != nil {
 		if err := r.Codec.ReadHeader(); err != nil {
-			return r.deferToOwner(err)
+			return r.deferToOwner(err) // a follower forwards the request to the leader, which counts failed logins
 		}
 	}
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics

@@ -149,13 +149,13 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 
 func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 	r := s.request
-	class, t := r.Operation.Regional, &r.Target
+	class, t := r.Operation.Regional, &r.Target // class says which part of the request determines its region
 	p, exists := resolver.Placement(t.Collection)
 	switch {
 	case exists && p == nil && class == operation.ByKey && r.Operation.ReadOnly() && t.Lease == "" && resolver.Named != "":
 		_, err := resolver.Find(resolver.Named) // every region sees the global documents
 		return "", err
-	case class == operation.ByBatch, class == operation.ByDeclaration:
+	case class == operation.ByBatch, class == operation.ByDeclaration: // a transaction, routed by its operations or its declared collections
 		return s.resolveTransaction(resolver)
 	case p == nil, class == operation.ByHeaderMetadata:
 		return resolver.Named, nil
@@ -224,7 +224,7 @@ func (s scopeRouter) applyPolicy() error {
 		return err
 	}
 	r.scope.region, r.scope.global = info.Name, false
-	leaves := e.Routing.Outsider || s.leavesRegion(c, info)
+	leaves := e.Routing.Outsider || s.leavesRegion(c, info) // the reply would leave the region
 	if leaves && !mayLeaveRegion(info.Outside, r.Operation) {
 		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
 			return s.OutsideError(c, info)
@@ -239,7 +239,7 @@ func (s scopeRouter) applyPolicy() error {
 	switch {
 	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || e.Routing.Regional):
 		return nil
-	case !e.Routing.Portable || e.Routing.Regional:
+	case !e.Routing.Portable || e.Routing.Regional: // the request cannot be forwarded, or was already forwarded to this region
 		return s.OutsideError(c, info)
 	}
 	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // the parent's machine remembers the idempotency keys

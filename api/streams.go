@@ -127,7 +127,7 @@ func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric
 	v := c.Fabric.View()
 	coll, ok := v.Collection(name)
 	if !ok || coll.Stream == nil {
-		shut(v)
+		shut(v) // closes the snapshot
 		if ok {
 			return nil, nil, Fail(CollectionType, "%s is not a stream", quote(name))
 		}

@@ -69,9 +69,9 @@ func hasMultipleHomes(c *Call, names []string) bool {
 // need.
 const beginHomesTimeout = time.Second
 
-// beginMultiHome opens a transaction at the level strong over documents with several homes. Its commit acquires the homes of the
-// documents that it has read. The wait here makes the snapshot current; if a home does not answer, each request confirms its own
-// reads instead.
+// beginMultiHome opens a transaction with linearizable reads (the consistency level strong) over documents with several homes. Its commit acquires ownership of
+// the documents that it has read. It first waits for the homes and for materialized views, so that its snapshot is current. If a home does not answer, each
+// request confirms its own reads instead.
 func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, names []string, maxBytes int) (*rowset.Transaction, error) {
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Clone(c.Fabric.Schema().Names()), reserved.Hidden)

@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// SubjectLimits sets and enforces the limits of each subject: an end user of a fabric, who has a ticket or an external token but no user record.
+// SubjectLimits sets and enforces rate limits per subject: an end user without a user record, who has an external token or a ticket (a short-lived token).
 type SubjectLimits struct {
 	limiter *ratelimit.Limiter
 	fabrics Fabrics
@@ -86,7 +86,7 @@ func (l SubjectLimits) admit(ctx context.Context, c *Call, use ratelimit.Use) (r
 	return permit, callerLimitError("subject", key.Name, err)
 }
 
-// checkOverdrawn refuses a query that writes while the caller exceeds its limit of open streams, because its cursor could not be refused afterwards.
+// checkOverdrawn refuses a writing query while the caller has too many open streams, such as cursors. After the write its cursor could not be refused.
 func (l SubjectLimits) checkOverdrawn(c *Call) error {
 	if account, limited := c.work.Budget.(*ratelimit.Account); limited && !c.InFunction {
 		return callerLimitError("subject", c.Identity.Name(), account.CheckStreams())
@@ -109,7 +109,7 @@ func callerLimitError(kind, name string, err error) error {
 
 // admitSubject admits the request of an end user. It runs before the tenant's admission, so that a refusal costs the tenant nothing.
 func (r *Request) admitSubject(ctx context.Context) (err error) {
-	if r.Call.Identity.Scope == "" || r.Call.speculative {
+	if r.Call.Identity.Scope == "" || r.Call.speculative { // a speculative call is a query that is tried on a read replica
 		return nil
 	}
 	if f, _ := r.service.SubjectLimits.ticketFabric(r.Call); f == nil && r.Call.Identity.User == access.EndUser { // its limits are not known here

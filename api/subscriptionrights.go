@@ -36,7 +36,7 @@ func IsSessionSubscription(name string) bool {
 	return ok && (colon < 0 && len(id) == 40 || colon > 0 && len(id) == 12) && strings.Trim(id, "0123456789abcdef") == ""
 }
 
-// creatorOf identifies the caller in a stored subscription. It is a hash, because the identity of a ticket includes its attributes.
+// creatorOf identifies the caller in a stored subscription. It is a hash, because the identity of a scoped token includes its attributes.
 func creatorOf(c *Call) string {
 	sum := sha256.Sum256([]byte(c.Identity.Bearer()))
 	return hex.EncodeToString(sum[:16])
@@ -59,7 +59,7 @@ func refuseWorkerSubscription(stream, name string, stored *SubscriptionSpec) err
 	return nil
 }
 
-// authorizeManage refuses callers who may not create, change, move or remove a subscription.
+// authorizeManage refuses callers who may not create, change, seek or remove a subscription.
 func authorizeManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	name := cursor.Subscription
 	if name == c.OwnSubscription {

@@ -9,7 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// TestWriteMatrixInARegion runs a sample of the cells of TestWriteMatrix on collections that are stored in a region (a geo-partition of the fabric).
+// TestWriteMatrixInARegion runs a sample of the cases of TestWriteMatrix on collections in a region: a geo-partition that only
+// some locations store. The other locations are called outsiders. Each case, or cell, tests one scenario of a constraint
+// (promise) through one API (path) with one kind of write (verb).
 func TestWriteMatrixInARegion(t *testing.T) {
 	t.Parallel()
 	m := newWriteMatrix(t, sampleCells(t), "eu")

@@ -21,7 +21,9 @@ const (
 	removeDocument
 )
 
-// matrixPromise is a column of the matrix of TestWriteMatrix: one kind of constraint (promise) with its scenarios.
+// matrixPromise is a column of the matrix of TestWriteMatrix: one kind of constraint (promise) with its scenarios. A cell of
+// the matrix is one test case, which sends a scenario through one write API, called a path. The test has two locations; the
+// deciding one enforces the constraint.
 type matrixPromise struct {
 	name       string
 	declares   string // name of the field in schema.Promises, or "Counter"

@@ -21,12 +21,13 @@ func trees(o Options) (r Result, err error) {
 	}
 	r.set("locations", float64(o.Locations))
 	r.set("metadata_bytes", t.Metadata)
-	r.set("copies", float64(t.Copies))
+	r.set("copies", float64(t.Copies)) // the largest fan-out of one writer's log
 	r.set("busiest_over_mean", t.Busiest)
 	r.set("beats_kb_per_second", t.Beats/1000) // heartbeat traffic
 	r.set("token_rows", float64(t.TokenRows))  // version vector entries in a session token
 	r.set("token_bytes", float64(t.TokenBytes))
-	r.set("transferred_over_lacked", t.Transferred)
+	r.set("transferred_over_lacked", t.Transferred) // entries received after an outage, divided by those missed
+	// The extra delay is the replication latency minus the one-way network delay between the two locations.
 	for name, d := range map[string]sim.Delays{"extra": t.Extra, "extra_after_loss": t.ExtraLost} {
 		r.set(name+"_p50_ms", d.P50.Seconds()*1000)
 		r.set(name+"_p99_ms", d.P99.Seconds()*1000)

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 )
 
+// A "home" is the one location that may write a document, and "rights" are a location's escrow share of a bounded counter. If
+// such a location is unreachable, the client retries only if Config.Deadline is set.
 func TestRetriesEndWithTheDeadline(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

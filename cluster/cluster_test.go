@@ -144,7 +144,9 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// TestAdmit checks how the anchor answers join requests, and which origin (replica id) it assigns.
+// TestAdmit checks how the anchor answers join requests, and which origin (replica id) it assigns. A requester is listed if it
+// is on the fabric's list of locations. founding means that the fabric may have been created concurrently elsewhere, so other
+// anchors may be admitting members too.
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	p := newFakeFabric(t, "fra", "syd")
@@ -263,7 +265,8 @@ func TestLeave(t *testing.T) {
 }
 
 // TestReplace checks what a location does when its copy of a fabric is no longer valid: it saves its unreplicated writes
-// (Salvage), and then joins again, drops the fabric or stops.
+// (Salvage), and then joins again, drops the fabric or stops. Retire gives up its identity in the fabric, Empty deletes its
+// local data, and Out stops the location.
 func TestReplace(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// counted checks that the bounded counter equals the sum of all its deltas, even if the document was removed, and that the
-// record of a removed document holds nothing else.
+// counted checks a document's stored record at the end of a simulation. Its field c, a counter with bounds, must equal the sum
+// of all its deltas, even if the document was removed. The record must be settled, which means that it has no merge metadata
+// left to discard. The record of a removed document must hold nothing but the counter.
 func (w *model) counted(key string, rec []byte) error {
 	sum := int64(0)
 	for _, e := range w.entries {

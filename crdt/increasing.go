@@ -55,7 +55,7 @@ func compareSeals(a, b Seal) int {
 	return clock.Stamp{Time: a.At, Origin: a.Stamp.Origin}.Compare(clock.Stamp{Time: b.At, Origin: b.Stamp.Origin})
 }
 
-// raise adds a candidate. It replaces an earlier candidate of the same transaction.
+// raise adds a candidate to Slots.Raises, the node's list of candidates. It replaces an earlier candidate of the same transaction.
 func (m *merge) raise(n *Node) {
 	s := n.slots()
 	if m.refuseSealed(s) {
@@ -102,7 +102,7 @@ func (s *Slots) eligible() []Candidate {
 }
 
 // highest returns the value of an increasing field: the best of the eligible candidates and of base, the value assigned at
-// stamp. The field is absent if it was sealed before any raise.
+// stamp. The contest c ranks them. The field is absent if it was sealed before any raise.
 func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *Slots) (value.Value, bool) {
 	if present && len(s.Seals) > 0 && s.Seals[0].excludes(stamp) {
 		base, present = value.Value{}, false

@@ -19,7 +19,8 @@ import (
 )
 
 // openBulk opens a fabric in db and creates the collection c unless it exists. These tests cover chunks: parts of a bulk
-// request whose items share one commit, but succeed or fail individually.
+// request whose items share one commit, but succeed or fail individually. A deferred item was left out of the commit, and the
+// caller must submit it again. A replayed item gets the stored result of an earlier attempt.
 func openBulk(t *testing.T, db kv.DB, cfg fabric.Config) *fabric.Fabric {
 	t.Helper()
 	cfg.Name, cfg.DB, cfg.Env, cfg.Options.Number = "test", db, env.Real(), 1

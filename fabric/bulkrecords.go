@@ -13,10 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// A shared commit (sharedCommit) stores one idempotency record for all its writes. The records of a chunk are numbered from zero, and a retry of
-// the request reads them all. They have the format of other records (records.go), and the old revision of each result begins with
-// the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused,
-// deferred or changed nothing, and a retry evaluates it again.
+// A bulk request is divided into chunks of ChunkItems independent writes. A sharedCommit commits several writes of a chunk
+// together, and stores one idempotency record for them all. The records of a chunk are numbered from zero, and a retry of the
+// request reads them all. They have the format of other records (records.go), and the old revision of each result begins with
+// the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused, was
+// left for a later commit or changed nothing, and a retry evaluates it again.
 //
 // A write that is committed alone has a record of its own under ItemKey. Every write gets such a record while any member of the
 // fabric runs a version that cannot read chunk records.
@@ -159,7 +160,8 @@ func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
 	return true, nil
 }
 
-// addIdempotencyRecords adds the idempotency records of the parts that are not stale.
+// addIdempotencyRecords adds the idempotency records for s.parts, the writes that change data. It skips those whose reads are
+// stale, which are left for a later commit.
 func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	if s.chunk.Idempotency == "" {
 		return

@@ -67,12 +67,12 @@ func TestChecksSurviveMerges(t *testing.T) {
 					r.pull(o, p.all[rng.IntN(3)].self, 1+rng.IntN(5))
 				}
 			} else if rng.IntN(10) == 0 {
-				r.learn(p.all)
-				r.upkeep()
+				r.learn(p.all) // r learns which writes all replicas have
+				r.upkeep()     // background maintenance
 			} else if _, err := r.try(fabric.Transaction{Writes: []fabric.Write{randomIntervalWrite(rng)}}); fabric.CodeOf(err) == fabric.InvariantBroken {
 				refused++
 			}
-			r.seal()
+			r.seal() // ends the group commit
 			r.sync()
 			for _, key := range []string{"k0", "k1"} {
 				if text := r.text("edges", key); text != "" && !check.Holds(parse(t, text)) {
@@ -111,8 +111,8 @@ func randomIntervalWrite(rng *rand.Rand) fabric.Write {
 	return w
 }
 
-// TestViolatedConstraintsStayPending declares constraints (promises) that existing documents violate. Each becomes active once its
-// violations are corrected.
+// TestViolatedConstraintsStayPending declares constraints, which the code calls promises, that existing documents violate. Each
+// stays pending until its violations are corrected, and then becomes active, which means that it is guaranteed to hold.
 func TestViolatedConstraintsStayPending(t *testing.T) {
 	t.Parallel()
 	p := newPlanet(t, 3, 2)

@@ -29,7 +29,7 @@ type commitOptions struct {
 	caughtUp       bool            // this location has applied what the others had committed when the transaction arrived
 	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow (a share of a bounded counter)
 	lockDeadline   time.Duration   // monotonic; 0 before the first wait for locks
-	acquisition    *Acquisition    // nil if the commit needs nothing from other locations
+	acquisition    *Acquisition    // a request to other locations for ownership or escrow, to be withdrawn in the end; nil if none is needed
 	// divisible means that preparing again under the sequencer's lock only drops the stale writes, which is cheap.
 	divisible bool
 }
@@ -50,7 +50,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		return Receipt{}, p.follower.refusal()
 	}
 	defer func() { p.withdraw(c.acquisition) }()
-	withdrawsRequest := false
+	withdrawsAcquisition := false
 	for conflicts := 0; ; {
 		if err := p.gate.check(); err != nil { // fails if the fabric refuses writes
 			return Receipt{}, err
@@ -67,13 +67,13 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			if err := waitWithoutTurn(ctx, c.turn, acquire); err != nil {
 				return Receipt{}, err
 			}
-			if c.acquisition != nil && !withdrawsRequest {
-				prepare, withdrawsRequest = c.acquisition.withConclude(prepare), true
+			if c.acquisition != nil && !withdrawsAcquisition {
+				prepare, withdrawsAcquisition = c.acquisition.withConclude(prepare), true
 			}
 			continue
 		}
 		if conflicts == 0 && c.lock == nil { // throttling the holder of a lock would stall the writers of other collections
-			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
+			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil { // waits while one of its time series is throttled
 				return Receipt{}, err
 			}
 		}
@@ -97,7 +97,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			return p.emptyReceipt(ctx, core, r.prepared)
 		case err == nil:
 			if c.acquisition != nil {
-				c.acquisition.Withdraw = !r.prepared.Quiet // the commit has withdrawn the request, unless it made no log entry
+				c.acquisition.Withdraw = !r.prepared.Quiet // the commit has withdrawn the acquisition, unless it made no log entry
 			}
 			receipt := r.prepared.Receipt(stamp)
 			receipt.Vector = core.durable.Load().with(stamp)
@@ -123,11 +123,12 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 		turn.Pause()
 		defer turn.Resume(ctx)
 	}
-	inLane := r.bulk && p.arbiter.Contended(p.cfg.Env.Clock.Monotonic())
-	if err := p.admission.admit(ctx, inLane); err != nil {
+	// If there were recent interactive commits, bulkLane admits one bulk commit at a time.
+	usesBulkLane := r.bulk && p.arbiter.Contended(p.cfg.Env.Clock.Monotonic())
+	if err := p.admission.admit(ctx, usesBulkLane); err != nil {
 		return clock.Stamp{}, err
 	}
-	if inLane {
+	if usesBulkLane {
 		defer p.admission.bulkLane.release()
 	}
 	p.arbiter.Queued()

@@ -14,8 +14,8 @@ import (
 )
 
 // commitPipeline brings the writes of one fabric from their callers to the disk. Callers prepare transactions on their own
-// goroutines and queue them; one goroutine sequences what has queued as a group; another one waits until the group is on
-// disk and answers the callers. It drives the core: nothing else calls the core's sequencing methods.
+// goroutines and queue them. One goroutine orders (sequences) the queued ones into a group commit, and another waits until the
+// group is on disk and answers the callers. Nothing else calls the sequencing methods of the core, the fabric's state machine.
 // Code that holds the lock commitPipeline.sequencing is said to run on the sequencing side.
 //
 // Guarantees:
@@ -296,7 +296,7 @@ func (p *commitPipeline) sequenceRequests(core *Core, wall int64, list []*reques
 			stamp, err = r.prepareAndSequence(core, wall)
 		}
 		if errors.Is(err, clock.ErrCeiling) {
-			core.Renew()
+			core.Renew() // makes this group persist a higher upper bound for the clock's timestamps
 		}
 		acks[i] = ack{r, stamp, err}
 	}
@@ -312,7 +312,7 @@ func (r *request) prepareAndSequence(core *Core, wall int64) (clock.Stamp, error
 		return clock.Stamp{}, err
 	}
 	if p.Lacks() {
-		return clock.Stamp{}, sequencer.ErrStale // a resource was transferred since; the caller requests it again
+		return clock.Stamp{}, sequencer.ErrStale // it now needs something that another location owns; the caller requests that again
 	}
 	if r.prepared, r.ackEarly = p, false; p.Empty() {
 		return clock.Stamp{}, nil

@@ -17,9 +17,10 @@ func (k *retentionRound) resetCompaction(head messages.Head) error {
 	return k.finish()
 }
 
-// compactionRound deletes superseded messages from a bounded range of one stream, in one commit. As in Kafka, an empty message
-// is the tombstone of its key. It must stay while an older message of that key can still arrive from another location;
-// head.EmptyHorizon records when it may go.
+// compactionRound deletes superseded messages from a bounded range of one stream, in one commit. It walks numbered batches,
+// each of which holds the messages of one transaction. As in Kafka, an empty message is the tombstone of its key. It must stay
+// while an older message of that key can still arrive from another location. So tombstones up to the time EmptyHorizon.Until
+// stay until all batches numbered below EmptyHorizon.Before are compacted.
 type compactionRound struct {
 	*retentionRound
 	messages.Compaction

@@ -16,7 +16,7 @@ import (
 // A reference is a foreign key from a child document to its parent. If one location removes a parent while another adds a child, the merge
 // hides the child or keeps showing the parent (schema.Reference.HideChild). References therefore decide the visibility of documents.
 
-// referenceDeclaration validates a write of a schema document against the references.
+// referenceDeclaration validates a write of a schema document, the stored definition of a collection, against the references.
 type referenceDeclaration struct {
 	core  *Core
 	p     *Prepared
@@ -24,7 +24,9 @@ type referenceDeclaration struct {
 	coll  *schema.Collection // the existing collection, or the one that the write creates
 }
 
-// declareReferences validates a write of a schema document against the references, and sets Since in the new references.
+// declareReferences validates a write of a schema document against the references, which are stored among the collection's
+// constraints (promises). It sets Since in new references to the time of their declaration: parents that were removed before
+// then stay removed.
 func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	d := referenceDeclaration{core: ps.core, p: p, write: w}
 	if w.Op == Insert {
@@ -48,7 +50,7 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 		return nil
 	}
 	promises := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
-	if promises.Strong() && len(d.coll.ReferencedBy) > 0 {
+	if promises.Strong() && len(d.coll.ReferencedBy) > 0 { // strong documents are linearizable: only one location at a time may write each
 		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.coll.ReferencedBy[0].Name())
 	}
 	if err := d.stampNew(&promises); err != nil {

@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Digest computes the fabric's fingerprint at the given time, or at Fabric.Watermark if that time is zero. It reads everything and
-// ends early when ctx does.
+// Digest computes a checksum by which locations compare their copies of the fabric at the given time. Zero selects
+// Fabric.Watermark, the time up to which the writes of all locations are applied here. It reads everything and ends early when
+// ctx does.
 func (f *Fabric) Digest(ctx context.Context, at clock.Time) (Digest, error) {
 	var v *View
 	f.pipeline.betweenGroups(func(core *Core) {
@@ -153,14 +154,14 @@ func (d *digester) adjustIndexSum(key, text []byte, visible bool) error {
 			}
 			parsed = true
 		}
-		holder := string(key)
-		entries := index.Entries(x, doc, holder)
+		documentKey := string(key)
+		entries := index.Entries(x, doc, documentKey)
 		slices.SortFunc(entries, bytes.Compare)
 		for _, entry := range slices.CompactFunc(entries, bytes.Equal) {
 			if visible {
-				d.sum += d.hashEntry(x, entry, holder)
+				d.sum += d.hashEntry(x, entry, documentKey)
 			} else {
-				d.sum -= d.hashEntry(x, entry, holder)
+				d.sum -= d.hashEntry(x, entry, documentKey)
 			}
 		}
 	}
@@ -171,20 +172,20 @@ func (d *digester) adjustIndexSum(key, text []byte, visible bool) error {
 func (d *digester) hashIndex(x *schema.Index) error {
 	space := d.core.keys.IndexSpace(nil, x.Number)
 	return each(d.reader, space, layout.End(space), func(key, data []byte) error {
-		entry, holder := key[len(space):], string(data)
+		entry, documentKey := key[len(space):], string(data)
 		if !x.Unique {
 			var err error
-			if holder, err = index.Key(x, entry); err != nil {
+			if documentKey, err = index.Key(x, entry); err != nil {
 				return corrupt(key, err)
 			}
 		}
-		d.sum += d.hashEntry(x, entry, holder)
+		d.sum += d.hashEntry(x, entry, documentKey)
 		return d.checkContext()
 	})
 }
 
-func (d *digester) hashEntry(x *schema.Index, entry []byte, holder string) uint64 {
+func (d *digester) hashEntry(x *schema.Index, entry []byte, documentKey string) uint64 {
 	d.buffer = append(append(append(append(d.buffer[:0], d.c.StoredName()...), 0), x.Name...), 0)
-	d.buffer = append(append(append(d.buffer, entry...), 0), holder...)
+	d.buffer = append(append(append(d.buffer, entry...), 0), documentKey...)
 	return xxhash.Sum64(d.buffer)
 }

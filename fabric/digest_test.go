@@ -17,7 +17,7 @@ func TestDigestDetectsIndexCorruption(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
-	a.found()
+	a.found() // creates the fabric, with a as its first member
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2, Expires: true}, nil))
 	a.join(b)
 	for i := range 10 {
@@ -29,7 +29,7 @@ func TestDigestDetectsIndexCorruption(t *testing.T) {
 	}
 	var x fabric.Index
 	a.mustSchema(fabric.CreateIndex("c", fabric.IndexSpec{Type: "persistent", Fields: []string{"tags[*]", "n"}, Name: "x"}, &x))
-	a.upkeep()
+	a.upkeep() // background maintenance builds the index; b never runs it
 	exchange(all)
 	digest := func(r *replica, wall int64) string {
 		t.Helper()
@@ -52,9 +52,9 @@ func TestDigestDetectsIndexCorruption(t *testing.T) {
 	pass(all, 60_000) // advances all clocks
 	exchange(all)
 	for _, r := range all {
-		r.learn(all)
+		r.learn(all) // r learns which writes all replicas have
 	}
-	a.upkeep()
+	a.upkeep() // deletes the expired documents, at a only
 	a.upkeep()
 	if n := a.core.Counters().Purges; n != 5 {
 		t.Fatalf("%d documents deleted, want 5", n)

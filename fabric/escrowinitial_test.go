@@ -43,7 +43,7 @@ func (r *replica) addWithinEscrow(field string, by int64) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if !p.Lacks() {
+	if !p.Lacks() { // it needs no escrow from another location
 		r.must(w)
 	}
 }
@@ -65,7 +65,7 @@ func TestConcurrentDeclarationsGrantEscrowOnce(t *testing.T) {
 			in, _ := v.Collection("items")
 			_ = v.Close()
 			for field, by := range map[string]int64{"a": 10, "b": 10, "both": 10, "low": -10} {
-				if in.CRDT.At(value.Path{field}).Sides != 0 {
+				if in.CRDT.At(value.Path{field}).Sides != 0 { // this replica knows the counter's bound
 					r.addWithinEscrow(field, by)
 				}
 			}
@@ -75,8 +75,8 @@ func TestConcurrentDeclarationsGrantEscrowOnce(t *testing.T) {
 		for range 4 {
 			exchange(among)
 			for _, r := range among {
-				r.learn(all)
-				r.activate()
+				r.learn(all) // finds out which writes all replicas have
+				r.activate() // advances the activation of new constraints
 			}
 		}
 	}

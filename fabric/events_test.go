@@ -123,7 +123,7 @@ func TestEachChangeIsPublishedOnce(t *testing.T) {
 				r.wall += int64(rng.IntN(200))
 				switch rng.IntN(10) {
 				case 0:
-					r.learn(all)
+					r.learn(all) // tells r which writes all replicas have
 					r.upkeep()
 				case 1:
 					r.crash()
@@ -186,7 +186,7 @@ func TestExpiryIsPublishedOnce(t *testing.T) {
 	exchange(all)
 	for _, r := range all {
 		r.wall += 20_000
-		r.renew()
+		r.renew() // raises the durable upper bound of r's timestamps
 	}
 	a.must(write(t, fabric.Insert, "kv", "again", `{"value":3}`)) // overwrites an expired document that is not yet removed
 	for range 3 {
@@ -382,7 +382,8 @@ func TestConcurrentRetentionChangeDoesNotReenableEvents(t *testing.T) {
 	}
 }
 
-// Salvaging an unreplicated write of an evicted location publishes its event exactly once.
+// When a location is forcibly removed (evicted), its unreplicated writes can be salvaged and committed again at another
+// location. Such a write publishes its event exactly once.
 func TestSalvagedWritePublishesOneEvent(t *testing.T) {
 	t.Parallel()
 	w := newSalvageFixture(t)

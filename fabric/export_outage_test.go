@@ -6,5 +6,6 @@ func Reopen(f *Fabric) (err error) {
 	return err
 }
 
-// OpenRequests counts the ownership requests that a location knows.
+// OpenRequests counts the pending requests, as known at this location, in which a location asks for ownership of a resource
+// such as a document, or for a share of a bounded counter.
 func OpenRequests(f *Fabric) int { return len(f.Core().promises.owners.openRequests()) }

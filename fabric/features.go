@@ -37,18 +37,18 @@ func (f *Fabric) JoinLevel() uint32 {
 	}
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
 	switch {
-	case f.Scope.Region != "" || f.Schema().HasPlaced():
+	case f.Scope.Region != "" || f.Schema().HasPlaced(): // the fabric is a geo-partition, or has geo-partitioned collections
 		return feature.Regions
 	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
 		return feature.Cells // a member may have begun to write state tables, even if no such write has arrived here
 	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees // logs are relayed through other members
 	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):
-		return feature.Events
+		return feature.Events // a replicated collection has a change stream
 	case has(materializedCollection):
 		return feature.Materialized
 	case has(PartitionsCollection):
-		return feature.GlobalSubscriptions
+		return feature.GlobalSubscriptions // subscriptions that all locations share
 	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // the flag stays set after all streams are dropped
 		return feature.Strippable
 	}

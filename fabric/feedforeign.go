@@ -30,11 +30,12 @@ func newForeignCursor(seen clock.Vector, expired int64) *foreignCursor {
 	return &foreignCursor{seen: seen, expiredUpToMs: expired - expiryOverlapMs, delivered: map[uint64]struct{}{}}
 }
 
-// deliveredKey identifies a document in foreignCursor.delivered, or the collection if key is empty.
+// deliveredKey returns the hash that identifies a document in foreignCursor.delivered, or the collection if key is empty.
 func deliveredKey(collection, key string) uint64 { return guard([]byte(collection + "\x00" + key)) }
 
-// canSkip reports whether the reader already has a transaction that was recorded at a time in Unix milliseconds. If a document
-// bears a stamp that the reader has not seen, the transaction merged differently here and must be delivered.
+// canSkip reports whether the reader already has a transaction that this location recorded at recordedAt, in Unix milliseconds.
+// A stamp is the hybrid timestamp of a write; a transaction that reports expiries has none. If a document has a stamp that the
+// reader has not seen, the transaction merged differently here and must be delivered.
 func (e *foreignCursor) canSkip(t *changelog.Transaction, recordedAt int64) bool {
 	if t.Stamp.IsZero() && recordedAt > e.expiredUpToMs || !e.seen.Covers(t.Stamp) {
 		return false
@@ -83,7 +84,8 @@ func (f *Feed) checkAhead() (changed <-chan struct{}, err error) {
 	return changed, nil
 }
 
-// checkNotLost fails if the result of Recall says that a part of a reader's vector has ceased to exist.
+// checkNotLost fails if some writes in the reader's version vector no longer exist. r is the result of Core.Recall, which
+// reports the part of a vector that still exists.
 func checkNotLost(seen clock.Vector, r RecallResult) error {
 	if len(r.Lost) == 0 && len(r.Seen) >= len(seen) {
 		return nil

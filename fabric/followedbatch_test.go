@@ -41,6 +41,8 @@ func (f *followedReplica) compareFresh() {
 	f.compare("freshly opened", fresh)
 }
 
+// compareRunning compares the followed fabric with the writable one. Both must also agree on whether remote writes were applied
+// after the last local one (Ahead).
 func (f *followedReplica) compareRunning() {
 	f.compare("running", f.core)
 	if got, want := fabric.Ahead(f.followed.Core()), fabric.Ahead(f.core); got != want {
@@ -61,8 +63,8 @@ func (f *followedReplica) compare(name string, other *fabric.Core) {
 	}
 }
 
-// install installs a snapshot of from. An extra, empty last chunk ensures that the copy is partial at some point; Here must be
-// false until it is complete.
+// install installs a snapshot of from. An extra, empty last chunk ensures that the copy is partial at some point. The follower
+// must not report the data as present (Here) until the copy is complete.
 func (f *followedReplica) install(from *replica) {
 	s, err := from.core.OpenSnapshot(fmt.Sprint(from.random.Uint64()))
 	noError(f.t, err)
@@ -154,7 +156,8 @@ func TestFollowedMembershipAndDestruction(t *testing.T) {
 	}
 }
 
-// A follower shows the in-memory status that the running fabric reports, but adopts a watermark only once it has the entries behind it.
+// A follower shows the in-memory status that the running fabric reports. That includes the watermark, the time up to which the
+// log entries of all locations are applied, but only once the follower has those entries itself.
 func TestFollowerMirrorsReportedStatus(t *testing.T) {
 	t.Parallel()
 	_, running, followed := runAndFollow(t)

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// homeScanLimit is how many transferred homes HomeLocations reads before it assumes that every member has one. A home is the one
-// location that may write a strong document.
+// A document of a strong collection has one writer at a time: the location that owns it, called its home. homeScanLimit is how
+// many records of ownership transfers HomeLocations reads before it assumes that every location of the fabric owns a document.
 const homeScanLimit = 1000
 
 // HomeLocations lists the locations that may currently own a document of a strong collection, as far as this location knows.

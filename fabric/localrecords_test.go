@@ -16,7 +16,7 @@ func TestHoldsKeepMessages(t *testing.T) {
 	t.Parallel()
 	for numbering, kept := range [][]string{{"2:b", "3:c"}, {"1:a", "2:b", "3:c"}} {
 		r := newReplica(t, "r", 1)
-		r.found()
+		r.found() // creates the fabric
 		r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 		for _, payload := range []string{"a", "b", "c"} {
 			r.publish("s", payload)
@@ -32,12 +32,12 @@ func TestHoldsKeepMessages(t *testing.T) {
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		r.seal()
+		r.seal() // ends the group commit
 		r.sync()
 		for i, want := range [][]string{kept, nil} {
 			r.wall = wallBase + (time.Duration(i+1)*time.Hour + 10*time.Minute).Milliseconds()
 			r.renew()
-			r.learn([]*replica{r})
+			r.learn([]*replica{r}) // advances the watermark, and marks the writes as fully replicated
 			r.upkeep()
 			v := r.core.NewView(r.wall)
 			t.Cleanup(func() { _ = v.Close() })

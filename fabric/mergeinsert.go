@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// insertsWhole reports whether the operations of a remote log entry create a document that has nothing to merge with: no
-// record, no truncation and no references.
+// insertsWhole reports whether the operations of a remote log entry only insert a new document, so that the CRDT merge can be
+// skipped. d is the document that they write. Nothing may be stored under its key yet, and its collection must have no recorded
+// truncation, no foreign keys from or to it, and no declared CRDT fields.
 func (m *merging) insertsWhole(d *writing, ops []crdt.Op) bool {
 	if d.old != nil || len(ops) != 1 || ops[0].Kind != crdt.OpInsert || len(ops[0].Path) > 0 || ops[0].Value.Kind() != value.KindObject {
 		return false

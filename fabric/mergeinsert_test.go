@@ -9,6 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// insertsWhole decides whether a replicated insert may skip the CRDT merge. It may not if a record is already stored under the
+// key, or if the collection has a CRDT counter, a recorded truncation or a foreign key (reference).
 func TestOnlyARemoteInsertWithNothingToMergeIsStoredDirectly(t *testing.T) {
 	t.Parallel()
 	content, err := value.Parse([]byte(`{"a":1}`), storedLimits)

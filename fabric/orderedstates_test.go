@@ -7,12 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// A feed in timestamp order takes its before- and after-images from the local order of application, in which the later of two
-// concurrent writes came first here. A restart loses the images.
+// A change feed in timestamp order reports each document's states: its images before and after the change. They reflect the
+// order in which the location applied the writes. Here a applies its own write of y before b's earlier, concurrent write of x,
+// so the change of x already shows the new y. A restart loses the images.
 func TestOrderedFeedsIncludeStates(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
-	a.found()
+	a.found() // creates the fabric, with a as its first member
 	a.join(b)
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: fabric.DocumentCollection}, nil))
 	a.must(write(t, fabric.Insert, "c", "k", `{"x":0,"y":0}`))
@@ -30,7 +31,7 @@ func TestOrderedFeedsIncludeStates(t *testing.T) {
 				r.wall += 10
 				r.renew()
 			}
-			a.learn(all)
+			a.learn(all) // advances a's watermark, up to which the ordered feed delivers
 		}
 		feed := a.orderedFeed("start", "c")
 		feed.IncludeStates()

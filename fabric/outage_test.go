@@ -30,7 +30,9 @@ func upsertAt(ctx context.Context, t *testing.T, p *testLocation, key, doc strin
 	return err
 }
 
-// TestFailFast sends 100 writes as one request, which all need a location that is known to be unreachable.
+// TestFailFast sends 100 writes as one request, which all need a location that is known to be unreachable. That location owns
+// the documents ("strong"), the unique values ("unique") or the escrow share of a bounded counter ("rights"). In "sold out",
+// the sale exceeds the whole stock.
 func TestFailFast(t *testing.T) {
 	t.Parallel()
 	for name, promises := range map[string]schema.Promises{"strong": strongPromises(schema.HomeDocument), "unique": {Unique: [][]string{{"n"}}}, "rights": {}, "sold out": {}} {

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentReplay is a document that an unreplicated transaction wrote (see Recommit): its current state, and its state if the
-// transaction is applied again.
+// documentReplay is a document that an unsent transaction wrote: one that was committed here, but had reached no other location
+// when this location's membership ended. Recommit commits such transactions again. documentReplay holds the document's current
+// state, and its next state if the transaction is applied again.
 type documentReplay struct {
 	*unsentDocument
 	collection *schema.Collection // nil when it does not exist
@@ -99,7 +100,7 @@ func (d *documentReplay) isUnchanged(op *crdt.Op, untouched bool) bool {
 	if next, existsAfter := d.valueAt(d.next, d.exists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
 		return true
 	}
-	for i := range d.before {
+	for i := range d.before { // before holds the overwritten values, where they are known
 		if b := &d.before[i]; b.Path.Equal(op.Path) {
 			return exists == (b.Kind != crdt.OpUnset) && (!exists || value.Identical(current, b.Value))
 		}
@@ -138,7 +139,8 @@ func (d *documentReplay) write() ([]Write, error) {
 	return []Write{w}, nil
 }
 
-// storeAsConflicts stores all writes of a refused transaction as conflicts of this location.
+// storeAsConflicts keeps the writes of a transaction that cannot be committed again. It stores them as conflict records at this
+// location, in which Kept is the current value and Lost is the transaction's.
 func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction, refusal string) error {
 	records, err := r.conflictRecords(old)
 	if err != nil {
@@ -190,7 +192,7 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 			out = append(out, c)
 		}
 	}
-	for i := range old.other {
+	for i := range old.other { // time series points, messages and truncations
 		c := ConflictRecord{Collection: v.state.schema.NameOf(old.other[i].Collection, old.other[i].Generation)}
 		var payload []byte
 		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {

@@ -63,7 +63,8 @@ func isReadList(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
 }
 
-// loggedReads extracts two changes from the local part of a log record: the list of reads and the one that markShared adds.
+// loggedReads extracts two changes from the local part of a log record: the list of reads, and the marker which says that the
+// commit holds independent writes of a bulk request.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)
 	return slices.DeleteFunc(changes, func(ch codec.Change) bool { return !isReadList(&ch) && !isSharedMarker(&ch) }), err

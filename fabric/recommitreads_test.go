@@ -8,7 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// An evicted location's unreplicated transaction on strong (single-writer) documents is salvaged only if the data that it read is unchanged.
+// The unreplicated transactions of an evicted location are committed again (recommitted) on the surviving state. A transaction
+// on strong documents, which only their owning location (home) may write, is recommitted only if the data that it read is
+// unchanged.
 func TestUnsentStrongTransactionsHaveTheirReadsChecked(t *testing.T) {
 	t.Parallel()
 	const done, rejected = fabric.RecommitDone, fabric.RecommitRefused
@@ -71,7 +73,7 @@ func TestRecommitTreatsNoOpWriteAsRead(t *testing.T) {
 	}
 }
 
-// declareStrong creates the strong collection s with the documents a and b, at both locations.
+// declareStrong creates the strong collection s with the documents a and b, at both locations. home selects ownership per document or per collection.
 func (w *salvageFixture) declareStrong(home string) {
 	w.onBoth(func(f *fabric.Fabric) {
 		promises := schema.Promises{Owner: f.Status().Self, Home: home}

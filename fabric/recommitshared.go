@@ -10,9 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A shared commit holds independent writes of a bulk request (bulk.go). When Recommit replays one that was never replicated, it
-// must not refuse all writes because of one. The log record is therefore marked in its local part, by a change of the document
-// _owners/shared.
+// A shared commit holds independent writes of a bulk request (bulk.go). If its location is evicted before the commit is
+// replicated, Recommit replays it, and must not refuse all writes because of one. The log record therefore carries a marker in
+// its unreplicated part (Prepared.Local): a change of the document _owners/shared.
 const sharedKey = "shared"
 
 func markShared(p *Prepared) {

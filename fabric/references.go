@@ -13,9 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A reference is a foreign key from a child document to its parent. A location checks references at each commit, and refuses a
-// write that would violate one in its own state. Violations by concurrent commits at different locations are repaired during
-// the merge (visibility.go).
+// A reference, or link, is a foreign key from a child document to its parent. A collection at either end of one is linked. A
+// location checks references at each commit, and refuses a write that would violate one in its own state. Violations by
+// concurrent commits at different locations are repaired during the merge (visibility.go): either the removed parent stays
+// visible, if its collection Retains such documents, or the child is hidden as an orphan.
 
 // groupLinks holds the references of the open group commit, which the stored indexes do not show yet.
 type groupLinks struct {
@@ -168,8 +169,8 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 	return change
 }
 
-// linkEffects maintains the records about references. The index entries of orphans have their own key space, and a document
-// that reappears loses the vector that was stored while it was hidden (see canFoldRemoved).
+// linkEffects adds to p the reference bookkeeping for a written document. It updates the index entries of orphans, which have
+// their own key space. If a removed document reappears, it deletes the version vector that canFoldRemoved has stored for it.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
 	if d.collection.Retains() && d.old != nil && !d.stored && d.exists {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
@@ -294,7 +295,8 @@ func hasNoOrphans(c *Core, d *writing) (bool, error) {
 	return true, nil
 }
 
-// inspectReferences adds the inspections that find documents with a missing parent.
+// inspectReferences adds to out a check for each of the collection's references that is named in promises, a set of
+// constraints. The check reports whether a document's parent is missing.
 func (ps *Promises) inspectReferences(coll *schema.Collection, promises map[string]uint64, out map[string]inspection) {
 	for _, f := range coll.References {
 		name := schema.NameOf(schema.Referring, f.Field)

@@ -47,7 +47,7 @@ func TestRetentionWaitsForReaders(t *testing.T) {
 	t.Parallel()
 	for _, local := range []bool{false, true} {
 		r := newReplica(t, "r", 1)
-		r.found()
+		r.found() // creates the fabric
 		r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Local: local, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 		r.publish("s", "a", "b")
 		r.publish("s", "c")
@@ -57,9 +57,9 @@ func TestRetentionWaitsForReaders(t *testing.T) {
 		expectAfter := func(age time.Duration, want ...string) *fabric.View {
 			t.Helper()
 			r.wall = wallBase + age.Milliseconds()
-			r.renew()
-			r.learn([]*replica{r})
-			r.upkeep()
+			r.renew()              // lets the replica issue timestamps at the new time
+			r.learn([]*replica{r}) // updates what it knows to be replicated everywhere
+			r.upkeep()             // runs background maintenance, which applies the retention
 			v := r.core.NewView(r.wall)
 			t.Cleanup(func() { _ = v.Close() })
 			if got := readStream(t, v, "s", 0); !slices.Equal(got, want) {
@@ -70,7 +70,7 @@ func TestRetentionWaitsForReaders(t *testing.T) {
 			}
 			return v
 		}
-		expectAfter(59*time.Minute, "1:a", "1:b", "2:c", "3:d", "3:e", "3:f")
+		expectAfter(59*time.Minute, "1:a", "1:b", "2:c", "3:d", "3:e", "3:f") // batch number:payload; each publish is one batch
 		expectAfter(70*time.Minute, "2:c", "3:d", "3:e", "3:f")
 		expectAfter(119*time.Minute, "2:c", "3:d", "3:e", "3:f")
 		v := expectAfter(130 * time.Minute)
@@ -211,7 +211,8 @@ func TestConsumedMessagesAreNotCountedAsSkippedAfterSnapshot(t *testing.T) {
 	}
 }
 
-// The sweep of the first truncation keeps the first batch, which the second truncation removes.
+// Background maintenance deletes truncated messages in a sweep of several rounds. A second truncation must restart the sweep,
+// because it also removes the first message, which the sweep has already passed and kept.
 func TestSecondTruncationRestartsTheSweep(t *testing.T) {
 	t.Parallel()
 	a := newReplicaWithLongTruncation(t)

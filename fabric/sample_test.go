@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// TestSampleOfSeventyLocations opens a store with version 2 of the head record and of the table of members. It is the first location's folder
-// of `selvedge dev --locations 70` at commit fb07559b. Location N wrote visits/aN, the first three wrote visits/bN, and one was evicted.
+// TestSampleOfSeventyLocations opens a store with format version 2 of the membership table and of the head record, which holds
+// the version vector. It is the first location's folder of `selvedge dev --locations 70` at commit fb07559b. Location N wrote
+// visits/aN, the first three wrote visits/bN, and one was evicted.
 func TestSampleOfSeventyLocations(t *testing.T) {
 	t.Parallel()
 	const locations, number = 70, 1
@@ -33,7 +34,7 @@ func TestSampleOfSeventyLocations(t *testing.T) {
 		t.Fatalf("%d rows and %d members, %v", len(head.Vector), len(core.Members().Counted()), err)
 	}
 	seen := head.Vector.Clone()
-	for _, m := range core.Members().Closed() {
+	for _, m := range core.Members().Closed() { // the evicted location, which no longer counts as a member and is not in the vector
 		seen.Raise(m.Origin, m.End)
 	}
 	for i := range locations + 3 {

@@ -84,8 +84,9 @@ func (p *Prepared) schemaWrites() (out []schemaDocument) {
 // redefinition is one collection before and after a group commit.
 type redefinition struct{ was, now *schema.Collection } // nil: did not exist, or was dropped
 
-// changeSchema applies the schema documents that the open group wrote: it deletes what was dropped, numbers what is new, and
-// updates visibility and expiry. It calls dropped before it deletes a collection. dropped is nil for a drop made at this location,
+// changeSchema applies the schema documents that the current group commit wrote. It deletes dropped collections and indexes,
+// and assigns storage ids (numbers) to new ones. It then recomputes when documents expire, and which ones are visible under the
+// changed foreign keys. It calls dropped before it deletes a collection. dropped is nil for a drop made at this location,
 // because none of the writes applied here is concurrent with it.
 func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Collection) error) error {
 	old := c.schema
@@ -114,7 +115,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		return err
 	}
 	for _, ch := range changes {
-		if err := c.showDeclarations(ch); err != nil {
+		if err := c.showDeclarations(ch); err != nil { // rewrites the visible JSON of documents whose CRDT declarations have changed
 			return err
 		}
 	}
@@ -124,7 +125,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		return err
 	}
 	for _, ch := range changes {
-		if err := ch.reportUncovered(c); err != nil {
+		if err := ch.reportUncovered(c); err != nil { // tells changelog readers of a replicated collection that a dropped local one had shadowed
 			return err
 		}
 	}

@@ -7,17 +7,19 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// MessageCount is a query for the number of a stream's messages that match each selection, in the batches numbered From and higher.
+// MessageCount is a query for the number of a stream's messages that match each selection, a filter by publishing location, key
+// group or version vector. It covers the batches numbered From and higher; a batch is what one transaction publishes to the
+// stream.
 type MessageCount struct {
 	From       uint64
 	Selections []messages.Selection
 }
 
-// streamCounter is the counter that all views of a stream share.
+// streamCounter caches the partial sums of a stream's message counts. All read snapshots (views) share it.
 type streamCounter struct {
 	mu       sync.Mutex
 	spec     StreamSpec // the counter is reset when the spec changes, because compaction may have run in between
-	erasedAt uint64     // the counter is also reset when Streams.erasedAt changes
+	erasedAt uint64     // the number of the last commit that erased messages; the counter is also reset when it changes
 	counter  messages.Counter
 }
 

@@ -19,9 +19,9 @@ import (
 // times, but compare their data by checksums, called digests. A tombstone therefore keeps the hash of a deleted batch until the
 // batch has expired everywhere.
 
-// learnStrippable records permanently that all members can read strippable log entries, once their feature level shows it. New
-// members must then support them too. Until then, messages are logged in the older form and stay in the log until all locations
-// have them.
+// learnStrippable records permanently that all members can read strippable log entries, once their feature level shows it. A
+// strippable entry is one whose messages can be removed without breaking the log's hash chain. New members must then support
+// such entries too. Until then, messages are logged in the older form and stay in the log until all locations have them.
 func learnStrippable(f *Fabric) {
 	core := f.Core()
 	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {
@@ -130,7 +130,7 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 		switch {
 		case k.coll.Local || len(c.members.Counted()) < 2:
 			k.globalCutoffMs = math.MaxInt64
-		case err != nil || !known: // a location that does not know the declaration may keep messages for longer
+		case err != nil || !known: // a location that lacks the stream's current retention setting may keep messages for longer
 			k.globalCutoffMs, k.err = math.MinInt64, err
 		default:
 			k.globalCutoffMs = c.watermark.Millis() - k.retentionMs
@@ -141,7 +141,7 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 
 // stripFromLog removes the messages of an expired batch from the log.
 func (k *retentionRound) stripFromLog(b *Batch) error {
-	if !k.expiredEverywhere(b.Stamp) && !b.Divided() {
+	if !k.expiredEverywhere(b.Stamp) && !b.Divided() { // Divided: compaction or an erasure has split the batch
 		k.work.Puts = append(k.work.Puts, k.log.PutTombstone(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)}))
 	}
 	key := k.core.keys.LogRecord(nil, b.Stamp.Origin, b.Stamp.Time)

@@ -43,11 +43,11 @@ func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica)
 		r.mixed = mixedVersions
 		r.open()
 	}
-	a.found()
+	a.found() // creates the fabric
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2}, nil))
 	a.join(b, away)
-	agree(all)
+	agree(all) // replicates everything and runs background maintenance
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "own", Type: 2, Local: true, Stream: &fabric.StreamSpec{Retention: time.Hour}}, nil))
 	away.storePosition("s", "reader", 1, []byte("r"))
 	large := strings.Repeat("m", 50_000)
@@ -63,13 +63,14 @@ func publishDuringOutage(t *testing.T, mixedVersions bool) (a, b, away *replica)
 	for _, r := range []*replica{a, b} {
 		r.wall += 70 * time.Minute.Milliseconds()
 		r.renew()
-		r.learn(all)
+		r.learn(all) // updates which writes r knows to be at all replicas
 	}
 	return a, b, away
 }
 
-// Expired messages are deleted from stream and log without waiting for a disconnected location. Digests do not depend on
-// whether they are deleted yet, and the returning location receives all other data.
+// Background maintenance (upkeep) deletes expired messages from stream and log without waiting for a disconnected location.
+// Digests, the checksums by which locations compare their data, do not depend on whether that has happened yet. The returning
+// location receives all other data.
 func TestExpiredMessagesAreStrippedFromLogDuringOutage(t *testing.T) {
 	t.Parallel()
 	a, b, away := publishDuringOutage(t, false)
@@ -162,7 +163,8 @@ func TestEarlierVersionsGetWholeEntries(t *testing.T) {
 	}
 }
 
-// Once all members support strippable log entries, whose expired messages can be removed, the fabric requires that feature level permanently.
+// A log entry is strippable if its expired messages can be removed from it. Once all members support that, older versions can
+// never join again. A feature level numbers what a version understands, and JoinLevel is the level that a new member needs.
 func TestStrippableJoinLevelIsPermanent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

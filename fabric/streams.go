@@ -19,18 +19,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams (events) of collections.
-// Messages are published with a Transaction and read through a View.
+// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams (events)
+// of collections. A batch is what one Transaction publishes to one stream. Messages are read through a View, a read snapshot.
 //
-// It belongs to one Core, and installing a snapshot replaces both, so callers do not keep it. Alter, DurableEnd and PublishedUpto
-// need a running Fabric. The other methods also work on a Core that the caller drives itself.
+// Streams belongs to one Core, the fabric's state machine. Installing a snapshot replaces both, so callers do not keep it.
+// Alter, DurableEnd and PublishedUpto need a running Fabric. The other methods also work on a Core that the caller drives
+// itself.
 type Streams struct {
 	core     *Core
 	fabric   *Fabric // nil for a Core that the caller drives itself
 	watchers streamWatchers
 	counters sync.Map      // a *streamCounter by the number of its stream
 	erasedAt atomic.Uint64 // the number of the last commit that erased messages
-	// awaitsWatermark is set while the deletion of expired messages waits for the watermark (see maxWatermarkLagMs). The fabric is not idle then.
+	// awaitsWatermark is set while the deletion of expired messages waits for the watermark, the time up to which the writes of all
+	// locations are applied here (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
 	// strippable is set once every member reads log entries from which expired messages can be removed.
 	strippable atomic.Bool
@@ -64,8 +66,8 @@ type StreamSpec = schema.StreamSpec
 // CompactAll is the StreamSpec.Compact of a new stream with compaction.
 const CompactAll = schema.CompactAll
 
-// Batch holds the messages that one transaction published to a stream. Stamp and index identify a message at every location;
-// Number and index identify it at this one.
+// Batch holds the messages that one transaction published to a stream. The commit timestamp (Stamp) and an index identify a
+// message at every location; Number and index identify it at this one.
 type Batch = messages.Batch
 
 // MessagesWrite publishes messages to a stream, as part of a Transaction. A transaction has one batch for each stream.

@@ -90,8 +90,8 @@ func (w *streamWorld) step() {
 			r.pull(o, w.all[w.rng.IntN(len(w.all))].self, 1+w.rng.IntN(20))
 		}
 	case n < 75:
-		r.learn(w.all)
-		r.upkeep()
+		r.learn(w.all) // tells r which writes all replicas have
+		r.upkeep()     // runs background maintenance, which deletes expired messages
 	case n < 78:
 		r.do(func() error {
 			stamp, err := r.core.Truncate("s", r.wall)
@@ -109,7 +109,7 @@ func (w *streamWorld) step() {
 		w.reinstallSnapshot(r)
 	case n < 91:
 		w.advanceReader(r)
-	case n < 93: // never shorter than at first, which check relies on
+	case n < 93: // the retention is never shorter than the initial one, which check relies on
 		now := int64(0)
 		for _, r := range w.all {
 			now = max(now, r.wall)
@@ -214,11 +214,12 @@ func (w *streamWorld) check(r *replica) {
 	w.checked += int(count)
 }
 
+// finish replicates all writes, checks that the replicas agree, and then lets all messages expire.
 func (w *streamWorld) finish() {
 	exchange(w.all)
 	at := int64(0)
 	for _, r := range w.all {
-		at = max(at, r.wall, r.core.Progress(r.wall).Vouched.Millis()+1)
+		at = max(at, r.wall, r.core.Progress(r.wall).Vouched.Millis()+1) // Vouched is the time up to which r has declared its log complete
 	}
 	for round := range 3 {
 		for _, r := range w.all {
@@ -229,7 +230,7 @@ func (w *streamWorld) finish() {
 			}
 		}
 		for _, r := range w.all {
-			r.renew()
+			r.renew() // raises the durable upper bound of r's timestamps
 			r.learn(w.all)
 			if r.upkeep(); round > 0 {
 				w.crash(r)

@@ -10,7 +10,7 @@ import (
 // short scan, and reads in key order continue in the blocks that an iterator has loaded.
 type tableReader struct {
 	store        kv.Reader
-	space        []byte
+	space        []byte       // the key prefix of the table
 	err          error        // fails every read
 	lookups      kv.Iterator  // for Get; nil before the first
 	idle         []kv.Seeker  // for Scan, which needs one for each level of nesting
@@ -24,7 +24,7 @@ func (ts *Tables) Reader(v *View, id TableID) state.Reader {
 	if v.common != nil {
 		r.store = v.common.Snapshot // or the one that it shares with other views
 	}
-	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() {
+	if id.owner.kind == ownedByCore && id.owner.key != v.core.tables.coreID() { // a scratch table ends with the Core that created it
 		r.err = id.owner.goneError()
 	}
 	r.next = v.tableReaders.Swap(r)

@@ -29,15 +29,15 @@ import (
 type Tables struct {
 	core        *Core
 	cache       *state.Cache
-	replicates  atomic.Bool   // every member has feature.Cells
+	replicates  atomic.Bool   // every location runs a version that can read replicated cells (feature.Cells)
 	coreID      func() string // returns the random id that owns this core's scratch tables
 	scratches   atomic.Uint64 // counts the calls of NewScratch
 	collections atomic.Pointer[collectionSet]
 
 	// The sequencer's lock guards the fields below.
 
-	levelStored bool   // the store has layout.StateCells
-	unstripped  []byte // a lower bound of the keys in layout.Stripping; nil if there are none
+	levelStored bool   // the flag replicates is persisted, under layout.StateCells
+	unstripped  []byte // a lower bound of the keys in layout.Stripping, which lists the log entries that still carry cells; nil if there are none
 	sweep       tableSweep
 }
 

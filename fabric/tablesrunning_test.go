@@ -45,11 +45,14 @@ func openOrCreateFabric(t testing.TB, db kv.DB, lowestLevel func() uint32) *fabr
 	return f
 }
 
+// prepareSubscriptions creates the stream s, and the system collection that holds the partitions (slices) of subscriptions.
 func prepareSubscriptions(t testing.TB, f *fabric.Fabric) {
 	_, err := f.CreateCollection(t.Context(), streamSpec("s", false), nil)
 	noError(t, errors.Join(err, reserved.Ensure(t.Context(), f, reserved.Slices)))
 }
 
+// subscribeAt declares a subscription to s, and returns the state table of its partition. The tests write that table in steps:
+// transactions that store the consumer's offset together with changes of its state.
 func subscribeAt(t testing.TB, f *fabric.Fabric) fabric.TableID {
 	coll, _ := f.Collection("s")
 	writes, id := subscriptionWrites(coll)
@@ -208,8 +211,8 @@ func benchmarkCells(rng *rand.Rand) (changes state.Changes) {
 	return changes
 }
 
-// BenchmarkCellsApplied measures the location that receives steps: decoding, a sync for each step, stripping of the log, and compaction.
-// Use -benchtime 1000x, so that memtables fill.
+// BenchmarkCellsApplied measures a location that receives steps by replication: decoding, a sync for each step, the removal of
+// fully replicated cells from the log, and compaction. Use -benchtime 1000x, so that memtables fill.
 func BenchmarkCellsApplied(b *testing.B) {
 	s, rng := newSubscriptionFixture(b), rand.New(rand.NewPCG(1, 2))
 	cache := pebble.NewShared(256<<20, 1000)

@@ -11,7 +11,7 @@ import (
 // indexed is set, u has a unique index.
 func storeExpiredDocument(t *testing.T, r *replica, indexed bool) {
 	t.Helper()
-	r.found()
+	r.found() // creates the fabric
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "c", Type: 2, Local: true, Expires: true}, nil))
 	var x fabric.Index
 	unique := fabric.CreateIndex("c", fabric.IndexSpec{Name: "u", Type: "persistent", Fields: []string{"u"}, Unique: true, Sparse: true}, &x)
@@ -21,7 +21,7 @@ func storeExpiredDocument(t *testing.T, r *replica, indexed bool) {
 	at := wallBase/1000 + 10
 	r.must(write(t, fabric.Insert, "c", "old", `{"u":1,"expireAt":`+itoa(at)+`}`))
 	r.wall = at*1000 - 1
-	r.renew()
+	r.renew() // raises the persisted upper bound of timestamps, after the clock has moved
 	if indexed {
 		if _, err := r.try(fabric.Transaction{Writes: []fabric.Write{write(t, fabric.Insert, "c", "new", `{"u":1}`)}}); fabric.CodeOf(err) != fabric.UniqueViolated {
 			t.Fatalf("the value of a living document: %v", err)
@@ -48,7 +48,7 @@ func TestExpiryFreesUniqueValue(t *testing.T) {
 		r := newReplica(t, "one", 1)
 		storeExpiredDocument(t, r, true)
 		if afterUpkeep {
-			r.upkeep()
+			r.upkeep() // runs background maintenance
 		}
 		r.must(write(t, fabric.Insert, "c", "new", `{"u":1}`))
 		r.expectUniqueHolder("new")
@@ -63,7 +63,7 @@ func TestExpiryFreesUniqueValue(t *testing.T) {
 		r.expectUniqueHolder("new")
 		r.must(write(t, fabric.Insert, "c", "old", `{"u":2}`))
 		r.expectUniqueHolder("new")
-		r.digest(r.wall)
+		r.digest(r.wall) // checks that counts and indexes match the documents
 	}
 }
 

@@ -16,20 +16,20 @@ func (d *writing) completeUnits(ops []crdt.Op) []crdt.Op {
 	inserted := slices.ContainsFunc(ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
 	for _, u := range d.collection.Units {
 		// Locations can declare a merge rule and a constraint for one field concurrently. The merge rule then wins.
-		tops := slices.DeleteFunc(slices.Clone(u.Tops), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
-		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(tops, op.Path[0]) }
+		topFields := slices.DeleteFunc(slices.Clone(u.Tops), func(top string) bool { return d.collection.CRDT.Below(value.Path{top}) })
+		inUnit := func(op crdt.Op) bool { return len(op.Path) > 0 && slices.Contains(topFields, op.Path[0]) }
 		if !inserted && !slices.ContainsFunc(ops, inUnit) {
 			continue
 		}
 		if !inserted {
 			ops = slices.DeleteFunc(ops, inUnit)
-			for _, top := range tops {
+			for _, top := range topFields {
 				if v, exists := d.value.Get(top); exists {
 					ops = append(ops, assignOp(top, v))
 				}
 			}
 		}
-		ops = append(ops, unsetOps(d.value, tops, u.Paths)...)
+		ops = append(ops, unsetOps(d.value, topFields, u.Paths)...)
 	}
 	return ops
 }
@@ -43,12 +43,12 @@ func assignOp(top string, v value.Value) crdt.Op {
 	return crdt.Op{Kind: kind, Path: value.Path{top}, Value: v}
 }
 
-// unsetOps returns the operations that unset the absent fields. It uses the shortest absent prefix of a path, because a longer
-// one would create the objects along it.
-func unsetOps(doc value.Value, tops []string, paths []value.Path) []crdt.Op {
+// unsetOps returns the operations that unset the absent paths under the given top-level fields. It uses the shortest absent
+// prefix of a path, because a longer one would create the objects along it.
+func unsetOps(doc value.Value, topFields []string, paths []value.Path) []crdt.Op {
 	var out []crdt.Op
 	for _, path := range paths {
-		if !slices.Contains(tops, path[0]) {
+		if !slices.Contains(topFields, path[0]) {
 			continue
 		}
 		at := doc

@@ -30,7 +30,7 @@ func TestFailedOrphanRemovalIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reports atomic.Int32
 		f := openBulk(t, unreadableOrphans{memory.New(memory.Options{})}, fabric.Config{Options: fabric.Options{OnUpkeepError: func(error) { reports.Add(1) }}})
-		if err := f.SchemaUpdate(t.Context(), collectionOf("orders", "customer=>c")); err != nil {
+		if err := f.SchemaUpdate(t.Context(), collectionOf("orders", "customer=>c")); err != nil { // customer is a foreign key to c
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second)
@@ -54,6 +54,7 @@ func (db *unreadableOnce) Get(key []byte) ([]byte, bool, error) {
 	return db.DB.Get(key)
 }
 
+// Background maintenance (Upkeep) reads a stream's schema document when it applies the retention. It must return the error if that read fails.
 func TestRetentionReportsAnUnreadableDeclaration(t *testing.T) {
 	t.Parallel()
 	a, _, _ := publishDuringOutage(t, false)

@@ -30,18 +30,18 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if !waitForRound(ctx, f, interval) {
 			return
 		}
-		f.Core().held.Drop() // releases the store snapshot that views share
-		if core := f.Core(); core.promises.owners.hasWork(core.state.Load().members) {
+		f.Core().held.Drop()                                                           // releases the store snapshot that views share
+		if core := f.Core(); core.promises.owners.hasWork(core.state.Load().members) { // transfers of ownership between locations are pending
 			core.promises.owners.notify()
 		}
-		learnStrippable(f)
-		f.Core().tables.Replicates() // refreshes the flag, which the round persists once it is true
+		learnStrippable(f)           // records when all members can read log entries whose payloads may be removed
+		f.Core().tables.Replicates() // rechecks whether state tables may be replicated; the round persists that once it is true
 		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)
-			more = f.pointsRound() || more
-			more = activateRound(ctx, f) || more
-			more = orphansRound(ctx, f, failures) || more
+			more = f.pointsRound() || more                // maintains time series
+			more = activateRound(ctx, f) || more          // activates newly declared constraints
+			more = orphansRound(ctx, f, failures) || more // removes documents whose foreign key has lost its target
 			more = expiryEventsRound(ctx, f, failures) || more
 		}
 	}

@@ -35,7 +35,8 @@ type visibility struct {
 	referring map[string][]*visibilityNode
 }
 
-// visibilityNode is a document under evaluation. Its value is its content, visible or not.
+// visibilityNode is a document under evaluation. The embedded writing has its store key in dkey, its stored record in old, and
+// its content, visible or not, in value.
 type visibilityNode struct {
 	*writing
 	doc            *crdt.Document // the merged state; nil if the record is up to date
@@ -297,8 +298,8 @@ func (n *visibilityNode) removedAt() (clock.Time, error) {
 	return doc.Root().Stamp.Time, nil
 }
 
-// eachReferrer visits the documents that refer to a key through a foreign key, until visit returns false. It covers the open nodes
-// and the stored entries of one key space, Indexes or Orphans.
+// eachReferrer visits the documents that refer to a key through a foreign key, until visit returns false. It covers the nodes
+// in v.open and the stored entries of one key space: Indexes for visible documents, or Orphans for orphaned ones.
 func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, visit func(*visibilityNode) bool) error {
 	parent := v.core.keys.Document(nil, f.To.Number, key)
 	refers := func(n *visibilityNode) bool {
@@ -318,7 +319,7 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 		}
 		return err
 	}
-	if v.inOrder {
+	if v.inOrder { // links has the references of the open group commit, which the stored indexes lack
 		for _, dkey := range v.core.links.referring[string(parent)] {
 			if child := []byte(dkey); more && bytes.HasPrefix(child, v.core.keys.DocumentSpace(f.From.Number)) {
 				if err := visitChild(string(child[layout.PrefixLen+5:])); err != nil {

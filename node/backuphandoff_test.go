@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// handoffSample is a stored handoff in format version 1. A handoff marks the end of a backup generation that has all writes of
-// the store, so it is valid only while the store is unchanged.
+// handoffSample is a stored handoff in format version 1. A handoff records where the continuous backup ended at a clean stop,
+// so that the next process can continue it without a gap. It is valid only while the store is unchanged.
 const handoffSample = `{"version":1,"generation":7,"segments":2,"untilMs":9,"store":{"format":3,"encrypted":false},"fingerprint":{"newestLog":"000002.log","clean":"{}"}}`
 
 var decodedHandoffSample = backup.Handoff{Version: 1, Generation: 7, Segments: 2, UntilMs: 9, Store: backup.StoreInfo{Format: 3}}
@@ -49,6 +49,8 @@ func TestHandoffEndsWhenTheStoreIsOpened(t *testing.T) {
 	}
 }
 
+// A handoff is announced to the other machines of a location by a batch that sets and deletes handoffKey. Later writes
+// invalidate it, except for the version number that a new leader stores under levelKey.
 func TestHandoffEndsWithTheNextWrite(t *testing.T) {
 	t.Parallel()
 	var w handoffWatch

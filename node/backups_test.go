@@ -26,7 +26,8 @@ func useObjectStore(t testing.TB, cfg *node.Config, handler http.Handler) {
 		S3: s3.Config{Endpoint: server.URL, Region: "here", AccessKey: "id", SecretKey: "secret"}}
 }
 
-// After a planned change of the leading machine, the new backup generation continues the previous one without a gap.
+// After a planned change of the leading machine, the continuous backup has no gap. The new leader begins a new sequence of log
+// segments, called a generation, and links it to the previous one by uploading an object with "-after-" in its name.
 func TestBackupHasNoGapAfterLeaderHandover(t *testing.T) {
 	t.Parallel()
 	var links atomic.Int64

@@ -37,7 +37,9 @@ func TestDamagedTableStopsTheStartWithAdvice(t *testing.T) {
 	}
 }
 
-// During a network partition, errors give fitting advice, and reveal a counter's value only to callers who may see the whole collection.
+// During a network partition, errors give fitting advice, and reveal a counter's value only to callers who may see the whole
+// collection. The error rights-unreachable is not about permissions: a write to a bounded counter needs escrow from a location
+// that cannot be reached.
 func TestErrorsDuringPartition(t *testing.T) {
 	t.Parallel()
 	d, fra, syd := startStrongShop(t, "fra,syd", `{"name":"shows","crdt":{"left":{"type":"counter","min":0}}}`, `{"name":"c"}`)

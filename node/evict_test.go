@@ -20,7 +20,8 @@ func wantFailure(t *testing.T, err error, code api.Code, parts ...string) {
 	}
 }
 
-// A refused eviction or departure names every fabric or collection that blocks it, and leaves the membership unchanged.
+// A refused eviction or departure names every fabric or collection that blocks it, and leaves the membership unchanged. An
+// eviction removes a location by force. It needs the fabric's membership coordinator, called the anchor, which is fra here.
 func TestRefusedEvictionNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "syd")
@@ -43,12 +44,12 @@ func TestRefusedEvictionNamesAllObstaclesAndChangesNothing(t *testing.T) {
 	wantFailure(t, syd.Evict(within(t), "demo", "", "fra"), api.Refused, `anchor of fabric "shop", fabric "_system"`, `"solo" lives only at fra`)
 	for _, name := range []string{"shop", "_system"} {
 		wantFailure(t, syd.Evict(within(t), "demo", name, "syd"), api.Refused, "cannot be reached", "shop", name)
-		if !syd.IsListed("demo", "shop", "syd") {
+		if !syd.IsListed("demo", "shop", "syd") { // the catalogue of fabrics must still assign shop to syd
 			t.Fatalf("the refused eviction from %s took syd off the list", name)
 		}
 	}
 
-	err := syd.EvictUnchecked(within(t), "demo", "shop", "syd")
+	err := syd.EvictUnchecked(within(t), "demo", "shop", "syd") // skips the check that the anchor is reachable
 	wantFailure(t, err, api.DeadlineExceeded, "has begun")
 	if !api.AsError(err).InDoubt {
 		t.Errorf("not in doubt: %v", err)
@@ -80,6 +81,7 @@ func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Counted lists the members that must have a write before it is stable, or fully replicated.
 	eventually(t, "only fra counts for stability", func() bool { return len(tenant.Status().Members.Counted()) == 1 })
 
 	s.stop("syd")

@@ -7,12 +7,12 @@ import (
 )
 
 // HoldCopy keeps n from joining a fabric until join is called. After that n drops the fabric's replication traffic, so the
-// initial copy stalls until Deafen(tenant, name, false).
+// initial copy stalls until the test lets that traffic through with n.Deafen(tenant, name, false).
 func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 	id := listing.Key(tenant, name, 1)
-	_, end := n.HoldJoin(tenant, name)
+	_, allowJoin := n.HoldJoin(tenant, name)
 	return func(ctx context.Context) error {
-		defer end()
+		defer allowJoin()
 		regs, err := n.register(nil, registration{ID: id, Tenant: tenant, Name: name})
 		if err != nil {
 			return err
@@ -26,7 +26,7 @@ func HoldCopy(n *Node, tenant, name string) (join func(context.Context) error) {
 			return err
 		}
 		_, err = n.host(regs[0], true, known, func(h *hosted) error { h.deaf.Store(true); return nil })
-		n.nudge()
+		n.nudge() // triggers a round of reconciliation
 		return err
 	}
 }

@@ -74,7 +74,9 @@ func (c fabricCollector) labelsOf(tenant string) prometheus.Labels {
 }
 
 // collect sends the commit and replication counters of the open fabric h, and the replication lag of each member. "folds" are
-// compactions of merge metadata.
+// compactions of merge metadata, and "purges" are physical deletions of documents. "stale" counts commit attempts whose reads
+// were outdated, and "unmarked" counts commits that could not record their dependency on the system fabric. "repeats" are
+// duplicate batches.
 func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, label string) {
 		metric, err := prometheus.NewConstMetric(d, kind, v, h.reg.Name, label)

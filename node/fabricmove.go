@@ -45,9 +45,9 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 			return nil
 		case !to.acceptsFabrics():
 			return moveRefusedError("the machine takes no fabrics")
-		case d.node.memories.forFabric(h.reg.ID).generationsExhausted():
+		case d.node.memories.forFabric(h.reg.ID).generationsExhausted(): // each move uses up generation numbers of the fabric's replication, which are limited
 			return moveRefusedError("it has moved too often since the owner started; drain the owner once")
-		case pinned:
+		case pinned: // it is held on the owner for a membership change or its removal
 			return moveRefusedError(locationsChanging)
 		}
 		if reason := d.reasonToStayOnOwner(h); reason != "" {

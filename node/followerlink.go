@@ -30,7 +30,7 @@ type followerLink struct {
 	cores    int
 	grants   sync.Map                   // the number of a delegated fabric to its *replicated.Grant
 	load     atomic.Pointer[loadSample] // nil until the follower serves
-	resigned atomic.Bool
+	resigned atomic.Bool                // the follower has asked the owner to take all its fabrics back
 }
 
 // acceptsFabrics reports whether fabrics can be delegated to the follower.
@@ -47,7 +47,7 @@ func (l *followerLink) registerHandlers() {
 	l.conn.Handle(callApply, l.apply)
 	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
-		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
+		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric) // makes the local log depend on all entries applied here
 	})
 	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
 		l.resigned.Store(true)
@@ -58,6 +58,7 @@ func (l *followerLink) registerHandlers() {
 	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(body, math.MaxInt) }) // replication repairs a loss
 }
 
+// attach handles the follower's handshake.
 func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, error) {
 	n := l.node
 	if r.Level != n.cfg.Machine.featureLevel() {
@@ -68,6 +69,7 @@ func (l *followerLink) attach(_ context.Context, r attachRequest) (attachReply, 
 	return attachReply{*n.fabricByID(systemID).registered.Load(), n.tenant, n.transport.Start(), n.level}, nil
 }
 
+// readIndex returns the version of the fabric catalog, and the Raft commit that a read on the follower must wait for.
 func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 	commit, err := l.node.shared.owned.Store.ReadIndex()
 	// Fail once the connection is closed, because the owner may have taken the follower's fabrics back.

@@ -100,7 +100,7 @@ func startWithNewcomer(t *testing.T, holders int, names ...string) (*served, cal
 	if err := first.SetFabricLocations(within(t), "demo", "shop", append(slices.Clone(names[:holders]), last.Local().Name), false); err != nil {
 		t.Fatal(err)
 	}
-	same(t, s.at(names[0], "_system"), s.at(last.Local().Name, "_system"))
+	same(t, s.at(names[0], "_system"), s.at(last.Local().Name, "_system")) // waits until the two copies are equal
 	if err := join(within(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestNewcomerForwardsUntilItHasTheCopy(t *testing.T) {
 	big := fmt.Sprintf(`{"query":"FOR i IN 1..%d RETURN @text","bindVars":{"text":%q}}`, forwarding.MaxReply>>16+1, strings.Repeat("x", 1<<16))
 	tok.expect(503, "bytes cannot be forwarded", "POST", "export", big)
 
-	tok.to.Deafen("demo", "shop", false) // lets the copy proceed
+	tok.to.Deafen("demo", "shop", false) // stops dropping replication traffic, so the copy proceeds
 	same(t, s.at("fra", "shop"), s.at("tok", "shop"))
 	eventually(t, "the copy is complete", func() bool { return len(tok.to.Health().Reasons) == 0 })
 	tok.expectFrom("tok", 200, `"n":2`, "GET", "document/c/"+keyed, "")
@@ -197,7 +197,7 @@ func TestSystemFabricOfATenantIsForwarded(t *testing.T) {
 	t.Parallel()
 	s := newServed(t, 2, "fra", "tok")
 	fra, tok := caller{t, s.nodes["fra"]}, caller{t, s.nodes["tok"]}
-	join := node.HoldCopy(tok.to, "acme", "_system")
+	join := node.HoldCopy(tok.to, "acme", "_system") // after join, the initial copy stalls until the call of Deafen below
 	fra.expect(201, "acme", "POST", "/_api/tenant", `{"name":"acme","email":"root@acme.example","passwd":"a long password"}`)
 	const acme = "/_tenant/acme/_fabric/_system/_api/"
 	fra.expect(200, "orders", "POST", acme+"collection", `{"name":"orders"}`)
@@ -224,8 +224,8 @@ func TestOwnWritesAreReadAcrossTheSwitch(t *testing.T) {
 	makeCollection(t, s.at("fra", "shop"), "c")
 	same(t, s.at("fra", "shop"), s.at("tok", "shop"))
 	tok := caller{t, s.nodes["tok"]}
-	tok.to.Deafen("demo", "shop", true)
-	installed := node.CopyAgain(tok.to, "demo", "shop")
+	tok.to.Deafen("demo", "shop", true)                 // tok drops the fabric's replication traffic
+	installed := node.CopyAgain(tok.to, "demo", "shop") // tok forwards as if it were still copying; installed signals that the snapshot is in place
 	tok.expectFrom("fra", 201, "new", "POST", "document/c?waitForSync=true", `{"_key":"new"}`)
 	installed()
 	tok.expectFrom("fra", 200, "new", "GET", "document/c/new", "")

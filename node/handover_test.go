@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// TestShutdownSendsTheLastPositions stops a location right after an acknowledgement that is not stored yet. The subscription's
-// new position must still reach the peer.
+// TestShutdownSendsTheLastPositions acknowledges a message of a global subscription, which all locations share, and stops the
+// location before it has stored the acknowledgement. The subscription's new position must still reach the other location.
 func TestShutdownSendsTheLastPositions(t *testing.T) {
 	t.Parallel()
 	check := func(err error) {
@@ -19,7 +19,7 @@ func TestShutdownSendsTheLastPositions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := newStorm(t, "fra", "ams")
+	s := newStorm(t, "fra", "ams") // starts a cluster of two locations
 	fra := caller{t, s.dev.Node("fra")}
 	fra.expect(202, "", "POST", "/_api/streams/in", "")
 	fra.expect(200, "", "PUT", "/_api/streams/in/subscriptions/all", `{"type":"shared","scope":"global"}`)
@@ -34,7 +34,7 @@ func TestShutdownSendsTheLastPositions(t *testing.T) {
 	if check(err); len(pulled.Messages) != 1 {
 		t.Fatalf("pulled %d messages, want 1", len(pulled.Messages))
 	}
-	same(t, s.fabrics...)
+	same(t, s.fabrics...) // waits until both locations have converged
 	eventually(t, "fra is connected", func() bool { return fra.to.HasConnectedPeer("demo", "_system") })
 	receipt := pulled.Messages[0].Receipt
 	check(receipt.Consumer().Done(receipt.ID))

@@ -48,7 +48,7 @@ func sendWithoutDeadline(t *testing.T, to *node.Node, method, path, body string)
 // distinguishes that from a timeout by the message; fabric.TestFailFast measures the time.
 func TestKnownOutageFailsRequestsFast(t *testing.T) {
 	t.Parallel()
-	s := newStorm(t, "fra", "syd", "tok")
+	s := newStorm(t, "fra", "syd", "tok") // a cluster whose links the test can cut
 	fra, syd := s.dev.Node("fra"), s.dev.Node("syd")
 	atSyd, atFra := caller{t, syd}, caller{t, fra}
 	atSyd.expect(200, "", "POST", "/_api/collection", `{"name":"lamps","strong":true}`)
@@ -61,6 +61,8 @@ func TestKnownOutageFailsRequestsFast(t *testing.T) {
 		})
 	})
 	same(t, s.fabrics...)
+	// fra exchanges no log entries with an unreachable location, even through a relay. A silent location cannot confirm that fra
+	// has all its writes; every unreachable one is also silent.
 	awaitOutage := func(unreachable, silent int) {
 		t.Helper()
 		eventually(t, "the outage is known", func() bool {

@@ -9,8 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestPipelineRowsWaitForTheirDecidingLocation runs pipelines at syd during a network partition from fra, where their documents
-// change. No row is checked against the stale copy: each waits, and is written or refused once the link is back.
+// Pipelines at syd write documents whose constraints need the consent of fra. During a network partition, those documents
+// change at fra. No row is checked against the stale copy: each waits, and is written or refused once the link is back.
 func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "fra,syd", t.TempDir())
@@ -34,7 +34,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 	const add = `UPDATE t SET v = t.v + by ON t._key == k SELECT k, v AS by FROM s;`
 	cases := map[string]struct {
 		constraint, statement, rows, want string
-		faults                            int
+		faults                            int // the number of rows that are refused and become dead letters
 	}{
 		"users":    {`"invariants":{"unique":[["v"]]}`, `INSERT INTO t SELECT k AS _key, v FROM s;`, `[{"value":{"k":"b","v":10}},{"value":{"k":"c","v":11}}]`, `["a10","c11"]`, 1},
 		"shows":    {`"crdt":{"v":{"type":"counter","min":0}}`, add, `[{"value":{"k":"a","v":-3}},{"value":{"k":"a","v":-30}}]`, `["a7"]`, 1},
@@ -53,7 +53,7 @@ func TestPipelineRowsWaitForTheirDecidingLocation(t *testing.T) {
 		program := fmt.Sprintf(`CREATE STREAM s (k STRING, v LONG) WITH (stream = 'to-%[1]s'); CREATE TABLE t (_key STRING, v LONG) WITH (collection = '%[1]s'); %s`, name, c.statement)
 		send(syd, "PUT", "/pipelines/"+name, `{"locations":["syd"],"text":`+value.String("@App:placement('one') "+program).String()+`}`)
 		send(syd, "POST", "/streams/to-"+name+"/messages", `[{"value":"a fault, which shows that syd has the slice"}]`)
-		await("/pipelines/"+name, `"events":1`)
+		await("/pipelines/"+name, `"events":1`) // the malformed message was counted, so syd owns the input partition
 	}
 	send(fra, "PUT", "/mesh/links/fra/syd", `{"state":"cut"}`)
 	for name, c := range cases {

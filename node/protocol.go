@@ -53,7 +53,7 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 		return h.fabric.Flush(ctx)
 	case cluster.Await:
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
-	case cluster.Remember:
+	case cluster.Remember: // stores a join request before it is granted
 		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
 	case cluster.Gate:
 		h.departure.applyWriteGate(h.fabric, e) // blocks or allows writes while this location leaves
@@ -93,14 +93,14 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 		return n.regions.serveLocationCall(ctx, from, body)
 	case methodProbe:
 		if string(body) == n.cfg.Location.Name {
-			n.founder.contact(from)
+			n.founder.contact(from) // records that the caller takes this location for a member of its cluster
 		}
 		return nil, nil
-	case methodSurvey:
+	case methodSurvey: // asks for an eviction.Report
 		return new(surveyRequest).serve(n, from, body)
-	case methodOrder:
+	case methodOrder: // tells this location to evict others
 		return nil, new(evictionOrder).serve(ctx, n, body)
-	case methodStanding:
+	case methodStanding: // asks for the membership status of the caller's replicas
 		return n.answerStanding(from, body)
 	case methodLeave, methodLeaveForced:
 		return n.answerLeave(ctx, string(body), method == methodLeaveForced)
@@ -114,7 +114,7 @@ func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, id *
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	defer n.delegator.pinID(*id)()
+	defer n.delegator.pinID(*id)() // keeps the fabric on this location's leading machine meanwhile
 	h, err := n.requestedFabric(*id)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ func TestStaleReconciliationKeepsNewFabric(t *testing.T) {
 	d := startDev(t, "fra,syd", dir)
 	defer closeDev(t, d)
 	fra, syd := d.Node("fra"), d.Node("syd")
-	finishRound := fra.Compare()
+	finishRound := fra.Compare() // reads the directory now; finishRound acts on what was read
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestListedLocationRejoinsAfterLeaving(t *testing.T) {
 	}
 	makeCollection(t, at(t, d, "fra", "shop"), "c")
 	before := at(t, d, "syd", "shop").Status().Self
-	if err := d.Node("syd").AskOut(within(t), "demo", "shop"); err != nil {
+	if err := d.Node("syd").AskOut(within(t), "demo", "shop"); err != nil { // asks to leave, without changing the directory
 		t.Fatal(err)
 	}
 	eventually(t, "syd is back", func() bool {
@@ -72,7 +72,7 @@ func TestListedLocationRejoinsAfterLeaving(t *testing.T) {
 	if now := at(t, d, "syd", "shop").Status().Self; now != back {
 		t.Errorf("syd is %s, and was %s when it had come back", now, back)
 	}
-	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop"))
+	same(t, at(t, d, "fra", "shop"), at(t, d, "syd", "shop")) // waits for replication, and compares the data
 }
 
 // TestDelistingEndsUnconfirmedJoin delists a location whose join was committed, but which lost the reply. It must not remain a member.
@@ -81,7 +81,7 @@ func TestDelistingEndsUnconfirmedJoin(t *testing.T) {
 	d := startDev(t, "fra,syd", t.TempDir())
 	defer closeDev(t, d)
 	fra, syd := d.Node("fra"), d.Node("syd")
-	sendJoin, release := syd.HoldJoin("demo", "shop")
+	sendJoin, release := syd.HoldJoin("demo", "shop") // suspends the automatic join; sendJoin discards the reply
 	if err := fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}); err != nil {
 		t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func TestFabricsWithSameNumberRecover(t *testing.T) {
 		put(t, f, name, name, 1)
 		same(t, at(t, d, "fra", name), f)
 	}
-	if err := d.Node("syd").Mix("demo", "books", "shop"); err != nil {
+	if err := d.Node("syd").Mix("demo", "books", "shop"); err != nil { // gives books the number of shop
 		t.Fatal(err)
 	}
 	closeDev(t, d)

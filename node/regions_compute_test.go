@@ -45,7 +45,9 @@ func awaitRead(f regionFabric, location, read, want string, header ...string) {
 }
 
 // regionsTotals runs the guide's pipeline, which aggregates rows inside each region (geo-partition) and writes global totals if
-// the region's policy allows it.
+// the region's policy allows it. The locations fra and lon store the region eu, and nyc stores us. The policy, the setting
+// "outside", says what may leave a region: nothing with "refuse", totals grouped by public fields with "aggregates", and rows
+// too with "forward". The placement "here" stores a message in a region of the location that receives it.
 func regionsTotals(t *testing.T, p *regionPlanet) {
 	regions := euAndUS("aggregates", "readings.kind")
 	f := p.createFabric(t, "totals", regions...)
@@ -107,6 +109,8 @@ func regionsDerivedRows(t *testing.T, p *regionPlanet) {
 	})
 }
 
+// regionsFunctions runs functions in the region eu. They can read global data. A write to a global collection, or a read of
+// another region's row, fails with the error wrong-scope.
 func regionsFunctions(t *testing.T, p *regionPlanet) {
 	f, eu := newComputeShop(t, p, "functions"), []string{region.Header, "eu"}
 	sendAtFra(f, "POST", "/streams/sales?global=true", "")

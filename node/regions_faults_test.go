@@ -23,8 +23,8 @@ func TestRegionCallKeepsErrorDetails(t *testing.T) {
 	}
 }
 
-// TestRegionChangesDuringPartition creates and changes regions (geo-partitions of a fabric) on both sides of a network partition,
-// and checks how the changes merge.
+// TestRegionChangesDuringPartition creates and changes regions (geo-partitions of a fabric) while lon is cut off from fra and
+// nyc, and checks how the changes merge. Creating a region needs the fabric's anchor, its membership coordinator.
 func TestRegionChangesDuringPartition(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t)
@@ -37,13 +37,15 @@ func TestRegionChangesDuringPartition(t *testing.T) {
 		f.must(fra.SetLink(within(t), "lon", other, api.LinkChange{State: &cut}))
 		f.must(fra.SetLink(within(t), other, "lon", api.LinkChange{State: &cut}))
 	}
-	registerWhoMethod(fra, "fra")
+	registerWhoMethod(fra, "fra") // a test RPC that replies with the location that ran it
 	_, err := f.directory("nyc").Call(within(t), f.ref("eu"), "who", nil)
 	f.must(err)
 	_, err = f.directory("nyc").CallAt(within(t), "lon", f.ref("eu"), "who", nil)
 	f.wantError(err, `no member of region "eu" answers: lon cannot be reached`)
 	_, err = f.regions("lon").Create(within(t), client.Region{Name: "uk", Locations: []string{"lon"}})
 	f.wantError(err, `needs the anchor of fabric "shop"`)
+	// "outside" says what locations that do not store the region may read, and "public" lists the fields by which they may group.
+	// Concurrent changes merge to the stricter policy.
 	f.expectStatus(200, "nyc", "PATCH", "/regions/eu", `{"outside":"aggregates","public":["c.a","c.b"]}`)
 	f.expectStatus(200, "lon", "PATCH", "/regions/eu", `{"outside":"forward","public":["c.b","c.c"]}`)
 	f.must(fra.DropFabric(within(t), "demo", "doomed"))
@@ -54,7 +56,7 @@ func TestRegionChangesDuringPartition(t *testing.T) {
 	if got, err := f.regions("lon").Get(within(t), "eu"); err != nil || got.Outside != "aggregates" || !slices.Equal(got.Public, []string{"c.b"}) {
 		t.Errorf("after concurrent changes: %+v, %v", got, err)
 	}
-	doomed.awaitHolders("uk")
+	doomed.awaitHolders("uk") // waits until no location holds the region
 	doomed.expectStatus(404, "fra", "GET", "/regions/uk", "")
 
 	// A location hands over its regions when a concurrent change removes it from the parent fabric.
@@ -79,7 +81,7 @@ func TestRestoreKeepsRegions(t *testing.T) {
 func TestRegionsRunOnOtherMachines(t *testing.T) {
 	t.Parallel()
 	g, outsider := withOtherLocation(t, 0, 1) // the client talks to syd, which does not store the region eu
-	owner := g.awaitOwner(0, 1)
+	owner := g.awaitOwner(0, 1)               // the leader among fra's two machines
 	shop := func(i int) *client.Client { return g.client(i).InFabric("shop") }
 	_, err := outsider.Regions().Create(within(t), client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "forward"})
 	g.must(err)

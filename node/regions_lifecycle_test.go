@@ -39,6 +39,9 @@ func (f regionFabric) awaitHolders(region string, holders ...string) {
 	}
 }
 
+// regionsSettings creates, changes and drops a region, a geo-partition that only its member locations store. Its setting
+// "outside" is the policy for requests at other locations, and "public" lists the fields by which aggregates that leave the
+// region may be grouped.
 func regionsSettings(t *testing.T, p *regionPlanet) {
 	f := p.createFabric(t, "settings")
 	created := f.expectStatus(201, "nyc", "POST", "/regions", `{"name":"eu","locations":["fra"]}`).field("result")
@@ -93,6 +96,7 @@ func registerWhoMethod(n *node.Node, name string) {
 	})
 }
 
+// regionsCalls checks RPCs to the region eu, which fra and lon store. nyc stores only the region us.
 func regionsCalls(t *testing.T, p *regionPlanet) {
 	f := p.createFabric(t, "calls", euAndUS("")...)
 	for _, name := range []string{"fra", "lon", "nyc"} {
@@ -143,7 +147,7 @@ func regionsMembers(t *testing.T, p *regionPlanet) {
 	}
 }
 
-// TestLocationIsListedAgainWhileItDropsAFabric: the location must join anew, and not reopen the copy that it is deleting.
+// A location that is added to a fabric again while it is still deleting its old copy must join anew, and not reopen that copy.
 func TestLocationIsListedAgainWhileItDropsAFabric(t *testing.T) {
 	t.Parallel()
 	p := startRegionPlanet(t) // not the shared one, because a paused drop blocks the creation of other fabrics

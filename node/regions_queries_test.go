@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// queryShop is a fabric with a global product catalogue and orders that are partitioned by region: two in eu and one in us.
+// queryShop is a fabric with a product catalogue at all locations, and orders that are partitioned into regions. Region eu, at
+// the locations fra and lon, stores two orders. Region us, at nyc, stores one.
 type queryShop struct{ regionFabric }
 
 // newQueryShop creates and fills the fabric. outside is the regions' policy for requests at locations that do not store them.
@@ -43,6 +44,9 @@ func (f queryShop) expectError(status int, text, words string, header ...string)
 
 const revenueQuery = `FOR o IN orders FOR p IN products FILTER p._key == o.product COLLECT k = o.product AGGREGATE s = SUM(o.n * p.price) RETURN s`
 
+// regionsQueries checks queries across regions. region.Header runs a query in one region, where a write to the catalogue fails
+// with "wrong-scope". The consistency level "stable" delays the reply until what it shows is on disk at every location that
+// stores it.
 func regionsQueries(t *testing.T, p *regionPlanet) {
 	f := newQueryShop(t, p, "queries", "forward")
 	f.expectRows("lon", revenueQuery, `[21]`, "Selvedge-Consistency", "stable")
@@ -102,7 +106,8 @@ func regionsQueryPolicies(t *testing.T, p *regionPlanet) {
 	f.expectError(404, revenueQuery, "products", ticket...)
 }
 
-// queryTenantAtFollower runs a query on a follower machine that has not yet opened the tenant's _system fabric, which has a region.
+// queryTenantAtFollower runs a query in a location of two machines, of which owner is the leader. The query goes to the
+// follower, which has not yet opened the new tenant's default fabric, _system. That fabric has a region.
 func queryTenantAtFollower(t *testing.T, g *machineGroup, owner int) {
 	_, err := g.client(owner).CreateTenant(within(t), client.Tenant{Name: "acme", Email: "kim@acme.example"}, "hay stack")
 	g.must(err)

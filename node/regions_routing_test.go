@@ -33,6 +33,8 @@ func (f routedFabric) expect(status int, text, request string, header ...string)
 	return reply
 }
 
+// regionsRouting checks that each request reaches the region of its rows. The placement "by" takes a row's region from a field,
+// and "here" from the receiving location. Collections without a placement are global: all locations store them.
 func regionsRouting(t *testing.T, p *regionPlanet) {
 	regions := euAndUS("forward")
 	regions[1].Outside = "aggregates"
@@ -88,6 +90,8 @@ func (f routedFabric) checkRowRequests() {
 	f.expect(202, "", `lon POST /document/late {"region":"eu"}`, "Selvedge-Session", created.header.Get("Selvedge-Session"))
 }
 
+// checkRefusals checks the errors of routing. Status 421 means that the request must be sent to a location inside the region.
+// "wrong-scope" means that the operation cannot run where it was directed, such as a write to a global collection in a region.
 func (f routedFabric) checkRefusals() {
 	f.expect(421, `"region":"us","urls":["`+f.planet.Node("nyc").URL(), `fra GET /document/people/us:bob`)
 	f.expect(421, "aggregates", `fra POST /document/people {"region":"us"}`)
@@ -239,7 +243,7 @@ func (f routedFabric) checkSubjectStates() {
 // only after the receiving machine has read the body.
 func TestRegionalRequestsFindTheirMachine(t *testing.T) {
 	t.Parallel()
-	g, outsider := withOtherLocation(t, 0, 1)
+	g, outsider := withOtherLocation(t, 0, 1) // g has the machines of fra; outsider is a client of syd
 	owner := g.awaitOwner(0, 1)
 	shop := g.client(owner).InFabric("shop")
 	eventually(t, "the region is created", func() bool {

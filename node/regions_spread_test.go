@@ -36,7 +36,9 @@ func (s *spreadSession) expect(request string, status int, pattern string, heade
 	return reply
 }
 
-// regionsSpread checks requests that the gateway spreads over several regions (scatter-gather), such as bulk writes, counts, imports and exports.
+// regionsSpread checks requests that the gateway spreads over several regions (scatter-gather), such as bulk writes, counts,
+// imports and exports. A region is a geo-partition: fra and lon store eu, and nyc stores us. A placement "by" takes a row's
+// region from a field, and "here" from the location that receives the write. Document keys begin with their region.
 func regionsSpread(t *testing.T, p *regionPlanet) {
 	s := &spreadSession{regionFabric: p.createFabric(t, "spread", euAndUS("forward")...)}
 	s.expect(`fra POST /collection {"name":"people","placement":{"by":"region"},"events":true}`, 200, "")
@@ -221,7 +223,8 @@ func (s *spreadSession) checkMQTT() {
 	}
 }
 
-// regionsSpreadRefused checks requests that span regions whose policy forbids forwarding.
+// regionsSpreadRefused checks requests that span regions whose policy forbids forwarding from other locations. The policy
+// "aggregates" still lets counts leave the region, and "refuse" does not.
 func regionsSpreadRefused(t *testing.T, p *regionPlanet) {
 	s := &spreadSession{regionFabric: p.createFabric(t, "spread-refused",
 		client.Region{Name: "eu", Locations: []string{"fra"}, Outside: "refuse"}, client.Region{Name: "us", Locations: []string{"nyc"}, Outside: "aggregates"})}

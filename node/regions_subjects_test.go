@@ -9,6 +9,8 @@ import (
 )
 
 // regionsSubjects moves a data subject (a person with all rows filed under them) from the region eu to us, and then erases it.
+// The locations fra and lon store eu, and nyc stores us. Each refuses requests for the other region. The receipt lists the
+// confirmations of the erasure by region.
 func regionsSubjects(t *testing.T, p *regionPlanet) {
 	f := p.createFabric(t, "subjects", euAndUS("refuse")...)
 	f.expectStatus(200, "fra", "POST", "/collection", `{"name":"people","placement":{"by":"region"}}`)

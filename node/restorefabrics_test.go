@@ -25,6 +25,8 @@ func TestIsolatedCopyIsPassive(t *testing.T) {
 	}
 }
 
+// A restore that continues without the other locations (Alone) reports the fabrics whose data the backup lacks, and fails if
+// _system is one of them. UndoCopy simulates a backup that was taken before a fabric's data had arrived.
 func TestRestoreNamesIncompleteFabrics(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, "fra")

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// ProposeRegions proposes one data residency region per jurisdiction. Germany and Norway share "eu", and Switzerland has its
+// own. The French city is suggested as the second location of "eu", because the suburb is too close to the first.
 func TestRegionsFollowBorders(t *testing.T) {
 	t.Parallel()
 	city := func(country string, longitude float64) Place { return Place{Country: country, Longitude: longitude} }

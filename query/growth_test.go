@@ -7,7 +7,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// countScanned runs a query to completion, and returns the number of documents that it read in full scans.
+// countScanned runs a query to completion on the test fixture b, and returns the number of documents that it read in full scans.
 func (b *bed) countScanned(r query.Request) int64 {
 	b.Helper()
 	x := b.start(r)
@@ -21,7 +21,7 @@ func TestUpsertDoesNotScanWhatItInserts(t *testing.T) {
 	t.Parallel()
 	for _, search := range []string{`{_key: CONCAT("new", i)}`, `{a: 100 + i}`} {
 		for _, before := range []int{0, 1} {
-			b := newBed(t, query.Limits{}).fill(before, 1)
+			b := newBed(t, query.Limits{}).fill(before, 1) // the collection c starts empty, or with one document
 			text := fmt.Sprintf(`FOR i IN 1..200 UPSERT %s INSERT %[1]s UPDATE {seen: true} IN c`, search)
 			if n := b.countScanned(b.request(text)); n > 0 {
 				t.Errorf("%s over %d documents scanned %d", text, before, n)

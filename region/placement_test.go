@@ -7,8 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// TestKeys checks the stored key, prefixed with a region or shard, that each placement rule gives a document. An empty want
-// means that the document is rejected.
+// TestKeys checks the stored key that each placement rule gives a document written in the region (geo-partition) eu. The key is
+// prefixed with the region or shard that stores it. "by" takes the region from a field, "here" from where the write arrives,
+// and "shardBy" hashes a field. An empty want means that the document is rejected.
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	const by, here, sharded, hashed = `{"by":"f"}`, `{"here":["eu","us"]}`, `{"shardBy":"f","shards":8}`, `{"shardBy":"_key","shards":8}`

@@ -2,7 +2,10 @@ package replication
 
 import "testing"
 
-// The test delays the first messages of a session, before any short round trip has been measured.
+// The test delays the first messages from a peer, before any short round trip has been measured. p.heard.offset estimates how
+// far the peer's clock is ahead, in milliseconds. It is unconfirmed while a late message could explain why that clock seems to
+// be behind. A heartbeat's echo repeats the send time of the last heartbeat that the peer received, and so gives the round
+// trip.
 func TestNetworkDelayIsNotMistakenForClockOffset(t *testing.T) {
 	t.Parallel()
 	const hour = 3_600_000

@@ -66,8 +66,10 @@ func decodeBeat(r *codec.Reader) Message {
 // minClaimBytes is the size of the smallest encoded claim.
 const minClaimBytes = 7
 
-// append encodes a claim, a member's summary of its progress. Times are stored as millisecond deltas, because only the end of
-// the log must be exact.
+// append encodes a claim, a member's summary of its progress. The member's log ends at End, and its future entries will be
+// stamped after Vouched. It has all logs up to Floor, except those in Lags, and no entry after Newest. With Ask it requests
+// replies from all members, whose Answers echo its monotonic time, Moment. Times are stored as millisecond deltas, because only
+// the end of the log must be exact.
 func (c *Claim) append(dst []byte, wall int64) []byte {
 	dst = append(dst, flag(c.Ask, 1)|flag(c.Floor != 0, 2)|flag(len(c.Lags) > 0, 4)|flag(len(c.Answers) > 0, 8))
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, uint64(c.Author)), c.Moment)

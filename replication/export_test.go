@@ -4,7 +4,7 @@ package replication
 // it, as very many sessions would.
 func OutgrowCounters(m *Machine) {
 	for _, p := range m.peers {
-		p.hellos.given += 2 * counterRange
+		p.hellos.given += 2 * counterRange // the number of the last Hello sent to the peer
 		p.out.generation += 2 * counterRange
 	}
 }

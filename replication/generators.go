@@ -155,8 +155,8 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return cachedDeps(m, entry) })
 }
 
-// decodeAhead decodes the dependencies of queued entries up to the first that names
-// generators. It returns false if an entry is malformed.
+// decodeAhead decodes the dependencies of the queued entries of o, the local state of one location's log. It stops at the first
+// entry that names only generators, and sets o.partial until that entry is expanded. It returns false if an entry is malformed.
 func decodeAhead(m *Machine, o *origin) bool {
 	for o.coded > 0 && !o.partial { // o.coded counts the queued batches that are not fully decoded
 		l := o.queue[len(o.queue)-o.coded]
@@ -176,14 +176,15 @@ func decodeAhead(m *Machine, o *origin) bool {
 	return true
 }
 
-// refetch drops the queued entries of a log with an unreadable lot (a received batch), so that they are pulled again.
+// refetch drops the queued entries of a log because the received batch l cannot be decoded. It marks the log as having a gap
+// and records the batch's sender, so that the entries are pulled again.
 func refetch(m *Machine, o *origin, l *lot) {
 	o.gap, o.beyond, m.restless = true, pastGap{o.tail, m.peer(l.from)}, true
 	m.count.Dropped++
 	m.drop(o)
 }
 
-// markDecoded records that the next entry of a lot has all its dependencies.
+// markDecoded records that the next entry of the received batch l has all its dependencies.
 func (o *origin) markDecoded(l *lot) {
 	o.past, o.partial = l.entries[l.decoded].Past(), false
 	if l.decoded++; l.decoded == len(l.entries) {

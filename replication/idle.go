@@ -5,19 +5,20 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its heartbeats, and rely on the
-// connection's pings for liveness. The fabric then reports only as often as it renews its closed timestamp ("vouched time"),
-// the time up to which it guarantees that its log is complete.
+// Two locations may share thousands of fabrics. If both consider a fabric idle, they suspend its frequent heartbeats, and rely
+// on the connection's pings for liveness. Each then sends only one heartbeat per idleReportInterval, called a report. That is
+// how often it renews its closed timestamp, the time up to which it guarantees that its log is complete.
 
 // Intervals in milliseconds.
 const (
 	idleReportInterval = 5000
-	idleReportDelay    = 1500    // from the periodic renewal (fabric's upkeepLoop) to the report, so that the report has the new vouched time
+	idleReportDelay    = 1500    // from the renewal of the closed timestamp in fabric's upkeepLoop to the report, so that the report carries the new one
 	freshnessWindow    = 600_000 // how long heartbeats continue after a read with bounded staleness, to save the next read a round trip
 )
 
-// MaxIdleAgeMs is how old the copy of a healthy member's log can be in an idle fabric. A report proves freshness only as of the
-// report that it echoes, so the age reaches two intervals and a round trip.
+// MaxIdleAgeMs is how stale the copy of a healthy member's log can appear in an idle fabric. Each report echoes the send time
+// of the last one in the other direction, and proves freshness only as of that time. The age therefore reaches two intervals
+// and a round trip, for which the failure detector's timeout, deafAfter, is allowed.
 const MaxIdleAgeMs = 2*idleReportInterval + deafAfter
 
 // suspension is the agreement with one peer to do without heartbeats.

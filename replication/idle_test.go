@@ -7,7 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// idleWorld simulates three locations whose fabric is idle. Location c has the given feature level (protocol version).
+// idleWorld simulates three locations whose fabric is idle. Location c has the given feature level (protocol version). A
+// location sends each peer a heartbeat every 500 ms, or only a progress report every 5 s while heartbeats are suspended. Those
+// reports are sent when w.now%5000 is 1500.
 func idleWorld(t *testing.T, seed int64, level uint32) *world {
 	w := newWorld(t, seed, network{delay: 20}, "a", "b", "c")
 	for _, s := range w.sites {
@@ -70,8 +72,8 @@ func TestBoundedStalenessKeepsHeartbeats(t *testing.T) {
 	}
 }
 
-// Change feeds with stable consistency report a location as silent when its last progress report is older than MaxIdleAgeMs. A
-// healthy idle member must stay below that, even just before its next report arrives.
+// Totally ordered change feeds report a location as silent when its last progress report is older than MaxIdleAgeMs. A healthy
+// idle member must stay below that, even just before its next report arrives.
 func TestIdleMemberIsNotSilent(t *testing.T) {
 	t.Parallel()
 	w := idleWorld(t, 1, feature.IdleHeartbeats)
@@ -100,7 +102,7 @@ func TestIdleFabricWakes(t *testing.T) {
 		w.sync(a)
 		w.run(100)
 		w.net.loss = 0
-		if w.run(2500); w.settled() != "" {
+		if w.run(2500); w.settled() != "" { // settled returns "" once all locations have converged
 			t.Errorf("seed %d: %s", seed, w.settled())
 		}
 		w.quiesce()

@@ -2,9 +2,10 @@ package replication
 
 import "github.com/selvedge-db/selvedge/fabric/member"
 
-// When a fabric moves to another host of its location, a new state machine (Machine), the successor, continues the sessions of its
-// predecessor. Peers see no end of a session, and they drop messages whose counters or monotonic times are below those of the
-// predecessor. So each Config.Generation has its own range of both. This needs no support from the peers.
+// When a fabric moves to another host of its location, a new state machine (Machine), the successor, continues the sessions of
+// its predecessor. Peers see no end of a session, and they drop messages whose counters or monotonic times are below those of
+// the predecessor. So each successor gets a higher Config.Generation, and each generation has its own range of both. This needs
+// no support from the peers.
 
 // Generation 0 has the lower half of each 32-bit counter, because its counters grow with the age of the process.
 const (
@@ -33,8 +34,9 @@ func (c *Config) counterFloor(now Instant) uint32 {
 // becomes negative, and so counts as none.
 func (c *Config) monoOffset() int64 { return int64(c.Generation) * monoRange }
 
-// momentOffset is monoOffset for claims (progress reports). Relays keep the answers to a claim beyond a restart of its author,
-// whose new clock may show the same time again, so this offset also depends on the start number.
+// momentOffset is monoOffset for Claim.Moment, the time of a progress report. Replies echo that time, and relays keep them
+// beyond a restart of the report's author, whose new clock may show the same time again. So this offset also depends on
+// Config.Start, a random number drawn at each start of the process.
 func (c *Config) momentOffset() int64 { return c.monoOffset() + int64(uint32(c.Start)) }
 
 // mayInheritTrees reports whether peers may hold follow lists of a predecessor, although the fabric has shrunk to a full mesh.
@@ -51,7 +53,8 @@ func newPeer(name string, cfg *Config, now Instant) *peer {
 	return p
 }
 
-// nextCount returns the Count of the next hello. h.given is the previous one.
+// nextCount returns the sequence number of the next hello; h.given is that of the previous one. It takes larger steps if a peer
+// keeps sending messages but has never completed the handshake with this successor.
 func (h *hellos) nextCount(floor uint32) uint32 {
 	step := uint32(1)
 	switch {

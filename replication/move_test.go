@@ -26,7 +26,8 @@ func (w *world) move(s *site, mono int64) {
 	w.effects(s)
 }
 
-// expectExchange commits at every site, and checks that all sites have all entries after ms milliseconds.
+// expectExchange commits at every site, and checks that all sites have all entries after ms milliseconds. It compares them with
+// the anchor, the member that coordinates membership.
 func (w *world) expectExchange(ms int64) {
 	w.t.Helper()
 	w.writeAll(1)
@@ -81,7 +82,7 @@ func TestMoveWithCreditOwed(t *testing.T) {
 	w.expectExchange(400)
 }
 
-// A wait for fresh data (a Want) must not be satisfied by a heartbeat that answers the machine from before the move.
+// A wait for fresh data (a Want) must not be satisfied by a heartbeat that answers the state machine from before the move.
 func TestMoveIgnoresAnswersToThePredecessor(t *testing.T) {
 	t.Parallel()
 	w, a, b := eagerPair(t)
@@ -100,6 +101,8 @@ func TestMoveIgnoresAnswersToThePredecessor(t *testing.T) {
 	}
 }
 
+// Each successor takes its session counters from a range above that of its predecessor, because peers drop messages with lower
+// ones. Replication must also resume if the predecessor has counted past its range.
 func TestMoveAfterCountersOutgrewTheirRange(t *testing.T) {
 	t.Parallel()
 	w, a, b := eagerPair(t)

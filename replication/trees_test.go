@@ -179,8 +179,8 @@ func missingBytes(t *testing.T, s *site, vector clock.Vector) int {
 	return len(batch)
 }
 
-// TestFreshnessAnswersTakeFewHeartbeats counts the heartbeats that one freshness request costs: about one for each hop on the paths to
-// the requester, rather than one per link and member.
+// A freshness request (replication.Want) waits until this location has applied all that was durable at the other members. Their
+// answers should take about one heartbeat for each hop on the paths to the requester, rather than one per link and member.
 func TestFreshnessAnswersTakeFewHeartbeats(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p"}
@@ -193,7 +193,7 @@ func TestFreshnessAnswersTakeFewHeartbeats(t *testing.T) {
 	w.wants[w.wanted] = asked{Want: replication.Want{Fresh: true, Now: true}, at: w.now}
 	s.machine.Want(w.instant(s), w.wanted, w.wants[w.wanted].Want)
 	w.effects(s)
-	met := w.met
+	met := w.met // the number of waits that have completed
 	for range 60 {
 		if w.met == met {
 			w.step(5)

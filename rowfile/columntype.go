@@ -21,12 +21,13 @@ const (
 // columnType specifies how the fields of a column become values.
 type columnType struct {
 	name string
-	// strict rejects a row whose field does not fit the type, and reads an empty field as null. Otherwise both fields are read as text.
+	// strict rejects a row whose field does not fit the type, and reads an empty field as null. Without it, such fields are read as text.
 	strict bool
 	// decimal is the decimal sign of numbers that may have thousands separators.
 	// If it is 0, numbers follow the JSON grammar.
 	decimal byte
-	// quoting is the highest level of quotes with which a field can still be a number.
+	// quoting says which quoted fields can still be numbers: none, those that need quotes because they contain the delimiter, or
+	// all. A strict type ignores it.
 	quoting quoteLevel
 }
 
@@ -88,7 +89,7 @@ func (c *column) typeError(text []byte) error {
 		what = "a number with a decimal comma"
 	} else if kind := classify(text); c.kind.name == Number && (needsComma | 1<<commaOrGroup).has(kind) {
 		advice = fmt.Sprintf("--types '%s=decimal-comma' takes the column as numbers with a decimal comma", c.name)
-		if kind == commaOrGroup {
+		if kind == commaOrGroup { // as in 1,234, where the comma is ambiguous
 			advice += ", and --decimal point reads commas as thousands separators"
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"testing/iotest"
 )
 
+// In the tables of this file, rows lists the expected documents: "3!" stands for a rejected row in line 3, and "!" for an error
+// that ends the input. wantMessages lists substrings of the expected errors and warnings, separated by |.
 func TestDialects(t *testing.T) {
 	t.Parallel()
 	const two = `{"a":1,"b":"x"} {"a":2,"b":"y"}`

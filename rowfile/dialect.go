@@ -84,8 +84,8 @@ func (r *record) clone() record {
 // body returns the records below the header.
 func (s *sample) body() []record { return s.records[s.header.above+s.header.rows:] }
 
-// sniff finds the delimiter, the padding and the header of a text. alternative
-// is another delimiter that fits equally well, or 0.
+// sniff finds the delimiter and the header of a text, and whether its fields are padded with spaces. alternative is another
+// delimiter that fits equally well, or 0.
 func sniff(text []byte, line int, truncated bool, name string, o Options) (best *sample, alternative byte) {
 	read := func(delimiter byte) *sample {
 		d := dialect{delimiter: delimiter, escape: o.Escape, null: o.Null}
@@ -131,8 +131,8 @@ func sniff(text []byte, line int, truncated bool, name string, o Options) (best 
 	return best, alternative
 }
 
-// mayBeOneColumn reports whether the supposed titles may be the header and first values of a single column whose values contain the
-// delimiter.
+// mayBeOneColumn reports whether the input may be a single column whose values contain the delimiter. The records above the
+// detected header, which were taken for title lines, would then be the real header and the first values.
 func (s *sample) mayBeOneColumn() bool {
 	above := s.header.above
 	if above == 0 || len(s.cells[0]) > 1 {

@@ -10,7 +10,8 @@ import (
 )
 
 // inference chooses the types of a table's columns. It works from one profile per column, which counts the values by their
-// lexical kind (integer, number with a decimal comma, local date and so on). A kindSet is a bit set of these kinds.
+// lexical kind. For example, "1,5" is commaDecimal, "1.234,5" is commaGrouped, "1,234,567" is commaGroups, the ambiguous
+// "1,234" is commaOrGroup, and "01067" is a digitCode. A kindSet is a bit set of these kinds.
 type inference struct {
 	options       Options
 	dates         *dateFormat
@@ -34,8 +35,9 @@ func (c typeChoice) warnf(format string, args ...any) typeChoice {
 
 func (e example) String() string { return fmt.Sprintf("%q in line %d", e.text, e.line) }
 
-// newInference returns the inference for a table and a profile of each column. It ignores quotes if the header and all values
-// have them, because some programs quote every field.
+// newInference returns the inference for a table and a profile of each column. Quotes are forced if the field contains the
+// delimiter, and otherwise optional. The inference ignores quotes if the header and all values have them, because some programs
+// quote every field.
 func newInference(t *tableTally, o Options, headerQuoted bool) (inference, []profile) {
 	inf := inference{options: o, dates: t.dates, delimiter: t.delimiter}
 	if o.Decimal != "" {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// In the cases of this file, rows has "N!" for a bad row in line N, and "!" for an error that ends the input. wantMessages
+// lists parts of the expected errors and warnings, separated by "|".
 func TestKindsOfJSON(t *testing.T) {
 	t.Parallel()
 	const two = `{"a":1} {"a":2}`

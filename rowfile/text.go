@@ -14,7 +14,7 @@ import (
 // NoRowsWarning is the warning about an input without rows.
 const NoRowsWarning = "the input has no rows"
 
-// textInput is an input that holds text.
+// textInput is an input that holds text. It is read through a window, a read buffer that tracks line numbers.
 type textInput struct {
 	*window
 	charset    *charset

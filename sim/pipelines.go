@@ -234,7 +234,9 @@ func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 	return run.State(), nil
 }
 
-// commitStep commits a step, and discards the processor if that fails. Some commits fail as if the disk were full.
+// commitStep commits a step, and discards the processor if that fails. Some commits fail as if the disk were full. Three
+// injected bugs act here: "early-slice" commits the partition's checkpoint before its output rows, "kept-windows" keeps the
+// processor after a failed commit, and "kept-cache" keeps only its cached state table.
 func (k *simPipeline) commitStep(p *pipelinePartition, t fabric.Transaction, onCommit func()) {
 	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {
 		rows := fabric.Transaction{Writes: t.Writes}

@@ -30,8 +30,9 @@ func (m *regionMember) checkSubject(name string) error {
 	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
 }
 
-// resolve follows the redirects of a moved person, asking a random member of each region. It returns the last member and name,
-// with the result of checkSubject there. The site is nil if a member on the way is not idle, or canServe rejects it.
+// resolve follows the redirects of a moved person, asking a random member of each region. It returns the last member's site
+// (its simulated location) and the last name, with the result of checkSubject there. The site is nil if a member on the way
+// takes no requests, has commits that are not durable yet, or is rejected by canServe.
 func (p *planet) resolve(name string, canServe func(*site) bool) (s *site, last string, refusal error) {
 	for range maxHops {
 		if s = p.pickIdle(p.regionOf(name)); s == nil || !canServe(s) {

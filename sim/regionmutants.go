@@ -17,8 +17,11 @@ import (
 
 // RegionMutants lists the bugs that can be injected into a run with regions.
 //
-// In their descriptions, a subject is a person whose documents are moved or erased. Its fence is the record that blocks access to them,
-// and it is closed once it is moved or erased. A write is stable when all members have it. See also salvager and subject.Receipt.
+// A region is a child fabric that only some locations, its members, store. In the descriptions, a subject is a person whose
+// documents are moved or erased. Its fence is the record that blocks access to them, and it is closed once it is moved or
+// erased. A receipt shows the progress of an erasure in all regions. A write is stable when all members have it, which they
+// learn from each other's progress reports. A salvage file holds the unreplicated writes of an evicted location. A session
+// token has sections for a limited number of fabrics, and a promise is a declared constraint.
 func RegionMutants() []Mutant {
 	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
 	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
@@ -169,7 +172,7 @@ func (b incompletePurgeBatch) DeleteRange(lower, upper []byte) {
 	}
 	defer func() { _ = it.Close() }()
 	for it.Prev() {
-		if codec.RecordIsWhole(it.Value()) {
+		if codec.RecordIsWhole(it.Value()) { // it can be decoded without the records before it
 			b.Batch.DeleteRange(lower, it.Key())
 			return
 		}

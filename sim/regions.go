@@ -24,9 +24,9 @@ type planet struct {
 	healed           bool     // faults and clients have stopped
 	pendingEvictions int      // evictions that are planned or under way
 	count            Regional
-	definitions      *schemaDriver
-	people           *population
-	members          map[*site]*regionMember
+	definitions      *schemaDriver           // the workload that changes the schemas of collections
+	people           *population             // the workload that moves and erases the data of persons (subjects)
+	members          map[*site]*regionMember // each region replica's background work for those moves and erasures
 }
 
 // scope makes a world part of a planet. It is zero in a run without regions.
@@ -204,10 +204,10 @@ func (p *planet) finish() {
 	p.people.checkFinal()
 	p.definitions.checkFinal()
 	for _, w := range p.scopes {
-		w.checkLeft()
+		w.checkLeft() // checks the commits of locations that left or were evicted
 		for _, s := range w.live() {
-			w.ledger.Reached(s.book(), w.ledger.Beyond)
-			w.digest(s, w.newest)
+			w.ledger.Reached(s.book(), w.ledger.Beyond) // checks that s has the acknowledged commits
+			w.digest(s, w.newest)                       // checks that its data equals that of the other replicas
 		}
 	}
 }

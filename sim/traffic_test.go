@@ -6,7 +6,7 @@ import (
 )
 
 // TestTraffic checks the bounds on bandwidth and latency in a cluster that relays logs along trees, before and after locations
-// fail. All times are virtual.
+// fail. The "lost" locations are down for one phase, and then catch up. All times are virtual.
 func TestTraffic(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string]int{"one is lost": 1, "a region is lost": 6} {
@@ -17,6 +17,9 @@ func TestTraffic(t *testing.T) {
 				t.Fatal(err)
 			}
 			const maxRoundTrip = 400 * time.Millisecond // between the most distant locations
+			// Metadata is the overhead per log entry, and Copies the number of neighbours to which a writer sends its log. Beats is the
+			// traffic of heartbeats and progress reports, and TokenRows the number of entries in a session token. Extra is the replication
+			// delay beyond that of a direct link.
 			for what, holds := range map[string]bool{
 				"no violations":                           len(got.Violations) == 0,
 				"at most 40 bytes of metadata":            got.Metadata > 0 && got.Metadata <= 40,

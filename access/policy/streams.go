@@ -1,12 +1,11 @@
 package policy
 
-// WithStreams returns rights that apply r to collections and the argument to
-// streams. The access levels of package access (rw, ro, ...) distinguish the two, but roles do not. r must not be
-// nil.
+// WithStreams returns rights that apply r to collections and the argument to streams. It serves the access levels of package
+// access, such as rw and ro, which distinguish the two; roles do not. r must not be nil.
 func (r *Rights) WithStreams(streams *Rights) *Rights {
 	out := *r
 	out.streams = streams
-	out.shape, out.fingerprint = r.shape+"-"+streams.shape, r.fingerprint+"-"+streams.fingerprint
+	out.shape, out.fingerprint = r.shape+"-"+streams.shape, r.fingerprint+"-"+streams.fingerprint // these identify the rights; see Shape and Fingerprint
 	return &out
 }
 
@@ -31,6 +30,8 @@ func (r *Rights) granted(name string) *Collection {
 	default:
 		c = r.defaultUser
 	}
+	// Memberships are attributes of the caller that are looked up in a collection, such as its teams. After that lookup, r.resolved
+	// holds the rights with their values filled in.
 	if c.memberships != nil && r.resolved != nil {
 		return r.resolved.rights.granted(name)
 	}

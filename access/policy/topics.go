@@ -80,7 +80,8 @@ func (r *Role) HasTopics() bool {
 	return ok
 }
 
-// bindTopics returns the grants of all roles. A pattern with an unusable attribute grants nothing.
+// bindTopics substitutes the caller's attributes into the topic patterns of all roles. memberships holds further attributes
+// that were looked up in collections, such as the caller's teams. A pattern with an unusable attribute grants nothing.
 func bindTopics(roles []Role, attributes value.Value, memberships map[string]value.Value) (grants []topicGrant) {
 	for i := range roles {
 		for _, rule := range roles[i].topics {
@@ -187,7 +188,7 @@ func (r *Rights) addTopics(stream string, own *Collection) *Collection {
 	if right == 0 {
 		return own
 	}
-	if own.Whole() {
+	if own.Whole() { // no rule for rows or fields restricts the caller
 		right |= own.right
 	} else if own.WritesAll() {
 		right |= Write

@@ -50,7 +50,7 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	if p.have.usesRegions() || p.want.usesRegions() {
 		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.self.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
 	}
-	copied.regions.installPermissive(p.have)
+	copied.regions.installPermissive(p.have) // so that objects can be copied even if their region was dropped or restricted
 	r.copyObjects(ctx)
 	copied.regions.reset(live.regions().List())
 
@@ -134,11 +134,11 @@ func (r *dryRun) checkOutcome(ctx context.Context) error {
 		return err
 	}
 	residual := newPlan(t, after, p.want, nil)
-	residual.remoteLeftovers = p.remoteLeftovers
+	residual.remoteLeftovers = p.remoteLeftovers    // undeclared local collections and streams that other locations still have
 	maps.Copy(after.autoCreated, p.remoteLeftovers) // roles may name them
 	residual.planObjects(ctx)
 	for _, s := range residual.steps {
-		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] { // the pipelines of the copy lack their locations
+		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] { // a dry run skips liveOnly steps, and the pipelines of the copy lack their locations
 			p.problems.addf(s.path, "the fabric would not keep this as it is declared: %s", cmp.Or(strings.Join(s.Details, "; "), s.String()))
 		}
 	}

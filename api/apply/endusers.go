@@ -15,9 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planRoles updates each role in up to three steps, so that no collection is exposed during the apply (see denyCollections).
-// First the old role is denied the new collections. Then the declared role is stored, but denied the collections that are being
-// removed. After their removal, it is denied only the unreplicated ones that other locations still have.
+// planRoles adds the steps that turn the existing roles (p.have) into the declared ones (p.want). It updates each role in up to
+// three steps, so that no collection is exposed while the plan runs; see denyCollections. First the old role is denied the new
+// collections. Then the declared role is stored, but denied the collections that are being removed. After their removal, it is
+// denied only the unreplicated ones that other locations still have.
 func (p *plan) planRoles() {
 	set := func(stepPhase phase, action, name string, role definition.Role, details []string) {
 		p.add(action, object(kindRole, name), []string{"roles", name}, details).setRun(stepPhase, "setRole", func(ctx context.Context, t *target) error {
@@ -86,8 +87,8 @@ func denyCollections(role, other definition.Role, selected func(collection strin
 	return role
 }
 
-// planIssuers plans the changes of trusted token issuers. It validates them itself instead of in the dry run, because storing
-// an issuer contacts the provider.
+// planIssuers plans the changes of trusted token issuers. Storing an issuer contacts the provider, so the dry run skips these
+// steps (liveOnly), and planIssuers validates them itself.
 func (p *plan) planIssuers() {
 	stored, err := convert[map[string]api.Issuer](p.have.Issuers)
 	p.problems.add(err, "issuers")

@@ -54,8 +54,9 @@ func regionChange(from, to definition.Region) regional.Change {
 }
 
 // regionPlanner adds the steps that turn the existing regions (plan.have) into the declared ones (plan.want). A region is a
-// geo-partition of the fabric that only some locations store, and a placement assigns the rows of a collection to regions. The
-// policy Outside says which data may pass through other locations.
+// geo-partition of the fabric that only some locations store, and a placement assigns the rows of a collection to regions. Each
+// shard is a region too. The policy Outside says what may pass through other locations: nothing, aggregates or whole rows.
+// Public lists the fields whose values may leave with aggregates.
 type regionPlanner struct {
 	plan       *plan
 	locations  []string                         // the fabric's locations
@@ -154,7 +155,8 @@ func without(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return excluded[item] })
 }
 
-// omitImpliedShards removes the unmanaged shards that the placements would create with the same settings.
+// omitImpliedShards removes the shards that the placements would create with the same settings, unless they are managed, that
+// is, declared by an apply.
 func (c *contents) omitImpliedShards(locations []string, managed map[definition.Object]bool) {
 	placements := c.placements()
 	implied := shardsOf(placements)

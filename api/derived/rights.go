@@ -53,6 +53,7 @@ func find(f *fabric.Fabric, name string) (*fabric.Collection, bool) {
 	return coll, ok
 }
 
+// fieldCopies maps each derived field of a collection to the fields whose values it contains.
 func (l *limit) fieldCopies(name string) map[string][]string {
 	coll, _ := find(l.fabric, name)
 	return retained.DerivedFields(coll)
@@ -100,6 +101,8 @@ func (l *limit) seesSources(coll *fabric.Collection, visited map[string]bool) bo
 	return !slices.ContainsFunc(sources, func(source string) bool { return !l.seesSource(source, visited) })
 }
 
+// seesSource reports whether the caller can read all of one source. A source is a collection, a stream, the code of a function
+// or pipeline (a worker), or a wildcard.
 func (l *limit) seesSource(source string, visited map[string]bool) bool {
 	switch worker, isWorker := strings.CutPrefix(source, stream.WorkerSource); {
 	case source == stream.AllData:
@@ -116,7 +119,7 @@ func (l *limit) seesSource(source string, visited map[string]bool) bool {
 		return false
 	}
 	if publisher, events := rows.PublisherOf(source); events {
-		source = publisher
+		source = publisher // a change stream stands for its collection
 	}
 	if coll, ok := find(l.fabric, source); ok {
 		return l.seesSources(coll, visited)

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TokenOf returns the provider token in an Authorization header, or "".
+// TokenOf returns the provider token, a JWT of an external identity provider, in an Authorization header, or "".
 func TokenOf(authorization string) string {
 	scheme, token, _ := strings.Cut(authorization, " ")
 	if token = strings.TrimSpace(token); strings.EqualFold(scheme, "bearer") && issuer.IsToken(token) {
@@ -32,7 +32,8 @@ type Credential struct {
 
 type tokenKey struct{ tenant, fabric, token string }
 
-// verifiedToken is valid while its issuer has the same revision and keys.
+// verifiedToken is the cached result of a verification. It is valid while its issuer has the same signing keys and the same
+// revision, which is a hash of the issuer's settings.
 type verifiedToken struct {
 	identity         access.Identity
 	subject          string // for Identity.Subject
@@ -81,6 +82,8 @@ func (v *verifiedToken) isCurrent(ctx context.Context, f *fabric.Fabric, s *snap
 	return t != nil && t.revision == v.revision && t.conflict == nil && t.ring.current(ctx, f) == v.keys
 }
 
+// verify checks a token against s, the issuers that the fabric currently trusts, and maps its claims to an identity. The
+// identity's Origin records what Check needs to detect a later revocation.
 func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c Credential) (*verifiedToken, error) {
 	token, err := issuer.ParseToken(c.Token, r.now())
 	if err != nil {
@@ -101,7 +104,7 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c 
 	if err != nil {
 		return nil, err
 	}
-	if t.conflict != nil {
+	if t.conflict != nil { // another location has concurrently stored a conflicting issuer
 		return nil, unauthorized("%v", t.conflict)
 	}
 	scope := access.Scope{Fabric: c.Fabric}

@@ -16,7 +16,7 @@ const (
 	MaxReply   = 32 << 20 // large enough for one batch of a query cursor
 )
 
-// Request is an HTTP request as the client sent it.
+// Request is an HTTP request as the client sent it. It is forwarded to a holder: a location with a complete copy of the fabric.
 type Request struct {
 	Method, Target string
 	Host, Remote   string // the Host header, and the client's address
@@ -30,7 +30,7 @@ type Request struct {
 	Outsider bool   // that location is not a member of the region
 }
 
-// Reply is the answer of the holder, the member with a complete copy that ran the request.
+// Reply is the answer of the holder that ran the request.
 type Reply struct {
 	Status int
 	Header map[string][]string

@@ -21,13 +21,12 @@ const (
 var (
 	// ErrInDoubt means that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
-	// ErrLocal means that the request must run at this location after all:
-	// requests have switched to the local copy, or the snapshot is in place and
-	// no holder answers.
+	// ErrLocal means that the request must run at this location after all. Requests are forwarded while the fabric is being copied
+	// here. Either they have since switched to the local copy, or the copy's snapshot is installed and no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
 )
 
-// Forward runs a request at the holder that it is bound to, else at the first one that accepts it.
+// Forward runs a request at the holder that has its cursor, transaction or idempotency key, or else at the first one that accepts it.
 func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Reply, err error) {
 	span, r := startSpan(ctx, r)
 	defer func() { endSpan(span, err) }()

@@ -19,6 +19,8 @@ func Worker(s *api.Service, c *api.Call, name string) api.Worker {
 		if err != nil {
 			return faults.Owner{}, nil, reply.Translate(err, name)
 		}
+		// The stream of faults may be missing because the function's input is partitioned into regions, and this fabric stores none of
+		// it. IsInParent returns an error for that case.
 		if _, own := c.Fabric.Collection(fn.Name + trigger.FaultsSuffix); !own && fn.Stream != "" {
 			if _, err := scope.IsInParent(c.Fabric, fn.Stream); err != nil {
 				return faults.Owner{}, nil, err

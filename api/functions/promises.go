@@ -12,7 +12,8 @@ import (
 
 // runFunctionTx is RunTx for code that can catch errors. Collection constraints ("promises") are checked at commit, so a
 // transaction need only be valid at its end. If the commit violates one, the code runs again and the offending write throws. If
-// the code does not catch that error, the call fails with the error of the commit.
+// the code does not catch that error, the call fails with the error of the commit. revise puts the committed revisions into
+// JSON that contains documents of the transaction.
 func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	var refusals fabric.Refusals
 	for {
@@ -29,7 +30,7 @@ func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream
 				}
 			}
 		}
-		if err == nil || codeErr != nil || acks.Len() > 1 || !refusals.Add(err) { // the consumer splits a batch first
+		if err == nil || codeErr != nil || acks.Len() > 1 || !refusals.Add(err) { // a batch of several messages is not rerun here: its consumer splits it first
 			return revise, err
 		}
 	}
@@ -38,7 +39,7 @@ func runFunctionTx(ctx context.Context, s *api.Service, c *api.Call, acks stream
 // atomicQuery runs a query for a function. A query that violates a constraint is rolled back as a whole, so that the function
 // can catch the error and continue.
 func (h *functionHost) atomicQuery(r *api.QueryRequest) (api.Batch, error) {
-	if h.trial != nil && h.function.Action { // trialTransaction has a savepoint, and they do not nest
+	if h.trial != nil && h.function.Action { // the dry run of an action already uses a savepoint, and savepoints do not nest
 		return h.service.Query(h.ctx, h.call, r)
 	}
 	savepoint := h.call.Savepoint()

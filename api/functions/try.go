@@ -71,6 +71,7 @@ func (f Verbs) Try(ctx context.Context, c *api.Call, d DeployRequest, event []by
 		return Trial{}, nil
 	}
 	var t Trial
+	// If the writes violate a constraint, the code runs again with immediate checks, so that the offending write throws.
 	var refusals fabric.Refusals
 	invoked, succeeded := invocationBy(c), false
 	for repeat := true; repeat; {

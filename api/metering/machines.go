@@ -39,11 +39,12 @@ type Report struct {
 	Tenants map[string]increment
 }
 
-// increment is the growth of a tenant's counters, except that Streams is the number that are open.
+// increment is the growth of a tenant's counters. Streams is an exception: it is the current number of open long-lived
+// requests, such as feeds and WebSockets.
 type increment struct {
 	Counters
-	Background uint64
-	InPeriod   rates // the part since the start of the minute or day
+	Background uint64 // how often background work has run
+	InPeriod   rates  // the part since the start of the minute or day
 }
 
 // Totals is the owner's answer to a Report: the location's usage by the tenants that have changed.

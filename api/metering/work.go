@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Work meters one request in progress. The zero value belongs to no tenant and meters nothing.
+// Work meters one request in progress. Tenants share the processor cores through turns: a turn is the scheduler's permission to
+// use one core. The zero value belongs to no tenant and meters nothing.
 type Work struct {
 	Tenant  *Tenant
 	Budget  Budget // charged in addition to the tenant; may be nil
 	class   Class
 	since   time.Duration // the start of the time that is not charged yet
-	hasTurn bool          // the request holds a turn, the scheduler's permission to run
+	hasTurn bool          // the request has taken a turn
 }
 
 // Begin counts a request and waits for its turn. It fails with *LimitError if the request would exceed a limit. The caller
@@ -19,7 +20,7 @@ type Work struct {
 func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) error {
 	t := m.enter(name)
 	w.Tenant, w.class, w.since = t, class, m.Now()
-	if class == Streams {
+	if class == Streams { // a request that stays open until the client ends it
 		t.streams.Add(1)
 	}
 	if l := t.limits(); l != nil {
@@ -32,7 +33,7 @@ func (m *Meter) Begin(ctx context.Context, w *Work, name string, class Class) er
 		return nil
 	}
 	err := w.takeTurn(ctx)
-	if class == Calls { // these may wait for other locations
+	if class == Calls { // requests other than reads, writes and queries may wait for other locations
 		w.releaseTurn()
 	}
 	return err

@@ -12,8 +12,8 @@ import (
 // The erasure of a data subject (a person) removes that person's keys, filters and messages from stored MQTT sessions, and keeps those of others.
 func TestErasersRemoveOnlyTheirSubjects(t *testing.T) {
 	t.Parallel()
-	var h head
-	var p Progress
+	var h head     // the rarely changing part of a session
+	var p Progress // the delivery state: cursors, in-flight messages and unfinished scans of retained messages
 	for _, who := range []string{"canary", "kept"} {
 		key, filter := "eu:"+who+"/x", "chat/eu:"+who+"/#"
 		m := delivery.Message{Key: []byte(key), Payload: []byte(who)}

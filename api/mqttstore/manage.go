@@ -13,7 +13,9 @@ import (
 )
 
 // This file lets the stream API manage MQTT sessions. A session appears as a subscription of each stream in which it has a
-// shared subscription or a hold, which is a record that keeps its undelivered messages from being trimmed.
+// shared subscription or a hold, which is a record that keeps its undelivered messages from being trimmed. A stored session has
+// three parts. Its head has the topic filters. Progress has its cursors, in-flight deliveries and unfinished scans of retained
+// messages. Parked has copies of messages that await later delivery.
 
 // maxCountedSessions limits the work of Count.
 const maxCountedSessions = 1_000_000
@@ -234,13 +236,14 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 		p.dropDeliveries(in.ID)
 		n.Parked.pendingChange(in).drop = true
 		for i := range p.Cursors {
-			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID
+			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID // a dormant cursor has no hold
 		}
 		return n.save(&w, &next, p, true)
 	})
 }
 
-// dropDeliveries drops the unfinished deliveries of a stream. One with QoS 2 is released instead, because the client may hold its packet id.
+// dropDeliveries drops the unfinished deliveries of a stream. One that was sent with QoS 2 skips to its PUBREL step instead,
+// because the client may hold its packet id.
 func (p *Progress) dropDeliveries(streamID string) {
 	p.Deferred = slices.DeleteFunc(p.Deferred, func(d Deferral) bool { return d.Stream == streamID })
 	p.Flights = slices.DeleteFunc(p.Flights, func(f Flight) bool { return f.Stream == streamID && (f.QoS < 2 || !f.Sent) })

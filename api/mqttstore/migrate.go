@@ -19,13 +19,15 @@ type legacyFilter struct {
 	Filters map[string]byte `json:"filters"` // the QoS by topic filter
 	Shared  map[string]byte `json:"shared"`
 	Expires uint32          `json:"expires"` // 0 for never
-	Left    int64           `json:"left"`    // as head.DisconnectedAt
+	Left    int64           `json:"left"`    // when the client disconnected
 }
 
-// legacyPacketIDs is the number of packet ids, from 1, that earlier versions used for QoS 2. They did not record which ids were in use.
+// legacyPacketIDs is the number of packet ids, from 1, that earlier versions used for QoS 2. They did not record which ids were
+// in use, so migrate stores each as an in-flight delivery whose PUBREL must be repeated.
 const legacyPacketIDs = 64
 
-// legacySession collects the subscriptions of one session.
+// legacySession collects the subscriptions of one session in the current format. head has its owner, expiry and topic filters;
+// progress has its read positions and unacknowledged messages.
 type legacySession struct {
 	head      head
 	progress  Progress
@@ -117,7 +119,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 	}
 	h := s.newStream(in)
 	cursor := Cursor{Stream: h.ID, Position: Position{after: record.Position.Upto, numbering: h.numbering, seen: record.Done}}
-	if p.Passed == 0 { // a snapshot has renumbered the batches
+	if p.Passed == 0 { // a snapshot has renumbered the stream's message batches, so mark the cursor's numbers as outdated
 		cursor.numbering, record.Position.Left = h.numbering+1, nil
 	}
 	old.progress.Cursors = append(old.progress.Cursors, cursor)

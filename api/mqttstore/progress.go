@@ -20,7 +20,8 @@ type Progress struct {
 	Scans    []Scan
 }
 
-// Cursor is the position of a session in a stream that its filters cover.
+// Cursor is the position of a session in a stream that its topic filters cover. A stream is a sequence of numbered batches,
+// each with the messages of one transaction.
 type Cursor struct {
 	Stream string // Stream.ID
 	Position
@@ -145,7 +146,7 @@ type progressEncoder struct {
 	data    []byte
 	streams map[string]int
 	last    Ref
-	erased  erasedKeys
+	erased  erasedKeys // matches the keys of erased persons, which must not be stored; may be nil
 }
 
 func encodeProgress(p *Progress, h retentionHolds, erased erasedKeys) []byte {

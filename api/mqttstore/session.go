@@ -48,7 +48,7 @@ type Session struct {
 	Persistent bool // the session is stored; otherwise only Close may be called
 
 	// Open fills in these fields, and the caller may take them over.
-	Progress   Progress
+	Progress   Progress          // the state that changes with each delivery
 	Unreleased map[uint16]uint64 // a digest of each incoming QoS 2 message that awaits PUBREL, by packet id
 
 	Parked Parked // delayed messages that are not due yet
@@ -56,7 +56,7 @@ type Session struct {
 	store    *Store
 	name     string
 	head     head
-	holds    retentionHolds // as stored
+	holds    retentionHolds // the stored records that keep retention from deleting undelivered messages
 	progress []byte         // as stored
 }
 
@@ -246,6 +246,8 @@ func (n *Session) stage(w *writeBatch, h *head, p *Progress, advanceHolds bool) 
 	}, nil
 }
 
+// stageHead adds h to w, with the two indexes that derive from it: sessions by expiry time, and sessions by the streams in
+// which they have only shared subscriptions.
 func (n *Session) stageHead(w *writeBatch, h *head) {
 	if h.Deadline != 0 {
 		w.remove(expiryKey(h.Deadline) + n.name)

@@ -63,8 +63,9 @@ func (s *Store) StreamByID(id string) (Stream, bool) {
 	return found, ok && found.ID == id
 }
 
-// StreamsForFilter lists the streams whose topics an MQTT filter can match, with api.TopicsStream first. A leading wildcard
-// excludes derived streams, which the database fills with copies of other data.
+// StreamsForFilter lists the streams whose topics an MQTT filter can match. api.TopicsStream comes first; it holds the topics
+// that have no stream of their own. A leading wildcard excludes derived streams, which the database fills with copies of other
+// data.
 func (s *Store) StreamsForFilter(filter string) (out []Stream) {
 	if topics, ok := s.Stream(api.TopicsStream); ok {
 		out = append(out, topics)
@@ -155,7 +156,8 @@ func (m *Message) Properties() value.Value {
 // Size estimates the memory of the message in bytes.
 func (m *Message) Size() int { return messageOverhead + len(m.Payload) + len(m.properties) }
 
-// Clone returns the message with its own copy of the payload. It keeps the key and the properties only if it may have to be parked.
+// Clone returns the message with its own copy of the payload. It keeps the key and the properties only for a delayed message,
+// which may have to be stored outside the stream until it is due.
 func (m *Message) Clone() Message {
 	out := *m
 	out.Key, out.Payload, out.properties = nil, bytes.Clone(m.Payload), nil

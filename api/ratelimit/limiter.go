@@ -63,7 +63,7 @@ type Use uint8
 // The uses. They can be combined.
 const (
 	Request Use = 1 << iota // it counts against the rate, and needs query time to be left
-	Stream                  // it counts as an open stream
+	Stream                  // it counts against the limit on concurrent uses, such as open transactions and jobs
 	Forced                  // it has happened already, so it cannot be refused
 )
 

@@ -12,6 +12,7 @@ import (
 
 var shop = Fabric{"demo", "shop"}
 
+// leaseSet is a fake Leases: the set of fabrics that have open transactions, cursors or pulled messages.
 type leaseSet map[Fabric]bool
 
 func (l leaseSet) Any(f Fabric) bool { return l[f] }

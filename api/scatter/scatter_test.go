@@ -20,10 +20,11 @@ const (
 	allKeys = `FOR o IN orders SORT o._key RETURN o._key`
 )
 
-// Queries that join or write across regions (geo-partitions of a fabric) are refused.
+// Queries that join or write across regions (geo-partitions of a fabric) are refused. The last argument of newFakeRegions is
+// the data residency policy; see TestMembersEnforceThePolicy.
 func TestCrossRegionJoinsAndWritesAreRefused(t *testing.T) {
 	t.Parallel()
-	p := newFakeRegions(t, region.Refuse).joinAll()
+	p := newFakeRegions(t, region.Refuse).joinAll() // the location that coordinates the query stores every region
 	for text, words := range map[string]string{
 		`FOR a IN customers FOR b IN customers FILTER b._key == a.friend RETURN 1`:                                  "join customers",
 		`FOR a IN clicks FOR b IN customers FILTER b._key == a.user RETURN 1`:                                       "join customers",

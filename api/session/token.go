@@ -8,10 +8,10 @@
 //	| 1 byte  | uvarint  | 8 bytes            | uvarint each             |
 //	+---------+----------+----------------------------------------------+
 //
-// A row is one entry of a version vector: the number of a location (its origin) and a time.
-// Rows at or below the fabric's stable vector are left out, as every
-// member has those; EvictionRows are the exception. Eight fabrics have a
-// section each; older ones share the overflow.
+// A row is one entry of a version vector: the number of a location (its origin) and a time. A token omits stable rows, whose
+// writes every location of the fabric already has. It keeps the rows that record evictions (EvictionRows), so that an evicted
+// location cannot serve the session. Up to eight fabrics have a section each; less recently used ones share one overflow
+// section.
 package session
 
 import (

@@ -25,7 +25,8 @@ import (
 
 type files = map[string][]byte
 
-// location is one replica of a fabric, with the Store of its site (its static files).
+// location is one replica of a fabric, with the Store of its site, the static files that it serves. A site is stored as
+// documents: chunks of file contents, a manifest that maps paths to hashes, and a head that names the current manifest.
 type location struct {
 	testing.TB
 	fabric *fabric.Fabric

@@ -17,9 +17,9 @@ type goPackage struct {
 	methods map[string][]*ast.FuncDecl
 }
 
-// GoAPI returns the exported declarations of the package in a folder. Names of
-// parameters do not matter, and members of embedded types count as those of the
-// outer type.
+// GoAPI describes the exported declarations of the package in a folder, so that releases can be compared. The result maps each
+// subject, such as "type Client", to its facts: one string for each field, method or signature. Names of parameters do not
+// matter, and members of embedded types count as those of the outer type.
 func GoAPI(folder fs.FS) (Facts, error) {
 	p := goPackage{facts: Facts{}, types: map[string]*ast.TypeSpec{}, methods: map[string][]*ast.FuncDecl{}}
 	names, err := fs.Glob(folder, "*.go")

@@ -31,8 +31,8 @@ var (
 	scriptName = regexp.MustCompile(`\$[A-Z]+`)
 )
 
-// Replay sends the requests of a script in order, and returns the status, the
-// headers and the types of the members of each reply.
+// Replay sends the requests of a script in order. It returns the status, header names and JSON field types of each reply as
+// Facts: short statements that must remain true in later releases.
 func Replay(script string, send func(Request) Reply) (Facts, error) {
 	facts, variables := Facts{}, map[string]string{}
 	for i, line := range strings.Split(script, "\n") {
@@ -63,7 +63,7 @@ func Replay(script string, send func(Request) Reply) (Facts, error) {
 	return facts, nil
 }
 
-// addReply adds the facts of a reply, and returns its body if that is JSON.
+// addReply records the facts of a reply under subject, the label of its request. It returns the body if that is JSON.
 func (f Facts) addReply(subject string, r Reply, shallow bool) (body any) {
 	media, _, _ := strings.Cut(r.Header("Content-Type"), ";")
 	f.add(subject, fmt.Sprint("status ", r.Status, " ", media))

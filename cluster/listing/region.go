@@ -16,10 +16,11 @@ import (
 //	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
 const policyVersion = 1
 
-// Exposure says what locations outside a region may read of its rows.
+// Exposure says what locations outside a region may read of its rows. It is stored under "policies" in the region's listing,
+// its entry in the replicated catalog of fabrics.
 type Exposure struct {
-	Outside region.Policy
-	Public  []string
+	Outside region.Policy // whether rows, only aggregates or nothing may leave the region
+	Public  []string      // the fields by which those locations may group aggregates
 }
 
 // IsRegion reports whether the fabric is a region: a child fabric that only some of its parent's locations store.
@@ -74,8 +75,8 @@ func (l Listing) Expose(e Exposure, token uint64) value.Value {
 	return value.Object().With("policies", policies.With(fmt.Sprintf("%016x", token), policy))
 }
 
-// BindTo extends a patch to a region's listing so that dropping the parent also drops the region. The binding is recorded per
-// founder (a location that created the fabric), since several can create it concurrently.
+// BindTo extends a patch to a region's listing so that dropping the parent also drops the region. Several locations can create
+// a fabric concurrently, and each is one of its founders. So the binding is recorded per founder of the region.
 func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value {
 	words := []string{parent.ID}
 	for _, o := range parent.LiveFounders() {

@@ -8,15 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These limit the size of a subject that can move, because a move is one message and one transaction.
+// A data subject is a person with their documents. These constants limit the size of a subject that can move to another region
+// (geo-partition), because the move sends one message, the Offer, which the target imports in one transaction.
 const (
 	maxOfferBytes     = 32 << 20
-	maxOfferDocuments = 100_000 - 1 // the record is a write too
+	maxOfferDocuments = 100_000 - 1 // the subject's progress record takes one write too
 	documentOverhead  = 64          // bytes of an encoded Document besides its strings
 )
 
-// export reads the documents of a data subject (a person) that moves to another region, and rewrites their keys and references
-// for its new name. A name is the key prefix REGION:ID.
+// export reads the documents of a moving subject, and rewrites their keys and references for its new name. A name is the key
+// prefix REGION:ID. An error from obstaclef says why the subject cannot move.
 type export struct {
 	view      *fabric.View
 	from, to  string // the subject's old and new names

@@ -21,7 +21,7 @@ const (
 	partMethod   = "subject.part"
 )
 
-// Handler answers a call with a JSON body. Every call can be repeated.
+// Handler answers a call with a JSON body at m, this location's replica of a region. Every call can be repeated.
 type Handler func(ctx context.Context, m *Member, body []byte) ([]byte, error)
 
 // Handlers returns the handlers by method. The API's operations call the first three.
@@ -96,7 +96,8 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 	return p, err
 }
 
-// recordUnlessRefused returns a subject's record, or an error if the target has refused the move identified by to.
+// recordUnlessRefused returns the stored progress of the subject whose name has the given hash. It fails if the target has
+// refused the move identified by to: the target region and the hash of the new name.
 func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	r, err := s.record(hash)
 	if err == nil && slices.Contains(r.Links, to) {
@@ -142,7 +143,7 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	for err == nil && p.Next != (Link{}) {
 		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
 		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isRegionDropped(err) {
-			e.Earlier = true // the subject ended with its region
+			e.Earlier = true // the subject ended with its region, so erase its previous name
 			_, err = call[Part](ctx, m, e.Region, closeMethod, e)
 			break
 		}
@@ -183,7 +184,7 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	switch {
 	case err != nil:
 	case e.Earlier:
-		err = m.awaitStable(ctx, e.Record)
+		err = m.awaitStable(ctx, e.Record) // until all locations of the region have the record
 	case closed && e.Name != "": // the caller's next query should not find the documents
 		_, err = m.await(ctx, func(s *State) (bool, error) {
 			left, err := planRemovals(s.view, e.Name, 1)
@@ -202,7 +203,7 @@ func (m *Member) receiptPart(ctx context.Context, l Link) (Part, error) {
 
 const listPageSize = 10_000
 
-// listClosed returns the next page of closed records. The last page is empty.
+// listClosed returns the next page of the records of subjects that are closed to writes. The last page is empty.
 func (m *Member) listClosed(ctx context.Context, after string) ([]ClosedRecord, error) {
 	return inspect(ctx, m, func(s *State) ([]ClosedRecord, error) { return s.ClosedRecords(after, listPageSize) })
 }

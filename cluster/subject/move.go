@@ -66,7 +66,7 @@ func notMovedError(reason string) error {
 	return errcode.Fail(errcode.Refused, "the data subject was not moved: %s", reason).WithHelp("It stays where it was. Remove the cause and repeat the move.")
 }
 
-// Move begins to move a subject to a newly generated name. It plans nothing if the subject is moving or has moved to that region.
+// Move returns the transaction that begins to move a subject to a newly generated name, or nil if the subject is moving or has moved to that region.
 func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	r, err := s.record(region.RecordKey(name))
 	if err != nil {
@@ -94,8 +94,8 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
-// buildOffer is like offerDocuments, but refuses a subject that has messages, points or timers. It reads all streams and time
-// series of the region, which may take longer than a request's deadline.
+// buildOffer is like offerDocuments, but refuses a subject that has stream messages, time series points or timers. It reads all
+// streams and time series of the region, which may take longer than a request's deadline.
 func (s *State) buildOffer(name, newName string) (*Offer, error) {
 	from := LinkTo(name)
 	found, err := fabric.Erasure{Subjects: []string{from.Record}}.HasMessagesOrPoints(s.view)
@@ -192,7 +192,8 @@ func patchAt(path value.Path, v value.Value) value.Value {
 	return v
 }
 
-// ApplyAnswer closes the old name after an import, and reopens it after a refusal. It ignores the answer to an earlier offer.
+// ApplyAnswer returns the transaction that closes the old name to writes after an import, or reopens it after a refusal. It
+// ignores the answer to an earlier offer.
 func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 	r, err := s.record(o.From.Record)
 	if err != nil || r.State != region.Moving || r.To != o.To {

@@ -34,7 +34,9 @@ func LinkTo(name string) Link {
 	return Link{Region: regionName, Record: region.RecordKey(name)}
 }
 
-// record is the stored progress of a subject's move or erasure. A closed subject accepts no more writes.
+// record is the stored progress of a subject's move or erasure. In a move, the target region imports the documents under a new
+// name, or refuses them. An erasure removes the documents, and each location of the region then purges their bytes from its
+// files. A closed subject accepts no more writes.
 type record struct {
 	Version int    `json:"version"`
 	Writes  int    `json:"writes"` // makes each step change the revision
@@ -81,7 +83,8 @@ type State struct {
 	members member.Table
 }
 
-// Open returns the state of a core that the caller drives, as in the simulator. The collections of the package must exist before a plan is committed.
+// Open returns the State of a fabric whose state machine (core) the caller drives, as in the simulator. reserved.Subjects and
+// reserved.Confirmations must exist before the caller commits a transaction that the State returns.
 func Open(core *fabric.Core, regionName string, wallMs int64) *State {
 	s := openView(core, regionName, wallMs)
 	s.self, s.members = core.Self(), core.Members()

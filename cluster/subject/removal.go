@@ -15,8 +15,8 @@ const (
 	maxRemovalBytes  = 32 << 20
 )
 
-// planRemovals returns the next writes that remove the documents of the data subject called name (see belongsTo). Other subjects'
-// edges to or from those documents are removed too, and their foreign keys to them are set to null.
+// planRemovals returns the next writes that erase the documents of one person (data subject). name is the key prefix REGION:ID
+// of those documents. Other subjects' edges to or from them are removed too, and their foreign keys to them are set to null.
 func planRemovals(v *fabric.View, name string, limit int) ([]fabric.Write, error) {
 	b := removalBatch{view: v, name: name, limit: limit, planned: map[documentID]bool{}}
 	err := b.fill()
@@ -41,7 +41,7 @@ type removalBatch struct {
 }
 
 func (b *removalBatch) fill() error {
-	placed := placedCollections(b.view)
+	placed := placedCollections(b.view) // the collections that are partitioned by region
 	for _, c := range placed {
 		if err := eachStored(b.view, c, b.name, func(key string) error { return b.addRoot(c, key) }); err != nil {
 			return err

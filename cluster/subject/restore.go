@@ -76,6 +76,8 @@ func (b Restored) step(hash, name string) (t *fabric.Transaction, more bool, err
 	if len(writes) > 0 {
 		return r.transaction(writes...), true, nil
 	}
+	// The documents are gone. Begin a new round of purges, which all members must confirm again; Now skips the wait for the log's
+	// retention. The two writes queue the erasure's remaining steps and the purge.
 	r.Round, r.Confirmed, r.Removed, r.Now, r.Notified = r.Round+1, nil, true, true, false
 	return r.transaction(put(activePrefix+hash, task{}), put(purgePrefix+hash, struct{}{})), false, nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	maxConcurrentSteps   = 16 // bounds the memory of offers and removals
+	maxConcurrentSteps   = 16 // bounds the memory for the rows that are being moved or deleted
 	stepTimeout          = time.Minute
 	minPollInterval      = 10 * time.Millisecond
 	maxStepPollInterval  = 2 * time.Second
@@ -24,8 +24,9 @@ const (
 	purgePause = 100 * time.Millisecond
 )
 
-// Runner is the background worker that moves and erases data subjects (persons' rows) at one member of a region. It commits and
-// sends what State plans, and purges the data of closed (erased or moved) subjects from the local files.
+// Runner is the background worker that moves and erases data subjects (persons' rows) at one replica of a region, a child
+// fabric that only some locations store. It commits and sends what State plans, and purges the data of closed (erased or moved)
+// subjects from the local files. It identifies a subject by the hash of its key prefix.
 type Runner struct {
 	Member
 	// Purge removes subjects from the location's files. It returns the ones that it has purged, and what the rest are waiting for.
@@ -73,7 +74,7 @@ func nextPoll(last, limit time.Duration) time.Duration {
 	return min(max(last+last/4, minPollInterval), limit)
 }
 
-// drive takes the steps of one record while it is active.
+// drive executes the steps of one subject's move or erasure until none is left.
 func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 	for delay := time.Duration(0); ctx.Err() == nil; {
 		slots <- struct{}{} // cannot block for ever: the steps that hold slots end with ctx
@@ -206,7 +207,8 @@ func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	return len(hashes) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
 }
 
-// purge purges and confirms the due subjects whose Purge.Now equals now.
+// purge purges due subjects from the local files, and commits this location's confirmation. If now is true, it takes those that
+// must not wait for the log's retention to pass; otherwise it takes the rest.
 func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now bool) error {
 	var hashes []string
 	byHash := map[string]Purge{}

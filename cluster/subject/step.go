@@ -18,7 +18,8 @@ type Step struct {
 	Done   bool      // the subject is no longer active
 }
 
-// Active returns the hashes of the subjects whose move or erasure has steps left. Only the member that owns a subject's record takes those steps.
+// Active returns the subjects whose move or erasure has steps left, as the hashes of their names. Each has a record, the
+// document that stores its progress. Only the location that owns the record takes those steps.
 func (s *State) Active() ([]string, error) { return s.keysWithPrefix(activePrefix) }
 
 // activeErasures returns the hashes of the erased subjects that are still active.
@@ -36,24 +37,24 @@ func (s *State) activeErasures() (hashes []string, err error) {
 	return hashes, err
 }
 
-// Step plans the next step for an active record.
+// Step plans the next step for a subject that Active returned.
 func (s *State) Step(hash string) (step Step, err error) {
 	var t task
 	if d, err := s.read(reserved.Confirmations, activePrefix+hash, &t); err != nil || d.Key == "" {
 		return Step{Done: err == nil}, err
 	}
-	if home, err := s.ownsRecord(hash); err != nil || !home {
+	if owned, err := s.ownsRecord(hash); err != nil || !owned {
 		return step, err
 	}
 	r, err := s.record(hash)
-	var unplaced []fabric.Write // retained messages, and the timers and pending output that a move leaves behind
+	var leftovers []fabric.Write // retained messages, and the timers and pending output that a move leaves behind
 	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.Next != Link{}) {
-		unplaced, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
+		leftovers, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
 	switch {
 	case err != nil:
-	case len(unplaced) > 0:
-		step.Commit = r.transaction(unplaced...)
+	case len(leftovers) > 0:
+		step.Commit = r.transaction(leftovers...)
 	case r.State == region.Moving:
 		if s.Stable.Covers(r.stamp) {
 			step.Offer, err = s.buildOffer(t.Name, r.To)
@@ -162,7 +163,7 @@ func (s *State) recordFailure(hash, problem string) (*fabric.Transaction, error)
 	if err != nil || r.rev == "" || r.Problem == problem {
 		return nil, err
 	}
-	if home, err := s.ownsRecord(hash); err != nil || !home {
+	if owned, err := s.ownsRecord(hash); err != nil || !owned {
 		return nil, err
 	}
 	r.Problem = problem

@@ -76,7 +76,8 @@ func reuseReadSettings(o *rowfile.Options, before, current rowfile.Detected) (ch
 	return true
 }
 
-// seek moves the source past the rows that earlier runs have imported.
+// seek moves the source past the s.Rows rows that earlier runs have handled. The rows from there up to s.SentEnd were sent but
+// got no reply, and s.Ahead lists later rows that are known to be imported.
 func (s *importState) seek(in *input, o rowfile.Options, source *rowfile.Reader) error {
 	sameName := func(a, b rowfile.Column) bool { return a.Name == b.Name }
 	if s.edited && s.DetectedFormat != nil && !slices.EqualFunc(s.DetectedFormat.Columns, source.Detected().Columns, sameName) {

@@ -15,6 +15,8 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
+// An import must not resume if a restore from a backup has lost some of its rows. To detect that, its state file lists the last
+// documents that it wrote, under "witnesses". Without that list it compares document counts.
 func TestImportDoesNotResumeAfterLostRows(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)

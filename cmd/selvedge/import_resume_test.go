@@ -238,6 +238,7 @@ func TestResumeComparesIntegersExactly(t *testing.T) {
 	}
 }
 
+// The fake refuses any request that contains "poison". The import must split the request to find the bad rows, even if all rows are on one line.
 func TestImportBisectsRowsOfOneLine(t *testing.T) {
 	t.Parallel()
 	f := newFakeLocation(t)

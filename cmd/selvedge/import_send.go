@@ -48,7 +48,7 @@ func (r *importRun) send(ctx context.Context, first int64, rows []indexedRow, ke
 	}
 	for i := range slices.Backward(items) {
 		if item := &items[i]; item.Err == nil && item.Key != "" {
-			rows[i].lastWritten = &witness{item.Key, item.Rev, rows[i].Line}
+			rows[i].lastWritten = &witness{item.Key, item.Rev, rows[i].Line} // a resumed import looks it up, to detect rows that a restore has lost
 			break
 		}
 	}
@@ -101,7 +101,7 @@ func (r *importRun) alreadyImported(ctx context.Context, row *indexedRow, refusa
 		return false, nil
 	case row.generatedKey:
 		return true, nil
-	case row.index >= r.sentEarlier || slices.Contains(r.ahead.Refused, row.index):
+	case row.index >= r.sentEarlier || slices.Contains(r.ahead.Refused, row.index): // no earlier run sent the row, or the server refused it then
 		return false, nil
 	}
 	var sent, stored map[string]any

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxOperators bounds the work of planning, and keeps the operators' key prefixes below FreePrefix.
+	// maxOperators bounds the work of planning, and keeps the operators' key prefixes below FreePrefix, where the caller's keys begin.
 	maxOperators = 64
 	// maxRank caps the offset and the count of LIMIT.
 	maxRank = 1 << 53
@@ -86,7 +86,8 @@ func (p *planner) addSource(ops ...ast.Operation) *segmentBuilder {
 	return d
 }
 
-// isRowWise reports whether an operation treats each row without regard to the others. SORT does, since it only changes the ID.
+// isRowWise reports whether an operation treats each row independently of the others. SORT does: rows are ordered by their IDs,
+// so it only prepends the sort keys to each row's ID.
 func isRowWise(o ast.Operation) bool {
 	switch o.(type) {
 	case *ast.For, *ast.Let, *ast.Filter, *ast.Sort:

@@ -40,6 +40,8 @@ func (h *host) commitPart(p Progress) error {
 	return h.runner.sink.Commit(h.ctx, p)
 }
 
+// Yield implements circuit.Host. It enforces the limit on the state's size, commits early if the uncommitted changes have
+// reached twice PartRows or PartBytes, and periodically gives up the CPU slot.
 func (h *host) Yield() error {
 	r := h.runner
 	switch h.yields++; {
@@ -55,6 +57,7 @@ func (h *host) Yield() error {
 	return h.ctx.Err()
 }
 
+// Subquery implements circuit.Host. failure is a deterministic error that fails one row, while err stops the circuit.
 func (h *host) Subquery(text string, bind value.Value) (result value.Value, failure, err error) {
 	result, err = h.evaluate(text, bind)
 	var e *query.Error

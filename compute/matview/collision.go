@@ -12,7 +12,8 @@ import (
 
 // The rows of a view (a materialized query) are in a local collection, which would hide a replicated ("shared") collection of
 // the same name. A location refuses to create both, but two locations can each create one at the same time. Every location that
-// then sees both renames the query. Concurrent renames are harmless, because they write the same options to the catalogue.
+// then sees both renames the query. Queries are stored as options of the system collection Catalogue. Concurrent renames are
+// harmless, because they write the same options.
 
 const (
 	collisionSuffix = "_query"

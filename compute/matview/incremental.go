@@ -21,7 +21,8 @@ type fallback struct {
 	count  int           // fallbacks since the circuit last had a consistent result
 }
 
-// runIncremental builds the rows and then applies each change of the sources. It returns nil when the view has to start over.
+// runIncremental builds the view's rows and then applies each change of its sources, the collections that its query reads. It
+// returns nil when the view has to start over.
 func (v *view) runIncremental(ctx context.Context) error {
 	id, err := v.ensureCollection(ctx)
 	if err != nil {
@@ -94,7 +95,7 @@ func (v *view) openWatch() (*livequery.Watch, error) {
 	return watch, nil
 }
 
-// waitForChanges returns when a source has changed, or when the view has to read the log to keep its position.
+// waitForChanges returns when a source has changed, or when the idle view is woken to advance its position in the log.
 func (v *view) waitForChanges(ctx context.Context, watch *livequery.Watch, feed *fabric.Feed) error {
 	select {
 	case <-watch.Changed():

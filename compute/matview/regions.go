@@ -64,7 +64,8 @@ func (v *Views) definitions() (map[string]Definition, error) {
 	return all, nil
 }
 
-// FollowParent reconciles the views of a region whenever the parent's definitions change, until Close.
+// FollowParent calls notify whenever the parent's definitions of materialized queries change, so that the region reconciles its
+// views. The definitions are stored as options of the collection Catalogue. It watches until Close.
 func (v *Views) FollowParent(notify func()) {
 	wake := make(chan struct{}, 1)
 	v.work.Go(func() { scope.WatchParent(v.ctx, v.cfg.Clock, v.cfg.Fabric, Catalogue, wake) })
@@ -72,7 +73,7 @@ func (v *Views) FollowParent(notify func()) {
 		for {
 			select {
 			case <-wake:
-				v.schema.Store(nil)
+				v.schema.Store(nil) // forgets the schema that Notify saw last
 				notify()
 			case <-v.ctx.Done():
 				return

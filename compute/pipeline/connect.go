@@ -17,6 +17,8 @@ func (c *checker) markInputsAndOutputs() {
 	for _, s := range c.Streams {
 		external := s.read && !s.written && !s.Table
 		s.Input = external && s.Trigger == nil
+		// A written stream is an output if no query reads it, or if it is declared as more than a plain STREAM (stored). An inner
+		// stream, whose name begins with #, never leaves its PARTITION WITH block.
 		s.Output = s.written && s.inner == nil && (s.stored || s.inferred && !s.read || !s.read)
 		switch {
 		case s.Trigger != nil && s.written:
@@ -51,7 +53,7 @@ func (c *checker) markInputsAndOutputs() {
 	}
 }
 
-// setTriggerPlacement sets the placement "one" for a program that reads only triggers and declares no placement.
+// setTriggerPlacement makes a program run at one location if it declares no placement and reads only triggers, which are streams of timer events.
 func (c *checker) setTriggerPlacement() {
 	triggers := false
 	for _, s := range c.Streams {

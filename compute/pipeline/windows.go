@@ -33,7 +33,8 @@ var windows = []WindowForm{
 	{Tumbling, []string{"CRON"}, false, "CRON('*/3 * * * * ?')", "The periods between the times of a schedule. Emits a row for each group when the period ends.", "3, 4"},
 }
 
-// resolveWindow sets up the window of a query. A query that has aggregates but no window gets a Running one.
+// resolveWindow sets up the window of a query. A query that has aggregates but no window gets a Running one, which never
+// closes. Some windows behave differently in version 2 of the pipeline language; r.Language is the program's version.
 func (r *resolver) resolveWindow(s *statement) {
 	if s.window == nil {
 		if s.isAggregating() {
@@ -57,7 +58,7 @@ func (r *resolver) resolveWindow(s *statement) {
 	} else {
 		r.setWindowSize(w, &call, form)
 	}
-	w.Shared = r.Language == 2 && w.Kind == LastRows && s.groups != nil
+	w.Shared = r.Language == 2 && w.Kind == LastRows && s.groups != nil // the size counts the rows of all groups together
 	if (r.Language == 2 || form.Names[0] == "CRON") && (w.Kind == Tumbling || w.Kind == Batch) && !s.isAggregating() && !hasAggregate(s.where) {
 		r.windowToRate(s, w)
 		return
@@ -66,6 +67,7 @@ func (r *resolver) resolveWindow(s *statement) {
 }
 
 // windowToRate turns a tumbling window without aggregates into an output rate, which emits all rows at the end of the period.
+// It records that the program is affected by this difference between the language versions.
 func (r *resolver) windowToRate(s *statement, w *Window) {
 	if r.recordDifference(emitsAllRows); s.rate != nil || w.Cron != nil || w.Zone != nil || w.Months != 0 || w.Offset != 0 || w.Kind == Batch && s.having != nil {
 		r.fail(s.window.at, "this window needs a total or GROUP BY", "select list:collect(field), or write OUTPUT ALL EVERY 1 hour in place of the window")
@@ -89,7 +91,7 @@ func (r *resolver) setWindowSize(w *Window, call *windowCall, form *WindowForm) 
 	if n := len(call.args) - 1; periodic && n > 0 {
 		if zone, ok := stringLiteral(call.args[n].expr); ok {
 			w.Zone = r.loadZone(call.args[n].at, zone)
-			call.args, r.usesNewerSyntax = call.args[:n], true
+			call.args, r.usesNewerSyntax = call.args[:n], true // older releases reject a time zone
 		}
 	}
 	if w.Kind == Hopping && len(call.args) == 2 {

@@ -32,8 +32,9 @@ type stateTable struct {
 	stale bool
 }
 
-// usesStateTable reports whether the partition keeps its state in a table. A partition of a subscription keeps a version 1 record
-// until all members support feature.Cells, because any of them may take it over.
+// usesStateTable reports whether the partition keeps its state in a table. It always does if the pipeline has no subscription,
+// in which case p.cursor is nil. A partition of a subscription keeps a version 1 record until all members support
+// feature.Cells, because any of them may take it over.
 func (p *Processor) usesStateTable() bool {
 	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
 }
@@ -57,8 +58,9 @@ func (p *Processor) open(v *fabric.View) (err error) {
 	return err
 }
 
-// openTableState implements open for a partition with a state table. It starts with an empty state if the table was local to
-// another incarnation of a location, or if no known program wrote it.
+// openTableState implements open for a partition with a state table. It starts with an empty state if the table is unreplicated
+// and was written by another location, or by this one before it rejoined the fabric. It also does so if the state fits neither
+// the pipeline's current program nor a known earlier version.
 func (p *Processor) openTableState(v *fabric.View) (err error) {
 	info, header, isNewTable := p.stored.table, p.stored.flow, !p.stored.hasTable()
 	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Self

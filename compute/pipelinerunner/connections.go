@@ -27,6 +27,7 @@ func (d *Definition) endpoint(use compute.Use, s *pipeline.Stream) compute.Endpo
 	return e
 }
 
+// lateEndpoint describes the stream that receives the program's late events.
 func lateEndpoint(program *pipeline.Program) compute.Endpoint {
 	return compute.Endpoint{Use: compute.Output, Kind: compute.KindStream, Name: program.Late}
 }
@@ -45,7 +46,7 @@ func (d *Definition) Connections(traffic *compute.Traffic, plan *flow.Plan, prog
 	for _, s := range plan.Inputs {
 		waiting := progress.inputBacklogs[s.Target]
 		if s.Target == d.SubscribedStream(plan) {
-			waiting = backlog - progress.Backlog
+			waiting = backlog - progress.Backlog // progress.Backlog is the total of the other inputs
 		}
 		add(d.endpoint(compute.Input, s), waiting)
 	}

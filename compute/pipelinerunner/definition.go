@@ -24,16 +24,19 @@ const Collection = reserved.Pipelines
 // SubscriptionPrefix precedes the name of a pipeline in the names of its subscriptions.
 const SubscriptionPrefix = fabric.PipelineSubscriptionPrefix
 
-// namedStates is the value of the member "states" if the fingerprints of the pipeline's states identify their queries.
+// namedStates is the value of the JSON field "states" unless Definition.legacyStates is set. Stored operator state carries a
+// fingerprint, a hash of the program that wrote it. A "named" fingerprint identifies the queries, while a legacy one covers
+// only the layout of the state.
 const namedStates = "named"
 
-// Definition is a pipeline as it is stored. Definitions are comparable, and any difference restarts the pipeline.
+// Definition is a stream processing job (pipeline) as it is stored: its program, which is the SQL in Text, and the settings of
+// its deployment. Definitions are comparable, and any difference restarts the pipeline.
 type Definition struct {
 	Name, Text, User string
 	DeployedAt       int64  // Unix milliseconds
 	Stopped          bool   // the pipeline is paused, and its input accumulates
 	Locations        string // the comma-separated locations that may run it; empty for all
-	Scope            Scope
+	Scope            Scope  // whether it runs in the fabric itself or once in each geo-partition of its input
 
 	stream      string // the stream of the subscription, when that is not the first input
 	id          string // differs each time that the pipeline is created; empty when needsID is false
@@ -56,7 +59,8 @@ func Compile(text string) (*flow.Plan, error) {
 	return flow.Compile(program)
 }
 
-// SubscribedStream returns the stream that the pipeline subscribes to. It is empty with the placement "everywhere".
+// SubscribedStream returns the one stream that the pipeline subscribes to. It is empty with the placement "everywhere", with
+// which each location runs the pipeline independently.
 func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 	switch {
 	case plan.Program.Placement == pipeline.Everywhere:

@@ -15,8 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline that gets a new program continues from the state that the previous program stored: unchanged queries keep their windows and aggregates.
-// Decoding that state requires the program that wrote it, so a definition keeps its earlier programs.
+// A program is the source text of a pipeline, and a Definition is the stored record that holds it. A pipeline that gets a new
+// program continues from the stored state: unchanged queries keep their windows and aggregates. Decoding that state requires
+// the program that wrote it, so a definition also keeps the earlier programs. Rows for external sinks wait in a stream of the
+// pipeline, its outbox.
 
 // Limits of the earlier programs of a definition. A partition whose state fits none of them keeps only its position.
 const (
@@ -50,7 +52,8 @@ func (d *Definition) InheritFrom(previous *Definition, plan *flow.Plan, newID st
 	return abandonedStream, nil
 }
 
-// needsID reports whether a program stores anything outside the subscription of its only input.
+// needsID reports whether a program stores anything outside the subscription of its only input. The pipeline then needs an id
+// that distinguishes it from a dropped one of the same name.
 func needsID(plan *flow.Plan) bool {
 	return len(plan.Inputs) != 1 || plan.Program.Placement == pipeline.Everywhere || len(outboxSinks(plan)) > 0
 }
@@ -122,7 +125,7 @@ func (d *Definition) earlierPrograms() (texts []string) {
 
 func fingerprint(plan *flow.Plan) string { return strconv.FormatUint(plan.Fingerprint(), 16) }
 
-// keepSinks records the sinks that the new program lacks, so that they still receive the rows queued in the outbox, the stream of pending sink calls.
+// keepSinks records the sinks that the new program lacks, so that they still receive the rows queued in the outbox.
 func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	current := outboxSinks(plan)
 	former := slices.DeleteFunc(previous.sinks(), func(sink string) bool { return slices.Contains(current, sink) })
@@ -165,8 +168,8 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 	return nil
 }
 
-// advanceOutboxStart forgets the inherited start of an outbox that has its subscription. Another location may be retiring that
-// subscription, and a new one from the same start would repeat all rows.
+// advanceOutboxStart clears the start time inherited from the previous definition if the outbox already has its subscription.
+// Another location may be removing that subscription, and a new one from the old start would send all rows again.
 func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 	coll, exists := v.Collection(d.Name + OutboxSuffix)
 	if _, subscribed := v.Collection(fabric.PartitionsCollection); !exists || !subscribed {

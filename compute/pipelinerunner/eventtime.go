@@ -21,9 +21,10 @@ const (
 	stalledWait = 50 * time.Millisecond
 )
 
-// readHorizon describes how complete a pipeline's input is after a read, which determines how far watermarks may advance. The
-// input is complete up to the publication time upto, except for the sources in unread. uptoAt is when upto was looked up, and
-// closed lists the replica ids that will never publish again.
+// readHorizon describes how complete a pipeline's input is after a read, which determines how far watermarks may advance. An
+// origin is the replica id of a publishing location, and a source is the messages of one origin in one input stream. The input
+// is complete up to the publication time upto, except for the sources in unread. uptoAt is when upto was looked up, and closed
+// lists the origins that will never publish again.
 type readHorizon struct {
 	upto, uptoAt int64
 	unread       []flow.Source
@@ -61,14 +62,13 @@ func (p *Processor) nextStepDelay() time.Duration {
 	if p.lastWait = ms; ms == 0 {
 		return idleInterval
 	}
-	if after := p.program.plan.Program.Provisional; after > 0 { // provisional rows become due even while event time is stalled
+	if after := p.program.plan.Program.Provisional; after > 0 { // early results of open windows become due even while event time is stalled
 		ms = min(ms, after/4)
 	}
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
 }
 
-// updateHorizon sets p.horizon after a read. It records which origins (incarnations of publishing locations) have closed for
-// good, and which still have unread messages.
+// updateHorizon sets p.horizon after a read. It records which origins are closed, and which still have unread messages.
 func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 	p.horizon = readHorizon{upto: upto}
 	for _, m := range p.members.Closed() {
@@ -137,7 +137,8 @@ func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) Waterma
 	return WatermarkHolder{Stream: plan.Inputs[source.Input].Target, Location: origin.Name}
 }
 
-// These properties of a message carry the flow.Revision of its row.
+// These properties of a message carry the flow.Revision of its row, which says whether the row is a provisional (early) result
+// of a window, the retraction of one, or final.
 const (
 	revisionProperty = "selvedge-row"
 	rowIDProperty    = "selvedge-row-id"

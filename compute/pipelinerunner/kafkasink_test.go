@@ -39,7 +39,9 @@ func (l *location) restartWith(wrap func(compute.Database) compute.Database) {
 
 const withoutSink = `CREATE STREAM s (v LONG); INSERT INTO out SELECT v FROM s;`
 
-// stalledSinkProgram returns a program whose sink never dials, because its CA secret is not a certificate. It can therefore run in virtual time.
+// stalledSinkProgram returns the source text (program) of a pipeline p with a Kafka sink k. Its rows wait in the stream
+// p-k-outbox, and linkSubscription finds the sink's subscription to that stream. The sink never dials, because its CA secret is
+// not a certificate, so it can run in virtual time.
 func (l *location) stalledSinkProgram() string {
 	l.check(functions.Of(l.service).SetSecret(l.t.Context(), l.rootCall(), "ca", "not a certificate"))
 	return `@App:name('p') CREATE STREAM s (v LONG);
@@ -86,7 +88,8 @@ func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 	b.wantKeys("1", "2")
 }
 
-// A definition keeps at most 32 earlier programs. A deployment is refused if it would push out the one that declares a sink with unsent rows.
+// The stored definition of a pipeline keeps at most 32 of its earlier programs. A deployment is refused if it would discard the
+// one that declares a sink with unsent rows.
 func TestKafkaDeployRefusesToForgetSinkWithUnsentRows(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
@@ -141,6 +144,7 @@ func TestKafkaStartRemovesObsoleteSubscriptions(t *testing.T) {
 	})
 }
 
+// Rows that expire before they are sent are reported in p-faults, the pipeline's dead-letter stream.
 func TestKafkaExpiredRowsAreAFault(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {

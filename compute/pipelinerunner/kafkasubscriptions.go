@@ -15,10 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A link is the connector task that copies between Kafka and a pipeline's buffer stream. It stores its progress in a
-// subscription of that stream. The subscription is created before the pipeline's definition is stored, so a failed deployment
-// can leave it behind. A removed sink keeps its subscription for as long as Definition.earlier has the program that declared
-// it, because another location may add the sink again at any moment.
+// A pipeline's program is its SQL text. Its Definition is the stored record with that program and a bounded history of the
+// programs deployed before it. A link is the connector task that copies between Kafka and one of the pipeline's buffer streams.
+// It stores its progress in a subscription of that stream. The subscription is created before the Definition is stored, so a
+// failed deployment can leave it behind.
 
 // maxDeploymentTime is an upper bound of the time that a deployment takes from creating its subscriptions to storing its definition.
 const maxDeploymentTime = 30 * time.Minute
@@ -33,6 +33,9 @@ type linkChange struct{ from, to *Definition }
 
 func (c linkChange) added() []*pipeline.Stream { return linkChange{c.to, c.from}.removed() }
 
+// removed returns the links that c.from has and c.to lacks. While the pipeline exists, a sink counts as removed only when
+// neither the current program nor any in the history declares it. Until then it keeps its subscription, because another
+// location may add the sink again at any moment.
 func (c linkChange) removed() []*pipeline.Stream {
 	if c.from == nil {
 		return nil
@@ -45,8 +48,8 @@ func (c linkChange) removed() []*pipeline.Stream {
 	return slices.DeleteFunc(links, func(s *pipeline.Stream) bool { return hasTarget(kept, s.Target) })
 }
 
-// DeclareLinks calls subscribe for each link of a new definition. It fails if a removed sink has unsent rows and the program
-// that declared the sink no longer fits into Definition.earlier.
+// DeclareLinks calls subscribe for each link of a new definition. It fails if a sink has unsent rows, and this deployment would
+// push the last program that declares the sink out of the history.
 func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definition, subscribe func(stream, name, from string) error) error {
 	change := linkChange{previous, d}
 	for _, s := range change.removed() {

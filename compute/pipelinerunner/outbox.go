@@ -49,7 +49,8 @@ func outboxSinks(plan *flow.Plan) (sinks []string) {
 	return sinks
 }
 
-// sinks lists the outbox sinks of the program, and those of earlier programs that may still get rows.
+// sinks lists the outbox sinks of a stored pipeline: those of its current SQL program, d.Text, and its former sinks. These
+// appear only in earlier programs, but may still have rows in the outbox.
 func (d *Definition) sinks() []string {
 	sinks := splitList(d.formerSinks)
 	if plan, err := Compile(d.Text); err == nil {
@@ -143,9 +144,9 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		return // the pipeline runs in several regions (child fabrics), and others may still have unsent rows
 	}
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
-		upto := r.Fabric.Streams().PublishedUpto(0).Millis()
+		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis()
 		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
-		if err != nil || backlog > 0 || upto < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
+		if err != nil || backlog > 0 || completeUntil < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
 			continue
 		}
 		stored, revision, err := FindRevision(r.Fabric, d.Name)

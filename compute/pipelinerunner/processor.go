@@ -35,19 +35,19 @@ type Processor struct {
 	inputs  []*input
 	region  *regionStep // the region context of the current step; nil outside regions
 
-	stored          record // the checkpoint as last committed or inherited
-	inherits        bool   // stored comes from the location's previous incarnation; see handover.go
-	run             *flow.Run
-	cells           stateTable
-	needsCheckpoint bool // run was converted from another program, format or incarnation, and is not stored yet
+	stored          record     // the checkpoint as last committed or inherited
+	inherits        bool       // stored was written under an earlier replica id (incarnation) of this location; see handover.go
+	run             *flow.Run  // the program's operators with their state
+	cells           stateTable // the key-value table that stores that state
+	needsCheckpoint bool       // run was converted from another program, format or incarnation, and is not stored yet
 
 	events   []flow.Event        // the events of the last read
 	messages []*delivery.Message // the message of each event
 	consumed int                 // how many of the events run has taken
 	hasMore  bool                // the inputs have messages after the events
-	horizon  readHorizon
-	members  member.Table // read before the next Read's snapshot is opened, so that the snapshot has the whole log of each departed location
-	lastWait int64        // flow.Run.MillisUntilDue after the previous step
+	horizon  readHorizon         // how complete the input is, which limits how far watermarks may advance
+	members  member.Table        // read before the next Read's snapshot is opened, so that the snapshot has the whole log of each departed location
+	lastWait int64               // flow.Run.MillisUntilDue after the previous step
 
 	committedAt time.Duration // the time of the last commit
 	notBefore   time.Duration // the earliest time of the next step
@@ -63,7 +63,8 @@ type Cursor struct {
 	Upto           subscription.ID    // all messages up to it are done
 }
 
-// NewProcessor resumes a partition from its stored record. The cursor is nil with the placement "everywhere".
+// NewProcessor resumes a partition from its stored checkpoint. The cursor is nil with the placement "everywhere", in which each
+// location processes all events itself.
 func NewProcessor(v *fabric.View, tables StateTables, program *Program, part partition.Partition, cursor *Cursor, stored []byte) (*Processor, error) {
 	r, err := decodeRecord(stored)
 	if err != nil {
@@ -249,7 +250,7 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 		c.record.flow = p.run.Header()
 		c.record.table, c.Cells = p.cells.checkpoint()
 		if p.cursor != nil && !p.stored.hasTable() {
-			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite())
+			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite()) // tells all locations that state tables are permanently enabled
 		}
 	}
 	c.State = c.record.encode()

@@ -17,7 +17,8 @@ import (
 // defaultStepEvents is the default of Program.StepEvents.
 const defaultStepEvents = 5000
 
-// Program is a compiled definition. All processors of a pipeline at one location share it, on one goroutine.
+// Program is the compiled SQL text of a stored pipeline, its Definition. A Processor runs it for one partition. All processors
+// of a pipeline at one location share the Program, on one goroutine.
 type Program struct {
 	// StepEvents is the target size of a step (one transaction): the average number of messages per key group (hash partition)
 	// after which it reads no further batch of an input. It doubles up to maxDoublings times during a backlog.

@@ -48,8 +48,9 @@ func newProgram(t *testing.T, d *Definition) *Program {
 	return p
 }
 
-// TestStateFollowsReorderedQueries resumes stored states after the program's two queries were swapped, and checks that each keeps its
-// own count. Both samples have counted two low values and a high one.
+// TestStateFollowsReorderedQueries resumes stored states after the program's two queries were swapped, and checks that each
+// keeps its own count. Both sample states have counted two low values and a high one. legacyState identifies its program by the
+// fingerprint that older releases used.
 func TestStateFollowsReorderedQueries(t *testing.T) {
 	t.Parallel()
 	const (
@@ -66,7 +67,7 @@ func TestStateFollowsReorderedQueries(t *testing.T) {
 	for name, c := range map[string]struct {
 		stored  string
 		then    []string // programs that are deployed before the partition runs again
-		adopted bool
+		adopted bool     // resume must report that another program wrote the state
 	}{
 		"upgraded":                   {legacyState, nil, false},
 		"upgraded and deployed":      {legacyState, []string{first}, true},

@@ -70,6 +70,8 @@ func TestProvisionalRowsPreventADrop(t *testing.T) {
 	})
 }
 
+// A pipeline cannot be dropped until all locations have the deployment that turns provisional rows off. SetStable marks writes
+// as replicated everywhere. The fixture normally calls it from OnDurable, which this test disables.
 func TestADropWaitsUntilNoLocationEmitsProvisionalRows(t *testing.T) {
 	t.Parallel()
 	atLocationWith(t, func(c *fabric.Config) { c.OnDurable = func() {} }, func(l *location) {
@@ -85,6 +87,8 @@ func TestADropWaitsUntilNoLocationEmitsProvisionalRows(t *testing.T) {
 	})
 }
 
+// With the placement "everywhere", each location runs the pipeline on its own. Dropping or replacing the pipeline retracts that
+// location's provisional rows.
 func TestLocalProvisionalRowsAreRetracted(t *testing.T) {
 	t.Parallel()
 	for rows, discard := range map[int]func(*location){

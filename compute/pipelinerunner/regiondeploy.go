@@ -113,7 +113,7 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		case IsOwnStream(pipelineName, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
-		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0:
+		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0: // with `here`, the location that receives a row determines its region, not the row's content
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:
 		case s.Local || exists && coll.Local:
@@ -154,7 +154,7 @@ func unsupportedInRegions(plan *flow.Plan) string {
 	switch p := plan.Program; {
 	case len(plan.Inputs) > 1:
 		return "a second input: publish all events to one placed stream"
-	case p.Placement == pipeline.Everywhere:
+	case p.Placement == pipeline.Everywhere: // @App:placement says at which locations a pipeline runs; it is not a region.Placement
 		return "the placement 'everywhere'"
 	case p.Provisional > 0:
 		return "@App:provisional"

@@ -35,7 +35,8 @@ func retryPolicy() backoff.Policy {
 	return backoff.Policy{Min: 250 * time.Millisecond, Max: 2 * time.Second}
 }
 
-// Runner runs the pipelines of one fabric at this location.
+// Runner runs the pipelines of one fabric at this location. A Definition is the stored record of a pipeline, with the text of
+// its program. A pipeline's outbox is the stream that queues the calls of its sinks, and its links are its Kafka connectors.
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor

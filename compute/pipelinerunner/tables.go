@@ -9,10 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// maxLookupDocuments limits the documents that an index returns for one row. It is one more than a row may join, so that flow sees the excess.
+// maxLookupDocuments limits the documents that an index returns for one row. It is one more than a row may join, so that the
+// join operator in package flow notices when its limit is exceeded.
 const maxLookupDocuments = 10_001
 
-// Tables finds the documents that a program joins.
+// Tables looks up documents in the collections that a pipeline joins with its streams.
 type Tables struct{ View *fabric.View }
 
 // supportsJoin reports whether an index, once it is built, finds all documents with a value of a field.
@@ -20,7 +21,8 @@ func supportsJoin(index *fabric.Index, field string) bool {
 	return index.Fields[0] == field && (!index.Sparse || len(index.Fields) == 1) && slices.Contains([]string{rows.Persistent, rows.Hash, rows.SkipList}, index.Type)
 }
 
-// Find implements flow.Step.Find.
+// Find implements flow.Step.Find. It visits the documents whose field equals want, or all documents if field is empty. indexed
+// is false if no index covers the field.
 func (t Tables) Find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
 	visitDocument := func(d fabric.Document) bool { return visit(value.Lazy(d.AppendServed(nil))) }
 	switch field {

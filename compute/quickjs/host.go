@@ -137,9 +137,10 @@ const keepaliveInterval = 100 * time.Millisecond
 // valueBytes is the size of a JavaScript value in the module.
 const valueBytes = 8
 
-// callFunction implements the prelude's `ask`, whose arguments are two strings. The result
-// is the address of a value, or 0 for undefined. The rejection tracker and the globals use the same import.
-// s[2] is the argument count (for the tracker: whether the promise is handled), s[3] the address of the arguments, and s[4] the function id.
+// callFunction is the WebAssembly import through which JavaScript calls Go. It implements `ask` of prelude.js, which takes a
+// method name and its arguments as two strings. The result is the address of a value, or 0 for undefined. The tracker of
+// rejected promises and the built-in globals call it too, under their own function ids. s[2] is the argument count (for the
+// tracker: whether the promise is handled), s[3] the address of the arguments, and s[4] the function id.
 func callFunction(ctx context.Context, _ api.Module, s []uint64) {
 	i, argv := instanceOf(ctx), uint32(s[3])
 	s[0] = 0

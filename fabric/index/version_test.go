@@ -6,6 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
+// TestCurrent checks which format versions of stored index entries count as up to date. Filling is the version of an index that
+// is still being built. All index types shared one version number up to lastSharedVersion. ToSnapshot marks later versions, so
+// that an index is rebuilt if an older program has installed the snapshot and kept the mark.
 func TestCurrent(t *testing.T) {
 	t.Parallel()
 	for _, typ := range []string{schema.Persistent, schema.Hash, schema.SkipList, schema.TTL, schema.Edge, schema.Geo, schema.Fulltext} {

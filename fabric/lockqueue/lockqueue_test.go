@@ -28,6 +28,7 @@ func preparedWrite(key string) *sequencer.Prepared {
 	return &sequencer.Prepared{Puts: []sequencer.Put{{Key: document(key)}}}
 }
 
+// A lock covers the keys that its transaction has read. It is granted, and the transaction runs, once no older lock overlaps it.
 func TestLocksRunInOrderOfAge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,6 +59,7 @@ func TestLocksRunInOrderOfAge(t *testing.T) {
 	})
 }
 
+// An age is a position in the queue. A commit with age 0 has none yet, and counts as younger than all locks.
 func TestCommitsWaitForOlderLocks(t *testing.T) {
 	t.Parallel()
 	var q lockqueue.Queue

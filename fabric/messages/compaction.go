@@ -16,9 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Compaction is one round of compaction. It keeps the last message of each key, by stamp, and deletes the others. The caller passes it
-// each message once, in stream order. A key whose last message is empty is deleted later (DeleteEmpty). Messages without a key are
-// deleted.
+// Compaction is one round of log compaction for a stream. It keeps the message with the latest commit timestamp (stamp) of each
+// key, and deletes the others and those without a key. The caller passes it each message once, in stream order. An empty
+// message is a tombstone, which DeleteEmpty removes later. A batch holds the messages of one transaction. It starts as one
+// record in the store, and compaction splits it into one record per surviving message.
 //
 // Records with the prefix k hold the last message so far of each key:
 //

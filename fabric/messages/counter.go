@@ -35,15 +35,16 @@ const (
 	minCachedBytes    = 256 << 10
 )
 
-// Counter counts messages in logarithmic time. It caches sums in a tree over batch numbers. Each sum is computed by the first
-// count that needs it, so publishing pays nothing. It is not safe for concurrent use.
+// Counter counts the messages of a stream in logarithmic time. A batch is what one transaction published, and batches are
+// numbered in order of arrival. Counter caches sums in a tree over these numbers. Each sum is computed by the first count that
+// needs it, so publishing pays nothing. It is not safe for concurrent use.
 type Counter struct {
 	Log       Log
 	Truncated clock.Stamp // earlier batches do not count
 
 	spans       map[span]*summary
 	first       uint64 // spans before this number are forgotten
-	timesLoaded bool   // the times of the spans were read from the index of stamps
+	timesLoaded bool   // loadSpanTimes has run
 	keyed       bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
 }
 
@@ -56,7 +57,7 @@ func (s span) end() uint64 { return s.from + s.size }
 type summary struct {
 	origins []originSummary
 	counted bool // origins has the message counts, and not only the times
-	head    Head // the stream's head at the time of the count
+	head    Head // the progress of retention and compaction at the time of the count
 }
 
 type originSummary struct {
@@ -126,8 +127,8 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	return w.counts, w.err
 }
 
-// loadSpanTimes reads the time ranges of the spans from the index of stamps, so that the first count skips the spans that
-// Selection.After covers without reading their messages.
+// loadSpanTimes reads the time ranges of the spans from the stream's index by commit timestamp, so that the first count skips
+// the spans that Selection.After covers without reading their messages.
 func (c *Counter) loadSpanTimes(r kv.Reader, end uint64) error {
 	found := map[span]*summary{}
 	err := c.Log.Stamps(r, func(stamp clock.Stamp, number uint64) bool {
@@ -240,7 +241,8 @@ func (w *countWalk) readLeaf(s span, sum *summary) (worthCaching bool) {
 	return messages >= minCachedMessages || bytes >= minCachedBytes
 }
 
-// summarize sums up one record. It decodes a large batch only once.
+// summarize counts the messages of a batch, or of one fragment if compaction or an erasure has divided it. It decodes a large,
+// undivided batch only once.
 func (c *Counter) summarize(b *Batch) originSummary {
 	if known := c.spans[span{b.Number, 1}]; known != nil && !b.divided {
 		return known.origins[0]

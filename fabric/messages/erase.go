@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// BatchSpace returns the key prefix of the records that ReadBatch decodes.
+// BatchSpace returns the key prefix of the records that ReadBatch decodes. A batch is what one transaction published to a
+// stream. It is stored as one record, until compaction or an erasure divides it into several.
 func (l Log) BatchSpace() []byte { return l.key(byNumber) }
 
 // Erase deletes the messages of a record for which selects returns true, and returns their number. The others keep their

@@ -47,7 +47,8 @@ func (b *Batch) End() uint32 {
 	return b.First + uint32(r.Messages)
 }
 
-// Divided reports whether compaction or an erasure has split the batch, so that more records with the same number may follow.
+// Divided reports whether the batch was split, by compaction or by the erasure of a person's data, so that more records with
+// the same number may follow.
 func (b *Batch) Divided() bool { return b.divided }
 
 // Position is the position of a message in a stream at this location.

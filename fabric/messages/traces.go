@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/tracing"
 )
 
-// A batch stores the trace contexts of its messages in the name of its producer, where earlier versions do not look:
+// A batch stores the trace contexts of its messages in the name of its producer, where earlier versions do not look. They
+// follow the tags, the fixed-size metadata of each message that tags.go stores in the same field:
 //
 //	name = [TagFormat | a tag for every message] | traceFormat | runs
 //	run  = u32 index of its first message | trace id | span id      the ids are zeros for messages without a trace

@@ -61,6 +61,8 @@ func TestQuantum(t *testing.T) {
 	}
 }
 
+// A Throttle slows the writes to a time series whose compaction is behind. After an initial burst it admits fewer points than
+// compaction merges, so that the backlog shrinks.
 func TestThrottleAdmitsLessThanIsCompacted(t *testing.T) {
 	t.Parallel()
 	const merged, rounds = 100, 40

@@ -68,6 +68,8 @@ func syncDefinitions(t *testing.T, region *fabric.Fabric) {
 	must(t, New(region, env.Real().Clock).Sync(t.Context()))
 }
 
+// byKey is the placement rule under which a row's key names its region, as in "eu:ana". The rule "here" lists the regions that
+// may store a collection. A collection without a rule stays in the parent.
 const byKey = `{"by":"_key"}`
 
 // A constraint (promise) declared in the parent becomes active separately in each region, depending on that region's rows.
@@ -135,6 +137,7 @@ func TestRunFollowsChanges(t *testing.T) {
 	})
 }
 
+// A foreign key is refused if a row's target could not be stored with it, in the parent or in the same region.
 func TestReferencesStayInOneScope(t *testing.T) {
 	t.Parallel()
 	parent := open(t, 1, "", nil)
@@ -155,7 +158,9 @@ func TestReferencesStayInOneScope(t *testing.T) {
 	}
 }
 
-// The document is a sample of the stored format, after two concurrent creations and a late copy of an old setting.
+// The document is a sample of a collection's stored definition, in which each setting is prefixed with its version. The newer
+// value of a setting wins. But the collection was created twice concurrently, so the regions of both placement rules stay
+// valid.
 func TestStoredDefinition(t *testing.T) {
 	t.Parallel()
 	const older, newer = "0000000000000001000000010000000000000000 ", "0000000000000002000000010000000000000000 "

@@ -20,13 +20,13 @@ type Schema struct {
 	streams *btreemap.BTreeMap[uint32, *Collection]
 	// references has a row for each declared reference, whether or not the collection that it names exists.
 	references *btreemap.BTreeMap[reference, *Collection]
-	// definitions has the Definition of each placed collection, by the key of the schema document.
+	// definitions has the schema document of each geo-partitioned (placed) collection, live or dropped, by its key.
 	definitions *btreemap.BTreeMap[string, *Definition]
 	// placed counts the collections of byNumber that are placed: their rows are stored in regions (child fabrics).
 	placed int
 }
 
-// nameEntry is what the schema knows of a name.
+// nameEntry is what the schema knows of a name. A name that is dropped and created again gets the next generation number.
 type nameEntry struct {
 	newest uint32 // highest generation, dropped ones included
 	// live lists the live collections with that name; the name resolves to the first. The slice is replaced, never
@@ -64,7 +64,7 @@ func (s *Schema) Shared(name string) (*Collection, bool) {
 	return c, c != nil
 }
 
-// Identified finds a live collection by its identity.
+// Identified finds a live collection by its identity: its original name, its generation, and whether it is local (not replicated).
 func (s *Schema) Identified(id Identity) (*Collection, bool) {
 	n, _ := s.lookupName(id.Name)
 	for _, list := range [...][]*Collection{n.live, n.moved} {

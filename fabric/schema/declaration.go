@@ -88,8 +88,9 @@ func checkConflictRules(invariants value.Value) error {
 	return nil
 }
 
-// Declared returns the promises after a declaration. New promises get the declaration's number, by which Activation identifies
-// them; existing ones keep theirs. Owner changes only if there were none.
+// Declared returns the promises after a declaration. New promises get the declaration's number, which identifies them when they
+// are activated; existing ones keep theirs. If the collection had no promises, the declaring location becomes the default Owner
+// of its strong documents and unique values.
 func (p *Promises) Declared(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {

@@ -12,8 +12,9 @@ import (
 type ForeignKey struct {
 	Field    string
 	From, To *Collection
-	// HideChild is the rule for a document that is removed while another location refers to it, see Reference. A chain of foreign keys
-	// has one rule. If a merge of concurrent declarations leaves two, the default (false) applies.
+	// HideChild selects the outcome when a document is removed while another location adds a reference to it. If true, the
+	// referring document is hidden. Otherwise the removed one stays until its last reference is gone. All foreign keys of a chain
+	// share one value. If a merge of concurrent declarations leaves both, false applies.
 	HideChild bool
 	// Since is when the foreign key was declared, or 0 if it was declared with its collection. Documents removed before then
 	// stay removed.

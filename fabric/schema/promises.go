@@ -28,7 +28,8 @@ type Promises struct {
 	Check      []string    // predicates over one document
 	Reference  []Reference // sorted by field
 	Increasing []string    // fields that only grow until a write seals (freezes) them
-	// Numbers maps the name of each promise to the number of its declaration.
+	// Numbers maps the name of each promise to the unique id of the Declaration that added it. A promise that is withdrawn and
+	// declared again gets a new number, so that it has to be verified again.
 	Numbers map[string]uint64
 	// Named maps the text of each check to the fields that it uses, so that all locations merge them alike even if they parse the text differently.
 	Named map[string][]string
@@ -297,8 +298,8 @@ func UniqueName(fields []string) string {
 	return "unique:" + strings.Join(names, ",")
 }
 
-// addUniqueIndexes adds an index for the values of each unique key. The index itself is not unique, because two documents
-// may share a value until the promise is active.
+// addUniqueIndexes adds an index for the values of each unique key. The index itself is not unique, because two documents may
+// share a value until the promise is active, which means that no stored or in-flight write violates it.
 func (c *Collection) addUniqueIndexes(numbers Numbers) {
 	for _, fields := range c.Promises.Unique {
 		c.addIndex(Index{IndexSpec: IndexSpec{Name: UniqueName(fields), Type: Persistent, Fields: fields, Sparse: true}}, numbers)

@@ -15,13 +15,15 @@ import (
 // of bounded counters, and the following, which override parts of Promises in a region.
 const (
 	scopedPrefix = "region:"
-	// scopedOwner stores Promises.Owner. It is the region's anchor (the member that decides on membership), so that locations that
-	// copy the Definition into the region concurrently choose the same owner.
+	// scopedOwner stores Promises.Owner, the location that by default owns unique values and the keys of single-writer documents.
+	// It is set to the region's membership coordinator (anchor), so that locations that copy the Definition into the region
+	// concurrently choose the same owner.
 	scopedOwner = scopedPrefix + "owner"
-	// scopedSince, followed by a field, stores Reference.Since.
+	// scopedSince, followed by a field, stores Reference.Since: when a foreign key on that field was added to the existing collection.
 	scopedSince = scopedPrefix + "since:"
-	// scopedWithdrawn, followed by the name of a promise, stores the version that last withdrew it. A concurrent declaration can
-	// bring the promise back with its old number, and it must then be activated again.
+	// scopedWithdrawn, followed by the name of a constraint, stores the version of the settings that last removed or replaced it.
+	// Each declaration of a constraint has an identifying number. A concurrent change can bring the constraint back with its old
+	// number, so withScoped mixes the version into that number, and the constraint has to be activated again.
 	scopedWithdrawn = scopedPrefix + "withdrawn:"
 )
 

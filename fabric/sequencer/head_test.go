@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// The head record stores the version vector. The test grows the vector to 200 rows, shrinks it, and reads it back after each group commit.
+// The head record stores the version vector, which has one entry per replica id (origin). The test grows the vector to 200
+// entries, shrinks it, and reads it back after each group commit.
 func TestHeadStoresLongVectorsCompactly(t *testing.T) {
 	t.Parallel()
 	r, rng := newRig(t, clock.MaxTime), rand.New(rand.NewPCG(1, 2))
@@ -38,7 +39,8 @@ func TestHeadStoresLongVectorsCompactly(t *testing.T) {
 	}
 }
 
-// TestSampleHeads decodes a fixed sample of each format version of the head record.
+// TestSampleHeads decodes a fixed sample of each format version of the head record. Version 1 has the whole vector. Version 2
+// has only the entries that are later than in the base vector, a separate record.
 func TestSampleHeads(t *testing.T) {
 	t.Parallel()
 	const (

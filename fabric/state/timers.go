@@ -8,7 +8,7 @@ import (
 
 var errDamagedTimer = errors.New("a timer in a state table is damaged")
 
-// Timers are cells that are ordered by a time, and then by a key. They have a prefix of a table to themselves:
+// Timers is a set of timers, ordered by time and then by key. They are the entries (cells) under one prefix of a key-value table:
 //
 //	prefix                  a lower bound of the timers, as time | key; absent if there is none
 //	prefix | time | key     the value of a timer

@@ -28,7 +28,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	switch {
 	case s.starting.Load() || s.streams.Err() != nil: // starting or shutting down
 		return false
-	case q.header(relayHeader) != "":
+	case q.header(relayHeader) != "": // the owner passes on a request that another location has forwarded
 		return viaOwner
 	case hr.Method == http.MethodOptions || q.async() != "" || s.pages.at(hr.URL.Path) != nil || q.path.cut(hr.URL) != nil:
 		return false
@@ -61,7 +61,7 @@ type dispatch struct {
 	cancelDetached atomic.Pointer[context.CancelFunc] // see request.detach
 
 	// The outcome of the last attempt:
-	detour error // why the request must be routed again; see api.Request.Detour
+	detour error // why this machine did not serve the request, so that it must be routed again; see api.Request.Detour
 	fabric routing.Fabric
 }
 
@@ -72,7 +72,7 @@ func (d *dispatch) run() (forwarded bool) {
 		d.acceptRelayed()
 		return false
 	}
-	if d.maySpeculate() {
+	if d.maySpeculate() { // a query may be tried on the read-only replica first, and then replayed at the writer
 		if err := d.bufferBody(); err != nil {
 			d.refuse(err)
 			return false
@@ -217,7 +217,7 @@ func (d *dispatch) forward() bool {
 	return d.server.service.Routes.Peers().ForwardHTTP(d.w, d.hr, to.Machine)
 }
 
-// forwardRecorded forwards a request that has no connection of its own.
+// forwardRecorded forwards a request that has no connection of its own, such as a background job or a part of a batch. w buffers the reply.
 func (d *dispatch) forwardRecorded(w *recorder, hr *http.Request, machine string) (answered bool) {
 	// httputil.ReverseProxy reports a truncated reply only with a panic, and only if the context has an http.Server.
 	hr = hr.Clone(context.WithValue(hr.Context(), http.ServerContextKey, d.server.http))
@@ -248,7 +248,8 @@ func isInvalidHeader(name string, values []string) bool {
 		strings.ContainsFunc(strings.Join(values, ""), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
 }
 
-// onStop calls cancel when a long-lived request must end: at a shutdown, and when its fabric moves. The visit may be nil.
+// onStop calls cancel when a long-lived request must end: at a shutdown, which cancels the context e.streams, and when its
+// fabric moves. visit is the request's registration in the routing table, or nil.
 func (e *ending) onStop(visit *routing.Visit, cancel func()) (undo func()) {
 	undoShutdown := context.AfterFunc(e.streams, cancel)
 	if visit == nil {

@@ -11,7 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/compute/requests"
 )
 
-// A pipeline's signed request is refused with 404 and becomes a fault (dead letter). Its retry gets 429 with Retry-After.
+// A pipeline's signed request is refused with 404 and becomes a fault (dead letter). Its retry gets 429 with Retry-After. Two
+// other faults are skipped: one for an invalid input, and one that a client has forged. The forged one is reported as
+// "unmarked", because it lacks the tag that the server gives to its own faults.
 func TestSinkFaultIsRetried(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

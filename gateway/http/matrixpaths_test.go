@@ -26,11 +26,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// readPath is one way to get stored data out of a location. The tests in matrixreads_test.go try each path under each
-// restriction, and search the reply for canary words such as rowsecret.
+// readPath is one way to get stored data out of a location. The tests in matrixreads_test.go try each path with callers whose
+// permissions are restricted, and search the reply for canaries: marker words in the data that those callers must not see. For
+// example, a caller who may read only its own rows may see the document a1, but not rowsecret1.
 type readPath struct {
 	operation, variant string // the id of an operation, or "MQTT" and a method of api.Streams or api.Consumers
-	perStream          bool   // it is run for every derived stream
+	perStream          bool   // it is run for every derivedStream, a stream that the database fills with copies of other data
 	filtersRows        bool   // a restricted caller gets its own rows instead of a refusal
 	read               readFunc
 }

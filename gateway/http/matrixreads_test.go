@@ -14,9 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file runs every read path and every derived stream against every kind of restriction, and searches the replies for the
-// canary words of matrix_test.go. The paths are in matrixpaths_test.go; matrixcomplete_test.go fails when a path, a stream or a
-// JSON member of a role is missing.
+// This file runs every way to read data against every kind of access restriction, and searches the replies for canaries: words
+// that are planted in the data that the caller must not see (matrix_test.go). The read paths are in matrixpaths_test.go.
+// matrixcomplete_test.go fails when a path, a derived stream or a JSON member of a role is not covered.
 
 // restriction is one way to keep a caller from reading. Its role would read the whole fabric without it.
 type restriction struct {
@@ -106,7 +106,7 @@ const connectorPipeline = `@App:name('ask') CREATE STREAM news (text STRING);
 
 func newReadMatrix(t *testing.T, w *world, service *api.Service, regionHeader ...string) *readMatrix {
 	m := &readMatrix{regionHeader: regionHeader, streams: derivedStreams(), service: service, matrix: &matrix{world: w, allCallers: []*matrixCaller{{name: "root", root: true, header: []string{"Authorization", "apikey " + rootKey}}}}}
-	m.settles.Store(true)
+	m.settles.Store(true) // durable writes count as replicated everywhere
 	m.resetShop()
 	m.address = m.listen()
 	m.good(200, "PUT", base+"/collection/orders/properties", `{"events":true}`)
@@ -155,7 +155,8 @@ func (m *readMatrix) produce(s derivedStream) {
 	}
 }
 
-// newRestrictedCaller creates the role of a restriction, and an API key that has it.
+// newRestrictedCaller creates the role of a restriction, and an API key that has it. The key's attribute @user is "rows", so
+// that word in a reply shows that the caller got its own documents.
 func (m *readMatrix) newRestrictedCaller(r restriction) *matrixCaller {
 	m.t.Helper()
 	m.serial++

@@ -18,7 +18,8 @@ type noUpkeepClock struct{ env.Clock }
 
 func (c noUpkeepClock) Timer(time.Duration) env.Timer { return c.Clock.Timer(time.Hour) }
 
-// TestOverloadRefusesOnlyNewWrites stalls the sequencer of a fabric whose queue has room for one commit.
+// TestOverloadRefusesOnlyNewWrites stalls the sequencer, the single writer of a fabric, whose queue has room for one commit. To
+// stall it, the test blocks Config.Trust, the clock check that runs before commits get their timestamps.
 func TestOverloadRefusesOnlyNewWrites(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

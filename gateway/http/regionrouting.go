@@ -31,7 +31,8 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 }
 
 // target reads the parts of the request from which api.Service.Do chooses a region: a child database for rows that only some
-// locations may store. Lease is the id of a cursor or transaction.
+// locations may store. Lease is the id of a cursor or transaction. Spreads means that the request can be split over several
+// regions.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
 	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: o.spread != nil}
@@ -89,8 +90,9 @@ func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *fo
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
 
-// sendPart runs a part of a request in a region, and adds the part's session token to that of the request. It may be called concurrently.
-// Call it within api.WaitForClient, which frees the request's processor slot, because the part needs one of its own.
+// sendPart runs the subrequest part in a region, and adds its session token to that of the request. It may be called
+// concurrently. Call it within api.WaitForClient, which frees the request's processor slot, because the subrequest needs one of
+// its own.
 func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
 	if q.redeemed != "" { // the client sent a ticket; the part gets the credential that it was exchanged for
 		signed := *part

@@ -1,6 +1,9 @@
 package http
 
-// Data table: a request for each operation of gateway/openapi, by its id.
+// Data table: a sample request for each operation of gateway/openapi, by its id. The authorization tests send them as different
+// callers to a fixture called the shop. needs is the permission that the request's content requires, fails marks a request that
+// fails even for root, and setup creates the resource that it addresses. $ME is the caller's name. A canary is a name that must
+// not leak to unauthorized callers.
 
 var samples = map[string]sample{
 	"signIn":                   {body: `{"tenant":"demo","username":"usersecret","password":"secret"}`},

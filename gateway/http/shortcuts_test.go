@@ -54,6 +54,8 @@ func TestStreamedQueryOutlivesItsRequest(t *testing.T) {
 	t.Error("the last row is missing")
 }
 
+// A read of a collection with "stable" consistency waits until every location has the data. The query first reaches such a
+// collection in its second batch. If the wait fails, a retry of that batch must wait again.
 func TestRepeatedBatchWaitsForLateStableRead(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// With consistency=stable, a consumer reads a collection's changes in one order that is the same at every location. It must
+// still get inserts that are no longer among the recent changes kept in memory.
 func TestStableConsumerGetsInsertsThatHaveLeftMemory(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -28,6 +28,8 @@ func (d *device) expectDisconnect(want packets.Code) {
 	<-d.ended
 }
 
+// A ticket is a short-lived signed token that a device sends as its password. This one expires after an hour. The broker then
+// disconnects the device and publishes its will, but keeps its session for a new ticket.
 func TestTicketExpiryEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,8 +10,9 @@ import (
 
 // dispatcher reads the sources of one session, and queues the matching messages as flights: outgoing messages that are tracked
 // until they are acknowledged. The sources are feeds (one cursor per stream), scans (paged reads of retained messages), shared
-// subscriptions and delayed messages. Positions in a stream are batch numbers; a batch is the messages of one transaction. The
-// dispatcher does a bounded amount of work in each iteration (step) of the sender.
+// subscriptions and delayed messages. A delayed message is parked, which stores a copy with the session, or deferred, which
+// keeps only a reference when the table of copies is full. Positions in a stream are batch numbers; a batch is the messages of
+// one transaction. The dispatcher does a bounded amount of work in each iteration (step) of the sender.
 type dispatcher struct {
 	*sources
 	flights       *flights
@@ -63,11 +64,12 @@ func (d *dispatcher) hasPendingWork() bool {
 }
 
 func (d *dispatcher) mayRead(f *feed) bool {
-	return f.tail != nil && len(d.deferred) < maxDeferred && !d.behindBarrier(f)
+	return f.tail != nil && len(d.deferred) < maxDeferred && !d.behindBarrier(f) // tail is nil while the feed has no subscription
 }
 
-// behindBarrier reports whether a feed must wait until the older messages of the default stream are dispatched. If the feed's
-// stream is new, the default stream can hold earlier messages of the same topics.
+// behindBarrier reports whether a feed must wait until the default stream is dispatched up to its barrier position. The default
+// stream holds the topics whose first level names no other stream. So if the feed's stream is new, earlier messages of its
+// topics can be there.
 func (d *dispatcher) behindBarrier(f *feed) bool {
 	first := d.feeds[0]
 	return f != first && first.tail != nil && first.Before(&first.barrier)
@@ -140,7 +142,7 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
 	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
-		return false // a leading wildcard gets only what the default stream would hold without this one: messages published over MQTT
+		return false // a filter with a leading wildcard gets only the messages published over MQTT, which would be in the default stream if this stream did not exist
 	case stream == DefaultStream && sub.primaryStream != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
 		return false // the publisher may have lacked permission for the topic's own stream
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// flight is an in-flight message: the delivery of one message to a client, until its last acknowledgement.
+// flight is an in-flight message: the delivery of one message to a client, until its last acknowledgement. It is Released once
+// only PUBREL and PUBCOMP remain, and Shared if its message comes from a shared subscription.
 type flight struct {
 	mqttstore.Flight
 	message  *message                // nil after it is sent; a later connection loads it again
@@ -27,7 +28,7 @@ type flights struct {
 	unsentBytes  int
 	copyBytes    int                       // the size of the message copies in byID; see maxCopyBytes
 	releases     []pendingPubrel           // the PUBREL packets that are to be sent
-	resumed      map[mqttstore.Ref]*flight // shared flights of an earlier connection, whose groups may deliver them again
+	resumed      map[mqttstore.Ref]*flight // Shared flights of an earlier connection, which their subscriptions may deliver again
 
 	mustSave bool // a packet that is to be sent depends on state that is not stored
 	changed  bool // the stored state is out of date

@@ -19,8 +19,8 @@ type hub struct {
 
 	mu           sync.Mutex
 	tails        map[mqttstore.Stream]*tail
-	commitQueues map[api.Envelope]*commitQueue
-	senders      map[*sender]bool // the senders whose goroutine is running
+	commitQueues map[api.Envelope]*commitQueue // for group commit, keyed by the request metadata that holds the credential
+	senders      map[*sender]bool              // a sender delivers messages to one client; these are the ones whose goroutine is running
 }
 
 // acquireHub returns the hub of a call's fabric, and adds a reference that releaseHub drops. The caller holds Server.mu.

@@ -28,7 +28,7 @@ func TestGroupsDeliverParkedMessagesAfterTheRetention(t *testing.T) {
 			p.subscribe("$share/g/news/#", 2)
 			_, err = streams.Publish(t.Context(), b.callAs(rootKey), "news", []api.StreamMessage{{Key: "a", Payload: []byte("1"), Due: time.Now().Add(70 * time.Second).UnixMilli()}})
 			must(t, err)
-			p.expect("nothing")
+			p.expect("nothing") // no packet arrives
 			<-time.After(70 * time.Second)
 			p.expect("news/a=1 q2")
 			p.dropConnection()
@@ -47,6 +47,7 @@ func (b *broker) publishDelayed(delay time.Duration, payloads ...string) {
 	must(b.t, err)
 }
 
+// expectParked checks whether any message is parked. Parked messages are stored in the fabric's internal key-value tables (state tables).
 func (b *broker) expectParked(want bool) {
 	b.t.Helper()
 	v := b.fabric.View()
@@ -70,7 +71,7 @@ func TestDelayedMessagesDoNotStopASession(t *testing.T) {
 		p.expectAndAck("news/a=now")
 		p.expect("nothing")
 		b.crash(p)
-		b.expectSessions("news", "a/0/1001")
+		b.expectSessions("news", "a/0/1001") // client/consumers/backlog
 		b.installSnapshot()
 		<-time.After(time.Minute)
 		p = b.handshake(persistentConnect(5, "a"), "CONNACK 00 present")

@@ -52,12 +52,13 @@ func (s *Server) checkScope(c *api.Call, stream, topic string) error {
 }
 
 // commitPlaced is like commit, for a transaction with messages for a region. It bypasses the shared commit queue, where a
-// distant region would delay other clients.
+// distant region would delay other clients. unreleased holds the packet ids of the QoS 2 messages that await their PUBREL, and
+// t.records, if set, stores them with the persistent session.
 func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) error {
 	if len(t.records) == 0 || slices.ContainsFunc(t.messages, func(m api.Publication) bool { return m.Tag.QoS == 2 }) {
 		return p.session.commit(t)
 	}
-	t.records = nil // they only release ids, which need not share the transaction
+	t.records = nil // without a QoS 2 message, the records only reflect PUBRELs, so they can be committed separately
 	if err := p.session.commit(t); err != nil {
 		return err
 	}

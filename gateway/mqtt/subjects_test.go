@@ -11,6 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
+// The devices of these tests sign in with tickets: signed tokens that carry roles and attributes. The role "vehicle" of
+// newFleet allows the topics below vehicles/@device, where @device is an attribute of the ticket. The subject of an audit entry
+// names the caller by the attribute "user".
 func TestAuditLogNamesTheDevice(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,6 +52,7 @@ func TestIntegerUserKeepsItsSession(t *testing.T) {
 	})
 }
 
+// A ticket without the attribute "user" inherits it from the user who issued it, here root.
 func TestTicketInheritsAttributesInPatterns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -30,7 +30,8 @@ func TestRecorderPassesKVConformance(t *testing.T) {
 	})
 }
 
-// Point-in-time restore reproduces the store at any time that the backup covers, and refuses earlier and later times.
+// Point-in-time restore reproduces the store at any time that the backup covers, and refuses earlier and later times. The zero
+// Point selects the newest state that can be restored.
 func TestPointInTimeRestore(t *testing.T) {
 	t.Parallel()
 	withHarness(t, func(w *harness) {
@@ -136,7 +137,7 @@ func TestBackupResumesAfterObjectStoreOutage(t *testing.T) {
 			t.Parallel()
 			withHarness(t, func(w *harness) {
 				w.start()
-				w.bucket.down.Store(new(""))
+				w.bucket.down.Store(new("")) // an outage of all objects: the value is a name prefix
 				moments := w.write(20, valueBytes, 3*time.Minute)
 				if w.shipper.Lag() < time.Hour || w.shipper.Buffered() > w.cfg.BufferBytes+1024 {
 					w.Errorf("lag %v, buffered %d", w.shipper.Lag(), w.shipper.Buffered())
@@ -260,6 +261,8 @@ func TestKeyRotation(t *testing.T) {
 	})
 }
 
+// A generation is an unbroken sequence of log segments. After the clock is set back, two generations cover the same time, so a
+// restore to that time must name one.
 func TestClockSetBackStartsNewGeneration(t *testing.T) {
 	t.Parallel()
 	withHarness(t, func(w *harness) {

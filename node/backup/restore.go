@@ -20,7 +20,7 @@ type Point struct {
 	Generation string
 }
 
-// Plan is the snapshot and the segments that make up one state.
+// Plan lists what a restore reads: a snapshot, and the log segments with the writes that followed it.
 type Plan struct {
 	Time  time.Time
 	Store StoreInfo
@@ -72,9 +72,9 @@ func (c *catalog) ambiguityError() error {
 	return fmt.Errorf("the backup has several histories, because a clock was set back or two processes wrote to it: %s; choose one with --generation", c.coverage())
 }
 
-// currentGeneration returns the generation of the last snapshot, or the last one that continues it through links.
-// laterLog is the end of any other log that seems newer. Upload times distinguish a concurrent writer, which is an error,
-// from an earlier writer whose clock was ahead.
+// currentGeneration returns the generation of the last snapshot, or the last one that continues it through links. A link is a
+// backup object which says that one generation begins where another has ended. laterLog is the end of any other log that seems
+// newer. Upload times distinguish a concurrent writer, which is an error, from an earlier writer whose clock was ahead.
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
 	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
 	name = last.next.generationName()

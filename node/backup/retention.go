@@ -21,7 +21,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	// The object store's clock must agree, so that one wrong clock deletes nothing.
 	nowMs = min(nowMs, c.snapshots[len(c.snapshots)-1].Modified.UnixMilli())
 	kept, manifests, segments := c.planExpiry(nowMs - retention.Milliseconds())
-	// Manifests go first, so that an interruption leaves no snapshot without its parts.
+	// A manifest lists the chunks of a snapshot. Manifests are deleted first, so that an interruption leaves no snapshot without its parts.
 	if err := r.deleteAll(ctx, manifests); err != nil {
 		return err
 	}
@@ -42,6 +42,8 @@ func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, s
 			needsBase[id.generation] = true
 		}
 	}
+	// A link is an object that lets a generation begin where the previous one ended, so it can replace a base. It is stale if a
+	// third generation ran between the two.
 	needsLink := maps.Clone(needsBase)
 	for _, s := range c.snapshots {
 		if isOld(s.Object, s.timeMs) {

@@ -38,7 +38,9 @@ type Config struct {
 	BufferBytes      int64
 }
 
-// Shipper sends the snapshots and the log of a store to a repository.
+// Shipper sends the snapshots and the log of a store to a repository. Its recorder wraps the store and copies each write batch
+// into the open segment of that log. A generation is an unbroken sequence of segments. After a gap a new generation begins,
+// which needs a new snapshot before it can be restored.
 type Shipper struct {
 	cfg          Config
 	recorder     *recorder

@@ -18,13 +18,16 @@ type StoreInfo struct {
 	Encrypted bool `json:"encrypted"`
 }
 
-// manifest lists the chunks of a snapshot. It is written last, so an interrupted snapshot does not exist.
+// manifest lists the chunks of a snapshot. It is written last, so an interrupted snapshot does not exist. A backup consists of
+// full snapshots of the store and a log of its write batches, which is uploaded in segments. A snapshot is cut into chunks that
+// are named by their content, so snapshots share the chunks that have not changed.
 type manifest struct {
 	Store  StoreInfo `json:"store"`
-	Offset int       `json:"offset"` // of the first batch after the snapshot, in its segment
+	Offset int       `json:"offset"` // where replay begins: the offset of the first later write batch in its log segment
 	Chunks []chunk   `json:"chunks"`
 }
 
+// chunk describes an object in the bucket that holds the keys from First to Last, with their values.
 type chunk struct {
 	Name  string `json:"name"`
 	Size  int64  `json:"size"`
@@ -45,7 +48,7 @@ const (
 	// boundaryBytes is the mean distance between keys at which a chunk may end.
 	boundaryBytes = 512 << 10
 	maxChunkBytes = 4 << 20
-	// rereadPeriod is the number of scheduled snapshots within which each shared chunk is read back once.
+	// rereadPeriod is the number of scheduled snapshots within which each reused chunk is downloaded once, to detect corruption.
 	rereadPeriod = 8
 )
 
@@ -78,10 +81,10 @@ func scanChunk(from kv.Reader, lower []byte) (*chunkUpload, error) {
 // snapshotWriter uploads one snapshot.
 type snapshotWriter struct {
 	repository *Repository
-	rereadAll  bool
-	check      func(kv.Reader) error
+	rereadAll  bool                  // verify every reused chunk, instead of one in rereadPeriod
+	check      func(kv.Reader) error // runs after the scan; an error discards the snapshot
 	progress   func(scanned, uploaded int64)
-	serial     int64
+	serial     int64            // the sequence number of this snapshot
 	stored     map[string]int64 // sizes of the chunks in the bucket
 	verified   map[string]int64 // sizes of the chunks of the previous snapshot
 }

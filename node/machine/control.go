@@ -16,9 +16,9 @@ const (
 	reportPath = "/report"
 	joinPath   = "/join"  // a joinRequest, to the leader
 	drainPath  = "/drain" // true drains the machine, and false ends that
-	stopPath   = "/end"   // stops the machine; the body is the text of an error in Config.Final
-	copyPath   = "/copy"
-	purgePath  = "/purge" // a PurgeRequest
+	stopPath   = "/end"   // stops the machine; the body is the text of a fatal error from Config.Final
+	copyPath   = "/copy"  // streams a full copy of the store
+	purgePath  = "/purge" // a PurgeRequest, which removes deleted data from the machine's files
 )
 
 type joinRequest struct {

@@ -69,7 +69,8 @@ func (l *lifecycle) followOwner(ctx context.Context, owner *peer, f FollowerConf
 	return follower.Close(context.WithoutCancel(ctx))
 }
 
-// awaitFollowerStop returns when the follower must take no more requests.
+// awaitFollowerStop returns when the follower must take no more requests: the leader has changed or gone, or this machine has
+// become unfit to serve, for example because it is drained.
 func (l *lifecycle) awaitFollowerStop(ctx context.Context, owner *peer, follower Follower, conn *rpc.Conn) {
 	for {
 		v := l.state.load()
@@ -82,14 +83,14 @@ func (l *lifecycle) awaitFollowerStop(ctx context.Context, owner *peer, follower
 			return
 		}
 		select {
-		case <-v.outdated:
+		case <-v.outdated: // the machine's state has changed
 		case <-follower.Dismissed():
 			return
 		}
 	}
 }
 
-// serveFollower gives the connection of a follower to the location, and returns when it has ended.
+// serveFollower runs on the leader. It hands a follower's connection to the running location, and returns when the connection has ended.
 func (m *Machine) serveFollower(_ context.Context, conn net.Conn) {
 	defer conn.Close()
 	if v := m.state.load(); v.location != nil {

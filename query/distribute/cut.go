@@ -58,12 +58,13 @@ func (c *cutter) staysInRegion(ops ...ast.Operation) bool {
 	return stays && !anyExpr(ops, c.needsCoordinator)
 }
 
-// loopStaysInRegion is staysInRegion for the loop itself, without its expressions. It is true for an operation that is not a loop.
+// loopStaysInRegion is staysInRegion for the loop itself, without its expressions. It is true for an operation that is not a
+// loop. c.Confined means that the caller has restricted the query to one region.
 func (c *cutter) loopStaysInRegion(o ast.Operation, following []ast.Operation) bool {
 	if loop, ok := o.(*ast.For); ok {
-		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following)
+		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following) // rowOf is nil unless the loop scans a placed collection
 	}
-	w := walkOf(o, c.analysis)
+	w := walkOf(o, c.analysis) // a graph traversal; followable if the edges from each vertex are global or all in one region
 	return (w.followable || c.Confined) && !w.local
 }
 

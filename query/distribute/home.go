@@ -19,7 +19,7 @@ type footprint struct {
 
 // regionsTouched returns the sorted regions of a normalized query. A region that a write names is listed even if it does not exist.
 func regionsTouched(body *ast.Block, a *analysis) []string {
-	if a.Confined {
+	if a.Confined { // the caller has selected a single region
 		return []string{a.Regions[0].Name}
 	}
 	f := footprint{a, map[string]bool{}}
@@ -40,7 +40,7 @@ func regionsTouched(body *ast.Block, a *analysis) []string {
 	return slices.Sorted(maps.Keys(f.regions))
 }
 
-// addAll adds the regions of a placement, or all for nil.
+// addAll adds every region that p, the partitioning rule of a collection, can assign rows to. A nil p adds all regions.
 func (f footprint) addAll(p *region.Placement) {
 	for _, r := range f.Regions {
 		if p == nil || p.Includes(r.Name) {
@@ -66,7 +66,7 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 	case *ast.Upsert:
 		f.addWrite(o.Into.Name, o.Search, false)
 	default:
-		if w := walkOf(o, f.analysis); !w.followable {
+		if w := walkOf(o, f.analysis); !w.followable { // a graph traversal whose next edges may be in several regions
 			f.addAll(nil)
 		} else if w.start != "" {
 			f.regions[w.start] = true
@@ -107,7 +107,8 @@ func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 	return attribute(doc, name)
 }
 
-// addKey adds the region of a key, and reports whether the key determines one. For a row that the query has read, the read adds the region.
+// addKey adds the region of a key, and reports whether the key determines one. It adds nothing for a key that comes from a row
+// that the query reads (see locator), because that read adds the region.
 func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
 	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
 		return true

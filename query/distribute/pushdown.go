@@ -53,7 +53,8 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 	return append([]ast.Operation{&ast.For{Var: p.row, In: call(fn.Gather, literal(value.Int(int64(len(c.parts)-1))))}}, rest...)
 }
 
-// hasVariables reports whether a region has the variables of an operation.
+// hasVariables reports whether a region has every variable that an operation uses. Each must be declared by an operation that
+// was pushed down, or be portable: constant for the whole query, and computable in any region.
 func (p *pushdown) hasVariables(o ast.Operation) bool {
 	for v := range uses(o) {
 		if !p.regional.Has(v) && !p.portable.Has(v) {
@@ -70,7 +71,8 @@ func (p *pushdown) computable(o ast.Operation) bool {
 	return ok
 }
 
-// isDrivingLoop reports whether each row of a loop comes from exactly one region.
+// isDrivingLoop reports whether each row of a loop comes from exactly one region. The loop is a FOR over a placed collection,
+// or a graph traversal or path search; see walk.
 func (p *pushdown) isDrivingLoop(o ast.Operation) bool {
 	if !p.computable(o) || !repeatable(o) {
 		return false
@@ -107,8 +109,8 @@ func (p *pushdown) push(o ast.Operation) {
 	}
 }
 
-// pushRowwise pushes operations until one needs the rows of all regions, and returns the others. A FILTER or LET that only the final
-// part can evaluate does not hold up the later ones, which may prune regions.
+// pushRowwise pushes operations down until one needs the rows of all regions, and returns those that remain for the final part.
+// Filters are pushed even past a FILTER or LET that only the final part can evaluate, because they may rule out whole regions.
 func (p *pushdown) pushRowwise(ops []ast.Operation) (rest []ast.Operation) {
 	for i, o := range ops {
 		fits := p.computable(o) && p.loopStaysInRegion(o, ops[i+1:])

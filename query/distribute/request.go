@@ -30,7 +30,8 @@ func (p *pushdown) addRequests() {
 	}
 }
 
-// startsElsewhere reports whether the driving loop is a graph traversal that produces no rows in the named region.
+// startsElsewhere reports whether the driving loop, which gives each region its own rows, is a graph traversal that produces no
+// rows in the named region.
 func (p *pushdown) startsElsewhere(name string) bool {
 	w := walkOf(p.ops[p.driver], p.analysis)
 	if w.start != "" {
@@ -39,7 +40,7 @@ func (p *pushdown) startsElsewhere(name string) bool {
 	return w.perEdge && !slices.ContainsFunc(w.edges, func(p *region.Placement) bool { return p.Includes(name) })
 }
 
-// lacksCollection reports whether an operation is a loop over a collection that is placed in other regions only.
+// lacksCollection reports whether an operation is a loop over a collection that only other regions store.
 func (f conditionFolder) lacksCollection(o ast.Operation) bool {
 	loop, ok := o.(*ast.For)
 	return ok && f.rowOf[loop.Var] != nil && !f.rowOf[loop.Var].Placement.Includes(f.region)
@@ -109,7 +110,8 @@ func (p *pushdown) narrowParameter(e ast.Expr) ast.Expr {
 	return nil
 }
 
-// withPrelude puts the definitions that operations need in front of them.
+// withPrelude prepends the LET statements that ops need. It takes them from p.prelude, which defines the loop-invariant
+// variables that each region can compute itself.
 func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
 	needed := uses(ops...)
 	var lets []ast.Operation

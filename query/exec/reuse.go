@@ -47,8 +47,8 @@ func takeOrNew[T any](free **T) *T {
 	return out
 }
 
-// documentBuffer holds the documents of one block. Unlike an arena it is overwritten by the next block, so it serves only
-// plans in which no expression or node can keep a document.
+// documentBuffer holds the documents of one block, the batch of rows that the executor processes at a time. The next block
+// overwrites it, so it serves only plans in which no expression or node can keep a document.
 type documentBuffer struct{ text []byte }
 
 func (b *documentBuffer) add(doc *rows.Row) value.Value {

@@ -6,7 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// filtersAbove returns the filters right above node i, up to the first one that may fail or cannot be moved.
+// filtersAbove returns the filters that directly follow node i, up to the first one that may fail or is not steady. An
+// expression is steady if it can be moved, repeated or skipped without changing the outcome.
 func (w rewriter) filtersAbove(p *Plan, i int) []*Filter {
 	var out []*Filter
 	for _, n := range p.nodes[i+1:] {
@@ -107,7 +108,8 @@ func (w rewriter) exclusiveSubquery(e ast.Expr) (found *Plan) {
 	return found
 }
 
-// pushFilter adds a condition on a row of the result to the end of a plan, and reports whether that was possible.
+// pushFilter adds a condition on a row of the result to the end of a plan, and reports whether that was possible. The rewritten
+// condition may have at most longestDefinition syntax nodes.
 func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
 	at := len(sub.nodes) - 1
 	result, ok := sub.nodes[at].(*Return)

@@ -133,6 +133,8 @@ func changeMembers(w *writer, target *machine) error {
 }
 
 // procedures lists the operations that TestEveryFault interrupts. Each function prepares a cluster, and returns the operation.
+// In "claim" a new leader takes over the log, "parts" writes a batch that is split into several log records, and "delegate"
+// lets a follower write for a moment.
 var procedures = map[string]func(c *cluster) func(){
 	"claim":    func(c *cluster) func() { return c.machines[0].kill },
 	"handover": func(c *cluster) func() { return func() { _ = c.awaitOwner().handOver(c.machines[1]) } },

@@ -103,7 +103,7 @@ type history struct {
 	operations   []porcupine.Operation
 	digests      sync.Map // store checksums by log index
 	unequal      atomic.Bool
-	sawSuccessor atomic.Bool
+	sawSuccessor atomic.Bool // a follower that writes in place of the leader (a delegate) has read a batch of a later writer
 }
 
 func (h *history) add(op porcupine.Operation) {

@@ -15,7 +15,7 @@ type recordKind byte
 const (
 	claimRecord   recordKind = iota + 1 // makes the leader the only writer (owner) for an epoch, whose number is the record's index
 	releaseRecord                       // ends the epoch and its lease
-	leaseRecord                         // changes nothing; its commit renews the owner's lease. With data it is a fence, which revokes a Grant
+	leaseRecord                         // changes nothing; its commit renews the owner's lease. With data it is a fence, which revokes a follower's permission to write (Grant)
 	partRecord                          // a part of a batch that later records complete
 	batchRecord                         // a batch, or its last part
 )

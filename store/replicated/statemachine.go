@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// stateMachine applies committed records to the store. Raft calls it from one goroutine, and Await can run ahead of that.
+// stateMachine applies committed records to the store. Raft calls it from one goroutine. Replica.Await calls it too, for
+// entries that are known to be committed before raft announces them.
 type stateMachine struct {
 	replica *Replica
 	store   *pebble.DB
@@ -66,7 +67,7 @@ func (m *stateMachine) applyOnce(entry *raft.Log) applyResult {
 	switch {
 	case out.err != nil:
 		return out
-	case entry.Index <= m.applied.Load(): // a restart replays from the snapshot, and a copy or Await may be ahead of raft
+	case entry.Index <= m.applied.Load(): // a restart replays from the snapshot, and a copied store or Replica.Await may be ahead of raft
 		return applyResult{err: errOutcomeLost}
 	case entry.Type == raft.LogCommand:
 		if out.err = m.apply(entry); out.err != nil && !errors.Is(out.err, errStaleRecord) {

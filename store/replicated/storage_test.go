@@ -19,7 +19,9 @@ func newStateMachine(t testing.TB) *stateMachine {
 	return resumeStateMachine(r, Position{Group: testGroup, Index: 2, Epoch: 2}, 0)
 }
 
-// A large batch is split over several log records. It is applied only if all parts arrive in order, with no change of owner in between.
+// A large batch is split over several log records. It is applied only if all parts arrive in order within one epoch, a leader's
+// time as the only writer. A claim record begins an epoch, and a release record ends it. The numbers in a record are its epoch,
+// batch and part.
 func TestSplitBatchIsAppliedOnlyWhenComplete(t *testing.T) {
 	t.Parallel()
 	data := []byte(sampleBatch)

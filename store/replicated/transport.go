@@ -41,11 +41,12 @@ func (t transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, reques
 	// Without this limit, a follower would also commit entries of its own beyond those that the request has compared.
 	last := request.PrevLogEntry + uint64(len(request.Entries))
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
-	// A follower must not show a batch that a later read at the owner would miss.
+	// A follower must not apply a write before the leader has, or a later read at the leader could miss it.
 	if applied := t.replica.state.applied.Load(); applied < t.replica.lastRecord.Load() {
 		request.LeaderCommitIndex = min(request.LeaderCommitIndex, applied)
 	}
 	err := t.sendAsLeader(request.Term, to, func() error { return t.NetworkTransport.AppendEntries(id, to, request, reply) })
+	// A leadership handover waits until one member has stored a certain entry.
 	if awaited := t.replica.awaited.Load(); awaited != nil && awaited.member == id && last >= awaited.index && err == nil && reply.Success {
 		awaited.onStored()
 	}

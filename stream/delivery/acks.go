@@ -90,6 +90,8 @@ func (s *runner) finishAcks(acks []Ack, committed bool) {
 func (x *PendingAcks) Finish(committed bool) {
 	s := x.runner
 	s.mu.Lock()
+	// The subscription's state machine numbers the changes of its position. If none happened during the transaction, the stored
+	// position is still current after finishAcks.
 	unchanged := s.machine.Change() == x.Change
 	s.finishAcks(x.acks, committed)
 	if committed {

@@ -10,9 +10,9 @@ import (
 )
 
 // fill reads messages into the window of the subscription.Machine, its bounded set of messages in memory, and reports whether
-// the stream may have more. It first recalls the parked (delayed or failed) messages that are due, from s.lot. It reads the
-// stream only when a consumer has room, because a subscription restarts for each pull, and each would otherwise read a whole
-// window.
+// the stream may have more. Delayed and failed messages can be parked outside the window, in a table that s.lot manages; fill
+// first loads those that are due. It reads the stream only when a consumer has room, because a subscription restarts for each
+// pull, and each would otherwise read a whole window.
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
@@ -95,7 +95,8 @@ func (s *runner) fillPending(pending []subscription.ID) error {
 	return s.offer(messages, true)
 }
 
-// offer passes messages through the parking.Lot to the state machine. pending is true if they come from fillPending.
+// offer passes messages through the parking.Lot to the state machine. Those that the filter config.Wanted rejects are skipped
+// or marked as done. pending is true if the messages come from fillPending.
 func (s *runner) offer(messages []Message, pending bool) error {
 	var offered []parking.Message
 	now, skipped := s.clock.WallMs(), uint64(0)

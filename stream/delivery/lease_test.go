@@ -47,6 +47,8 @@ func TestExpiryOfLastLeaseStoresDeadLetters(t *testing.T) {
 	}
 }
 
+// When a lease expires, its consumer leaves and the unacknowledged messages are delivered again. In these tests, join(n) adds a
+// consumer that may hold n unacknowledged messages, and "b/1" is the message b after one failed attempt.
 func TestLeases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// runner runs a subscription that has consumers. Its goroutine reads the stream and stores positions; all else happens on the
-// goroutines of its callers, under mu.
+// runner runs a subscription that has consumers. Its goroutine reads the stream and stores the subscription's position, which
+// says what has been acknowledged. All else happens on the goroutines of its callers, under mu.
 type runner struct {
 	parent *Subscriptions
 	name   string
@@ -27,8 +27,8 @@ type runner struct {
 	storing chan struct{}
 
 	mu             sync.Mutex
-	machine        *subscription.Machine
-	lot            *parking.Lot // the parked messages: delayed or failed ones, stored until they are due
+	machine        *subscription.Machine // decides which consumer gets which message, and numbers the changes of the position
+	lot            *parking.Lot          // the parked messages: delayed or failed ones, stored until they are due
 	consumers      map[uint64]*Consumer
 	endErr         error // why no consumer can join any more; nil while the subscription runs
 	repositioned   bool  // the subscription ends in the next round, so that it can be changed
@@ -38,14 +38,14 @@ type runner struct {
 	leftAt         time.Duration // when a consumer last left
 	storedAt       time.Duration
 	storedChange   uint64 // the machine's change number in the last stored position
-	skippedChanges uint64 // how many changes since then only skipped unwanted messages
+	skippedChanges uint64 // how many changes since then only skipped messages that the filter Config.Wanted rejects
 	round          uint64 // counts the iterations of run
 
 	// Only the runner's goroutine uses the fields below.
 	changed   <-chan struct{} // closed when there may be more to read than after the last round
 	streamEnd subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
 
-	nextRoomCheck time.Duration
+	nextRoomCheck time.Duration // when to check again whether a full lot accepts messages
 }
 
 // flushWaiter is a caller that waits until a change is durable.

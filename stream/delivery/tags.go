@@ -20,8 +20,8 @@ const (
 	tagQoS      = 0b11
 	tagMQTT     = 1 << 2
 	tagRetain   = 1 << 3
-	tagShadowed = 1 << 4
-	tagFault    = 1 << 5
+	tagShadowed = 1 << 4 // the topic had a stream of its own, which the publisher could not see
+	tagFault    = 1 << 5 // the server published the message to record a failure of a function or an outbox
 )
 
 // Producer encodes the tags of a batch's first messages as its producer.

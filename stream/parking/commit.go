@@ -31,8 +31,9 @@ type Copy struct {
 }
 
 // Commit is what one transaction has to store: the subscription's position, and the changes to the key-value pairs (cells) of
-// the table of parked messages. Parking moves a delayed or failed message from memory (the window) to that table, until it is
-// due and is recalled. Messages of one key that must stay in order form a queue, of which only the first has a timer.
+// the table of parked messages. A Lot, as in parking lot, manages that table for one subscription or partition. Parking moves a
+// delayed or failed message from memory (the window) to the table. When the message is due, it is recalled into the window.
+// Messages of one key that must stay in order form a queue, of which only the first has a timer.
 type Commit struct {
 	Position subscription.Position
 	Change   uint64 // for Machine.Stored

@@ -57,7 +57,8 @@ func newUnclaimedSetWithQuota(t *testing.T, kind string, checkGrowth func() erro
 	return startCoordinator(t).Set(sub)
 }
 
-// TestClaimOutlivesItsRequest checks that a claim completes even if its request is cancelled, and that a second claim keeps the term.
+// TestClaimOutlivesItsRequest checks that a claim completes even if its request is cancelled, and that a second claim keeps the
+// term. Whole is the partition with all messages.
 func TestClaimOutlivesItsRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -101,7 +102,9 @@ func TestConsumersWaitForClaimInFlight(t *testing.T) {
 	})
 }
 
-// TestWorkerKeepsItsPartitionBetweenPulls checks which partitions stay pinned to this location after their last consumer has left, and for how long.
+// A worker is a function or pipeline that consumes a subscription. Between its pulls, the partition with the messages published
+// at this location (origin 1) stays pinned here for joinGracePeriod. Other partitions, and those of ordinary clients, are
+// unpinned when the last consumer leaves.
 func TestWorkerKeepsItsPartitionBetweenPulls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

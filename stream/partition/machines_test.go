@@ -27,7 +27,9 @@ func TestOneClaimOfAPartitionAtATime(t *testing.T) {
 	}
 }
 
-// TestWhenPartitionsAreClaimed checks at which seconds location 1 tries to claim a partition, over 20 seconds in which every claim fails.
+// TestWhenPartitionsAreClaimed checks at which seconds location 1 tries to claim a partition, over 20 seconds in which every
+// claim fails. OfOrigin(n) is the partition of the messages published at location n, so OfOrigin(1) is its "own". A partition
+// is idle if all its messages are handled, and stalled if it has a backlog and its checkpoint does not advance.
 func TestWhenPartitionsAreClaimed(t *testing.T) {
 	t.Parallel()
 	newest := clock.VectorOf(clock.Row{Origin: 1, Time: 9}, clock.Row{Origin: 2, Time: 9})

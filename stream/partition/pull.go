@@ -26,8 +26,8 @@ func (c *Coordinator) Pull(ctx context.Context, s *Subscription, r stream.PullRe
 // workerLinger bridges the gap between two pulls of a function or pipeline (a worker), so that it reads each batch once.
 const workerLinger = 50 * time.Millisecond
 
-// PullAsWorker pulls from a local or global subscription for a function or pipeline. A worker pulls again right after each lease, so it
-// keeps the partition of its location in between.
+// PullAsWorker pulls from a local or global subscription for a function or pipeline. A worker pulls again right after each
+// lease, so between pulls this location keeps its ownership of the partition with the messages that were published here.
 func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, streamName, subscription string, r stream.PullRequest) (stream.PullResult, error) {
 	r.Linger = workerLinger
 	l, err := stream.OpenLog(f, streamName)
@@ -48,14 +48,15 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 	return cursor.Pull(ctx, c.subscriptions, r, cursor.LoadExisting)
 }
 
-// puller collects the messages for one PullRequest. It joins the partitions that this location owns, with one consumer in each.
+// puller collects the messages for one PullRequest of a global subscription, which all locations share. One location at a time
+// owns each partition of the subscription. The puller adds one consumer to each partition that this location owns.
 type puller struct {
 	set     *Set
 	request stream.PullRequest
 	worker  bool // the caller is a function or pipeline; see PullAsWorker
 
-	// Each key group reads all messages to find its own. So a pull begins with one group, and adds others while it has room.
-	// firstGroup rotates from pull to pull.
+	// In a key-shared subscription, each partition is a key group: a hash bucket of message keys. Each group reads all messages to
+	// find its own. So a pull begins with one group, and adds others while it has room. firstGroup rotates from pull to pull.
 	firstGroup, groupCount int
 
 	ready     chan struct{} // shared by all consumers
@@ -190,8 +191,9 @@ func (p *puller) openPartition(part Partition) (delivery.Start, error) {
 	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failedAttempts), Parked: p.set.sub.parkedTable(part)}, nil
 }
 
-// pinCallbacks returns busy, which reports whether this location keeps a partition, and ended, which is called after its last
-// consumer has left. A worker keeps the partition of its location for joinGracePeriod longer.
+// pinCallbacks returns busy, which reports whether this location still needs to own a partition, and ended, which is called
+// after its last consumer has left. For a worker, the partition with the messages that were published here stays busy for
+// joinGracePeriod longer.
 func (s *Set) pinCallbacks(p Partition, worker bool) (busy func() bool, ended func()) {
 	c, key := s.coordinator, s.sub.Key(p)
 	if !worker || p.Origin != s.sub.self() {

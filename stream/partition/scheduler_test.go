@@ -34,6 +34,8 @@ func (s flakySnapshot) Scan(lower, upper []byte) (kv.Iterator, error) {
 	return s.Snapshot.Scan(lower, upper)
 }
 
+// Watch.Observe scans a stream for new messages. A failed scan must not skip them: after the next call, Watch.Due must report
+// that the partition has a backlog and should be claimed.
 func TestObserveRepeatsAFailedScan(t *testing.T) {
 	t.Parallel()
 	db := &flakyStore{DB: memory.New(memory.Options{})}

@@ -24,9 +24,9 @@ type Message struct {
 	Key        string
 	Properties value.Value // an object of strings, or null
 	Payload    []byte
-	JSON       bool        // Payload is JSON text
-	Stamp      clock.Stamp // of the write that stored it; set by Page and Get
-	Tag        delivery.Tag
+	JSON       bool         // Payload is JSON text
+	Stamp      clock.Stamp  // of the write that stored it; set by Page and Get
+	Tag        delivery.Tag // the MQTT publish options
 }
 
 // isRetainedCollection reports whether a collection was made for retained messages. A user's collection of that name has permissions of its own.
@@ -69,8 +69,8 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
 }
 
-// encode returns the document of a message. Concurrent documents merge field by field, so it repeats the whole message in one
-// field, unless the document would then exceed maxBytes.
+// encode returns the document of a message. Concurrent documents merge field by field, which could mix two messages. So the
+// field fabric.RetainedCopy repeats the whole message, unless the document would then exceed maxBytes.
 func encode(m *Message, maxBytes int) value.Value {
 	whole := delivery.Message{Key: []byte(m.Key), Payload: m.Payload, JSON: m.JSON, Tag: m.Tag}
 	members := []value.Member{{Name: "key", Value: value.String(m.Key)}}
@@ -150,8 +150,8 @@ func Get(v *fabric.View, streamName, key string) (m Message, found bool, err err
 	return decode(&d), true, nil
 }
 
-// RemoveEarlier returns the write that deletes the message that stream.TopicsStream has retained for a topic before the topic got a stream of
-// its own. It returns no write if there is no such message.
+// RemoveEarlier returns the write that deletes a topic's retained message from stream.TopicsStream, the default stream that
+// held the topic before it got a stream of its own. It returns no write if there is no such message.
 func RemoveEarlier(f *fabric.Fabric, streamName, key string) ([]fabric.Write, error) {
 	if streamName == stream.TopicsStream {
 		return nil, nil

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Two delayed messages and a failed one must not block the delivery of a stream that is ten windows long.
+// The window is the bounded set of messages that a subscription keeps in memory. Two delayed messages and a failed one must not
+// block the delivery of a stream that is ten windows long. The position moves past them, and lists them in Left.
 func TestDelayedMessagesDoNotHoldTheWindow(t *testing.T) {
 	t.Parallel()
 	const window, total, failing = 100, 1000, 95

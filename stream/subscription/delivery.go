@@ -55,7 +55,7 @@ func (m *Machine) InFlight(number uint64) int {
 }
 
 // Holder returns the consumer to which a message was last delivered, or 0 for none. open is false if the message is done
-// or was never offered.
+// (acknowledged or dead-lettered) or has never entered the window, the messages that the Machine holds in memory.
 func (m *Machine) Holder(id ID) (consumer uint64, open bool) {
 	number, ok := m.find(id)
 	if !ok || m.at(number).state == done {
@@ -317,8 +317,9 @@ func (m *Machine) markDone(it *item) {
 	}
 }
 
-// Fail is a negative acknowledgement: the message is delivered again, after this delay at least. Next returns a dead message
-// again once the failure is stored, even if it was loaded with its attempts used up and no consumer has received it since.
+// Fail is a negative acknowledgement: the message is delivered again, after this delay at least. Fail also accepts a message
+// that is being dead-lettered, even one that was loaded with its attempts used up and has reached no consumer since. Next
+// returns it for dead-lettering again once the failure is stored.
 func (m *Machine) Fail(id ID, delay time.Duration) error {
 	number, ok := m.find(id)
 	if !ok && m.lastOffered.Less(id) || ok && !m.at(number).delivered && m.at(number).state != deadLettering {

@@ -2,8 +2,9 @@ package subscription
 
 import "slices"
 
-// window holds the messages that a machine has in memory, and the order in which it examines them. Messages are numbered in the order
-// in which they were offered.
+// window holds the messages that a subscription's state machine has in memory, and the order in which Machine.Next examines
+// them for delivery. Messages are numbered in the order in which they were added. A delayed or failed message can be parked:
+// stored outside the window, and recalled into it when it is due.
 type window struct {
 	items      []item        // in order; the first is not done
 	numbers    map[ID]uint64 // the number of each item, by ID

@@ -2,7 +2,9 @@ package definitiontest
 
 import "github.com/selvedge-db/selvedge/api/definition"
 
-// AddRegions adds random regions at some of a fabric's locations, and collections and a stream that are placed in them.
+// AddRegions adds random regions to d, the declared contents of a fabric. A region is a geo-partition that only some of the
+// given locations store. AddRegions also adds collections and a stream whose Placement chooses each row's region: by a field
+// (By), by the location that receives the write (Here), or by a hash (ShardBy).
 func AddRegions(rng Source, d *definition.Definition, locations ...string) {
 	g := &generator{rng: rng}
 	regions := g.subset("eu", "us")

@@ -7,9 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// OpenFrom is like Open, for state that a previous version of the program has stored. Queries that are equivalent in both
-// versions keep their entries in the state table. The event-time clocks, the counters and the triggers common to both are kept
-// too. Other queries start empty, and later calls of Run.Do delete the state of removed queries (dropped.go).
+// OpenFrom is like Open, for state that a previous version of the pipeline's program has stored. Each query runs as a chain of
+// operators, whose id identifies its entries in the state table. Queries that are equivalent in both versions keep their ids,
+// and so their state. The event-time clocks, the counters and the triggers common to both are kept too. Other queries start
+// empty, and later calls of Run.Do delete the state of removed queries (dropped.go).
 func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run, error) {
 	old, err := previous.Open(table, stored)
 	if err != nil {
@@ -52,7 +53,8 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	return r, r.Err()
 }
 
-// matchInput returns the input whose clocks an input of the next program takes over, or -1. Among several that read one stream, the name decides.
+// matchInput returns the index of p's input that reads the same stream as next, or -1. next is an input of the new program, and
+// inherits the event-time progress of its match. If several inputs read that stream, the one with the same name wins.
 func (p *Plan) matchInput(next *pipeline.Stream) int {
 	found := -1
 	for i, s := range p.Inputs {

@@ -100,7 +100,8 @@ func (c *arrivalCheck) compare(rows []naiveRow) error {
 	return nil
 }
 
-// checkChain compares a chain of queries with the naive evaluator, and returns the number of result rows.
+// checkChain compares a chain of queries with their naive reference implementations, and returns the number of result rows.
+// Unless the queries keep state indefinitely, they must leave no entries (cells) in the state store.
 func checkChain(t *testing.T, seed uint64, mutate func(*flow.Step), chain ...naiveQuery) (int, error) {
 	program, from := twoStreams, "s"
 	for _, q := range chain {
@@ -190,7 +191,7 @@ func checkNetworkPartition(t *testing.T, q naiveQuery, seed uint64, tamper func(
 
 func TestProvisionalRowsAreFinalized(t *testing.T) {
 	t.Parallel()
-	forget := func(changes *state.Changes) {
+	dropProvisionalState := func(changes *state.Changes) {
 		changes.Cells = slices.DeleteFunc(changes.Cells, func(cell state.Cell) bool { return strings.HasPrefix(string(cell.Key), "\x01wv") })
 	}
 	for window, size := range map[string]int64{"TUMBLING_TIME(50 ms)": 50, "HOPPING_TIME(150 ms, 50 ms)": 150} {
@@ -203,7 +204,7 @@ func TestProvisionalRowsAreFinalized(t *testing.T) {
 		if len(kinds) != 3 {
 			t.Errorf("%s gives only %v", window, kinds)
 		}
-		if checkNetworkPartition(t, q, 0, forget, kinds) == nil {
+		if checkNetworkPartition(t, q, 0, dropProvisionalState, kinds) == nil {
 			t.Errorf("%s: the check misses a provisional row that is never retracted", window)
 		}
 	}

@@ -21,7 +21,9 @@ func newBranchingPattern(base operatorBase) *branchingPattern {
 	return &branchingPattern{matches: newMatches(base, 2)}
 }
 
-// isBranching reports whether matches of a pattern can continue in several ways.
+// isBranching reports whether matches of a pattern can continue in several ways. Adjacent marks a sequence, which allows no
+// other rows between its stages. With Restarts, a match can begin when the previous one has ended. Max is 0 for a stage of
+// exactly one row.
 func isBranching(p *pipeline.Pattern) bool {
 	return p != nil && (p.Adjacent || p.Restarts || slices.ContainsFunc(p.Stages, func(s pipeline.Stage) bool { return s.Max > 0 || s.Pair != "" }))
 }
@@ -40,7 +42,8 @@ func commonField(p *pipeline.Pattern) *ast.Variable {
 	return common
 }
 
-// canTake reports whether the match can accept a row of the given stage next.
+// canTake reports whether the match can accept a row of the given stage next. c.taken counts the rows of its current stage; in
+// a pair, it is 1 if the first stage has matched and 2 if the second has.
 func (c *partialMatch) canTake(stages []pipeline.Stage, stage int) bool {
 	for at, taken := c.stage, c.taken; at <= stage; at, taken = at+1, 0 {
 		s := &stages[at]
@@ -153,7 +156,7 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 		case q.exceedsWithin(c, m.Time):
 			o.drop(c)
 		case c.tooEarly(q.Pattern, m.Time) || s.Absent > 0 && m.Time >= c.Time+s.Absent || !o.extend(c, stage, row, m):
-		case s.Absent > 0 || s.Never:
+		case s.Absent > 0 || s.Never: // the row matches a negated stage: NOT ... FOR, or NOT in a pair
 			o.drop(c)
 		case !c.advance(stages, stage):
 			taken = true

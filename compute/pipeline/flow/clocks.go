@@ -26,8 +26,8 @@ type Source struct {
 // clocks tracks the event time of each source, and derives the watermarks of a partition from the slowest ones. All times are in milliseconds.
 type clocks struct {
 	oneOrigin bool  // the partition has the events of one origin
-	lateness  int64 // see pipeline.Program
-	idleAfter int64 // pipeline.Program.Idle
+	lateness  int64 // how far the watermark stays behind the slowest clock
+	idleAfter int64 // the silence after which a source's clock advances without events, or pipeline.NeverIdle
 
 	list              []sourceClock
 	completeUpto      int64 // the highest Step.Upto, up to which the input is known to be complete; it is the event time of origins that have no clock
@@ -37,7 +37,7 @@ type clocks struct {
 
 	// These are not stored.
 	awaited       []Source // the sources that have unread messages and no clock yet
-	triggeredUpto int64    // the time up to which the triggers have fired
+	triggeredUpto int64    // the time up to which the triggers, streams that emit rows on a schedule, have fired
 	changed       bool     // the clocks have changed since the operators last got their watermarks
 }
 
@@ -138,8 +138,8 @@ func (c *clocks) dropClosedOrigins(closed []clock.Origin, unread []Source) {
 	}
 }
 
-// inputTime returns the time of the slowest clock of an input, and its origin, or 0 if that is not known. An idle input without events
-// holds nothing back, so its time is the constant never.
+// inputTime returns the time of the slowest clock of an input, and that clock's origin, which is 0 if it is not known. An idle
+// input without events holds nothing back, so its time is the constant never, which is later than all others.
 func (c *clocks) inputTime(input int) (at int64, slowest clock.Origin) {
 	for _, s := range c.awaited {
 		if s.Input == input {

@@ -25,7 +25,7 @@ var ErrState = errors.New("the state of the pipeline cannot be read")
 // IsHeader reports whether stored comes from Run.Header, as opposed to the older single-record format (version 1) of Run.State.
 func IsHeader(stored []byte) bool { return len(stored) > 0 && stored[0] == headerVersion }
 
-// Header returns what Open needs besides the cells. It is committed together with them.
+// Header encodes what Open needs besides the cells to restore r, the state of one input partition. It is committed together with them.
 func (r *Run) Header() []byte {
 	b := r.clocks.appendVersion2Fields(r.clocks.append(r.appendPrefixAndCounts(headerVersion), len(r.plan.Inputs)))
 	for _, at := range r.nextFire {
@@ -45,6 +45,8 @@ func (r *Run) appendPrefixAndCounts(version byte) []byte {
 	return appendUints(binary.LittleEndian.AppendUint64([]byte{version}, r.plan.fingerprint), r.Events, r.Rows, r.Late, r.Faults)
 }
 
+// appendWatermarks encodes the operators of one query. Each has its slot, which identifies it within the query, its watermark,
+// and a flag that says whether its advance method still has to be called.
 func (c *chain) appendWatermarks(b []byte) []byte {
 	b = appendUints(b, uint64(len(c.all)))
 	for _, op := range c.all {
@@ -119,7 +121,8 @@ func (r *Run) buildNewChains() {
 	}
 }
 
-// append appends: watermark | highest Step.Upto | origins: id, input if there are several, time of publication, event time.
+// append encodes the event-time clocks: watermark | time up to which the input is complete | origins: id, input if there are
+// several, time of publication, event time.
 func (c *clocks) append(b []byte, inputs int) []byte {
 	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, c.combinedWatermark), c.completeUpto), uint64(len(c.list)))
 	for _, o := range c.list {
@@ -148,6 +151,7 @@ func (c *clocks) read(dec *decoder, inputs int) {
 }
 
 // appendVersion2Fields appends the fields that version 1 states lack: floor | firstUpto | for each origin: whether it is idle.
+// floor is a lower bound for all watermarks, and firstUpto is the time from which an input without events counts as silent.
 func (c *clocks) appendVersion2Fields(b []byte) []byte {
 	b = binary.AppendVarint(binary.AppendVarint(b, c.floor), c.firstUpto)
 	for _, o := range c.list {

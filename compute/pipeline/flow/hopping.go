@@ -173,7 +173,8 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 	})
 }
 
-// combine returns an aggregate over the items of several panes, without copying their cells.
+// combine computes an aggregate that collects values, in a list or a set, over several panes. Each element of panes refers to
+// one pane's values in the state table, where they are read without being copied to other keys.
 func (o *hoppingWindow) combine(f aggregateFunc, panes []items) value.Value {
 	var all []value.Value
 	add := func(v value.Value) bool {

@@ -20,8 +20,8 @@ import (
 type joinBuffer struct {
 	operatorBase
 	rows      state.Timers
-	scope     []byte // of the current row
-	shortcuts shortcuts
+	scope     []byte    // of the current row
+	shortcuts shortcuts // in-memory skip pointers into the lists
 }
 
 const (

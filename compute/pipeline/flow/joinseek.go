@@ -2,9 +2,9 @@ package flow
 
 import "sort"
 
-// shortcuts are skip pointers into the linked lists of a joinBuffer. Without them, each row of a backlog would scan all newer
-// rows with its key, which pile up while the publishing location is unreachable. They are not stored, and losing them only
-// costs time.
+// shortcuts are skip pointers into a joinBuffer, which keeps the rows of a stream join in one linked list per side and join
+// key, latest expiry first. Without them, each row of a backlog would scan all newer rows with its key, which pile up while the
+// publishing location is unreachable. They are not stored, and losing them only costs time.
 type shortcuts struct {
 	byScope [2]map[string][]shortcut // for each side, by encoded join key (scope), in list order
 	count   int
@@ -41,8 +41,8 @@ func (s *shortcuts) adjustForInsert(x *bufferedRow) {
 	}
 }
 
-// seek skips the leading rows of the current scope's list whose times are later than after. It returns the last of them, or else the head.
-// The argument after is at least the watermark, so the skipped rows have not expired.
+// seek skips the leading rows of the current join key's list whose event times are later than after. It returns a link to the
+// last of them, or else head. The argument after is at least the watermark, so the skipped rows have not expired.
 func (o *joinBuffer) seek(side int, head link, after int64) link {
 	if o.isCountBased(side) || head.number == 0 || head.expiry <= o.expiryOf(side, after) {
 		return head

@@ -35,7 +35,8 @@ const (
 
 var errLongMatch = fmt.Errorf("a match of the pattern has more than %d MiB: limit how often a row repeats, as in a=stream<1:100>", maxMatchBytes>>20)
 
-// partialMatch is a match that lacks some of its rows.
+// partialMatch is a match that lacks some of its rows. A pair is two stages joined by AND or OR. A pattern is branching if its
+// matches can continue in several ways, as with pairs or repeated stages.
 type partialMatch struct {
 	eventMeta           // of the last row
 	firstTime    int64  // the time of the first row

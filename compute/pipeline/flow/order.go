@@ -14,7 +14,8 @@ const maxTrustedGapMillis = 100
 
 // MergeTimes returns a sort key for each waiting event of one input. The caller merges its inputs by these times, earliest
 // first, so that the backlog of one stream does not make the events of another late. All times are 0 if the program needs its
-// events in publication order.
+// events in publication order. An event has a publication time, Event.At, and may have an event time: Event.Time, or the
+// payload field with the index input.Time.
 func (p *Plan) MergeTimes(events []Event) []int64 {
 	times := make([]int64, len(events))
 	if len(events) == 0 || !p.mergesByEventTime() {

@@ -12,7 +12,8 @@ import (
 //
 //	unmatchedSpace: a timer (when it leaves its window, part | side | link.number) -> depth | fields
 //
-// In a count-based window the timer never fires, because a row leaves only when another displaces it.
+// link.number numbers the buffered rows in arrival order, and depth counts the pipelines that a row has passed through. In a
+// count-based window the timer never fires, because a row leaves only when another displaces it.
 const unmatchedSpace = 'u'
 
 // waitsForPartner reports whether the rows of a side wait for a partner.

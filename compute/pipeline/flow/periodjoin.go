@@ -11,11 +11,14 @@ import (
 // KeysAfter, as the field of Step.Find, asks for the documents whose keys sort after the value.
 const KeysAfter = "_key >"
 
-// The key of an aggregation's document begins with pipeline.PeriodPrefix. That prefix plus periodEnd sorts after all keys of the period.
+// CREATE AGGREGATION stores one document per time bucket (period) and GROUP BY group. Its key begins with
+// pipeline.PeriodPrefix, followed by pipeline.GroupPrefix. The period's prefix plus periodEnd sorts after all keys of that
+// period.
 const periodEnd = "~"
 
-// periodDocuments returns the documents of a CREATE AGGREGATION table, one per period and group, that a row joins with. ok is
-// false if the table cannot be read by key range.
+// periodDocuments returns the documents of an aggregation that a row joins with. q.periods evaluates to the two times of the
+// join's WITHIN clause, followed by the values of the leading GROUP BY columns. ok is false if the table cannot be read by key
+// range.
 func (q *query) periodDocuments(r *Run, row []value.Value) (out []value.Value, ok bool) {
 	values := make([]value.Value, len(q.periods))
 	for i, eval := range q.periods {

@@ -17,11 +17,11 @@ type Plan struct {
 	Inputs       []*pipeline.Stream // the streams of the fabric that the program reads
 	shape        closure.Shape
 	inputReaders [][]streamReader // the readers of each of Inputs
-	allInputs    upstream
+	allInputs    upstream         // all inputs, as the sources of a watermark
 	triggers     []trigger
 	queries      []query
 	layout       uint64 // a hash of the layout of its states
-	fingerprint  uint64 // stored with each state; see namedFingerprint
+	fingerprint  uint64 // a hash of layout and of the input, trigger or query at each position; stored with each state
 }
 
 // query is a compiled query.
@@ -33,16 +33,16 @@ type query struct {
 	fields         []closure.Eval  // compute the fields of a row that other queries read
 	emit           closure.Emit    // encodes a row that leaves the program; nil if no rows leave it
 	key            closure.Eval    // the value that a join looks up, or the list that a tokenizer splits; nil for none
-	periods        []closure.Eval  // pipeline.Join.Periods
+	periods        []closure.Eval  // select the time buckets that a join reads from an aggregation; see pipeline.Join.Periods
 	unique         closure.Eval    // the unique key of a window; nil for none
 	on             closure.Test    // the condition of the join
 	stages         []closure.Test  // the condition of each pattern stage; nil for none
-	isBranching    bool            // its pattern needs the operator branchingPattern
+	isBranching    bool            // a partial match of its pattern can continue in several ways
 	commonField    *ast.Variable   // the field by which branching matches are indexed
 	sides          [2]closure.Test // the filter of each joined stream; nil for none
 	downstream     []streamReader  // the readers of Into
 	number         int             // its index in Plan.queries
-	identity       identity        // of a stateful query
+	identity       identity        // identifies a stateful query independently of its position in the program
 	lag            int64           // how far rows from other queries may lag behind the clock, in milliseconds
 	ownLag         int64           // the lag that this query adds to its results
 	patternLag     int64           // the part of ownLag that rows have when they reach its window

@@ -28,8 +28,8 @@ type Revision struct {
 
 // previewer is a window that can emit provisional rows, or previews: early results while an unreachable location holds back the watermark.
 type previewer interface {
-	// preview emits provisional rows, once for each group, for the windows that a watermark at mark would close. It returns false if
-	// the step reached its size limits first.
+	// preview emits provisional rows, once for each group, for the windows that a watermark at mark would close. It returns false
+	// if the step, the pipeline's current transaction, reached its size limits first.
 	preview(mark int64) (done bool)
 }
 
@@ -39,8 +39,9 @@ func (q *query) canPreview() bool {
 	return periodic && q.Rate == nil && q.Into.Output && !q.Into.Table && q.Into.Sink.Kind == "" && q.Into.Connector == nil
 }
 
-// preview emits provisional rows if Step.Upto lags by more than Program.Provisional, as it does while a location is unreachable.
-// It emits them for the windows that would close if the input were complete up to Step.UptoAt minus Program.Provisional.
+// preview emits provisional rows if the input lags by more than the delay Program.Provisional, as it does while a location is
+// unreachable. The input is complete up to Step.Upto, as observed at the time Step.UptoAt. preview emits the rows of the
+// windows that would close if the input lagged by only that delay.
 func (s *Step) preview(r *Run) (done bool) {
 	assumed := s.UptoAt - r.plan.Program.Provisional
 	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.completeUpto >= assumed {
@@ -124,8 +125,8 @@ func newRevision(kind RevisionKind, key []byte) *Revision {
 	return &Revision{kind, hex.EncodeToString(sum[:idBytes])}
 }
 
-// emit calls emitGroup, and marks and stores its row as provisional. It does nothing if the state has reached Run.MaxBytes.
-// It discards faults: only the final row reports them.
+// emit calls emitGroup, and marks and stores its row as provisional. It does nothing if the state has reached Run.MaxBytes. It
+// discards faults, the errors in computing the row: only the final row reports them.
 func (p previews) emit(at groupPosition, emitGroup func()) {
 	if p.table.Bytes() >= p.r.MaxBytes {
 		return
@@ -157,7 +158,7 @@ func (p previews) finalize(at groupPosition, first int) {
 	out.Rows = append(out.Rows, withStepText(p.r, row))
 }
 
-// retraction returns the retraction of the provisional row in a cell. Its text points into the cell.
+// retraction returns the retraction of a provisional row. cell decodes the row's entry in the state table, whose bytes the result's Text aliases.
 func retraction(key []byte, cell decoder) Row {
 	into, m := formerOutput(string(cell.text()), string(cell.text())), cell.meta()
 	return Row{Into: into, Text: cell.b, eventMeta: m, Revision: newRevision(Retracted, key)}

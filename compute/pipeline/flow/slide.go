@@ -41,11 +41,12 @@ func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 }
 
-// insert adds the current row to its group, and moves the frame to the window that ends with that row.
+// insert adds the current row to its group, and moves the frame to the window that ends with that row. A group's rows form a
+// linked list that begins at o.oldest, and the frame runs from o.first to o.last. The row id 0 means none.
 func (o *slidingWindow) insert(m eventMeta) {
 	o.loadGroup()
 	defer o.storeGroup()
-	if o.q.ignoresTime() {
+	if o.q.ignoresTime() { // the window's size is a number of rows
 		if o.push(m); o.size() > o.q.Window.Size {
 			o.dropOldest(o.row(o.oldest))
 		}
@@ -101,7 +102,7 @@ func (o *slidingWindow) dropOldest(x linkedRow) {
 // advance drops the rows that no window can hold any more.
 func (o *slidingWindow) advance() bool {
 	return o.expiry.Fire(o.watermark, func(_ int64, scope, _ []byte) bool {
-		if o.r.stepFull() {
+		if o.r.stepFull() { // the current transaction should end
 			return false
 		}
 		o.scope = append(o.scope[:0], scope...)

@@ -51,6 +51,9 @@ func (o *streamJoin) evaluateScope(side int, row []value.Value) bool {
 	return !key.IsNull()
 }
 
+// processRow joins a row with the buffered rows of the other side, and buffers it if later rows can match it. port is asLeft or
+// asRight. Each side keeps its buffered rows in one linked list for each key (o.scope), and heads are the starts of those two
+// lists.
 func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	r, side := o.r, asLeft-port
 	own, other := &o.q.StreamJoin.Sides[side], &o.q.StreamJoin.Sides[1-side]

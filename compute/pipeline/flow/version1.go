@@ -33,7 +33,8 @@ type version1Operator interface {
 	exportSections() map[string][]byte
 }
 
-// memoryState holds the cells of a run whose state is stored in version 1.
+// memoryState holds the table entries of a Run that is stored in version 1. A Run is the state of a stream processing program
+// for one partition of its input.
 type memoryState struct {
 	cells      state.Memory
 	table      *state.Table
@@ -48,8 +49,8 @@ func (p *Plan) New() *Run {
 	return r
 }
 
-// NewTrial is like New, for a trial run that is never stored. Its watermarks and reordering work as they do with a state table,
-// and its inputs become idle as soon as they are drained.
+// NewTrial is like New, for a dry run whose state is never stored. Its watermarks and reordering work as they do with a state
+// table, and its inputs become idle as soon as they are drained.
 func (p *Plan) NewTrial() *Run {
 	r := p.New()
 	r.version1, r.clocks.idleAfter = false, 0

@@ -14,8 +14,10 @@ import (
 //	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if it has a length, the key of each row by arrival
 //	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of a snapshot
 
-// exportMatches encodes the sections of a pattern. stages is the number of stages that have lists of their own, and appendRest
-// encodes what follows the times and depth of a match.
+// exportMatches encodes the partial matches of a pattern, which is a sequence of row conditions called stages. In the format
+// above, begun says that a match has started, taken is the progress within the current stage, and depth is a row's hop count
+// through pipelines. stages is the number of stages that have lists of their own, and appendRest encodes what follows the times
+// and depth of a match.
 func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partialMatch) []byte) map[string][]byte {
 	type section struct {
 		begun bool
@@ -143,11 +145,11 @@ func (o *streamJoin) importSection(dec *decoder, _ int64) {
 	}
 }
 
-// rateSection collects the version 1 section of an output rate during export.
+// rateSection collects the version 1 section of an output rate, the operator for OUTPUT ... EVERY, during export.
 type rateSection struct {
 	starts  []int64 // of the periods
 	periods []encodedList
-	latest  encodedList
+	latest  encodedList // the latest row of each group, for OUTPUT SNAPSHOT
 }
 
 // period returns the rows of a period, which is the last one or a new one.

@@ -22,7 +22,9 @@ const (
 // position addresses a record. Segment numbers wrap around.
 type position struct{ segment, offset uint32 }
 
-// shard is one hash partition of the cache, with its own lock and budget.
+// shard is one hash partition of the cache, with its own lock and budget. It appends records to fixed-size segments, and evicts
+// the oldest segment when it is full. A Version orders the writes of the store; a cached record is valid only for readers at or
+// above its minVersion.
 type shard struct {
 	budget, segmentBytes int
 
@@ -31,7 +33,7 @@ type shard struct {
 	segments           [][]byte            // the oldest first
 	first              uint32              // the number of segments[0]
 	hits, misses       int64
-	offers             uint64
+	offers             uint64              // counts the candidates for admission; see shouldAdmit
 	lastRangeDelete    Version             // the last write that deleted a range
 	lastWrite          [stripes]Version    // by hash, the last write of any key, cached or not
 	absentFingerprints [absentSlots]uint16 // by hash, the fingerprint of the last key that the store did not have
