@@ -13,7 +13,7 @@ import (
 
 // In a location of several machines, the leader is called the owner. Each fabric runs on one machine, and the others have a read replica (a followed copy): see package routing.
 
-// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the fabric is moving or on another machine.
+// authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the request must wait or run on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {

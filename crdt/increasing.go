@@ -101,7 +101,7 @@ func (s *Slots) eligible() []Candidate {
 	})
 }
 
-// highest returns the value of an increasing field: the best of the eligible candidates and of base, the value assigned at
+// highest returns the value of an increasing field: the best among the eligible candidates and base, the value assigned at
 // stamp. The contest c ranks them. The field is absent if it was sealed before any raise.
 func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *Slots) (value.Value, bool) {
 	if present && len(s.Seals) > 0 && s.Seals[0].excludes(stamp) {

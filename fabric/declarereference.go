@@ -24,9 +24,9 @@ type referenceDeclaration struct {
 	coll  *schema.Collection // the existing collection, or the one that the write creates
 }
 
-// declareReferences validates a write of a schema document against the references, which are stored among the collection's
-// constraints (promises). It sets Since in new references to the time of their declaration: parents that were removed before
-// then stay removed.
+// declareReferences runs a referenceDeclaration for w. References are stored among the collection's constraints (promises).
+// declareReferences sets Since in new references to the time of their declaration: parents that were removed before then stay
+// removed.
 func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	d := referenceDeclaration{core: ps.core, p: p, write: w}
 	if w.Op == Insert {

@@ -63,7 +63,7 @@ func isReadList(ch *codec.Change) bool {
 	return ch.Kind == codec.Document && ch.Collection == OwnersCollection && ch.Key == readsKey && len(ch.Ops) == 1
 }
 
-// loggedReads extracts two changes from the local part of a log record: the list of reads, and the marker which says that the
+// loggedReads extracts two changes from the local part of a log record: the list of reads, and the marker that says that the
 // commit holds independent writes of a bulk request.
 func loggedReads(local []byte) ([]codec.Change, error) {
 	changes, err := codec.DecodeChanges(local)

@@ -8,8 +8,8 @@ import (
 )
 
 // MessageCount is a query for the number of a stream's messages that match each selection, a filter by publishing location, key
-// group or version vector. It covers the batches numbered From and higher; a batch is what one transaction publishes to the
-// stream.
+// group or version vector. The query covers the batches numbered From and higher; a batch is what one transaction publishes to
+// the stream.
 type MessageCount struct {
 	From       uint64
 	Selections []messages.Selection

@@ -81,7 +81,7 @@ func TestEvictedLocationDoesNotStayInATenant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Counted lists the members that must have a write before it is stable, or fully replicated.
+	// Counted lists the members that must have a write before it is stable (fully replicated).
 	eventually(t, "only fra counts for stability", func() bool { return len(tenant.Status().Members.Counted()) == 1 })
 
 	s.stop("syd")

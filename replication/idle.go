@@ -18,7 +18,7 @@ const (
 
 // MaxIdleAgeMs is how stale the copy of a healthy member's log can appear in an idle fabric. Each report echoes the send time
 // of the last one in the other direction, and proves freshness only as of that time. The age therefore reaches two intervals
-// and a round trip, for which the failure detector's timeout, deafAfter, is allowed.
+// plus a round trip. The failure detector's timeout, deafAfter, is the allowance for that round trip.
 const MaxIdleAgeMs = 2*idleReportInterval + deafAfter
 
 // suspension is the agreement with one peer to do without heartbeats.

@@ -18,8 +18,8 @@ import (
 // RegionMutants lists the bugs that can be injected into a run with regions.
 //
 // A region is a child fabric that only some locations, its members, store. In the descriptions, a subject is a person whose
-// documents are moved or erased. Its fence is the record that blocks access to them, and it is closed once it is moved or
-// erased. A receipt shows the progress of an erasure in all regions. A write is stable when all members have it, which they
+// documents are moved or erased. Its fence is the record that blocks access to them, and the subject is closed once it is moved
+// or erased. A receipt shows the progress of an erasure in all regions. A write is stable when all members have it, which they
 // learn from each other's progress reports. A salvage file holds the unreplicated writes of an evicted location. A session
 // token has sections for a limited number of fabrics, and a promise is a declared constraint.
 func RegionMutants() []Mutant {

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// TokenOf returns the provider token, a JWT of an external identity provider, in an Authorization header, or "".
+// TokenOf returns an external identity provider's JWT from an Authorization header, or "".
 func TokenOf(authorization string) string {
 	scheme, token, _ := strings.Cut(authorization, " ")
 	if token = strings.TrimSpace(token); strings.EqualFold(scheme, "bearer") && issuer.IsToken(token) {

@@ -43,7 +43,7 @@ type Report struct {
 // requests, such as feeds and WebSockets.
 type increment struct {
 	Counters
-	Background uint64 // how often background work has run
+	Background uint64 // how many times background work has run
 	InPeriod   rates  // the part since the start of the minute or day
 }
 

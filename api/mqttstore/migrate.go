@@ -26,8 +26,8 @@ type legacyFilter struct {
 // in use, so migrate stores each as an in-flight delivery whose PUBREL must be repeated.
 const legacyPacketIDs = 64
 
-// legacySession collects the subscriptions of one session in the current format. head has its owner, expiry and topic filters;
-// progress has its read positions and unacknowledged messages.
+// legacySession collects the legacy subscriptions of one session, converted to the current format. head has its owner, expiry
+// and topic filters; progress has its read positions and unacknowledged messages.
 type legacySession struct {
 	head      head
 	progress  Progress

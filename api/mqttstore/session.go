@@ -220,8 +220,8 @@ func (n *Session) save(w *writeBatch, h *head, p *Progress, advanceHolds bool) e
 	return err
 }
 
-// stage adds h and p to w unless they are nil, and returns a function to call after the commit. Holds, which keep retention
-// from deleting undelivered messages, normally move forward only with advanceHolds, because that writes two more records.
+// stage adds h and p to w unless they are nil, and returns a function to call after the commit. Holds normally move forward
+// only with advanceHolds, because that writes two more records.
 func (n *Session) stage(w *writeBatch, h *head, p *Progress, advanceHolds bool) (committed func(), err error) {
 	nextHolds, progress, parked := n.holds, n.progress, n.Parked
 	if p != nil {

@@ -207,7 +207,7 @@ func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	return len(hashes) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
 }
 
-// purge purges due subjects from the local files, and commits this location's confirmation. If now is true, it takes those that
+// purge removes due subjects from the local files, and commits this location's confirmation. If now is true, it takes those that
 // must not wait for the log's retention to pass; otherwise it takes the rest.
 func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now bool) error {
 	var hashes []string

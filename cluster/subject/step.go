@@ -18,7 +18,7 @@ type Step struct {
 	Done   bool      // the subject is no longer active
 }
 
-// Active returns the subjects whose move or erasure has steps left, as the hashes of their names. Each has a record, the
+// Active returns the subjects whose move or erasure has steps left, as the hashes of their names. Each subject has a record, the
 // document that stores its progress. Only the location that owns the record takes those steps.
 func (s *State) Active() ([]string, error) { return s.keysWithPrefix(activePrefix) }
 

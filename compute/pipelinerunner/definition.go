@@ -59,7 +59,7 @@ func Compile(text string) (*flow.Plan, error) {
 	return flow.Compile(program)
 }
 
-// SubscribedStream returns the one stream that the pipeline subscribes to. It is empty with the placement "everywhere", with
+// SubscribedStream returns the one stream that the pipeline subscribes to. It returns "" for the placement "everywhere", under
 // which each location runs the pipeline independently.
 func (d *Definition) SubscribedStream(plan *flow.Plan) string {
 	switch {

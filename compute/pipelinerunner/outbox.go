@@ -49,7 +49,7 @@ func outboxSinks(plan *flow.Plan) (sinks []string) {
 	return sinks
 }
 
-// sinks lists the outbox sinks of a stored pipeline: those of its current SQL program, d.Text, and its former sinks. These
+// sinks lists the outbox sinks of a stored pipeline: those of its current SQL program, d.Text, and its former sinks. The latter
 // appear only in earlier programs, but may still have rows in the outbox.
 func (d *Definition) sinks() []string {
 	sinks := splitList(d.formerSinks)

@@ -17,7 +17,7 @@ import (
 // defaultStepEvents is the default of Program.StepEvents.
 const defaultStepEvents = 5000
 
-// Program is the compiled SQL text of a stored pipeline, its Definition. A Processor runs it for one partition. All processors
+// Program is the compiled SQL text of a stored pipeline (a Definition). A Processor runs it for one partition. All processors
 // of a pipeline at one location share the Program, on one goroutine.
 type Program struct {
 	// StepEvents is the target size of a step (one transaction): the average number of messages per key group (hash partition)

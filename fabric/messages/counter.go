@@ -37,7 +37,7 @@ const (
 
 // Counter counts the messages of a stream in logarithmic time. A batch is what one transaction published, and batches are
 // numbered in order of arrival. Counter caches sums in a tree over these numbers. Each sum is computed by the first count that
-// needs it, so publishing pays nothing. It is not safe for concurrent use.
+// needs it, so publishing pays nothing. A Counter is not safe for concurrent use.
 type Counter struct {
 	Log       Log
 	Truncated clock.Stamp // earlier batches do not count

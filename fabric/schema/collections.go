@@ -26,7 +26,7 @@ type Schema struct {
 	placed int
 }
 
-// nameEntry is what the schema knows of a name. A name that is dropped and created again gets the next generation number.
+// nameEntry is what the schema knows of a name. A collection that is dropped and created again gets the next generation number.
 type nameEntry struct {
 	newest uint32 // highest generation, dropped ones included
 	// live lists the live collections with that name; the name resolves to the first. The slice is replaced, never

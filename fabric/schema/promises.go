@@ -299,7 +299,7 @@ func UniqueName(fields []string) string {
 }
 
 // addUniqueIndexes adds an index for the values of each unique key. The index itself is not unique, because two documents may
-// share a value until the promise is active, which means that no stored or in-flight write violates it.
+// share a value until the promise is active. A promise becomes active once no stored or in-flight write violates it.
 func (c *Collection) addUniqueIndexes(numbers Numbers) {
 	for _, fields := range c.Promises.Unique {
 		c.addIndex(Index{IndexSpec: IndexSpec{Name: UniqueName(fields), Type: Persistent, Fields: fields, Sparse: true}}, numbers)

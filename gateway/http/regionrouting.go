@@ -90,7 +90,7 @@ func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *fo
 	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
 }
 
-// sendPart runs the subrequest part in a region, and adds its session token to that of the request. It may be called
+// sendPart runs part, a subrequest, in a region, and adds its session token to that of the request. It may be called
 // concurrently. Call it within api.WaitForClient, which frees the request's processor slot, because the subrequest needs one of
 // its own.
 func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {

@@ -7,11 +7,11 @@ const (
 	socketTopic   = "/persistent/{tenant}/{namespace}/{collection}"
 )
 
-// streamOperations are the operations on streams. {collection} is the name of a stream, with or without the prefix c8globals.
-// or c8locals. A place is a position in a stream. A room is a channel for presence and for broadcasts that are not stored; its
-// guests are the connected clients. Also lists alias routes, Hidden omits an operation from the OpenAPI document, and Alone
-// excludes it from batches and background jobs. Reserved keeps the last word of a path from matching a parameter of another
-// route.
+// streamOperations are the operations on streams. {collection} is the name of a stream, with or without the prefix "c8globals."
+// or "c8locals.". A place is a position in a stream. A room is a channel for presence and for broadcasts that are not stored;
+// its guests are the connected clients. The field Also lists alias routes, Hidden omits an operation from the OpenAPI document,
+// and Alone excludes it from batches and background jobs. Reserved keeps the last word of a path from matching a parameter of
+// another route.
 var streamOperations = []Operation{
 	{Method: "GET", Path: "/streams", ID: "listStreams", Summary: "Lists streams.", Query: `global?: boolean`, Replies: `200 {...Ok, result: [Stream]}`},
 	{Method: "POST", Path: streamPath, ID: "createStream", Summary: "Makes a stream: at all locations, or with global=false at this one alone. With compact=true it keeps the last message of each key beyond the retention. A body may give it a placement.", Query: `global?: boolean, retention?: string, compact?: boolean`, Replies: `202 {...Ok, result: {stream-id: string}}`},

@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
-// filtersAbove returns the filters that directly follow node i, up to the first one that may fail or is not steady. An
+// filtersAbove returns the filters that directly follow node i, stopping before the first one that may fail or is not steady. An
 // expression is steady if it can be moved, repeated or skipped without changing the outcome.
 func (w rewriter) filtersAbove(p *Plan, i int) []*Filter {
 	var out []*Filter

@@ -38,7 +38,7 @@ type runner struct {
 	leftAt         time.Duration // when a consumer last left
 	storedAt       time.Duration
 	storedChange   uint64 // the machine's change number in the last stored position
-	skippedChanges uint64 // how many changes since then only skipped messages that the filter Config.Wanted rejects
+	skippedChanges uint64 // counts the changes since then that only skipped messages that the filter Config.Wanted rejects
 	round          uint64 // counts the iterations of run
 
 	// Only the runner's goroutine uses the fields below.

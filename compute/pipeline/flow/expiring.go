@@ -11,8 +11,8 @@ import (
 
 // expiringWindow is a sliding window that tracks when each row leaves. A query needs it if it emits a result for each leaving
 // row (EXPIRED EVENTS), keeps one row per unique key, or has a shared window, whose size counts the rows of all GROUP BY groups
-// together. The embedded frames stores each group's rows, as the arguments of its aggregate functions, and aggregates all of
-// them. Each row also has an entry that says when it leaves.
+// together. The embedded field frames stores each group's rows, as the arguments of its aggregate functions, and aggregates all
+// of them. Each row also has an entry that says when it leaves.
 //
 // A time-based window handles arrivals and departures in event-time order, as the watermark passes them. Its keys in the state table are:
 //

@@ -106,8 +106,8 @@ func byKey(a, b value.Value) int {
 }
 
 // storedCandidates returns the stored documents that a row can match. For the table of a CREATE AGGREGATION, these are the
-// documents of the time buckets (periods) that the row selects. Otherwise they are those whose join field equals wanted, or all
-// if the join has no such field.
+// documents of the time buckets (periods) that the row selects. Otherwise they are the documents whose join field equals
+// wanted, or all documents if the join has no such field.
 func (r *Run) storedCandidates(q *query, row []value.Value, wanted value.Value) (out []value.Value) {
 	j := q.Join
 	if j.Periods != nil {

@@ -23,8 +23,8 @@ const (
 type position struct{ segment, offset uint32 }
 
 // shard is one hash partition of the cache, with its own lock and budget. It appends records to fixed-size segments, and evicts
-// the oldest segment when it is full. A Version orders the writes of the store; a cached record is valid only for readers at or
-// above its minVersion.
+// the oldest segment when the budget is used up. A Version orders the writes of the store; a cached record is valid only for
+// readers at or above its minVersion.
 type shard struct {
 	budget, segmentBytes int
 
