@@ -40,8 +40,8 @@ func (e *environment) reset() bool {
 func (e *environment) fail(err error) { *e.Failed = err }
 
 func (e *environment) allocate(bytes int) error {
-	if bytes > maxAllocationBytes || bytes > maxEvaluationBytes-e.Allocated {
-		e.fail(fmt.Errorf("memory limit: the expression needs %d bytes in addition to %d", bytes, e.Allocated))
+	if used := e.Allocated + e.Cached; bytes > maxAllocationBytes || bytes > maxEvaluationBytes-used {
+		e.fail(fmt.Errorf("memory limit: the expression needs %d bytes in addition to %d", bytes, used))
 		return *e.Failed
 	}
 	e.Allocated += bytes

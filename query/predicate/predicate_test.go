@@ -107,3 +107,18 @@ func TestTemporaryValuesOfExpansionsDoNotAddUp(t *testing.T) {
 		}
 	}
 }
+
+func TestCachedConstantsCountTowardsTheLimit(t *testing.T) {
+	t.Parallel()
+	// Each constant takes 4 MB, and stays in memory after the filter that computed it.
+	conjunct := "LENGTH(items[* FILTER CURRENT != REPEAT(REPEAT('x', 1000), 4000)]) == 1"
+	for constants, want := range map[int]bool{2: true, 80: false} {
+		p, err := predicate.Compile(strings.Repeat(conjunct+" AND ", constants-1) + conjunct)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := p.Holds(parsed(t, `{"items":["a"]}`)); got != want {
+			t.Errorf("with %d constants the check gives %v, want %v", constants, got, want)
+		}
+	}
+}

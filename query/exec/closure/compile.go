@@ -31,8 +31,9 @@ type Env struct {
 	Failed *error
 	// Grow asks for the memory of arrays that expansions make; an error has been put where Failed says.
 	Grow func(bytes int) error
-	// Allocated is a byte count that Grow may keep. Expansions subtract the temporary values of each element from it.
-	Allocated int
+	// Allocated is a byte count that Grow may keep. Expansions subtract what they know to be temporary, and the bytes of
+	// values that are computed once move to Cached.
+	Allocated, Cached int
 	// Hold asks for memory that is held until the run ends, or gives it back when bytes is negative; nil for no count.
 	Hold func(bytes int) error
 	// Inner is for whoever compiles subqueries within expressions.
@@ -317,7 +318,9 @@ func (c *Compiler) computeOnce(x ast.Expr) (Eval, error) {
 	c.Shape.once++
 	return func(e *Env, row []value.Value) value.Value {
 		if !e.hasOnce[i] {
+			before := e.Allocated
 			e.once[i], e.hasOnce[i] = f(e, row), true
+			e.Cached, e.Allocated = e.Cached+e.Allocated-before, before
 		}
 		return e.once[i]
 	}, nil

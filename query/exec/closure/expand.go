@@ -71,7 +71,7 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 		}
 		before := e.Allocated
 		passes := s.filter == nil || s.filter(e, row)
-		e.Allocated = before // a filter keeps nothing that it allocates
+		e.Allocated = before // the result refers to nothing that the filter allocated
 		if !passes {
 			continue
 		}
