@@ -374,3 +374,15 @@ func TestGenerate(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownCommandIsReportedBeforeItsFlags(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"stream truncate x --url U": `there is no command "selvedge stream truncate"`,
+		"function list --url U":     `there is no command "selvedge function"; did you mean fn?`,
+		"stream --bogus":            "unknown flag: --bogus",
+		"stream create x --bogus":   "unknown flag: --bogus",
+	} {
+		runWith(t, "", nil, strings.Fields(line)...).want(t, exitUsage, want)
+	}
+}

@@ -165,6 +165,9 @@ func all(c *cobra.Command) []*cobra.Command {
 func (a *app) asUsage(c *cobra.Command) {
 	c.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		a.cmd = cmd
+		if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 { // the arguments before the bad flag
+			return unknownCommand(cmd, args[0])
+		}
 		return usageError{flagError(cmd, err)}
 	})
 	check := c.Args
@@ -174,7 +177,7 @@ func (a *app) asUsage(c *cobra.Command) {
 	c.Args = func(cmd *cobra.Command, args []string) error {
 		a.cmd = cmd
 		if cmd.HasSubCommands() && len(args) > 0 {
-			return usagef("there is no command %q%s", strings.TrimSpace(cmd.CommandPath()+" "+args[0]), suggestion(cmd, args[0]))
+			return unknownCommand(cmd, args[0])
 		}
 		err := check(cmd, args)
 		if err == nil {
@@ -186,6 +189,10 @@ func (a *app) asUsage(c *cobra.Command) {
 		}
 		return advise(usagef("%w; usage: %s", own.err, cmd.UseLine()), "for example: %s; %s --help tells more", firstExample(cmd), cmd.CommandPath())
 	}
+}
+
+func unknownCommand(parent *cobra.Command, name string) error {
+	return usagef("there is no command %q%s", strings.TrimSpace(parent.CommandPath()+" "+name), suggestion(parent, name))
 }
 
 // called is how a command is called, without the name of the program.
