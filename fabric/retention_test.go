@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/layout"
+	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
 // readPosition returns the stored position (consumer offset) of a stream's reader.
@@ -257,4 +259,90 @@ func newReplicaWithLongTruncation(t *testing.T) *replica {
 	b.do(func() error { _, err := b.core.Truncate("s", b.wall); return err })
 	exchange([]*replica{a, b})
 	return a
+}
+
+func (r *replica) collectionNamed(name string) *fabric.Collection {
+	v := r.core.NewView(r.wall)
+	defer func() { _ = v.Close() }()
+	coll, _ := v.Collection(name)
+	return coll
+}
+
+func TestRemoteTruncationWakesReaders(t *testing.T) {
+	t.Parallel()
+	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
+	a.found()
+	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "s", Type: 2, Stream: &fabric.StreamSpec{}}, nil))
+	a.publish("s", "early")
+	a.join(b)
+	coll := b.collectionNamed("s")
+	changed := b.core.Streams().Watch(coll)
+	a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
+	exchange([]*replica{a, b})
+	select {
+	case <-changed:
+	default:
+		t.Error("the truncation woke no reader")
+	}
+	if got, want := b.core.Streams().RecentTruncation(coll), a.core.Streams().RecentTruncation(a.collectionNamed("s")); got != want || got.IsZero() {
+		t.Errorf("the truncation has the stamp %s, want %s", got, want)
+	}
+}
+
+// Earlier versions could leave a batch before Head.First, where neither retention nor a later truncation deleted it.
+func TestUpkeepRepairsHeadThatPassedABatch(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name                    string
+		compact, truncatedAgain bool
+		want, wantExpired       int64
+	}{
+		{name: "kept", want: 1},
+		{name: "truncated again", truncatedAgain: true},
+		{name: "compacted", compact: true, want: 1, wantExpired: 1},
+		{name: "compacted and truncated again", compact: true, truncatedAgain: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			a := newReplicaWithLongTruncation(t)
+			a.setCompaction("s", c.compact)
+			a.upkeep()
+			coll := a.collectionNamed("s")
+			log := messages.Log{Keys: layout.NewKeys(3), Collection: coll.Number}
+			head, err := log.Head(a.db)
+			if err != nil {
+				t.Fatal(err)
+			}
+			head.First = head.Next
+			put, batch := log.SetHead(head), a.db.NewBatch()
+			batch.Set(put.Key, put.Value)
+			if _, err := a.db.Apply(batch); err != nil {
+				t.Fatal(err)
+			}
+			if c.truncatedAgain {
+				a.do(func() error { _, err := a.core.Truncate("s", a.wall); return err })
+				a.upkeep()
+			}
+			a.open()
+			a.renew()
+			backlog := func() int64 {
+				v := a.core.NewView(a.wall)
+				defer func() { _ = v.Close() }()
+				counts, err := fabric.MessageCount{Selections: []messages.Selection{{}}}.Run(v, coll)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return counts[0]
+			}
+			backlog() // fills the counter's cache before the repair
+			if a.upkeep(); a.count("s") != c.want || backlog() != c.want {
+				t.Errorf("the count is %d and the backlog %d, want %d", a.count("s"), backlog(), c.want)
+			}
+			a.wall += (7 * 24 * time.Hour).Milliseconds()
+			a.renew()
+			if a.upkeep(); a.count("s") != c.wantExpired {
+				t.Errorf("the count is %d after the retention, want %d", a.count("s"), c.wantExpired)
+			}
+		})
+	}
 }

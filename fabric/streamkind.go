@@ -159,9 +159,18 @@ func (streamKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 
 // truncate deletes nothing at once. The messages become invisible, and upkeep deletes them in batches.
 func (streamKind) truncate(m *merging, coll *schema.Collection, _ clock.Stamp, _ clock.Vector, _ *sequencer.Prepared) error {
-	m.core.streams.pass.startedMs = 0 // the next pass is due at once
+	ss := &m.core.streams
+	ss.pass.startedMs = 0 // the next pass is due at once
 	// An unfinished sweep starts again, because this truncation may remove batches that it has kept.
-	delete(m.core.streams.pass.truncationCursors, coll.Number)
+	delete(ss.pass.truncationCursors, coll.Number)
+	if coll.Stream == nil {
+		return nil
+	}
+	tail, err := ss.tail(coll.Number)
+	if err != nil {
+		return err
+	}
+	ss.tails[coll.Number], ss.arrived = tail, append(ss.arrived, coll.Number) // the readers are woken when the group is durable
 	return nil
 }
 
@@ -234,6 +243,7 @@ type streamPass struct {
 	startedMs         int64             // wall ms
 	next              uint32            // number of the next stream; 0 between passes
 	truncationCursors map[uint32]uint64 // by stream number: the batch at which the deletion of truncated messages continues
+	checkedUpTo       uint32            // repairHead has checked the streams up to this number since the core was opened
 	awaitsWatermark   bool              // a batch is expired by the wall clock, but not yet by the watermark
 }
 
@@ -309,6 +319,9 @@ func (k *retentionRound) run() (more bool, err error) {
 	}
 	k.truncated, k.retentionMs = c.truncated[k.coll.Number], k.coll.Stream.EffectiveRetention().Milliseconds()
 	k.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+	if repaired, err := k.repairHead(head); repaired || err != nil {
+		return repaired, err
+	}
 	sweeping, from := head.Swept.Less(k.truncated), head.First
 	switch {
 	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
@@ -366,6 +379,25 @@ func (k *retentionRound) run() (more bool, err error) {
 		k.work.Puts = append(k.work.Puts, k.log.SetHead(head))
 	}
 	return more, k.finish()
+}
+
+// repairHead lowers head.First to the first stored batch. Earlier versions could move it past a batch that a long truncation had kept,
+// which then never expired. Each stream is checked once after the core is opened.
+func (k *retentionRound) repairHead(head messages.Head) (repaired bool, err error) {
+	pass := &k.core.streams.pass
+	if k.truncated.IsZero() || k.coll.Number <= pass.checkedUpTo {
+		return false, nil
+	}
+	first := head.First
+	if err := k.log.Each(k.core.db, 0, func(b *Batch) bool { first = b.Number; return false }); err != nil {
+		return false, err
+	}
+	if pass.checkedUpTo = k.coll.Number; first >= head.First {
+		return false, nil
+	}
+	head.First, head.Swept = first, clock.Stamp{} // a later truncation has missed the batch too, so its sweep is repeated
+	k.work.Puts = append(k.work.Puts, k.log.SetHead(head))
+	return true, k.finish()
 }
 
 // recordTruncationProgress records the progress of a truncation.

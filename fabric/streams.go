@@ -39,8 +39,8 @@ type Streams struct {
 
 	// The sequencer's lock guards the fields below.
 
-	tails   map[uint32]messages.Tail // the ends of the streams that were published to since the start
-	arrived []uint32                 // streams that the open group commit has published to or dropped
+	tails   map[uint32]messages.Tail // the ends of the streams that were published to or truncated since the start
+	arrived []uint32                 // streams that the open group commit has published to, truncated or dropped
 	cleaned bool                     // background maintenance has deleted batches in the open group
 	pass    streamPass
 	expiry  expiryScan
@@ -409,22 +409,23 @@ func (v *View) BatchOf(stream *Collection, stamp clock.Stamp) (uint64, bool, err
 type streamWatchers struct {
 	mu      sync.Mutex
 	waiting map[uint32]chan struct{}
-	ends    map[uint32]uint64 // number after the last durable batch, of streams that something was published to since the start
+	ends    map[uint32]streamEnd // as of the last durable group, for the streams that have changed since the start
 	closed  bool
 }
 
 // streamEnd is the end of a stream after a group.
 type streamEnd struct {
-	stream uint32
-	next   uint64 // number after its last batch; 0 when the stream was dropped
+	stream    uint32
+	next      uint64      // number after its last batch; 0 when the stream was dropped
+	truncated clock.Stamp // of its last truncation
 }
 
-// groupEnds returns the ends of the streams that the open group has published to or dropped.
+// groupEnds returns the ends of the streams that the open group has published to, truncated or dropped.
 func (ss *Streams) groupEnds() []streamEnd {
 	var out []streamEnd
 	for _, n := range ss.arrived {
 		if len(out) == 0 || out[len(out)-1].stream != n {
-			out = append(out, streamEnd{n, ss.tails[n].Next})
+			out = append(out, streamEnd{n, ss.tails[n].Next, ss.core.truncated[n]})
 		}
 	}
 	return out
@@ -441,12 +442,21 @@ func (ss *Streams) DurableEnd(ctx context.Context, v *View, stream *Collection) 
 	end, known := w.ends[stream.Number]
 	w.mu.Unlock()
 	if known {
-		return end, nil
+		return end.next, nil
 	}
 	return math.MaxUint64, ss.fabric.Settle(ctx, v.number) // waits until all of v is durable
 }
 
-// Watch returns a channel that is closed when more messages of a stream are durable, the stream is dropped, or the
+// RecentTruncation returns the stamp of a stream's last durable truncation without reading the store. It serves readers that cache
+// messages, so it may return zero for a truncation from before the core was opened.
+func (ss *Streams) RecentTruncation(stream *Collection) clock.Stamp {
+	w := &ss.watchers
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ends[stream.Number].truncated
+}
+
+// Watch returns a channel that is closed when more messages of a stream are durable, the stream is truncated or dropped, or the
 // fabric is closed or replaced by a snapshot. A reader that calls it before reading misses no message.
 func (ss *Streams) Watch(stream *Collection) <-chan struct{} {
 	w := &ss.watchers
@@ -475,10 +485,10 @@ func (w *streamWatchers) wake(streams []streamEnd) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ends == nil {
-		w.ends = map[uint32]uint64{}
+		w.ends = map[uint32]streamEnd{}
 	}
 	for _, s := range streams {
-		if w.ends[s.stream] = s.next; s.next == 0 {
+		if w.ends[s.stream] = s; s.next == 0 {
 			delete(w.ends, s.stream)
 		}
 		if ch := w.waiting[s.stream]; ch != nil {

@@ -105,6 +105,9 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	if !c.keyed && slices.ContainsFunc(selections, func(s Selection) bool { return s.Keyed }) {
 		c.keyed, c.spans, c.timesLoaded = true, nil, false
 	}
+	if head.First < c.first { // after a repair of the head, the cached sums lack the earlier batches
+		c.first, c.spans, c.timesLoaded = head.First, nil, false
+	}
 	if c.spans == nil {
 		c.spans = map[span]*summary{}
 	}

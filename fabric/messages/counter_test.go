@@ -160,3 +160,22 @@ func TestCounterDecodesMessagesOnlyForKeyGroups(t *testing.T) {
 		t.Errorf("a later count by key gives %v, want %v", got, want)
 	}
 }
+
+func TestCounterFindsBatchesAfterFirstIsLowered(t *testing.T) {
+	t.Parallel()
+	l := newTestLog(t)
+	l.publish(fanout*fanout + 1)
+	count := func(c *Counter, first uint64) int64 {
+		l.write([]sequencer.Put{l.log.SetHead(Head{First: first})})
+		got, err := c.Count(l, 0, []Selection{{Origin: 1}, {Origin: 2}, {Origin: 3}})
+		l.check(err)
+		return got[0] + got[1] + got[2]
+	}
+	const kept = 5
+	l.check(l.log.Each(l, kept, func(b *Batch) bool { l.write(l.log.Deletes(b)); return b.Number < fanout*fanout }))
+	cached := &Counter{Log: l.log}
+	count(cached, 2*fanout)
+	if got, want := count(cached, 1), count(&Counter{Log: l.log}, 1); got != want {
+		t.Errorf("the count is %d, want %d", got, want)
+	}
+}
