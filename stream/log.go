@@ -111,6 +111,15 @@ func (l Log) Changed() <-chan struct{} {
 	return l.Fabric.Streams().Watch(coll)
 }
 
+// Truncated implements delivery.Stream.
+func (l Log) Truncated() clock.Stamp {
+	coll, ok := l.Fabric.Collection(l.Name)
+	if !ok || l.IsStale() { // the next Read reports the error
+		return clock.Stamp{}
+	}
+	return l.Core.Streams().RecentTruncation(coll)
+}
+
 // EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction or the
 // erasure of personal data has split. It also visits a batch whose messages were all erased, so that readers can pass it.
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {

@@ -1,6 +1,8 @@
 package stream
 
 import (
+	"math"
+
 	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream/delivery"
@@ -82,8 +84,32 @@ func (l Log) Backlog(v *fabric.View, coll *fabric.Collection, p *fabric.Position
 	if err != nil {
 		return 0, 0, err
 	}
+	left, err := l.countLeft(v, coll, r.Position.Left)
+	if err != nil {
+		return 0, 0, err
+	}
 	backlog, err = CountAfter(v, coll, r.Position.Upto)
-	return backlog + int64(len(r.Position.Left)) + parked.Messages, int64(p.Skipped) + parked.Skipped, err
+	return backlog + left + parked.Messages, int64(p.Skipped) + parked.Skipped, err
+}
+
+// countLeft counts the unacknowledged messages of a stored position, without those that a truncation has removed since.
+func (l Log) countLeft(v *fabric.View, coll *fabric.Collection, left []subscription.Unacked) (n int64, err error) {
+	if truncated, err := l.Core.Streams().Truncated(v, coll); err != nil || truncated.IsZero() {
+		return int64(len(left)), err
+	}
+	next := uint64(0) // the first remaining batch at or after the current message
+	for _, m := range left {
+		if next < m.ID.Number {
+			next = math.MaxUint64
+			if err := v.Batches(coll, m.ID.Number, func(b fabric.Batch) bool { next = b.Number; return false }); err != nil {
+				return 0, err
+			}
+		}
+		if next == m.ID.Number {
+			n++
+		}
+	}
+	return n, nil
 }
 
 // ParseRef is ParseMessageID for package parking.

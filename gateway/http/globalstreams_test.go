@@ -197,3 +197,17 @@ func TestGlobalSubscriptionRejectsInvalidRequests(t *testing.T) {
 	}
 	w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", id))
 }
+
+func TestPullAfterTruncationReturnsOnlyLaterMessages(t *testing.T) {
+	t.Parallel()
+	w := newCrewWorld(t, `"type":"shared"`)
+	w.good(202, "POST", base+"/streams/orders/messages", `[{"value":1},{"value":2},{"value":3}]`)
+	w.crewPull(t, 1, "?limit=1&lease=120")
+	w.good(200, "PUT", base+"/collection/orders/truncate", "")
+	w.good(202, "POST", base+"/streams/orders/publish", "4")
+	lease, got := w.crewPull(t, 1, "")
+	w.good(200, "POST", crewPath+"/ack", ackBody(lease, "ids", field(t, got[0], "id").Str()))
+	if list := field(t, w.good(200, "GET", base+"/streams/orders/backlog", ""), "result"); field(t, list.Items()[0], "backlog").Digits() != "0" {
+		t.Errorf("the backlog: %s", list)
+	}
+}

@@ -43,7 +43,8 @@ func (s *runner) copyOf(id subscription.ID) (parking.Copy, error) {
 // message reads a message of the window from the stream or from its parked copy. The caller does not hold mu.
 func (s *runner) message(id subscription.ID) (m Message, found bool, err error) {
 	if !id.Recalled() {
-		return s.reader.message(id)
+		m, found, err = s.reader.message(id)
+		return m, found && !m.Stamp.Less(s.stream.Truncated()), err // the cache can be older than a truncation
 	}
 	s.mu.Lock()
 	ref, recalled := s.lot.Ref(id)

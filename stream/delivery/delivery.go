@@ -12,6 +12,7 @@
 //   - Each message is delivered until a consumer acknowledges it, or until it has used up its attempts. Then it goes to the
 //     dead-letter stream, in the transaction that acknowledges it.
 //   - A consumer holds at most as many messages as its window. A consumer that is slow or vanishes delays no other consumer.
+//   - A message is not delivered once its truncation is durable. It counts as done, even if a consumer holds it.
 //   - Only the consumer that received a message last can acknowledge it.
 //   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
 //     or Subscriptions is closed; a crash before that leads to another delivery.
@@ -84,6 +85,9 @@ type Stream interface {
 	Read(from uint64, visit func(number uint64, messages []Message) bool) error
 	// Changed returns a channel that is closed when there may be more to read than before the call.
 	Changed() <-chan struct{}
+	// Truncated returns a stamp below which the messages of earlier Reads have been removed. Changed signals when it rises.
+	// It is called for each delivery, so it must be cheap.
+	Truncated() clock.Stamp
 	// Store makes a position and its parked messages durable, and publishes dead messages in the same transaction.
 	Store(ctx context.Context, c *parking.Commit, dead []Message) error
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -22,6 +23,7 @@ type fakeStream struct {
 	batches     [][]Message
 	dropped     int // batches that retention has removed
 	changed     chan struct{}
+	truncated   clock.Stamp
 	position    []byte
 	deadLetters []string
 	storeErr    error
@@ -66,6 +68,12 @@ func (l *fakeStream) Changed() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.changed
+}
+
+func (l *fakeStream) Truncated() clock.Stamp {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncated
 }
 
 func (l *fakeStream) Store(_ context.Context, c *parking.Commit, dead []Message) error {

@@ -1,8 +1,10 @@
 package delivery
 
 import (
+	"errors"
 	"hash/fnv"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/selvedge-db/selvedge/stream/parking"
@@ -16,7 +18,7 @@ import (
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
-	err = s.checkRoom()
+	err = errors.Join(s.applyTruncation(), s.checkRoom())
 	s.machine.Tick(s.clock.Monotonic())
 	pending, after, limit := s.machine.Wanted()
 	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
@@ -53,6 +55,25 @@ func (s *runner) fill() (more bool, err error) {
 		s.streamEnd = after
 	}
 	return more && len(messages) > 0, nil
+}
+
+// applyTruncation discards the messages that a new truncation of the stream has removed, so that they occupy neither consumers nor
+// keys. The caller holds mu, which applyTruncation releases while it waits.
+func (s *runner) applyTruncation() error {
+	truncated := s.stream.Truncated()
+	if !s.truncated.Less(truncated) {
+		return nil
+	}
+	defer s.lockStoring()()
+	if err := s.lot.Truncate(truncated); err != nil {
+		return err
+	}
+	for _, c := range s.consumers {
+		c.queue = slices.DeleteFunc(c.queue, func(d subscription.Delivery) bool { return !c.holds(d.ID) })
+	}
+	s.endLeases(s.clock.Monotonic()) // an empty lease would hold back the next consumer of a failover subscription
+	s.truncated = truncated
+	return nil
 }
 
 // roomCheckInterval is how often a subscription whose table of parked messages is full checks it for room.
@@ -102,7 +123,7 @@ func (s *runner) offer(messages []Message, pending bool) error {
 	now, skipped := s.clock.WallMs(), uint64(0)
 	for i := range messages {
 		m := &messages[i]
-		offer := subscription.Message{ID: m.ID}
+		offer := subscription.Message{ID: m.ID, Stamp: m.Stamp}
 		switch {
 		case s.config.Wanted == nil || s.config.Wanted(m):
 			offer.Key, offer.Delay = hashOf(m.Key), parking.Until(m.Due, now)

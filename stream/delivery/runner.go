@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/stream/parking"
 	"github.com/selvedge-db/selvedge/stream/subscription"
@@ -44,6 +45,7 @@ type runner struct {
 	// Only the runner's goroutine uses the fields below.
 	changed   <-chan struct{} // closed when there may be more to read than after the last round
 	streamEnd subscription.ID // the last message of the stream in that round; zero if the stream was not read to its end
+	truncated clock.Stamp     // the last truncation that the machine reflects
 
 	nextRoomCheck time.Duration // when to check again whether a full lot accepts messages
 }

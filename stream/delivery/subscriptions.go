@@ -83,7 +83,7 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.machine = subscription.New(initial.Config.Config, initial.Position)
 			s.machine.RestoreRetries(b.takeRetries(name))
 			s.machine.RestoreAttempts(initial.Failed)
-			s.parked = initial.Parked
+			s.parked, s.truncated = initial.Parked, initial.Stream.Truncated()
 			if s.lot, err = parking.Open(s.parked, s.machine); err != nil {
 				return err
 			}

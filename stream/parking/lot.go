@@ -20,6 +20,7 @@ package parking
 import (
 	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric/state"
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
@@ -119,13 +120,21 @@ func (l *Lot) CheckRoom() error {
 	})
 }
 
+// Truncate is Machine.Truncate. It also empties the lot if all its messages are truncated; otherwise Recall discards those when they are due.
+func (l *Lot) Truncate(before clock.Stamp) error {
+	if l.machine.Truncate(before); l.source == nil {
+		return nil
+	}
+	return l.CheckRoom()
+}
+
 // Message is a message of the stream.
 type Message struct {
 	subscription.Message
 	Ref Ref
 }
 
-// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckRoom and Prepare always have to.
+// OfferNeedsCommit reports whether Offer has to wait for the outcome of a prepared commit. Recall, CheckRoom, Truncate and Prepare always have to.
 func (l *Lot) OfferNeedsCommit() bool {
 	return l.machine.Mode == subscription.KeyShared && len(l.recalled) > 0
 }

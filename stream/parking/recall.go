@@ -91,7 +91,7 @@ func (r *recallScan) recallEntry(e entry) bool {
 		return false
 	}
 	id := r.nextID(e.ref)
-	m := subscription.Message{ID: id, Offset: offset, Key: e.key, Failed: e.failed, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
+	m := subscription.Message{ID: id, Stamp: e.ref.Stamp, Offset: offset, Key: e.key, Failed: e.failed, FailedBy: r.failures[e.ref].consumer, Done: e.ref.Stamp.Less(r.view.Truncated)}
 	if e.failed > 0 {
 		m.Delay, r.hasRetries = Until(e.at, r.nowMs), true
 	}

@@ -16,7 +16,7 @@ import (
 // Owned is a partition of a subscription that all locations share, while this location owns it. Consumers track their progress
 // as a position in the local copy of the stream. Owned stores that as a checkpoint, from which any location can continue. Each
 // such write carries the term, a fencing token for this period of ownership, so it fails after a takeover. Owned implements
-// delivery.Stream. Read, Changed and Verify may be called at any time, the other methods by one goroutine at a time.
+// delivery.Stream. Read, Changed, Truncated and Verify may be called at any time, the other methods by one goroutine at a time.
 type Owned struct {
 	Partition
 	Log      stream.Log
@@ -52,6 +52,9 @@ func (o *Owned) Read(from uint64, visit func(number uint64, messages []delivery.
 
 // Changed implements delivery.Stream.
 func (o *Owned) Changed() <-chan struct{} { return o.Log.Changed() }
+
+// Truncated implements delivery.Stream.
+func (o *Owned) Truncated() clock.Stamp { return o.Log.Truncated() }
 
 // PositionWrites returns one write, which stores a position and which the fabric refuses after the term has ended. The caller calls
 // committed after its commit.

@@ -54,22 +54,6 @@ func (m *Machine) InFlight(number uint64) int {
 	return 0
 }
 
-// Holder returns the consumer to which a message was last delivered, or 0 for none. open is false if the message is done
-// (acknowledged or dead-lettered) or has never entered the window, the messages that the Machine holds in memory.
-func (m *Machine) Holder(id ID) (consumer uint64, open bool) {
-	number, ok := m.find(id)
-	if !ok || m.at(number).state == done {
-		return 0, false
-	}
-	return m.at(number).lastConsumer, true
-}
-
-// Holds reports whether a consumer has a message.
-func (m *Machine) Holds(consumer uint64, id ID) bool {
-	number, ok := m.find(id)
-	return ok && m.at(number).state == sent && m.at(number).lastConsumer == consumer
-}
-
 // Release returns a message that its consumer has not begun to handle. That does not count as a failed attempt.
 func (m *Machine) Release(id ID) {
 	if number, ok := m.find(id); ok && m.at(number).state == sent {

@@ -33,6 +33,8 @@ import (
 	"errors"
 	"maps"
 	"time"
+
+	"github.com/selvedge-db/selvedge/clock"
 )
 
 // Mode specifies how consumers share the messages.
@@ -63,6 +65,7 @@ type Config struct {
 // Message is what the machine needs to know of a message.
 type Message struct {
 	ID       ID
+	Stamp    clock.Stamp   // of the transaction that published it
 	Offset   ID            // for DoneUpTo: the original ID of a recalled message in the stream; zero if the stream has deleted it
 	Key      uint64        // hash of its key; 0 for none
 	Delay    time.Duration // before its first delivery, or before the retry of a recalled message
@@ -105,6 +108,7 @@ const (
 type item struct {
 	id             ID
 	offset         ID // in the stream; it differs from id only for a recalled message
+	stamp          clock.Stamp
 	key            uint64
 	deadline       time.Duration
 	consumer       *consumer // the consumer that holds the message or that it waits for; nil for none
@@ -191,7 +195,7 @@ func (m *Machine) Offer(messages []Message) {
 		m.changes++ // messages that the stream has deleted drop out of the position
 	}
 	for _, msg := range messages {
-		it := item{id: msg.ID, offset: msg.ID, key: msg.Key, failedBy: msg.FailedBy, failedAttempts: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
+		it := item{id: msg.ID, offset: msg.ID, stamp: msg.Stamp, key: msg.Key, failedBy: msg.FailedBy, failedAttempts: max(msg.Failed, m.pendingAttempts[msg.ID], m.laterAttempts[msg.ID])}
 		delete(m.laterAttempts, msg.ID)
 		if msg.ID.Recalled() {
 			it.offset = msg.Offset
@@ -246,6 +250,17 @@ func (m *Machine) Retries() Retries {
 		}
 	}
 	return out
+}
+
+// Truncate marks the messages with stamps below before as done, including those that consumers hold. Messages that are selected for
+// parking are left to package parking, which discards them. The caller must have no commit in flight.
+func (m *Machine) Truncate(before clock.Stamp) {
+	for i := range m.items {
+		if it := &m.items[i]; it.stamp.Less(before) && it.state != parking {
+			m.markDone(it)
+		}
+	}
+	m.trim()
 }
 
 // trim drops the leading messages of the window that are done, and the other done ones once they are as many as half a window.

@@ -64,7 +64,7 @@ func (r *model) publish(t *rapid.T) {
 		}
 	}
 	delay := max(0, rapid.IntRange(-40, 10).Draw(t, "delay"))
-	r.messages = append(r.messages, &modelMessage{message: Message{id, ID{}, rapid.Uint64Range(0, 4).Draw(t, "key"), time.Duration(delay), 0, NotParked, 0, false}})
+	r.messages = append(r.messages, &modelMessage{message: Message{ID: id, Key: rapid.Uint64Range(0, 4).Draw(t, "key"), Delay: time.Duration(delay)}})
 }
 
 // read offers the machine the messages that it asks for.

@@ -24,6 +24,22 @@ func (w *window) find(id ID) (number uint64, ok bool) {
 	return number, ok
 }
 
+// Holder returns the consumer to which a message was last delivered, or 0 for none. open is false if the message is done
+// or was never offered.
+func (w *window) Holder(id ID) (consumer uint64, open bool) {
+	number, ok := w.find(id)
+	if !ok || w.at(number).state == done {
+		return 0, false
+	}
+	return w.at(number).lastConsumer, true
+}
+
+// Holds reports whether a consumer has a message.
+func (w *window) Holds(consumer uint64, id ID) bool {
+	number, ok := w.find(id)
+	return ok && w.at(number).state == sent && w.at(number).lastConsumer == consumer
+}
+
 // forget accounts for a done message that leaves the window.
 func (w *window) forget(id ID) {
 	delete(w.numbers, id)
