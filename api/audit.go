@@ -43,10 +43,10 @@ func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 // audit writes the entry of a request that has ended, if it needs one. It does not wait for the disk.
 func (r *Request) audit(err error) {
 	if r.forwarded || r.auditedErr != nil && errors.Is(err, r.auditedErr) {
-		return
+		return // another location or a nested operation has written the entry
 	}
 	status := r.statusOf(err)
-	if r.unfinished {
+	if r.unfinished { // the handler has panicked
 		status = http.StatusInternalServerError
 	} else if r.Codec != nil {
 		status = r.Codec.Status()
@@ -58,7 +58,7 @@ func (r *Request) audit(err error) {
 	if r.Codec != nil {
 		r.Codec.Describe(&e)
 	}
-	r.service.audit.Record(r.router().redact(e))
+	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data that must stay in a region is removed
 }
 
 // statusOf returns the HTTP status that stands for an outcome in the audit log.
@@ -75,7 +75,7 @@ func (r *Request) statusOf(err error) int {
 
 func (r *Request) isAudited(op *operation.Spec, status int) bool {
 	if r.tentative && status >= http.StatusBadRequest && status < http.StatusInternalServerError {
-		return false
+		return false // the gateway repeats each write of a refused batch by itself
 	}
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	return op.Audit == operation.AuditAlways || refused && op.Audit == operation.AuditRefusals
@@ -123,7 +123,7 @@ func (s *Service) AuditLog(ctx context.Context, c *Call, q AuditQuery) ([]value.
 		return nil, err
 	}
 	if s.FlushFollowers != nil {
-		c.work.Wait(ctx, s.FlushFollowers)
+		c.work.Wait(ctx, s.FlushFollowers) // fetches the unreported entries of this location's other machines
 	}
 	flushCtx, cancel := context.WithTimeout(ctx, auditFlushTimeout)
 	defer cancel()

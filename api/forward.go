@@ -36,11 +36,11 @@ type remote struct {
 // it fails, and sets c.remote if the call can be forwarded.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded, c.remote = e.Routing.Forwarded, nil
-	if !e.Data || s.forwarders == nil {
+	if !e.Data || s.forwarders == nil { // only requests for the contents of a fabric (Data) are forwarded
 		return nil
 	}
 	f := s.forwarders(c.Tenant, c.FabricName)
-	if f.Idle() {
+	if f.Idle() { // the local copy can serve every request without waiting
 		return nil
 	}
 	if c.Identity.Tenant != "" { // callers of public functions have no rights
@@ -48,7 +48,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 			return err
 		}
 	}
-	var a forwarding.Affinity
+	var a forwarding.Affinity // names state at another location that the request may depend on
 	if e.Routing.Forwardable {
 		a.Lease = e.Routing.Lease
 	}
@@ -127,9 +127,9 @@ func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen
 // materialized queries over them, because their documents do not exist at the location that the client contacted.
 func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
 	global := parentOf(c.Fabric)
-	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights))
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights)) // a misspelt restriction in a role denies access to its collection
 	if c.mqtt {
-		return derived.WithTopics(c.Fabric, rights)
+		return derived.WithTopics(c.Fabric, rights) // applies the topic patterns of the caller's roles
 	}
 	if !c.forwarded || c.Fabric == nil {
 		return rights

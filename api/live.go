@@ -67,9 +67,9 @@ func (l *liveCaller) CanReadAll(collection string) bool {
 
 func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (int64, error) {
 	s := l.service
-	call := *l.call // the call itself is long-lived, and so holds no share of the processor
-	defer l.call.work.BeginPart(ctx, &call.work)()
-	call.Rights = l.rights.WithSource(nil) // freezes the rights, because clients with the same livequery.Scope share the result
+	call := *l.call                                // the call itself is long-lived, and so holds no share of the processor
+	defer l.call.work.BeginPart(ctx, &call.work)() // waits for a core now, and releases it on return
+	call.Rights = l.rights.WithSource(nil)         // freezes the rights, because clients with the same livequery.Scope share the result
 	request := l.request
 	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error { // the callback authorises each collection
 		if write {
@@ -117,12 +117,12 @@ func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) 
 					w.Budget = budget
 				}
 				return w.Turn(false), func(charged time.Duration) {
-					w.Exclude(charged)
+					w.Exclude(charged) // the query has already charged this time
 					s.tenants.End(w)
 				}
 			},
 		}, !slices.ContainsFunc(collections, func(name string) bool {
 			coll, exists := l.call.Fabric.Collection(name)
-			return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded
+			return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded // bounded: its reads have a staleness limit
 		})
 }

@@ -25,13 +25,13 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
-	if router := r.router(); router.needsRouting() {
+	if router := r.router(); router.needsRouting() { // a region (geo-partition) may have to be chosen first
 		if err := router.chooseOnMachine(ctx, needsFabric); err != nil {
 			return err
 		}
 		ctx, needsFabric = r.context(), false // reading the body renews the deadline
 	}
-	c.FabricName = e.scopeName()
+	c.FabricName = e.scopeName() // the fabric itself, or the chosen region
 	need := r.routingNeed()
 	if err := r.enterRoute(need); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	if err == nil {
 		err = s.choose()
 	}
-	if err == nil || r.Detour != nil || e.Routing.Regional || r.context().Err() != nil {
+	if err == nil || r.Detour != nil || e.Routing.Regional || r.context().Err() != nil { // Regional: the forwarding location has already chosen the region
 		return err
 	}
 	if code := AsError(err).Code; routing.IsViaOwner(r.ctx) && (code == FabricNotFound || code == ReadOnly) {
@@ -98,7 +98,7 @@ func (r *Request) routingNeed() routing.Need {
 	case operation.OnOwner, operation.OnOwnerRecalling:
 		return routing.NeedOwnerCopy
 	case operation.OnAnyMachineIfShort:
-		if !r.Replayable {
+		if !r.Replayable { // the gateway could not forward the request after its body was read
 			break
 		}
 		fallthrough

@@ -18,8 +18,8 @@ func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) er
 	waitCtx, stop := c.Fabric.Promises().WithHomesReachable(ctx, d.homes)
 	defer stop()
 	var err error
-	c.work.Wait(ctx, func() {
-		err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.includesNonStrong})
+	c.work.Wait(ctx, func() { // frees the request's processor slot during the wait
+		err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.includesNonStrong}) // Whole: also wait for what the homes have applied from other locations
 	})
 	var unmet *replication.Unmet
 	switch cause := context.Cause(waitCtx); {

@@ -99,15 +99,15 @@ func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 	if c.Rights == nil {
 		return infoOf(coll)
 	}
-	visible := *coll
+	visible := *coll // its Promises are its declared constraints
 	visible.Promises.Reference = slices.DeleteFunc(slices.Clone(coll.Promises.Reference), func(r schema.Reference) bool { return !c.exists(r.Collection) })
 	info := infoOf(&visible)
-	if coll.Derived && !canReadViewSources(c, info.Materialized) {
+	if coll.Derived && !canReadViewSources(c, info.Materialized) { // a materialized query over data that the caller may not read
 		info.Materialized = redactedViewText
 	}
 	if !c.Rights.Collection(coll.Name).SeesAll() {
 		for i := range info.Promised.States {
-			info.Promised.States[i].Broken = schema.Violations{}
+			info.Promised.States[i].Broken = schema.Violations{} // it lists the keys of documents that violate the constraint
 		}
 	}
 	if c.seesFieldNames(coll.Name) {
@@ -273,7 +273,7 @@ func (j *joined) view() rows.Transaction {
 // commitAsCaller commits a transaction within the caller's rights, and charges the tenant for it.
 func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transaction) (fabric.Receipt, error) {
 	for i := range t.Messages {
-		if err := checkCopiesPossible(c, t.Messages[i].Stream); err != nil {
+		if err := checkCopiesPossible(c, t.Messages[i].Stream); err != nil { // refuses a demand for remote copies of an unreplicated stream
 			return fabric.Receipt{}, err
 		}
 	}

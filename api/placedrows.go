@@ -30,7 +30,7 @@ func (s *Scopes) Placed(c *Call, name string) *PlacedRows {
 		return nil
 	}
 	coll, ok := c.Fabric.Collection(name)
-	if !ok || coll.Placement == nil || c.open(name) != nil {
+	if !ok || coll.Placement == nil || c.open(name) != nil { // open refuses collections that requests may not access
 		return nil
 	}
 	return &PlacedRows{Name: name, Placement: coll.Placement, Keyless: coll.Series != nil || coll.Stream != nil, scopes: s, call: c, resolver: s.Resolver(c)}
@@ -114,7 +114,7 @@ func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing
 		list.Close()
 		return nil, err
 	}
-	p.scopes.MergeSession(p.call, string(s.AppendSession(nil, c)), strings.Join(c.lost, ", "))
+	p.scopes.MergeSession(p.call, string(s.AppendSession(nil, c)), strings.Join(c.lost, ", ")) // the caller's session token now covers the read
 	return list, nil
 }
 
@@ -148,7 +148,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 			return nil, Fail(WrongScope, "the messages of a transaction belong to one region")
 		}
 		if err = cmp.Or(m.CheckTopic(c), checkTriggerForm(c, p.Name, &m.StreamMessage), err, p.Admit(name)); err != nil {
-			return nil, err
+			return nil, err // checkTriggerForm refuses forged messages for the internal streams of functions
 		}
 		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Retain, m.Tag}
 	}
@@ -168,7 +168,7 @@ func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	if in.Outsider && info.Outside != region.Forward {
+	if in.Outsider && info.Outside != region.Forward { // the sender is outside the region, whose policy forbids that
 		return nil, s.OutsideError(c, info)
 	}
 	var sent []regionalMessage

@@ -68,7 +68,7 @@ func collectionsOf(f *fabric.Fabric) (n int64) {
 	v := f.View()
 	defer shut(v)
 	for _, c := range v.Collections() {
-		_, events := rows.PublisherOf(c.Name)
+		_, events := rows.PublisherOf(c.Name) // true for the change stream of a collection
 		if !reserved.Hidden(c.Name) && !events && c.Name != GraphsCollection && c.Name != queryworker.Collection {
 			n++
 		}

@@ -33,7 +33,7 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if declared := new(schema.Promises).Declared(d); !declared.Empty() {
+	if declared := new(schema.Promises).Declared(d); !declared.Empty() { // withdrawals alone work with every version
 		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
 			return nil, AsError(err)
 		}
@@ -96,7 +96,7 @@ func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabr
 	if err != nil || d == nil {
 		return err
 	}
-	promises := new(schema.Promises).Declared(*d)
+	promises := new(schema.Promises).Declared(*d) // applies the declaration to an empty set of promises
 	if promises.Empty() {
 		return nil
 	}

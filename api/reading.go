@@ -50,7 +50,7 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 // awaitReadable waits until this location can serve the given keys of a collection, or all if there are none, at the request's consistency level. Every operation
 // that reads documents calls it before it opens a snapshot, in addition to the wait in Service.Begin.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
-	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // an open transaction (c.joined) checks its own snapshot
+	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // the parent fabric lacks geo-partitioned rows; an open transaction (c.joined) checks its own snapshot
 		return err
 	}
 	if c.followed {
@@ -118,7 +118,7 @@ func isLocalOnly(coll *fabric.Collection) bool { return coll.Local && !coll.Deri
 // checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write
 // concurrently.
 func (c *Call) checkWriteLevel(collection string) error {
-	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong {
+	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong { // an unreplicated collection cannot have copies at other locations
 		return err
 	}
 	if coll, ok := c.Fabric.Collection(collection); ok && !coll.Promises.Strong() && !coll.Local {
@@ -174,7 +174,7 @@ func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirem
 		}
 	}
 	if d.homeMayMove {
-		if err := c.Fabric.Promises().AwaitMembership(ctx, turnOf(c)); err != nil {
+		if err := c.Fabric.Promises().AwaitMembership(ctx, turnOf(c)); err != nil { // after a restart, another member must confirm that this location was not evicted
 			return AsError(err)
 		}
 	}

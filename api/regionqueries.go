@@ -33,6 +33,7 @@ func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
 	s, c := q.service, q.call
 	regions := slices.Clone(s.Scopes.list(c))
 	for i := range regions {
+		// This location counts as a member only if the reply passes through no location outside the region.
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
 	return &scatter.Coordinator{
@@ -151,7 +152,7 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 		return nil, err
 	}
 	m := &scatter.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
-	if err := m.Admit(); err != nil {
+	if err := m.Admit(); err != nil { // enforces the region's policy on what may leave it
 		return nil, err
 	}
 	b, err := q.nextPage(ctx, m, bind)
@@ -184,6 +185,7 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		c.work.Budget = permit.Account
 	}
 	if m.Cursor != "" {
+		// c.stable means that the reply must wait until all locations have the data that it shows.
 		awaited := c.stable // if set, the first page has already waited for all locations
 		if b, err = s.NextBatch(ctx, c, m.Cursor, ""); err == nil && c.stable && !awaited {
 			err = s.awaitDurability(ctx, c, false)

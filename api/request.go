@@ -97,7 +97,7 @@ func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 
 func (r *Request) execute(verb Verb) error {
 	err := r.runOrForward(verb)
-	if err != nil && r.Detour == nil && r.router().prepareRedirect(err) {
+	if err != nil && r.Detour == nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
 		err = r.runOrForward(verb)
 	}
 	if err == nil || r.Detour != nil {
@@ -245,7 +245,7 @@ func (r *Request) preflight() error {
 			return err
 		}
 	}
-	if err := r.router().checkCollection(); err != nil {
+	if err := r.router().checkCollection(); err != nil { // refuses a collection that the region does not store
 		return err
 	}
 	if op.Fabric && r.Codec != nil {
@@ -350,7 +350,7 @@ func (r *Request) admit(ctx context.Context) error {
 			return AsError(err)
 		}
 	}
-	if err := r.admitSubject(ctx); err != nil {
+	if err := r.admitSubject(ctx); err != nil { // the rate limits of an end user
 		return err
 	}
 	return r.admitTenant(ctx)

@@ -16,19 +16,19 @@ import (
 func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Function, err error) {
 	s, c, e := r.service, r.Call, r.Envelope
 	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
-	if err := r.router().choosePublic(); err != nil {
+	if err := r.router().choosePublic(); err != nil { // selects the fabric itself or one of its regions
 		return fn, err
 	}
-	if err := r.enterRoute(routing.NeedWritable); err != nil {
+	if err := r.enterRoute(routing.NeedWritable); err != nil { // fails unless this machine can write the fabric; a move to another machine then waits for the request
 		return fn, err
 	}
-	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil {
+	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil { // fails if the request must be forwarded to another location
 		return fn, err
 	}
 	if fn, err = s.findPublic(ctx, c, name); err != nil {
 		return fn, err
 	}
-	if err := c.parseCopies(e.Durability); err != nil {
+	if err := c.parseCopies(e.Durability); err != nil { // how many locations must store a write before the reply
 		return fn, err
 	}
 	// The function's limits come first, so that a refusal costs the tenant nothing.
@@ -51,7 +51,7 @@ func (s *Service) findPublic(ctx context.Context, c *Call, name string) (functio
 		return function.Function{}, Fail(ReadOnly, "the fabric is being copied to this location, and cannot be read here yet")
 	}
 	c.Fabric = target
-	if err := s.Scopes.bindParent(c); err != nil {
+	if err := s.Scopes.bindParent(c); err != nil { // a call in a region reads its limits and revocations from the parent fabric
 		return function.Function{}, err
 	}
 	fn, err := function.Find(ctx, target, name)

@@ -48,10 +48,10 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		if err := p.CheckTopic(c); err != nil {
 			return err
 		}
-		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil {
+		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil { // refuses a forged timer or schedule tick
 			return err
 		}
-		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key) // the publisher could not see the stream of this topic
+		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key) // sent to the default MQTT stream, because the publisher could not see the topic's own
 		byStream[p.Stream] = append(byStream[p.Stream], p.StreamMessage)
 		if p.Retain {
 			last[p.Stream+"/"+p.Key] = i
@@ -90,6 +90,6 @@ func (p *Publication) retainWrites(ctx context.Context, f *fabric.Fabric) ([]fab
 	if err := retained.Ensure(ctx, f, p.Stream); err != nil {
 		return nil, AsError(err)
 	}
-	writes, err := retained.RemoveEarlier(f, p.Stream, p.Key)
+	writes, err := retained.RemoveEarlier(f, p.Stream, p.Key) // deletes any copy that the default MQTT stream still retains
 	return append(writes, retained.Write(f, p.Stream, &retained.Message{Key: p.Key, Properties: p.Properties, Payload: p.Payload, JSON: p.JSON, Tag: p.Tag})), orNil(err)
 }

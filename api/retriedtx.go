@@ -62,7 +62,7 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 	}
 	began := c.work.Now()
 	err := t.state.Commit(ctx, rows.CommitOptions{Turn: turnOf(c)})
-	c.work.Exclude(c.work.Now() - began - writeCPUEstimate)
+	c.work.Exclude(c.work.Now() - began - writeCPUEstimate) // charges the tenant an estimate of the processor time, not the wait for the disk
 	return err
 }
 

@@ -116,7 +116,7 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 	}
 	coll, exists := c.Fabric.Collection(r.Target.Collection)
 	r.scope.global = exists && coll.Placement == nil && r.Envelope.Region == ""
-	if r.Operation.Scope != operation.OfNothing {
+	if r.Operation.Scope != operation.OfNothing { // otherwise its parts are authorised one by one
 		err = r.authorize(r.Operation, r.Resource)
 	}
 	return s.Resolver(c), err
@@ -129,8 +129,8 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 	if r.Target.Lease == "" {
 		return s.resolveRows(resolver)
 	}
-	leased, location := lease.Place(r.Target.Lease) // the id encodes the region and the location
-	if leased == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined {
+	leased, location := lease.Place(r.Target.Lease)                                                            // the id encodes the region and the location
+	if leased == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined { // the request continues a cursor whose id names no region
 		return "", nil // a cursor over the aggregates of a region is in the parent
 	}
 	if resolver.Named != "" && resolver.Named != leased {
@@ -157,14 +157,14 @@ func (s scopeRouter) resolveRows(resolver regional.Resolver) (string, error) {
 		return "", err
 	case class == operation.ByBatch, class == operation.ByDeclaration: // a transaction, routed by its operations or its declared collections
 		return s.resolveTransaction(resolver)
-	case p == nil, class == operation.ByHeaderMetadata:
+	case p == nil, class == operation.ByHeaderMetadata: // no placed collection, or only its definition, which the parent has too
 		return resolver.Named, nil
 	case class == operation.Unclassified:
 		return "", Fail(WrongScope, "%s is not available for placed collections", r.Operation.ID)
 	case class == operation.ByKey:
-		t.Key = regional.WholeKey(p, t.Key)
+		t.Key = regional.WholeKey(p, t.Key) // adds the shard's prefix if the collection is sharded by _key
 		return resolver.OfExistingRow(p, t.Key)
-	case t.From != "" && p.Field() == "_from":
+	case t.From != "" && p.Field() == "_from": // edges are stored in the region of their source vertex
 		return resolver.OfValue(p, value.String(t.From))
 	case resolver.Named != "": // the region refuses rows of another one
 		return resolver.Named, nil
@@ -226,7 +226,7 @@ func (s scopeRouter) applyPolicy() error {
 	r.scope.region, r.scope.global = info.Name, false
 	leaves := e.Routing.Outsider || s.leavesRegion(c, info) // the reply would leave the region
 	if leaves && !mayLeaveRegion(info.Outside, r.Operation) {
-		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
+		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" { // only a new query can be split
 			return s.OutsideError(c, info)
 		}
 		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region
@@ -294,7 +294,7 @@ func (s scopeRouter) prepareRedirect(err error) bool {
 		return false
 	}
 	e := AsError(err)
-	if e.Code != WrongScope || e.Region == "" || r.Codec.Status() != 0 {
+	if e.Code != WrongScope || e.Region == "" || r.Codec.Status() != 0 { // a status means that the reply has begun
 		return false
 	}
 	s.service.tenants.End(&r.Call.work)
@@ -346,7 +346,7 @@ func (s *Scopes) NeedsRedaction(r *Request, tenant, fabricName string) bool {
 		return true
 	case r.scope.global, !s.HasRegions(cmp.Or(tenant, r.Call.Tenant), fabricName):
 		return false
-	case op == nil, op.Regional == operation.ByPath, op.Regional == operation.ByParts:
+	case op == nil, op.Regional == operation.ByPath, op.Regional == operation.ByParts: // the path or a nested request may name a region
 		return true
 	}
 	return op.Regional != operation.InParent && (op.Data || !op.Fabric)

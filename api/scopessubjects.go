@@ -38,6 +38,7 @@ func (s scopeRouter) runVerb(verb Verb) error {
 		err := s.runWithSubjectCheck(verb)
 		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end
 		if again {
+			// Wait releases the request's CPU slot during the sleep.
 			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) })
 		}
 		if !again {
@@ -53,13 +54,13 @@ func (s scopeRouter) runVerb(verb Verb) error {
 func (s scopeRouter) canRetry() bool {
 	r := s.request
 	switch r.Operation.Regional {
-	case operation.ByKey, operation.ByBody, operation.ByBatch, operation.ByDeclaration:
+	case operation.ByKey, operation.ByBody, operation.ByBatch, operation.ByDeclaration: // these run in a single region
 	default:
 		if !r.Operation.ReadOnly() {
 			return false
 		}
 	}
-	return r.Call.joined == nil && r.Codec != nil && r.Codec.Status() == 0
+	return r.Call.joined == nil && r.Codec != nil && r.Codec.Status() == 0 // no HTTP status has been sent yet
 }
 
 func (s scopeRouter) runWithSubjectCheck(verb Verb) error {

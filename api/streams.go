@@ -152,7 +152,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if reserved.Hidden(r.Name) {
 		return r, Fail(CollectionExists, "%s", quote(r.Name))
 	}
-	if err := mayCreate(c, r.Local); err != nil {
+	if err := mayCreate(c, r.Local); err != nil { // a forwarded call may not create a local stream
 		return r, err
 	}
 	if err := checkName("stream", r.Name, false); err != nil {
@@ -308,7 +308,7 @@ func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages [
 		return nil, err
 	}
 	for i := range messages {
-		if err := checkTriggerForm(c, stream, &messages[i]); err != nil {
+		if err := checkTriggerForm(c, stream, &messages[i]); err != nil { // restricts messages that imitate a function's timers or schedule
 			return nil, err
 		}
 	}

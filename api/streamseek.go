@@ -34,10 +34,10 @@ func (s Streams) Seek(ctx context.Context, c *Call, r SeekRequest) (Subscription
 	if err := authorizeManage(c, ref.Cursor, &info.SubscriptionSpec); err != nil { // before its consumers are disconnected
 		return SubscriptionInfo{}, err
 	}
-	if ref, err = s.resolve(c, r.Stream, r.Subscription, authorizeManage); err != nil {
+	if ref, err = s.resolve(c, r.Stream, r.Subscription, authorizeManage); err != nil { // also finds out whether the subscription is global
 		return info, err
 	}
-	isSession, err := s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error {
+	isSession, err := s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error { // runs only if the name is that of an MQTT session
 		m.Disconnect(ctx, c, r.Subscription)
 		return m.Move(ctx, c, r.Stream, r.Subscription, r.After)
 	})

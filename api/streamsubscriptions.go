@@ -53,7 +53,7 @@ func (s Streams) Declare(ctx context.Context, c *Call, streamName, name, from st
 	if spec.Scope == ScopeGlobal {
 		return s.declareGlobal(ctx, c, ref, from, change)
 	}
-	if g, err := partition.Lookup(ref.Log, name); err != nil || g != nil {
+	if g, err := partition.Lookup(ref.Log, name); err != nil || g != nil { // a global subscription may have this name
 		return SubscriptionInfo{}, cmp.Or(stream.Translate(err), errIsGlobal(name))
 	}
 	if stored == nil || *stored != spec {
@@ -202,7 +202,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		return nil, AsError(err)
 	}
 	for i := range out {
-		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil
+		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil // it refuses those of functions and pipelines
 	}
 	return out, c.settle(ctx, v)
 }
@@ -218,7 +218,7 @@ func (s Streams) Unsubscribe(ctx context.Context, c *Call, streamName, name stri
 		return err == nil, err
 	}
 	found, err = s.service.Sessions.manage(ctx, c, ref, func(m MQTTSessions) error { return m.Remove(ctx, c, streamName, name) })
-	if !found && err == nil {
+	if !found && err == nil { // it is not an MQTT session, so remove its stored position
 		err = ref.whileIdle(ctx, func() error {
 			if err := loadToManage(c, ref.Cursor); err != nil {
 				return err

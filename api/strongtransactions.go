@@ -55,7 +55,7 @@ func hasMultipleHomes(c *Call, names []string) bool {
 		if !ok || !coll.Promises.Strong() {
 			continue
 		}
-		if coll.Promises.Home != schema.HomeCollection {
+		if coll.Promises.Home != schema.HomeCollection { // each document has its own home
 			return true
 		}
 		if home, err := c.Fabric.Promises().Home(name, ""); err == nil && !slices.Contains(homes, home) {
@@ -79,7 +79,7 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 	waitCtx, cancel := context.WithTimeout(ctx, beginHomesTimeout)
 	defer cancel()
 	if err := awaitAllHomes(waitCtx, s, c, names); err != nil {
-		if ctx.Err() != nil || !AsError(err).Undecided() {
+		if ctx.Err() != nil || !AsError(err).Undecided() { // Undecided: a retry could succeed, as after a timeout
 			return nil, err
 		}
 		t.lagging = true // the snapshot may be stale
@@ -105,7 +105,7 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 // confirmTransactionReads runs before the reply to a request in an interactive transaction. It keeps a stale local copy from causing
 // the refusal of a write or, at the level strong, a stale read.
 func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
-	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging)
+	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging) // c.joined is the transaction that the call takes part in
 	if err == nil {
 		return nil
 	}
@@ -115,7 +115,7 @@ func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
 	} else if wrote { // the reply is an error, so the request's writes must not be committed, or a retry would apply them twice
 		c.joined.doom("a request in it could not be confirmed: " + e.Message)
 	}
-	e.Index = -1
+	e.Index = -1 // the error belongs to no single item of the request
 	return e
 }
 

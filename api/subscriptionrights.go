@@ -62,7 +62,7 @@ func refuseWorkerSubscription(stream, name string, stored *SubscriptionSpec) err
 // authorizeManage refuses callers who may not create, change, seek or remove a subscription.
 func authorizeManage(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec) error {
 	name := cursor.Subscription
-	if name == c.OwnSubscription {
+	if name == c.OwnSubscription { // a function or pipeline uses its own subscription
 		return nil
 	}
 	if err := refuseWorkerSubscription(cursor.Name, name, stored); err != nil {

@@ -113,9 +113,10 @@ func (l *Leave) onDrained(err error) Effect {
 	case l.Cancelled():
 		return l.finishAfter(Gate{Open: true}, nil)
 	}
+	// The location asks the anchor for its own eviction, which loses nothing after the drain.
 	request := EvictRequest{Fabric: l.Fabric.ID(), Location: l.Location, Origin: l.self}
 	l.phase, l.onPhaseDone = (&Evict{Fabric: l.Fabric, Request: request}).Next, func(err error) Effect { return Done{Err: err} }
-	return Gate{Final: true}
+	return Gate{Final: true} // the departure can no longer be cancelled
 }
 
 // finishAfter ends the run after one more effect.

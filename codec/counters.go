@@ -36,8 +36,8 @@ func (w *documentWriter) counters(all []crdt.BoundedCounter) {
 				continue
 			}
 			w.out = AppendUvarint(w.out, uint64(r.Origin))
-			if r.Origin == crdt.Pending.Origin {
-				w.stamp(crdt.Pending)
+			if r.Origin == crdt.Pending.Origin { // the transaction is not sequenced yet
+				w.stamp(crdt.Pending) // a placeholder, which the sequencer replaces with the real stamp
 			}
 			w.out = AppendVarint(AppendVarint(w.out, r.Down), r.Up)
 		}

@@ -158,8 +158,8 @@ func (n *Node) foldIncreasing(decl *declared) bool {
 		n.setRegister(Absent, value.Value{})
 	case shown.Kind() != value.KindObject:
 		n.setRegister(Scalar, shown)
-	case n.State == Object && value.Identical(shown, n.assemble(decl)):
-	case n.membersFolded():
+	case n.State == Object && value.Identical(shown, n.assemble(decl)): // the children already hold the winning object
+	case n.membersFolded(): // the children have no merge metadata left, so the winning object can replace them
 		*n = *plainNode(shown, clock.Stamp{})
 	default:
 		return false

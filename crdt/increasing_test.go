@@ -92,7 +92,7 @@ func TestEarliestSealExcludesLaterRaises(t *testing.T) {
 	merge(12, 2, OpRaise, path, value.Int(4))
 	wantView(`{"level":4}`)
 	stable := clock.VectorOf(clock.Row{Origin: 1, Time: clock.TimeOf(99)}, clock.Row{Origin: 2, Time: clock.TimeOf(99)}, clock.Row{Origin: 3, Time: clock.TimeOf(99)})
-	d.Fold(stable, decls)
+	d.Fold(stable, decls) // discards the merge metadata of writes that all locations have
 	wantView(`{"level":4}`)
 	seal, sealed := d.Sealed(path)
 	if !sealed || seal.At != clock.TimeOf(15) || !seal.Stamp.IsZero() || len(d.root.Children) != 1 || len(d.root.Children[0].Node.Slots.Raises) != 0 {
@@ -100,6 +100,7 @@ func TestEarliestSealExcludesLaterRaises(t *testing.T) {
 	}
 	for _, kind := range []OpKind{OpRaise, OpSeal} {
 		var refused *SealedError
+		// Pending is the placeholder timestamp of a local write that is not committed yet.
 		if _, err := d.Merge(Pending, nil, Op{Kind: kind, Path: path, Value: value.Int(9)}, nil); !errors.As(err, &refused) || refused.At != clock.TimeOf(15) {
 			t.Errorf("%v on a sealed field: %v", kind, err)
 		}
@@ -130,7 +131,7 @@ func TestMaximumBecomesIncreasing(t *testing.T) {
 			t.Errorf("folded %v: shows %s", folds, value.AppendJSON(nil, v))
 		}
 		d.Fold(clock.VectorOf(clock.Row{Origin: 1, Time: clock.TimeOf(9)}, clock.Row{Origin: 2, Time: clock.TimeOf(9)}), decls)
-		if v, _ := d.View(decls); string(value.AppendJSON(nil, v)) != `{"level":9}` || !d.Quiet() {
+		if v, _ := d.View(decls); string(value.AppendJSON(nil, v)) != `{"level":9}` || !d.Quiet() { // Quiet: no per-field merge metadata is left
 			t.Errorf("after the last Fold: shows %s, %+v", value.AppendJSON(nil, v), d.root)
 		}
 	}

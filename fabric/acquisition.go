@@ -36,8 +36,8 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 	}
 	taken, transfer := map[string]bool{}, escrowTransfer{constraintCheck: c}
 	for _, a := range c.promises.owners.openRequests() {
-		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) {
-			if err := c.writeOwners(a.key, value.Null()); err != nil {
+		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) { // a local request that no commit waits for
+			if err := c.writeOwners(a.key, value.Null()); err != nil { // writing null deletes the document
 				return nil, err
 			}
 			continue
@@ -55,7 +55,7 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 			return nil, err
 		}
 		for _, name := range a.resources {
-			if taken[name] || c.promises.owners.isPinned(name, a.requester) {
+			if taken[name] || c.promises.owners.isPinned(name, a.requester) { // an older request wants it, or it must stay here
 				continue
 			}
 			taken[name] = true
@@ -81,7 +81,7 @@ func (c constraintCheck) grant(to clock.Origin, name string) error {
 	if !ok || to == c.p.seen.self {
 		return nil
 	}
-	owned, err := c.require(t)
+	owned, err := c.require(t)                         // also lists t in needs.missing if it is owned elsewhere
 	if c.p.needs.missing = nil; err != nil || !owned { // another location owns it and will grant it
 		return err
 	}
@@ -97,7 +97,7 @@ func (c constraintCheck) releaseUnused(requested map[string]bool) error {
 		}
 		owned, err := c.require(t)
 		if c.p.needs.missing = nil; err == nil && owned && c.p.needs.find(name).transferred {
-			err = c.writeOwners("t:"+name, value.Null())
+			err = c.writeOwners("t:"+name, value.Null()) // without this record, the default owner has it again
 		}
 		if err != nil {
 			return err
@@ -215,7 +215,7 @@ func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 	c := constraintCheck{core, p}
 	for _, name := range a.resources {
 		t, ok := parseResource(p.schema, name)
-		if !ok || p.needs.find(name) != nil {
+		if !ok || p.needs.find(name) != nil { // the resource is obsolete, or the transaction uses it
 			continue
 		}
 		releasable, err := t.kind == uniqueValueRight, error(nil)
@@ -284,7 +284,7 @@ func (p *commitPipeline) awaitResources(ctx context.Context, a *Acquisition) err
 		core := p.core.Load()
 		missing, err := a.missingResources(core)
 		if err != nil || len(missing) == 0 {
-			return p.latch(err)
+			return p.latch(err) // a failure of the store also stops all writes
 		}
 		select {
 		case <-wake:
@@ -331,7 +331,7 @@ func homeUnreachableError(core *Core, missing []neededResource, why string) *Err
 func (a *Acquisition) withConclude(prepare prepareFunc) prepareFunc {
 	return func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		t, err := prepare(core, wall, inOrder)
-		if err != nil || t.Lacks() || t.Empty() || t.Quiet {
+		if err != nil || t.Lacks() || t.Empty() || t.Quiet { // ownership is still missing, or there is no log entry
 			return t, err // after an empty transaction, commitPipeline.withdraw removes the request
 		}
 		return t, a.Conclude(core, t)

@@ -51,11 +51,12 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	if c.usable() != nil || c.pub.self == 0 { // c.pub is the sequenced state; self is 0 until this location has the fabric's data
 		return nil, false, nil
 	}
-	if change := ps.confirmEscrow(); change != nil {
+	if change := ps.confirmEscrow(); change != nil { // new bounded counters also wait for all members
 		return change, false, nil
 	}
 	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		pending := pendingPromises(coll)
+		// Only the declaring location, or its successor, activates promises.
 		if len(pending) == 0 || !ps.checks.canEvaluate(coll) || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
 			delete(ps.activations, coll.Number)
 			continue
@@ -83,7 +84,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 func pendingPromises(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
-		if !coll.Active(name) && !coll.DefinitionOnly() {
+		if !coll.Active(name) && !coll.DefinitionOnly() { // a geo-partitioned collection is activated in its regions, not in the parent
 			pending[name] = coll.Promises.Numbers[name]
 		}
 	}
@@ -228,7 +229,7 @@ func activateRound(ctx context.Context, f *Fabric) (more bool) {
 	if err == nil && change != nil {
 		err = f.SchemaUpdate(ctx, change)
 	}
-	return more && f.pipeline.latch(err) == nil
+	return more && f.pipeline.latch(err) == nil // latch stops all writes after a failure of the store
 }
 
 const (

@@ -45,10 +45,11 @@ func (c *Core) Recall(v clock.Vector) RecallResult {
 		switch appliedUpTo := local.At(row.Origin); {
 		case appliedUpTo >= row.Time:
 			out.Seen = append(out.Seen, row)
-		case row.Time < durable.members.Created().Time:
-		case known && row.Time < m.Incarnation, !known && row.Time <= watermark:
+		case row.Time < durable.members.Created().Time: // the row predates the fabric
+		case known && row.Time < m.Incarnation, !known && row.Time <= watermark: // it predates its member's join, or its unknown origin can no longer appear
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
 		case m.State == member.Closed && !canReportLoss(durable.members, row, watermark):
+			// The entry is lost, but in a large fabric the row may also stand for its dependencies, which can still arrive.
 			out.Seen, out.missing = append(out.Seen, row), row
 		case m.State == member.Closed:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))

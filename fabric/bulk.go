@@ -59,7 +59,7 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	spans := startCommitSpans(ctx, nil)
 	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		if inOrder {
+		if inOrder { // a retry under the sequencer's lock
 			s.deferStale(core, wall)
 			return s.join()
 		}
@@ -152,7 +152,7 @@ func (p *Prepared) reserveFor(sample *Prepared, n int) {
 func (s *sharedCommit) prepare() error {
 	writes := s.chunk.Writes
 	s.outcomes, s.all = make([]Outcome, len(writes)), s.base
-	if err := s.replayChunk(); err != nil {
+	if err := s.replayChunk(); err != nil { // decides the writes that were already committed under this idempotency key
 		return err
 	}
 	coll, ok := s.base.schema.Collection(writes[0].Collection)
@@ -160,7 +160,7 @@ func (s *sharedCommit) prepare() error {
 		return nil
 	}
 	var err error
-	if s.base.absent, err = scanAbsent(s.core, coll, writes); err != nil {
+	if s.base.absent, err = scanAbsent(s.core, coll, writes); err != nil { // one range scan finds which keys do not exist yet
 		return err
 	}
 	s.changed, s.parts = make(map[uint64]struct{}, len(writes)), make([]part, 0, len(writes))
@@ -308,7 +308,7 @@ func (s *sharedCommit) join() (*Prepared, error) {
 		return nil, err
 	}
 	if len(p.Body) > 0 {
-		markShared(p)
+		markShared(p) // tells a replay after an eviction that the writes are independent
 	}
 	s.addIdempotencyRecords(p)
 	return p, p.hashBody()

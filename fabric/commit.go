@@ -46,7 +46,7 @@ func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Cont
 // commit prepares a transaction, queues it, and returns when it is durable. It prepares the transaction again after acquiring a
 // prerequisite (prerequisites.go), and after a conflict, up to Limits.Attempts times.
 func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
-	if p.follower != nil {
+	if p.follower != nil { // this machine has only a read-only replica
 		return Receipt{}, p.follower.refusal()
 	}
 	defer func() { p.withdraw(c.acquisition) }()
@@ -67,7 +67,7 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			if err := waitWithoutTurn(ctx, c.turn, acquire); err != nil {
 				return Receipt{}, err
 			}
-			if c.acquisition != nil && !withdrawsAcquisition {
+			if c.acquisition != nil && !withdrawsAcquisition { // make the commit itself withdraw the request to other locations
 				prepare, withdrawsAcquisition = c.acquisition.withConclude(prepare), true
 			}
 			continue
@@ -78,13 +78,13 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 		}
 		if conflicts == 0 {
-			if err := p.commitDependencies(ctx); err != nil {
+			if err := p.commitDependencies(ctx); err != nil { // commits the entries of the system fabric that the transaction depends on
 				return Receipt{}, err
 			}
 		}
 		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= minBulkPuts}
 		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex {
-			r.prepare = prepare
+			r.prepare = prepare // lets the sequencer prepare it again under its lock
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
 		// The sequencer has raised the ceiling. The request is resubmitted as it is: preparing a large one again could take so long
@@ -193,7 +193,7 @@ func (p *commitPipeline) durableError(ctx context.Context, core *Core, err error
 	case Failed, Timeout, Closed, ReadOnly:
 		return err
 	}
-	if failed := p.waitDurable(ctx, core.applying.Load()); failed != nil {
+	if failed := p.waitDurable(ctx, core.applying.Load()); failed != nil { // applying is the last commit that a read may have seen
 		return failed
 	}
 	return err

@@ -118,7 +118,7 @@ func (p *commitPipeline) close() {
 	p.sequencing.Lock()
 	wasClosed := p.closed
 	p.closed = true
-	p.core.Load().retired.retire(p.gate.closed())
+	p.core.Load().retired.retire(p.gate.closed()) // tells the core's users that the fabric is closed
 	p.core.Load().streams.watchers.close()
 	p.sequencing.Unlock()
 	if !wasClosed {
@@ -389,7 +389,7 @@ func (p *commitPipeline) makeDurable(core *Core, g *Group) error {
 		return err
 	}
 	p.arrivals.add(g, p.wall()) // counted first, so that a reader who sees the group also sees the count
-	p.sequencing.inner.Lock()
+	p.sequencing.inner.Lock()   // unlike the outer lock, this one is free while the store applies the next group
 	defer p.sequencing.inner.Unlock()
 	core.Durable(g)
 	core.observers.wake(&g.Record, core.state.Load().schema)
@@ -428,8 +428,8 @@ func (p *commitPipeline) replace(core *Core) {
 	core.observers = p.core.Load().observers
 	old := p.core.Swap(core)
 	core.observers.notify(nil)
-	core.observers.wake(nil, core.state.Load().schema)
-	old.retired.retire(historyGone())
+	core.observers.wake(nil, core.state.Load().schema) // nil wakes the watchers of all collections
+	old.retired.retire(historyGone())                  // users of the old core get a HistoryGone error
 	old.streams.watchers.close()
 	old.held.Shut() // releases the store snapshot that the old core's views share
 	p.markActive()

@@ -30,13 +30,13 @@ type compactionRound struct {
 
 // compact compacts a bounded range, and reports whether more may remain.
 func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
-	if err := k.computeCutoff(head.Compacted.Number); err != nil {
+	if err := k.computeCutoff(head.Compacted.Number); err != nil { // determines which batches have expired
 		return false, err
 	}
 	r := compactionRound{retentionRound: k, head: head, Compaction: messages.Compaction{Log: k.log, Reader: k.core.db, Since: head.Since}}
 	r.OnDelete = func(at messages.Position) {
 		r.deleted++
-		k.countSkipped(at.Number, 1)
+		k.countSkipped(at.Number, 1) // counts the loss for each reader that has not reached the message
 	}
 	due, err := r.canDropEmpty()
 	switch {
@@ -86,7 +86,7 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 	if atEnd {
 		r.head.Compacted = messages.Position{Number: end.Next}
 	}
-	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
+	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 { // a tombstone was kept, and no horizon is set yet
 		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.completeUpTo(), Before: end.Next}
 		more = true
 	}
@@ -111,6 +111,7 @@ func (r *compactionRound) canDropEmpty() (bool, error) {
 	if err := r.loadReaders(); err != nil {
 		return false, err
 	}
+	// r.subscriptions are the global subscriptions and pipelines that read the stream. All other readers have passed the batches before r.firstNeeded.
 	return len(r.subscriptions) == 0 && r.firstNeeded >= e.Before || e.Until.Millis()+r.retentionMs <= r.wallMs, nil
 }
 

@@ -82,6 +82,7 @@ func (c constraintCheck) requireFor(r resource, document string) (bool, error) {
 	if n := c.p.needs.find(name); n != nil {
 		return n.owner == c.p.seen.self, nil // seen.self is this location
 	}
+	// Assume the default owner, or its successor if it has left the fabric. A stored ownership document overrides that.
 	n := neededResource{resource: r, name: name, document: document, key: ownerKey(c.Core, c.p.schema, name), owner: c.promises.owners.successor(r.collection.Promises.Owner)}
 	if n.key != nil {
 		record, err := c.get(c.p, n.key)
@@ -139,7 +140,7 @@ func (c constraintCheck) reserveUniqueValues() error {
 			}
 			taken[id] = d.key
 			if old, wasComplete := uniqueValue(fields, d.oldValue); wasComplete && d.stored && string(old) == string(encoded) && !d.assignsAny(fields) {
-				continue
+				continue // the document keeps a value that it already has
 			}
 			if err := c.reserveUniqueValue(d, fields, encoded); err != nil {
 				return err

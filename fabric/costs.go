@@ -43,6 +43,7 @@ func (ps *Promises) Costs(collection, key string) ([]Cost, error) {
 		}
 		for _, fields := range coll.Promises.Unique {
 			if name == schema.NameOf(schema.Unique, fields...) {
+				// The declaring location grants unique values. If it has left the fabric, its successor does.
 				cost.At, cost.Unique = ifRemote(ps.owners.successor(coll.Promises.Owner)), true
 			}
 		}
@@ -69,6 +70,7 @@ func (ps *Promises) counterCosts(state *published, coll *schema.Collection, key 
 				return
 			}
 		}
+		// a.total is this location's escrow, including what it has inherited from former members.
 		cost, a := Cost{Promise: path.String(), Counter: true}, accountOf(doc, coll, path)
 		if d.Sides&crdt.Down != 0 {
 			cost.Down = crdt.Decimal(a.total(c, state.self, crdt.Down), d.Scale)

@@ -20,7 +20,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	}
 	defer deadline.Suspend(ctx)()
 	next := *coll
-	next.Promises = coll.Promises.Declared(*d)
+	next.Promises = coll.Promises.Declared(*d) // the constraints as they would be after d
 	newPromises := map[string]uint64{}
 	for name, number := range next.Promises.Numbers {
 		if number == d.Number { // declared by d, not earlier
@@ -31,7 +31,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 	next.References = nil
 	for _, r := range next.Promises.Reference {
 		if to, ok := f.Collection(r.Collection); ok {
-			key, err := r.Between(&next, to)
+			key, err := r.Between(&next, to) // resolves the declared reference to a foreign key
 			if err != nil {
 				return failure(BadArgument, "invariants.reference: %v", err).from(err)
 			}
@@ -39,6 +39,7 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 		}
 	}
 	a := activation{pending: newPromises, violations: map[string]schema.Violations{}}
+	// An inspection is a function that tests one document against one constraint.
 	a.inspections = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
 	if len(a.inspections) == 0 {
 		return nil

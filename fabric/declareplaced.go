@@ -35,10 +35,10 @@ type schemaWrite struct {
 }
 
 func (s *schemaWrite) prepare() error {
-	if err := (constraintCheck{s.core, s.p}).prepareBounds(s.write); err != nil {
+	if err := (constraintCheck{s.core, s.p}).prepareBounds(s.write); err != nil { // assigns the initial escrow of new bounded counters
 		return err
 	}
-	if !schema.IsCopy(s.write.Document) {
+	if !schema.IsCopy(s.write.Document) { // not a write from CopyDefinitions
 		if err := s.core.promises.declareReferences(s.p, s.write); err != nil {
 			return err
 		}

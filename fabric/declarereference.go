@@ -239,7 +239,7 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	c := ps.core
 	for _, coll := range touched {
 		for _, f := range coll.References {
-			if f.Index.Ready || c.outdated(coll, f.Index) {
+			if f.Index.Ready || c.outdated(coll, f.Index) { // entries in an older format must be deleted first
 				continue
 			}
 			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: the commit makes no log entry
@@ -251,7 +251,7 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 			if c.links.filled == nil {
 				c.links.filled = map[uint32]bool{}
 			}
-			c.links.filled[f.Index.Number] = true
+			c.links.filled[f.Index.Number] = true // until the group is stored, lookups scan the documents instead
 			if err := c.quietly(&work); err != nil {
 				return err
 			}
@@ -282,6 +282,7 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 	if v == nil || len(v.open) == 0 { // v.open lists the documents whose visibility must be recomputed
 		return nil
 	}
+	// Store the new visibility through the code that merges remote writes, but without a log entry.
 	m := merging{core: c, wallMs: c.seq.Clock().Now().Millis(), visibility: v}
 	m.out.Quiet, m.out.Snapshot = true, c.seq.Number()
 	if err := m.resolveReferences(); err != nil {
@@ -291,7 +292,7 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 	if _, err := c.seq.Sequence(&m.out, 0); err != nil {
 		return err
 	}
-	c.seq.Amend(changes)
+	c.seq.Amend(changes) // adds them to the changelog of the last transaction
 	return nil
 }
 

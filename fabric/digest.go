@@ -60,12 +60,12 @@ func (v *View) digest(ctx context.Context, at clock.Time) (Digest, error) {
 	if err != nil {
 		return Digest{}, err
 	}
-	replicated, _ := v.state.schema.Collection(schema.Replicated)
+	replicated, _ := v.state.schema.Collection(schema.Replicated) // the collection of schema documents
 	for _, c := range append([]*schema.Collection{replicated}, v.state.schema.All()...) {
 		if c.Local {
 			continue
 		}
-		for _, k := range allKinds {
+		for _, k := range allKinds { // time series, streams and documents
 			part, err := k.digest(ctx, v, c)
 			if err != nil {
 				return Digest{}, err
@@ -123,7 +123,7 @@ func (d *digester) hashCollection() error {
 	if err != nil {
 		return err
 	}
-	if d.c.Number >= schema.FirstNumber && count != documents {
+	if d.c.Number >= schema.FirstNumber && count != documents { // lower numbers are internal collections
 		// A wrong count must show as a difference between locations even when all documents agree.
 		d.sum += xxhash.Sum64String(fmt.Sprintf("count of %s is %d", d.c.StoredName(), count))
 	}

@@ -70,7 +70,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
+	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause) // depth counts the triggers that led to the write; cause is its tracing span
 	switch w.Op {
 	case expel: // removes the document even if it has expired
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
@@ -81,13 +81,13 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		}
 		p.results = append(p.results, r)
 		return nil
-	case removeOrphanOp:
+	case removeOrphanOp: // removes the document if the target of its foreign key is still missing
 		d.removeOrphan()
 		return nil
 	case removeExpiredOp:
 		d.removeExpired(p.judgedMs)
 		return nil
-	case SealField:
+	case SealField: // closes an increasing field to later writes
 		return d.seal(p, &w, r)
 	case Remove:
 		if d.exists {
@@ -111,17 +111,17 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	} else if !w.KeepNull && w.Op == UpsertPatch {
 		next = value.MergePatch(value.Object(), content, false, true)
 	}
-	if d.exists && d.collection.Extra[RetainsOption] != "" {
-		next = withoutStaleCopy(d.value, next)
+	if d.exists && d.collection.Extra[RetainsOption] != "" { // the collection holds the retained messages of a stream
+		next = withoutStaleCopy(d.value, next) // an edit drops the copy of the original message, so that subscribers get the edit
 	}
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}
 	if !w.admitted { // admitted: the write was validated earlier
-		if err := d.checkPlacingField(next); err != nil {
+		if err := d.checkPlacingField(next); err != nil { // protects the field that chooses the document's region
 			return err
 		}
-		if err := admit(d, next, generated); err != nil {
+		if err := admit(d, next, generated); err != nil { // validates the document against the rules of its collection
 			return err
 		}
 	}
@@ -136,7 +136,7 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 	}
 	t.state.Reads, t.state.results = t.state.Reads[:0], t.state.results[:0]
 	if w.Key != "" { // no other location has a document with a generated key
-		t.Target(w.Collection, w.Key)
+		t.Target(w.Collection, w.Key) // records that the outcome depends on this document, even if the write is refused
 	}
 	before := *d
 	out, err := t.write(d, &w)
@@ -144,7 +144,7 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 		*d = before
 		return TxWritten{}, t.noted(err)
 	}
-	t.targets.accept(d)
+	t.targets.accept(d) // the write has succeeded, so the commit will validate it
 	return out, nil
 }
 
@@ -214,7 +214,7 @@ func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.
 		c.endIndex(dropped, dropped.Indexes[i].Name, hasRecords, work)
 	}
 	space := c.keys.DocumentSpace(dropped.Number)
-	for key := range c.overlay {
+	for key := range c.overlay { // the writes of the open group commit; nil marks a deletion
 		if strings.HasPrefix(key, string(space)) {
 			c.overlay[key] = nil
 		}

@@ -11,8 +11,8 @@ import (
 // by Promises.Activate, which uses the index.
 const maxRememberedValues = 500_000
 
-// indexedDuplicates returns an inspection that flags a document if the first index entry for its unique value belongs to
-// another document. It keeps nothing in memory.
+// indexedDuplicates returns an inspection: a function that tests whether a document violates a constraint. This one flags a
+// document if the first index entry for its unique value belongs to another document. It keeps nothing in memory.
 func indexedDuplicates(c *Core, x *schema.Index, fields []string) inspection {
 	return func(key string, doc value.Value) (bool, error) {
 		encoded, complete := uniqueValue(fields, doc)

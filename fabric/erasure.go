@@ -182,9 +182,9 @@ func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 
 func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
 	set, records := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
-	closedAt := records.lastChange(e.Subjects)
+	closedAt := records.lastChange(e.Subjects) // when the last of the subjects' records was written
 	for _, coll := range v.state.schema.All() {
-		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil {
+		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil { // Derived: the rows of a materialized query
 			continue
 		}
 		space := v.core.keys.DocumentSpace(coll.Number)
@@ -198,9 +198,9 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 			case coll.Name == exportsCollection && records.state(subject) != SubjectErased,
 				coll.Name == timersCollection && records.state(subject) == SubjectMoved:
 				return nil // a move must not lose pending output, or a timer that was set after the move checked for timers
-			case codec.RecordOrphaned(record):
+			case codec.RecordOrphaned(record): // hidden because the target of its foreign key is missing
 				w.Op = removeOrphanOp
-			case codec.RecordHidden(record):
+			case codec.RecordHidden(record): // already removed
 				return nil
 			}
 			if writes = append(writes, w); len(writes) >= limit {
@@ -223,7 +223,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	}
 	s := sweep{core: v.core, reader: v.reader, set: e.SubjectSet(v.core.region)}
 	for _, coll := range v.state.schema.All() {
-		if coll.Placement == nil || coll.Publisher.Name != "" {
+		if coll.Placement == nil || coll.Publisher.Name != "" { // a stream with a Publisher has the change events of a collection
 			continue
 		}
 		scans, err := s.scansOf(coll)

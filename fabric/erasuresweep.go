@@ -301,7 +301,7 @@ func (s *sweep) maskIdempotencyRecord(key, data []byte) error {
 func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	coll := scan.coll
 	return s.visitRound(scan, func(dkey, record []byte) error {
-		if isStaleReply(coll, record, s.closedAt) {
+		if isStaleReply(coll, record, s.closedAt) { // the stored result of an earlier function call may hold any subject's data
 			for subject := range s.set.records {
 				s.block(subject, "the stored results of function calls to expire")
 			}
@@ -314,7 +314,7 @@ func (s *sweep) eraseTombstones(scan *sweepScan) error {
 		deletable, err := s.removalIsStable(&writing{collection: coll, key: key, dkey: dkey}, record)
 		if deletable {
 			s.delete(dkey)
-			s.delete(s.core.keys.Hidden(coll.Number, key))
+			s.delete(s.core.keys.Hidden(coll.Number, key)) // the foreign-key bookkeeping of the tombstone
 		} else {
 			s.block(subject, "the removal of a document of "+coll.Name)
 		}
@@ -324,7 +324,7 @@ func (s *sweep) eraseTombstones(scan *sweepScan) error {
 
 // removalIsStable reports whether a record is a tombstone that all members have, and that no reference still needs.
 func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
-	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) {
+	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) { // it is visible, or hidden only because its parent is missing
 		return false, nil
 	}
 	doc, err := codec.DecodeDocument(record)
@@ -332,7 +332,7 @@ func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 		return false, corrupt(d.dkey, err)
 	}
 	if len(d.collection.ReferencedBy) > 0 {
-		return canFoldRemoved(s.core, d, doc)
+		return canFoldRemoved(s.core, d, doc) // also checks that no foreign key needs the tombstone
 	}
 	return doc.Stable(s.core.pub.foldable(d.collection)), nil
 }

@@ -51,7 +51,7 @@ func (s *escrowShortage) boundsError() *Error {
 func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.Op) {
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind != crdt.OpCount || op.Number == 0 {
+		if op.Kind != crdt.OpCount || op.Number == 0 { // OpCount adds Number to a bounded counter
 			continue
 		}
 		c.p.needs.spendsEscrow = true
@@ -59,7 +59,7 @@ func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.
 		if op.Number < 0 {
 			s.side, s.needed = crdt.Down, -op.Number
 		}
-		if op.Sides&s.side == 0 {
+		if op.Sides&s.side == 0 { // the counter has no bound in this direction
 			continue
 		}
 		a, self := accountOf(doc, d.collection, op.Path), c.p.seen.self
@@ -93,7 +93,8 @@ func accountOf(doc *crdt.Document, coll *schema.Collection, path value.Path) esc
 	return a
 }
 
-// direct returns the escrow of an origin (an incarnation of a location) without what it inherited.
+// direct returns the escrow of an origin (an incarnation of a location) without what it inherited. In an unreplicated (Local)
+// collection, all committed escrow counts, whichever incarnation recorded it.
 func (a *escrowAccount) direct(o clock.Origin, side crdt.Sides) int64 {
 	sum := int64(0)
 	if o != crdt.Pending.Origin && (a.initialHolder == o || a.coll.Local) {
@@ -149,14 +150,14 @@ func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]v
 func (c constraintCheck) prepareBounds(w *Write) error {
 	declared, _ := w.Document.Get("crdt")
 	var fields []value.Path
-	var registers []value.Member
+	var registers []value.Member // the schema options that name the initial holder of each field
 	for _, m := range declared.Members() {
 		path, err := value.ParsePath(m.Name)
 		if err != nil {
 			return failure(BadArgument, "crdt declaration: %v", err).from(err)
 		}
 		d, err := schema.ReadDeclaration(path, m.Value)
-		if err != nil || d.Sides == 0 || c.isDeclared(w, path) {
+		if err != nil || d.Sides == 0 || c.isDeclared(w, path) { // Sides is 0 for a field without bounds
 			continue
 		}
 		pending := d.Initial() != (crdt.Rights{}) && !c.isSoleMember()
@@ -165,6 +166,7 @@ func (c constraintCheck) prepareBounds(w *Write) error {
 	if len(fields) == 0 {
 		return nil
 	}
+	// A definition that is only copied between a fabric and its regions is not checked again.
 	if collection := collectionChangedBy(c.p.schema, w); collection != nil && !schema.IsCopy(w.Document) {
 		if err := c.checkFieldsUnused(collection, fields); err != nil {
 			return err
@@ -193,7 +195,7 @@ func collectionChangedBy(s *schema.Schema, w *Write) *schema.Collection {
 // isDeclared reports whether a field is already declared. A repeated declaration does not move its escrow.
 func (c constraintCheck) isDeclared(w *Write, field value.Path) bool {
 	collection := collectionChangedBy(c.p.schema, w)
-	return collection != nil && collection.Declared.At(field).Type != crdt.Register
+	return collection != nil && collection.Declared.At(field).Type != crdt.Register // Register is the type of an undeclared field
 }
 
 // isSoleMember reports whether this location is the only member. It makes the transaction stale after any concurrent commit, so
@@ -201,7 +203,7 @@ func (c constraintCheck) isDeclared(w *Write, field value.Path) bool {
 func (c constraintCheck) isSoleMember() bool {
 	c.p.alone = true
 	members := c.p.seen.members
-	if c.p.inOrder {
+	if c.p.inOrder { // the transaction is being prepared under the sequencer's lock
 		members = c.members // includes the changes of the open group
 	}
 	return len(members.Counted()) == 1

@@ -65,19 +65,19 @@ func TestBoundsCanBeDeclaredOnlyOnUnusedFields(t *testing.T) {
 func TestExpiryKeepsBoundedCounters(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, "one", 1)
-	r.found()
+	r.found() // creates the fabric, with r as its only member
 	r.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "kv", Type: 2}, map[string]value.Value{"stock": parse(t, `{"type":"counter","min":0}`)}))
 	r.patchSchemaDocument("kv", `{"expires":true}`) // as if another location had concurrently created the collection with expiry
 	r.must(write(t, fabric.Insert, "kv", "a", `{"expireAt":`+itoa(wallBase/1000+10)+`,"stock":5}`), write(t, fabric.Insert, "kv", "b", `{"expireAt":`+itoa(wallBase/1000+10)+`,"stock":0}`))
 	r.wall += 20_000
 	r.alone() // marks all writes stable and runs background maintenance
 	r.wall += 5000
-	r.renew()
+	r.renew() // raises the clock's durable ceiling, so that it can issue stamps at the new time
 	r.alone()
 	if n := r.core.Counters().Purges; n != 2 || r.count("kv") != 0 {
 		t.Fatalf("%d documents were deleted, %d are left", n, r.count("kv"))
 	}
-	r.digest(r.wall)
+	r.digest(r.wall) // also checks that counts and indexes match the documents
 	v := r.core.NewView(r.wall)
 	defer func() { _ = v.Close() }()
 	if got, _, err := v.CounterRights("kv", "a", value.Path{"stock"}); err != nil || got.Value.Digits() != "5" {

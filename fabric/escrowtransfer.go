@@ -70,7 +70,7 @@ func (w *escrowRequest) sameCounter(o *escrowRequest) bool {
 func (a *Acquisition) addEscrow(t *Prepared) (write bool) {
 	for i := range t.needs.shortages {
 		s := &t.needs.shortages[i]
-		if s.outOfBounds() {
+		if s.outOfBounds() { // no transfer can help
 			continue
 		}
 		w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side, targetAmount: s.needed}
@@ -126,6 +126,8 @@ type escrowHolder struct {
 // escrowHolders lists the other locations that hold escrow, largest first.
 func (c constraintCheck) escrowHolders(a *escrowAccount, side crdt.Sides) (out []escrowHolder) {
 	add := func(o clock.Origin, n int64) {
+		// The escrow of a location that has left belongs to its successor. crdt.Pending marks the changes of the transaction being
+		// prepared, which are this location's own.
 		if o = c.promises.owners.successor(o); o == c.p.seen.self || o == crdt.Pending.Origin || n == 0 {
 			return
 		}
@@ -196,6 +198,7 @@ func (g *escrowTransfer) grantEscrow(a *ownershipRequest) error {
 			continue
 		}
 		op := crdt.Op{Kind: crdt.OpGive, Path: w.path, Number: min(free, max(shortfall, free/2)), Sides: w.side, To: a.requester}
+		// Apply the transfer now, under a placeholder stamp, so that the next request sees the remaining escrow.
 		if _, err := d.doc.Merge(crdt.Pending, nil, op, nil); err != nil {
 			return fmt.Errorf("transferring escrow of %s/%s: %w", collection.Name, w.key, err)
 		}
@@ -228,12 +231,14 @@ func (g *escrowTransfer) finish() error {
 		if len(d.ops) == 0 {
 			continue
 		}
-		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT)
+		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT) // stamps locates the placeholders that the sequencer fills in
+		// Foreign keys can override a document's visibility. A removed document that is still referenced stays visible (retained), and
+		// one whose target is gone is hidden (orphaned).
 		if codec.RecordRetained(d.old) || codec.RecordOrphaned(d.old) {
-			codec.Overrule(record) // keeps the visibility that references imposed on the old record
+			codec.Overrule(record) // carries that override over to the new record
 		}
 		g.p.Puts = append(g.p.Puts, sequencer.Put{Key: d.dkey, Value: record, Stamps: stamps, Guard: guard(d.dkey)})
-		if d.old == nil || codec.RecordSettled(d.old) {
+		if d.old == nil || codec.RecordSettled(d.old) { // the old record had no merge metadata awaiting compaction
 			g.p.Puts = append(g.p.Puts, sequencer.Put{Key: g.keys.Fold(clock.TimeOf(g.p.wallMs), d.collection.Number, d.key)}) // schedules the compaction of the new merge metadata
 		}
 		g.p.Body = d.appendChange(g.p.Body, d.ops)

@@ -76,6 +76,7 @@ func TestEscrowMovesToTheWritingLocation(t *testing.T) {
 		time.Sleep(time.Second)
 		v := all[2].View()
 		r, bounded, err := v.CounterRights("items", "a", value.Path{"stock"})
+		// The fields are the value, min, max, this location's share, and all shares. A share is {location, may subtract, may add}.
 		if got := fmt.Sprint(r, bounded, err); got != "{91 0 null {tok 0 null} [{fra 50 null} {syd 41 null}]} true <nil>" {
 			t.Errorf("tok says of the rights: %s", got)
 		}
@@ -221,6 +222,7 @@ func TestEscrowOfEvictedLocationIsInherited(t *testing.T) {
 			t.Errorf("selling what only a place that is cut off may sell: %v", err)
 		}
 		end, _ := fra.Known()
+		// Evict syd, and complete the eviction by recording where its log ends.
 		for _, change := range []member.Change{{Kind: member.Evict, Origin: syd.self}, {Kind: member.End, Origin: syd.self, End: end.At(syd.self)}} {
 			if err := fra.AppendMember(t.Context(), change); err != nil {
 				t.Fatal(err)

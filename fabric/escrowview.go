@@ -29,7 +29,7 @@ func (v *View) CounterRights(collection, key string, path value.Path) (r Counter
 		return r, false, err
 	}
 	decl := c.CRDT.At(path)
-	if decl.Sides == 0 {
+	if decl.Sides == 0 { // neither a lower nor an upper bound
 		return r, false, nil
 	}
 	dkey := v.core.keys.Document(nil, c.Number, key)
@@ -41,7 +41,7 @@ func (v *View) CounterRights(collection, key string, path value.Path) (r Counter
 	if err != nil {
 		return r, true, corrupt(dkey, err)
 	}
-	a := accountOf(doc, c, path)
+	a := accountOf(doc, c, path) // the counter's value and its escrow by location
 	decimal := func(n int64, side crdt.Sides) value.Value {
 		if decl.Sides&side == 0 {
 			return value.Null()
@@ -53,6 +53,8 @@ func (v *View) CounterRights(collection, key string, path value.Path) (r Counter
 		return Allowance{Location: nameOf(v.state.members, o), Down: decimal(a.total(v.core, o, crdt.Down), crdt.Down), Up: decimal(a.total(v.core, o, crdt.Up), crdt.Up)}
 	}
 	r.Here = allowance(v.state.self)
+	// Escrow is held by the location that got the initial amount, and by those in Rights. successor maps a location that has left
+	// to the one that inherited its escrow, and any other to itself. total includes inherited escrow.
 	holders := []clock.Origin{v.core.promises.owners.successor(a.initialHolder)}
 	for i := range a.Rights {
 		holders = append(holders, v.core.promises.owners.successor(a.Rights[i].Origin))

@@ -26,12 +26,14 @@ func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFun
 	if !s.outOfBounds() {
 		return func(ctx context.Context) error { return p.awaitEscrow(ctx, t, c, s) }
 	}
+	// Refuse the change if catching up is done, impossible or pointless. The refusal waits until the state that caused it is durable.
 	if c.caughtUp || p.cfg.Fresh == nil || s.doc.collection.Local {
 		return func(ctx context.Context) error { return p.durableError(ctx, p.core.Load(), s.boundsError()) }
 	}
 	return func(ctx context.Context) error {
 		ctx, done := context.WithTimeout(ctx, ownershipTimeout)
 		defer done()
+		// Catching up needs an answer from every member, so the wait may end early if one is known not to answer.
 		wait, stop := p.cancelWhen(ctx, func() error { return p.outageError(ctx, func(o Outage) bool { return len(o.Silent) > 0 }) })
 		defer stop()
 		behind, err := p.cfg.Fresh(wait) // waits until this location has applied what the others have committed
@@ -88,6 +90,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 	if c.acquisition == nil && !core.promises.owners.hasLocalRequest(t) {
 		c.acquisition = &Acquisition{}
 	}
+	// Other locations receive the request through the log, so commit it if it is new or has changed.
 	if c.acquisition != nil && c.acquisition.Need(t, p.wall()+left.Milliseconds()) {
 		if _, err := p.commit(ctx, commitOptions{}, c.acquisition.prepare); err != nil {
 			return err
@@ -101,7 +104,7 @@ func (p *commitPipeline) awaitEscrow(ctx context.Context, t *Prepared, c *commit
 			return err
 		}
 		if retry, err := s.shouldRetry(p.core.Load(), t, c.acquisition); err != nil || retry {
-			return p.latch(err)
+			return p.latch(err) // a failure of the store also stops all further writes
 		}
 		select {
 		case <-wake:
@@ -144,7 +147,7 @@ func (s *escrowShortage) unreachableError(core *Core) *Error {
 // hasLocalRequest reports whether another waiting commit of this location has requested the escrow that t needs.
 func (o *ownershipTable) hasLocalRequest(t *Prepared) bool {
 	for _, request := range o.openRequests() {
-		if request.requester != t.seen.self || !o.isLive(request.key) {
+		if request.requester != t.seen.self || !o.isLive(request.key) { // isLive: a commit of this process still waits on it
 			continue
 		}
 		for i := range t.needs.shortages {

@@ -106,7 +106,7 @@ func (d *writing) appendEvents(p *Prepared, to *eventBatch) {
 	switch expired := d.expired(p.judgedMs); {
 	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)): // this commit removes it, or this location is responsible for the event
 		to.add(eventExpire, d, codec.RecordText(d.old), nil)
-	case d.stored && !expired, !d.exists && codec.RecordOrphaned(d.old):
+	case d.stored && !expired, !d.exists && codec.RecordOrphaned(d.old): // an orphan, hidden since the document that it refers to was removed, also gets a remove event
 		before = codec.RecordText(d.old)
 	}
 	switch {
@@ -125,7 +125,7 @@ func (d *writing) expired(nowMs int64) bool { return d.stored && d.oldExpiry <= 
 // removeExpired removes the document if it has expired.
 func (d *writing) removeExpired(nowMs int64) {
 	if d.expired(nowMs) {
-		d.existed, d.exists, d.dirty, d.lapsed = true, false, true, true
+		d.existed, d.exists, d.dirty, d.lapsed = true, false, true, true // lapsed records that expiry caused the removal
 	}
 }
 
@@ -174,7 +174,7 @@ type expiryScan struct {
 // group commits. more is true until the scan has ended.
 func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err error) {
 	c := ss.core
-	if c.usable() != nil || c.pub.self == clock.Origin(0) {
+	if c.usable() != nil || c.pub.self == clock.Origin(0) { // self is 0 until this location has the fabric's data
 		return nil, false, nil
 	}
 	scan := &ss.expiry
@@ -220,7 +220,7 @@ func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int
 	space := layout.Number(c.keys.Space(nil, layout.Expired), coll.Number)
 	lower, upper := space, layout.End(space)
 	if !coll.Local {
-		upper = layout.Long(bytes.Clone(space), uint64(c.watermark.Millis()))
+		upper = layout.Long(bytes.Clone(space), uint64(c.watermark.Millis())) // the writes of all locations up to the watermark are applied here
 	}
 	if after != nil {
 		lower = append(after, 0)
@@ -269,5 +269,5 @@ func expiryEventsRound(ctx context.Context, f *Fabric, failures *upkeepFailures)
 		_, err = f.Commit(ctx, Transaction{Writes: writes})
 	}
 	failures.report(ctx, "removing expired documents", err)
-	return more && f.pipeline.latch(err) == nil
+	return more && f.pipeline.latch(err) == nil // latch stops all writes if the store has failed
 }

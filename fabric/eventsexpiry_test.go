@@ -16,12 +16,12 @@ import (
 func advanceAndReplicate(all []*replica, ms int64) {
 	for _, r := range all {
 		r.wall += ms
-		r.renew()
+		r.renew() // raises the durable upper bound of r's timestamps
 	}
 	for range 3 {
 		exchange(all)
 		for _, r := range all {
-			r.learn(all)
+			r.learn(all) // tells r which writes all replicas have
 			r.upkeep()
 		}
 	}
@@ -45,7 +45,7 @@ func TestExpiryKeepsConcurrentReinsert(t *testing.T) {
 	t.Parallel()
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
-	a.found()
+	a.found() // creates the fabric
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "kv", Type: 2, Model: "KV", Expires: true, Events: true}, nil))
 	a.join(b)
 	a.must(write(t, fabric.Insert, "kv", "lock", fmt.Sprintf(`{"expireAt":%d,"value":"a"}`, wallBase/1000+10)))
@@ -177,7 +177,7 @@ func TestOwnerOfStrongDocumentPublishesExpiry(t *testing.T) {
 	a, b := newReplica(t, "a", 1), newReplica(t, "b", 2)
 	all := []*replica{a, b}
 	a.found()
-	promises := schema.Promises{Home: "at", Owner: 1}
+	promises := schema.Promises{Home: "at", Owner: 1} // the field "at" names the owner of each document
 	a.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "docs", Type: 2, Expires: true, Events: true,
 		Extra: map[string]string{schema.ExtraPromises: promises.Text()}}, nil))
 	a.join(b)

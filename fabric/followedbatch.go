@@ -47,6 +47,7 @@ func cloneOperation(op kv.Operation) kv.Operation {
 // add notes one operation of the batch.
 func (b *followedBatch) add(op kv.Operation) {
 	if op.Kind == kv.OpDeleteRange {
+		// Deleting the head, the record with the fabric's version vector and clock, means that the fabric is dropped or replaced.
 		b.reload = b.reload || overlaps(op, b.core.keys.State(layout.StateHead))
 		return
 	}
@@ -65,7 +66,7 @@ func (b *followedBatch) add(op kv.Operation) {
 		b.records = append(b.records, r)
 	case space == layout.State:
 		switch rest[0] {
-		case layout.StatePartial, layout.StateIdentity:
+		case layout.StatePartial, layout.StateIdentity: // the progress of a snapshot's installation, and this location's replica id
 			b.reload = true
 		case layout.StateHead, layout.StateMembers, layout.StateCollection, layout.StateIndex, layout.StateStable,
 			layout.StateWatermark, layout.StateStrippable, layout.StateCells:
@@ -77,6 +78,8 @@ func (b *followedBatch) add(op kv.Operation) {
 	}
 }
 
+// addDocument notes a change of an ownership record or of a schema document. Schema documents are in the reserved collections,
+// whose numbers are below schema.FirstNumber. Other documents need no update in memory.
 func (b *followedBatch) addDocument(op kv.Operation, collection uint32, key []byte) {
 	if collection >= schema.FirstNumber {
 		if space := b.core.promises.owners.space; space != nil && bytes.HasPrefix(op.Key, space) {
@@ -153,28 +156,28 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 	switch c := b.core; name {
 	case layout.StateHead:
 		head, err := sequencer.DecodeStoredHead(op.Value)
-		if err == nil && head.Partial {
+		if err == nil && head.Partial { // the record has only the changes since a base vector, which ReadHead adds
 			head, _, err = sequencer.ReadHead(c.db, c.keys)
 		}
 		if err == nil {
-			c.pub.vector, c.pub.now = head.Vector, head.Mark
+			c.pub.vector, c.pub.now = head.Vector, head.Mark // Mark is the clock's high-water mark
 		}
 		return err
 	case layout.StateMembers:
 		return c.loadMembers()
 	case layout.StateCollection, layout.StateIndex:
 		return b.updateNumber(name, op)
-	case layout.StateStable:
+	case layout.StateStable: // the writes that every location has
 		stable, err := codec.DecodeVector(op.Value)
 		c.pub.stable = c.pub.stable.Max(stable)
 		return err
 	case layout.StateWatermark:
-		t, err := purgedAt(c.db, c.keys)
+		t, err := purgedAt(c.db, c.keys) // the time up to which expired documents were deleted
 		c.watermark = max(c.watermark, t)
 		return err
-	case layout.StateStrippable:
+	case layout.StateStrippable: // all members can read log entries whose messages were removed
 		c.streams.strippable.Store(true)
-	case layout.StateCells:
+	case layout.StateCells: // all members support replicated state tables
 		c.tables.levelStored = true
 		c.tables.replicates.Store(true)
 	}

@@ -54,7 +54,7 @@ func (fs *Followers) Open(cfg Config) (*Fabric, error) {
 		fs.remove(fl)
 		return nil, err
 	}
-	f.upkeep.Go(func() { fl.dropSnapshots(ctx) })
+	f.upkeep.Go(func() { fl.dropSnapshots(ctx) }) // an idle read snapshot would keep old data on disk
 	if cfg.OnDurable != nil {
 		f.upkeep.Go(func() { fl.reportDurable(ctx) })
 	}
@@ -82,8 +82,8 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 	}
 	for _, b := range parts {
 		b.follower.reading.Lock()
-		b.core.held.Begin() // tells the keeper of the views' shared snapshot that the store is changing
-		b.core.applying.Store(b.core.pub.number + 1)
+		b.core.held.Begin()                          // tells the keeper of the views' shared snapshot that the store is changing
+		b.core.applying.Store(b.core.pub.number + 1) // the store may show the next commit from now on
 	}
 	err := apply()
 	for _, b := range parts {
@@ -93,8 +93,8 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 		case errors.Is(err, kv.ErrSync):
 			b.err = err
 		default:
-			b.err = nil // the store is unchanged
-			b.follower.skip(b.core)
+			b.err = nil             // the store is unchanged
+			b.follower.skip(b.core) // uses up the commit number, for which readers may be waiting
 		}
 		if b.err != nil {
 			b.follower.stop(failure(Failed, "this machine cannot follow %s; its log says why", b.follower.fabric).from(b.err))

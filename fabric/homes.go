@@ -15,7 +15,7 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 	_, err := ps.fabric.pipeline.commit(ctx, commitOptions{}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		p := core.begin(wall, inOrder)
 		coll, ok := p.schema.Collection(collection)
-		if !ok || coll.Number < schema.FirstNumber {
+		if !ok || coll.Number < schema.FirstNumber { // lower numbers belong to internal collections
 			return nil, failure(CollectionNotFound, "collection %q does not exist", collection).in(collection, key)
 		}
 		if !coll.Promises.Strong() {
@@ -26,7 +26,7 @@ func (ps *Promises) MoveHome(ctx context.Context, collection, key, location stri
 			return nil, failure(BadArgument, "%q is not a location of this fabric", location).in(collection, key)
 		}
 		c, home := constraintCheck{core, p}, homeResource(coll, key)
-		owned, err := c.require(home)
+		owned, err := c.require(home) // if another location is the home, the commit acquires it and runs this function again
 		if err != nil || !owned || to.Origin == p.seen.self {
 			return p, err
 		}
@@ -51,6 +51,7 @@ const maxCountedHomes = 100_000
 
 // CountHomes counts the homes of a collection's documents.
 func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
+	// successor maps a location that has left or was evicted to the one that inherited its homes.
 	out := Homes{Owner: ps.owners.successor(coll.Promises.Owner), Given: map[clock.Origin]int{}, Waiting: map[clock.Origin]int{}}
 	prefix := resource{collection: coll}.name()
 	prefix = prefix[:strings.LastIndexByte(prefix, ':')+1] // without kind and hash
@@ -64,7 +65,7 @@ func (ps *Promises) CountHomes(coll *Collection) (Homes, error) {
 				out.More = n > maxCountedHomes
 				return false
 			}
-			if kind[0] != uniqueValueRight {
+			if kind[0] != uniqueValueRight { // the same collection records the owners of unique values, which are not homes
 				out.Given[ps.owners.successor(originIn(value.Lazy(d.Text), "to"))]++
 			}
 			return true

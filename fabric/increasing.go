@@ -163,7 +163,8 @@ func (v *View) Increase(collection, key, name string) (IncreasingState, error) {
 	view := doc.HiddenView(c.CRDT) // the record has already shown that the document is visible
 	out.Value, out.Present = view.At(path)
 	if seal, sealed := doc.Sealed(path); sealed {
-		// v.state is no newer than the view's snapshot, so the snapshot has the writes of all locations up to v.state.watermark.
+		// v.state is no newer than the view's snapshot, so the snapshot has the writes of all locations up to v.state.watermark. A seal
+		// has a zero stamp once all locations have it and its metadata is compacted.
 		out.Sealed, out.Final = seal.At, seal.Stamp.IsZero() || seal.At <= v.state.watermark
 	}
 	return out, nil
@@ -197,7 +198,7 @@ func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field st
 		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
 		case <-wake:
-		case <-f.Core().retired.done:
+		case <-f.Core().retired.done: // the core was replaced, or the fabric was closed
 			if err := f.pipeline.gate.closed(); err != nil {
 				return out, err
 			}

@@ -34,14 +34,14 @@ func newAuction(t *testing.T, seed uint64, n int) *auction {
 		a.all = append(a.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
 	}
 	first := a.all[0]
-	first.found()
+	first.found() // creates the fabric
 	first.mustSchema(fabric.CreateCollection(fabric.CollectionSpec{Name: "lots", Type: 2}, nil))
 	if err := first.declare("lots", "null", `{"increasing":["highest.amount"]}`); err != nil {
 		t.Fatal(err)
 	}
 	first.must(write(t, fabric.Insert, "lots", "k", `{"name":"vase"}`))
-	for done := false; !done; done = first.activate() {
-		first.learn(a.all[:1])
+	for done := false; !done; done = first.activate() { // repeats until the constraint is active
+		first.learn(a.all[:1]) // tells the replica which writes are fully replicated
 	}
 	first.join(a.all[1:]...)
 	exchange(a.all)
@@ -137,7 +137,7 @@ func (a *auction) step() {
 		}
 	case n < 97:
 		r.learn(a.all)
-		r.upkeep()
+		r.upkeep() // runs background maintenance
 	default:
 		r.crash()
 	}

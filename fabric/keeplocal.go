@@ -14,12 +14,12 @@ func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := t.begin(db, number, 0, interrupted); err != nil {
+	if err := t.begin(db, number, 0, interrupted); err != nil { // records what must be kept
 		return nil, err
 	}
 	t.mark = SnapshotMark{} // the location joins again as a new member, and needs none of its old log entries
 	batch := db.NewBatch()
-	t.clear(batch, layout.Prefix(number))
-	batch.Set(keys.State(layout.StatePartial), t.append(nil))
+	t.clear(batch, layout.Prefix(number))                     // deletes everything that a snapshot replaces
+	batch.Set(keys.State(layout.StatePartial), t.append(nil)) // marks the fabric as awaiting a snapshot
 	return db.Apply(batch)
 }

@@ -28,7 +28,7 @@ func (s *Snapshot) ForLevel(level uint32) error {
 	for _, coll := range s.core.state.Load().schema.All() {
 		for i := range coll.Indexes {
 			x := &coll.Indexes[i]
-			if !index.HasValues(x.Type) {
+			if !index.HasValues(x.Type) { // only entries that hold field values change
 				continue
 			}
 			key := append(s.core.keys.State(layout.StateIndex), indexID(coll.Identity(), x.Name)...)
@@ -36,7 +36,7 @@ func (s *Snapshot) ForLevel(level uint32) error {
 			if err != nil {
 				return err
 			}
-			if found && record[len(record)-1] != index.Filling {
+			if found && record[len(record)-1] != index.Filling { // the index is completely built
 				s.older.records[string(key)] = true
 				s.older.entries[string(s.core.keys.IndexSpace(nil, x.Number))] = x
 			}

@@ -117,6 +117,7 @@ func (p *Prepared) preparePartitions(c *Core, t *Transaction) error {
 		if !ok {
 			return moved
 		}
+		// This location must already be the home of the partition's document.
 		if owned, err := (constraintCheck{c, p}).requireFor(homeResource(coll, w.Key), w.Key); err != nil || !owned {
 			if err == nil {
 				err = moved
@@ -301,8 +302,9 @@ func eachStored(c *Core, coll *schema.Collection, prefix string, visit func(rest
 	})
 }
 
-// advancesPartition reports whether a transaction has handled messages of a global subscription. They are delivered again after
-// an eviction, so the transaction must not be replayed by Recommit.
+// advancesPartition reports whether a transaction has handled messages of a global subscription: it writes a partition or a
+// replicated state table (codec.Cells). Those messages are delivered again after an eviction, so Recommit, which replays the
+// evicted location's unsent transactions, must skip it.
 func advancesPartition(changes []codec.Change) bool {
 	for i := range changes {
 		if changes[i].Kind == codec.Cells || changes[i].Kind == codec.Document && changes[i].Collection == PartitionsCollection && strings.HasPrefix(changes[i].Key, "s:") {

@@ -48,7 +48,7 @@ func TestPartitionHandoverFencesPreviousOwner(t *testing.T) {
 		}
 		var busy atomic.Bool
 		busy.Store(true)
-		fra.Promises().PinHome(fabric.PartitionsCollection, key, 0, busy.Load)
+		fra.Promises().PinHome(fabric.PartitionsCollection, key, 0, busy.Load) // fra keeps its ownership while busy is true
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := beginTerm(short, syd); err == nil {
@@ -99,6 +99,7 @@ func TestGlobalSubscriptionDelaysRetention(t *testing.T) {
 		if err := reserved.Ensure(t.Context(), f, reserved.Slices); err != nil {
 			t.Fatal(err)
 		}
+		// This is the stored form of a subscription. With 0 slices, it has one partition for each publishing location.
 		declared := value.Object(value.Member{Name: "id", Value: value.String("one")}, value.Member{Name: "slices", Value: value.Int(0)},
 			value.Member{Name: "start", Value: value.String(fabric.CheckpointText(&fabric.Checkpoint{}))})
 		commit := func(tx fabric.Transaction) clock.Stamp {

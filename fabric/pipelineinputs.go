@@ -83,10 +83,12 @@ func (k *retentionRound) loadPipelines() error {
 			return nil
 		}
 		s := globalSubscription{id: strings.Clone(stringField(definition, "id")), start: start, partitions: 1, checkpoints: map[string]Checkpoint{}}
-		if s.skipped, err = readSkippedCount(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil {
+		if s.skipped, err = readSkippedCount(k.core.db, skippedKey(k.core, k.coll, s.id)); err != nil { // messages that expired unread
 			return err
 		}
 		collection, prefix := pipelineStatesCollection, s.id
+		// If the pipeline has a subscription, its state is stored with that subscription's partitions. Keys that begin with "d:"
+		// declare subscriptions, and "slices" is their number of partitions.
 		err = k.eachDocumentIn(PartitionsCollection, "d:", func(_ string, declaration value.Value) error {
 			if spec, _ := declaration.Get("spec"); stringField(spec, "pipeline") == name && stringField(declaration, "name") == PipelineSubscriptionPrefix+name {
 				n, _ := declaration.Get("slices")
@@ -115,7 +117,8 @@ func (k *retentionRound) runsHere(definition value.Value) bool {
 	return locations == "" || slices.Contains(strings.Split(locations, ","), self.Name)
 }
 
-// eachDocumentIn is eachStored for a collection that may not exist. It parses only the fields that visit reads, which are valid during the visit.
+// eachDocumentIn visits the documents with a key prefix in a collection that may not exist. It parses only the fields that
+// visit reads, which are valid during the visit.
 func (k *retentionRound) eachDocumentIn(collection, prefix string, visit func(rest string, doc value.Value) error) error {
 	coll, exists := k.core.schema.Collection(collection)
 	if !exists {

@@ -30,7 +30,7 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 	}
 	placement := c.collection.Placement
 	switch w.Op {
-	case expel, expect, removeOrphanOp, removeExpiredOp:
+	case expel, expect, removeOrphanOp, removeExpiredOp: // internal operations that store no data
 		return key, nil
 	case Insert, Upsert, UpsertPatch:
 		var err error

@@ -35,7 +35,7 @@ func (p *Prepared) addPosition(c *Core, w *PositionWrite) *Error {
 	}
 	space := positionsPrefix(c.keys, layout.StatePositions, coll.Identity())
 	key := append(space[:len(space):len(space)], w.Name...)
-	if w.Data == nil {
+	if w.Data == nil { // removes the position, with its count of skipped messages and its state table
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: key},
 			sequencer.Put{Key: append(positionsPrefix(c.keys, layout.StateSkipped, coll.Identity()), w.Name...)})
 		return c.tables.dropIfStored(p, PositionTable(coll, w.Name))
@@ -70,7 +70,7 @@ func eachPosition(r kv.Reader, c *Core, coll *schema.Collection, visit func(Posi
 			return fmt.Errorf("position %x has %d bytes: %w", it.Key(), len(record), kv.ErrCorrupt)
 		}
 		p := Position{Name: string(it.Key()[len(space):]), Data: append([]byte{}, record[12:]...)}
-		if coll.Local || binary.BigEndian.Uint32(record) == c.line {
+		if coll.Local || binary.BigEndian.Uint32(record) == c.line { // otherwise a snapshot has renumbered the batches, and Passed stays 0
 			p.Passed = binary.BigEndian.Uint64(record[4:])
 		}
 		data, found, err := r.Get(append(skipped[:len(skipped):len(skipped)], p.Name...))

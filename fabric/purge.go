@@ -57,7 +57,7 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	s := &p.sweep
 	s.work = sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	switch {
-	case s.core == nil:
+	case s.core == nil: // the first round
 		s.core, s.reader, s.blocked = c, c.db, map[string]string{}
 		err = p.begin(wallMs)
 		more = len(p.due) > 0
@@ -83,7 +83,7 @@ func (p *Purge) begin(wallMs int64) (err error) {
 		due := state == SubjectErased
 		if !isErasedOrMoved(state) {
 			p.WaitsFor = "the record that closes the data subject"
-		} else if s.final {
+		} else if s.final { // the pass comes from Purge, not from Sweep
 			if due, err = p.advanceMark(&records, subject, wallMs); err != nil {
 				return err
 			}
@@ -128,6 +128,7 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 	return false, nil
 }
 
+// runScanRound advances the first unfinished scan by one bounded round. It drops a scan that has ended or whose collection is gone.
 func (p *Purge) runScanRound() error {
 	s, scan := &p.sweep, p.scans[0]
 	c := s.core
@@ -144,11 +145,11 @@ func (p *Purge) runScanRound() error {
 	if scan.from == nil {
 		p.scans = p.scans[1:]
 	}
-	if len(s.work.Counts) > 0 {
+	if len(s.work.Counts) > 0 { // the round has erased messages
 		c.streams.cleaned = true
 		c.streams.erasedAt.Store(c.seq.Number() + 1)
 	}
-	if len(s.work.Changes) > 0 {
+	if len(s.work.Changes) > 0 { // the round has erased time-series points
 		c.seq.Record(s.work.Changes) // live and materialized queries read the points again
 		c.upkeep.pointsMoved = true
 		c.upkeep.pointsTurn++ // invalidates the planned maintenance of time series
@@ -185,8 +186,8 @@ func (p *Purge) cutHistory() error {
 	for _, row := range s.cut.vector {
 		c.seq.DeleteRange(c.keys.LogSpace(row.Origin), c.keys.LogRecord(nil, row.Origin, row.Time))
 	}
-	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.cut.order+1))
-	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true
+	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.cut.order+1)) // the changelog
+	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true                        // c.cut notes that the open group commit deletes log entries
 	s.put(c.keys.State(layout.StateTrim), codec.AppendVector(nil, c.trimmed))
 	return nil
 }

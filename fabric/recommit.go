@@ -138,17 +138,18 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if writer.State != member.Closed {
 		return nil, failure(Failed, "incarnation %s has not ended yet", stamp.Origin)
 	}
-	if stamp.Time <= writer.End {
+	if stamp.Time <= writer.End { // the entry is in the part of the log that the other members kept
 		return nil, nil
 	}
 	changes, err := codec.DecodeChanges(e.Body)
 	if err != nil {
 		return nil, err
 	}
+	// The remaining members redo the handling of global subscriptions, and the steps that move or erase a person's data.
 	if advancesPartition(changes) || WritesSubjectRecord(changes) {
 		return nil, nil
 	}
-	before, err := codec.DecodeChanges(e.Local)
+	before, err := codec.DecodeChanges(e.Local) // the unreplicated part of the entry, which has the overwritten values and the reads
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +240,7 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 			return p, err
 		}
 		replacedDocument, refused := r.refused[d.documentID]
-		if replacedDocument && len(d.ops[0].Path) > 0 {
+		if replacedDocument && len(d.ops[0].Path) > 0 { // it changes a field, not the whole document
 			p.refusal = "the document " + d.collection + "/" + d.key + " is not the one that it changed, which was refused as well"
 			return p, nil
 		}

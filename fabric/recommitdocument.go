@@ -56,6 +56,7 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 	if err != nil {
 		return nil, corrupt(dkey, err)
 	}
+	// Merge the operations as a new write that has seen everything here. crdt.Pending is a placeholder stamp, newer than all others.
 	for i := range old.ops {
 		if _, d.mergeErr = doc.Merge(crdt.Pending, v.state.seen, old.ops[i], nil); d.mergeErr != nil {
 			return d, nil
@@ -161,6 +162,7 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	if r.refused == nil {
 		r.refused = map[documentID]bool{}
 	}
+	// Remember the documents, because later transactions may depend on the refused writes. whole means created or removed.
 	for _, d := range old.docs {
 		whole := slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
 		r.refused[d.documentID] = whole || r.refused[d.documentID]
@@ -197,7 +199,7 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 		var payload []byte
 		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
 		case codec.Points:
-			filter := subjectFilter{fabric: r.Fabric, view: v}
+			filter := subjectFilter{fabric: r.Fabric, view: v} // leaves out the points of persons (data subjects) that were erased or have moved
 			if c.Lost.Value, c.Lost.Present = filter.filterPoints(&old.other[i]), true; filter.err != nil {
 				return nil, filter.err
 			}

@@ -32,6 +32,7 @@ func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1)
 // logReads adds the list of strong reads to a transaction. A write that changes a document without a precondition depends on nothing, unless the
 // transaction is interactive.
 func logReads(p *Prepared, t *Transaction) {
+	// Skip a transaction that logs nothing, depends on no ownership, or must first obtain something from another location.
 	if len(p.Body) == 0 || len(p.needs.resources) == 0 || p.Lacks() {
 		return
 	}

@@ -22,11 +22,11 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 		op := &d.ops[i]
 		var change SchemaChange
 		switch {
-		case len(op.Path) == 0 && op.Kind == crdt.OpInsert && schema.IsCopy(op.Value):
+		case len(op.Path) == 0 && op.Kind == crdt.OpInsert && schema.IsCopy(op.Value): // creates a geo-partitioned collection
 			change = recreatePlaced(f.Scope, schema.ReadDefinition(op.Value))
 		case f.Scope.Region != "" && f.Schema().Definition(d.key) != nil:
 			continue // the region copies the definition from its parent again, and activates it again
-		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember:
+		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of one
 			change = repeatSetting(d.key, op.Path[1], op.Value)
 		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:
 			change = recreateCollection(d.key, op.Value)

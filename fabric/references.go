@@ -57,7 +57,7 @@ func (p *Prepared) enforceReferences(c *Core) error {
 		var err error
 		if n.exists {
 			err = v.checkParents(n)
-		} else if n.stored {
+		} else if n.stored { // the transaction removes it
 			err = v.checkUnreferenced(p, n)
 		}
 		if err != nil {
@@ -72,11 +72,11 @@ func (p *Prepared) enforceReferences(c *Core) error {
 			continue
 		}
 		n.flipVisibility()
-		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil {
+		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil { // adds the writes of the record, its indexes and the count
 			return err
 		}
 		p.Changes = append(p.Changes, n.changelogEntry(p.judgedMs))
-		p.derived = append(p.derived, n.writing)
+		p.derived = append(p.derived, n.writing) // the documents whose visibility changed without a write
 	}
 	return nil
 }
@@ -115,9 +115,10 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			if child.written && !child.exists {
 				return true
 			}
+			// A child that has expired at the transaction's time does not block the removal.
 			if f.From.Expiring() {
 				if at := index.ExpiresAt(f.From, child.value); at <= p.judgedMs {
-					p.ExpiredSince = max(p.ExpiredSince, at)
+					p.ExpiredSince = max(p.ExpiredSince, at) // the commit's timestamp must not precede that expiry
 					return true
 				}
 			}
@@ -210,6 +211,7 @@ func entryGuard(x *schema.Index, key []byte) uint64 {
 	case x.Unique:
 		return guard(key)
 	case x.Reference:
+		// Hash only up to the end of the indexed value, which follows the kind of key (1 byte) and the index number (4).
 		if rest, err := value.SkipKey(key[layout.PrefixLen+5:]); err == nil {
 			return guard(key[:len(key)-len(rest)])
 		}
@@ -287,7 +289,7 @@ func hasNoOrphans(c *Core, d *writing) (bool, error) {
 	for _, f := range d.collection.ReferencedBy {
 		for _, form := range f.ReferenceValues(d.key) {
 			prefix := value.AppendKey(c.keys.OrphanSpace(f.Index.Number), form)
-			if found, err := c.take(prefix, layout.End(prefix), 1); len(found) > 0 || err != nil {
+			if found, err := c.take(prefix, layout.End(prefix), 1); len(found) > 0 || err != nil { // scans for one key
 				return false, err
 			}
 		}

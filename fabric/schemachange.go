@@ -20,7 +20,7 @@ import (
 // readSchema makes the schema from all schema documents.
 func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 	b := schema.NewBuilder()
-	for _, reserved := range []string{schema.Replicated, schema.Private} {
+	for _, reserved := range []string{schema.Replicated, schema.Private} { // the two collections that hold schema documents
 		holder, _ := b.Reserved(reserved)
 		space := c.keys.DocumentSpace(holder.Number)
 		err := each(r, space, layout.End(space), func(_, record []byte) error {
@@ -96,7 +96,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		return err
 	}
 	next, touched := edit.Schema()
-	if err := c.promises.fillReferences(touched); err != nil {
+	if err := c.promises.fillReferences(touched); err != nil { // builds the indexes of new foreign keys
 		return err
 	}
 	for _, ch := range changes {
@@ -129,7 +129,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 			return err
 		}
 	}
-	return c.promises.owners.load(c)
+	return c.promises.owners.load(c) // loads the table of what each location owns, if its collection has just been created
 }
 
 // redefine reads the written schema documents, deletes the collections and indexes that they drop, and adds the rest to the
@@ -137,7 +137,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped func(*schema.Collection) error) (changes []redefinition, err error) {
 	slices.SortFunc(written, func(a, b schemaDocument) int { return bytes.Compare(a.key, b.key) })
 	written = slices.CompactFunc(written, func(a, b schemaDocument) bool { return a.identity == b.identity })
-	ended := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
+	ended := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // collects the deletions
 	for _, document := range written {
 		before, _ := c.schema.Identified(document.identity)
 		after, err := readSchemaDocument(c, document, edit)

@@ -54,6 +54,7 @@ type StreamChange struct {
 
 // SetStream returns the schema change for a StreamChange at the time wallMs. Deleted messages do not come back.
 func SetStream(name string, change StreamChange, wallMs int64) SchemaChange {
+	// The stream of a collection's change events has no declaration of its own. Its settings are an option of that collection, the publisher.
 	publisher, isEvents := rows.PublisherOf(name)
 	if !isEvents {
 		publisher = name
@@ -185,7 +186,7 @@ func (streamKind) drop(c *Core, dropped *schema.Collection, _ *sequencer.Prepare
 	for _, letter := range []byte{layout.StatePositions, layout.StateSkipped} {
 		c.deleteSpace(positionsPrefix(c.keys, letter, dropped.Identity()))
 	}
-	c.streams.arrived = append(c.streams.arrived, dropped.Number)
+	c.streams.arrived = append(c.streams.arrived, dropped.Number) // wakes the stream's readers after the commit
 }
 
 // digest returns the stream's part of the checksum by which locations compare their data. It hashes the messages within their
@@ -202,6 +203,7 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 	var buffer []byte
 	inRetention := func(stamp clock.Stamp) bool {
 		at := stamp.Time.Millis()
+		// Before the time Stream.Whole, some locations may have deleted messages under an earlier, shorter retention.
 		return at+retentionMs > v.wallMs && at >= coll.Stream.Whole && !stamp.Less(r.truncated)
 	}
 	add := func(g messages.Tombstone) {
@@ -254,6 +256,7 @@ const maxWatermarkLagMs = 10_000
 // upkeep deletes expired messages and those that a truncation removed.
 func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	pass := &c.streams.pass
+	// Do nothing if the open group commit already deletes batches or has log entries, or if the next pass is not due.
 	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.startedMs != 0 && wallMs-pass.startedMs < streamPassIntervalMs {
 		return false, nil
 	}
@@ -322,7 +325,7 @@ func (k *retentionRound) run() (more bool, err error) {
 	if repaired, err := k.repairHead(head); repaired || err != nil {
 		return repaired, err
 	}
-	sweeping, from := head.Swept.Less(k.truncated), head.First
+	sweeping, from := head.Swept.Less(k.truncated), head.First // sweeping: truncated messages remain to be deleted
 	switch {
 	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
 		return true, k.resetCompaction(head)

@@ -182,12 +182,13 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	}
 	count, bad := checkBatch(c, coll, m)
 	if bad == nil {
-		bad = placementCheck{c, p, coll}.messages(m.Batch)
+		bad = placementCheck{c, p, coll}.messages(m.Batch) // refuses messages that belong in another region (geo-partition)
 	}
 	if bad != nil {
 		return bad
 	}
 	batch := p.spans.attachTraces(m.Batch, m.causes)
+	// In a region, a stream without a placement rule silently drops the messages of persons whose data was erased.
 	if c.region != "" && coll.Placement == nil {
 		if batch, count, bad = p.subjectRecords(c).withoutErased(batch); bad != nil || count == 0 {
 			return bad
@@ -197,7 +198,7 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	return nil
 }
 
-// addBatch adds a batch of messages to the transaction.
+// addBatch adds a batch of messages to the transaction's log entry: to its replicated part, p.Body, or for an unreplicated stream to p.Local.
 func (p *Prepared) addBatch(c *Core, coll *schema.Collection, data []byte, count int) {
 	change := codec.Change{Kind: codec.Messages, Collection: coll.Name, Generation: coll.Generation, Data: data}
 	if coll.Local {

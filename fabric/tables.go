@@ -51,7 +51,7 @@ func (ts *Tables) load(c *Core, o *Options) (err error) {
 	ts.coreID = sync.OnceValue(func() string { return strconv.FormatUint(c.random(), 36) })
 	ts.unstripped = c.keys.Space(nil, layout.Stripping)
 	_, ts.levelStored, err = c.db.Get(c.keys.State(layout.StateCells))
-	ts.replicates.Store(ts.levelStored || !o.Mixed)
+	ts.replicates.Store(ts.levelStored || !o.Mixed) // Mixed means that other members may run older versions
 	return err
 }
 

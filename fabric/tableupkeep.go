@@ -30,7 +30,7 @@ func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 		return false, nil
 	}
 	if _, subscribed := c.schema.Collection(PartitionsCollection); subscribed && ts.replicates.Load() {
-		ts.storeLevel()
+		ts.storeLevel() // records that all members run a version that reads replicated tables
 	}
 	if more, err = ts.stripLog(); err != nil {
 		return false, err
@@ -46,6 +46,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		return false, nil
 	}
 	c := ts.core
+	// This key range lists the log entries that still carry cells. ts.unstripped is where its scan resumes.
 	space := c.keys.Space(nil, layout.Stripping)
 	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1)
 	if err != nil {

@@ -62,6 +62,7 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err := ts.checkOwner(p, w); err != nil {
 			return err
 		}
+		// Some tables hold copies of delayed or failed messages. In a region, leave out those about persons whose data was erased.
 		if ts.core.region != "" && w.Table.parksMessages() {
 			var bad *Error
 			if w, bad = p.subjectRecords(ts.core).withoutErasedCopies(*w); bad != nil {
@@ -126,7 +127,7 @@ func (ts *Tables) dropIfStored(p *Prepared, id TableID) *Error {
 	if err != nil {
 		return failure(Failed, "reading a state table failed").from(err)
 	}
-	if stored || len(p.Writers) > 0 {
+	if stored || len(p.Writers) > 0 { // an earlier write of this transaction may create the table
 		p.Writers = append(p.Writers, ts.deletion(id))
 	}
 	return nil
@@ -190,7 +191,7 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
-	if ts.unstripped == nil || bytes.Compare(key, ts.unstripped) < 0 {
+	if ts.unstripped == nil || bytes.Compare(key, ts.unstripped) < 0 { // unstripped is a lower bound of the queue's keys
 		ts.unstripped = key
 	}
 	ts.replicates.Store(true)

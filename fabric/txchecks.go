@@ -33,6 +33,7 @@ func (t *Tx) ConfirmRefusals(ctx context.Context) error {
 	if s == nil || t.fabric == nil || t.fabric.pipeline.cfg.Fresh == nil { // without Fresh, no other location writes
 		return nil
 	}
+	// Treat the refused change as a commit would: for a change beyond the bounds, requireEscrow waits for the other locations.
 	refused := &Prepared{needs: ownershipNeeds{shortages: []escrowShortage{*s}}}
 	return t.fabric.pipeline.requireEscrow(refused, &commitOptions{})(ctx)
 }
@@ -42,8 +43,8 @@ func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() 
 
 // checkWrite refuses a write that violates a promise. d is the document after the write; before is its earlier state.
 func checkWrite(t *Tx, d *writing, before *inTx) error {
-	shortages := t.state.needs.shortages
-	t.state.needs.shortages = nil // the commit computes them again
+	shortages := t.state.needs.shortages // changes of bounded counters that exceed this location's escrow share
+	t.state.needs.shortages = nil        // the commit computes them again
 	if !t.checks.immediate || d.exists && before.visible && value.Identical(before.value, d.value) {
 		return nil
 	}
@@ -61,6 +62,7 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 	change := *d
 	change.oldValue, change.existed = before.value, before.visible
 	if before.visible && len(d.collection.Promises.Increasing) > 0 {
+		// The difference cannot be encoded as CRDT operations if the write lowers a field that may only increase.
 		if _, err := crdt.Difference(before.value, true, d.value, true, d.collection.CRDT); err != nil {
 			return change.inexpressible(err)
 		}
@@ -71,6 +73,7 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 	if err := checkUnique(t, &change); err != nil || len(d.collection.References) == 0 {
 		return err
 	}
+	// Check that each new or changed foreign key refers to a visible document. v.open[0] is the document that is written.
 	v := newVisibility(t.core, func(dkey []byte) ([]byte, error) { return t.core.get(&t.state, dkey) }, nil, false)
 	v.add(&change, nil)
 	return v.checkParents(v.open[0])

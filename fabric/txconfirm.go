@@ -103,16 +103,16 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		scanned = &t.ending.scanned
 	}
 	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		if core != t.core {
+		if core != t.core { // a snapshot has replaced the local copy since the transaction began
 			return nil, replacedCore()
 		}
 		c := constraintCheck{core, core.begin(wall, inOrder)}
 		err := c.requireTargets(targets)
 		if err == nil && reads {
-			err = t.ending.requireReadHomes(c)
+			err = t.ending.requireReadHomes(c) // it also needs the homes of the strong documents that it has read
 		}
-		if err == nil && !c.p.Lacks() {
-			err = c.releaseResources()
+		if err == nil && !c.p.Lacks() { // this location has all the homes that are needed
+			err = c.releaseResources() // returns the homes of absent documents to the default owner
 		}
 		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned // the commit validates the read set, and makes no log entry if it writes nothing
 		return c.p, err

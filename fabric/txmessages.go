@@ -38,7 +38,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	}
 	count, bad := checkBatch(t.core, coll, &MessagesWrite{Batch: batch})
 	if bad == nil {
-		bad = placementCheck{t.core, &t.state, coll}.messages(batch)
+		bad = placementCheck{t.core, &t.state, coll}.messages(batch) // refuses, for example, messages that belong in another region
 	}
 	switch {
 	case bad != nil:
@@ -56,7 +56,7 @@ func (t *Tx) Publish(stream string, batch []byte) error {
 	for r.Next(&m) {
 		to.data = codec.AppendMessage(to.data, &m)
 	}
-	to.causes = to.causes.add(to.messages, t.cause)
+	to.causes = to.causes.add(to.messages, t.cause) // records which trace these messages continue
 	to.messages += count
 	t.streams.messages += count
 	t.kept += len(batch) // counts against the transaction's size limit

@@ -25,6 +25,8 @@ func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, reco
 	if err != nil {
 		return err
 	}
+	// A record's dependencies are delta-encoded against those of the previous entry, its past. Unless the first record is
+	// self-contained, its past has to be looked up.
 	var past codec.Past
 	first := true
 	space := c.keys.LogSpace(self)
@@ -50,7 +52,7 @@ func (f *Fabric) EachUnsent(after clock.Time, visit func(stamp clock.Stamp, reco
 			return corrupt(key, err)
 		}
 		e.Local, e.Deps = codec.AppendChanges(nil, append(reads, before[t]...)), e.Deps.With(self, after)
-		return visit(e.Stamp, codec.AppendLogRecord(nil, &e, codec.Past{}, true))
+		return visit(e.Stamp, codec.AppendLogRecord(nil, &e, codec.Past{}, true)) // encoded as a self-contained record
 	})
 }
 
@@ -87,7 +89,7 @@ func traceOverwritten(v *View, after clock.Time) (map[clock.Time][]codec.Change,
 	defer func() { _ = it.Close() }()
 	scanned := 0
 	for ok := it.Last(); ok && scanned < maxTraceBytes; ok = it.Prev() {
-		scanned += len(it.Value()) + historyStep
+		scanned += len(it.Value()) + historyStep // historyStep is a fixed cost per record
 		record, err := changelog.DecodeRecord(orderOf(it.Key()), it.Value())
 		if err != nil {
 			return nil, corrupt(it.Key(), err)

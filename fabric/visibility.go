@@ -322,12 +322,13 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 	if v.inOrder { // links has the references of the open group commit, which the stored indexes lack
 		for _, dkey := range v.core.links.referring[string(parent)] {
 			if child := []byte(dkey); more && bytes.HasPrefix(child, v.core.keys.DocumentSpace(f.From.Number)) {
+				// The document's key follows the fabric's prefix, 1 byte for the key space and 4 for the collection.
 				if err := visitChild(string(child[layout.PrefixLen+5:])); err != nil {
 					return err
 				}
 			}
 		}
-		if more && v.core.links.filled[f.Index.Number] {
+		if more && v.core.links.filled[f.Index.Number] { // the open group commit has built this index, so scan the documents instead
 			return v.core.eachRecord(f.From.Number, func(dkey, _ []byte) error {
 				if !more {
 					return nil
@@ -336,7 +337,7 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 			})
 		}
 	}
-	for _, form := range f.ReferenceValues(key) {
+	for _, form := range f.ReferenceValues(key) { // a reference holds the parent's key or its id
 		prefix := value.AppendKey(layout.Number(v.core.keys.Space(nil, space), f.Index.Number), form)
 		if v.recordRead != nil {
 			v.recordRead(guard(prefix))

@@ -30,7 +30,7 @@ func TestARemovedDocumentStaysWhileOthersReferToIt(t *testing.T) {
 		if got := r.text("customers", "1"); got != `{"name":"x"}` {
 			t.Errorf("%s shows %q of a customer that an order refers to", r.name, got)
 		}
-		r.digest(r.wall)
+		r.digest(r.wall) // checks the counts and indexes against the documents
 		r.crash()
 	}
 	all[2].expectRefusal(fabric.StillReferenced, "", remove("customers", "1"))
@@ -54,10 +54,10 @@ func TestARemovedDocumentStaysWhileOthersReferToIt(t *testing.T) {
 func replicateAndMaintain(all []*replica) {
 	exchange(all)
 	for _, r := range all {
-		r.renew()
+		r.renew() // raises the durable upper bound of r's timestamps
 	}
 	for _, r := range all {
-		r.learn(all)
+		r.learn(all) // tells r which writes all replicas have
 		r.upkeep()
 	}
 }
@@ -207,7 +207,7 @@ func newReferenceWorkload(t *testing.T, seed uint64, arrow string) *referenceWor
 		p.all = append(p.all, newReplica(t, fmt.Sprint("r", i+1), seed*100+uint64(i)))
 	}
 	first := p.all[0]
-	first.found()
+	first.found() // creates the fabric
 	w := &referenceWorkload{planet: p, collections: map[string][]string{"countries": nil, "people": {"people", "countries"}, "orders": {"people", "countries"}}}
 	for _, name := range []string{"countries", "people", "orders"} {
 		var references []string

@@ -127,7 +127,7 @@ func (c comparison) requestEviction(ctx context.Context, reg registration) error
 		return err
 	}
 	err = cluster.ErrNoAddress
-	for _, p := range n.directoryOf(reg) {
+	for _, p := range n.directoryOf(reg) { // the locations that should hold the fabric, its anchor first
 		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {
@@ -169,14 +169,14 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	}
 	// Until the data arrives, only the locations that created the fabric tell whether it was dropped and created again meanwhile.
 	reg.Founders = l.LiveFounders()
-	if reg.Number == 0 {
+	if reg.Number == 0 { // the registration is new: register assigns the fabric's number in the store, and saves the record
 		regs, err := n.register(nil, reg)
 		if err != nil {
 			return err
 		}
 		reg = regs[0]
 	}
-	if err := n.resume(ctx, reg); err != nil {
+	if err := n.resume(ctx, reg); err != nil { // joins the fabric if necessary, and opens it
 		return err
 	}
 	n.note(api.EventInfo, "fabric", l.Tenant, "fabric %q came to this location", l.Name)

@@ -119,7 +119,7 @@ func (b *backups) resume(db *store) error {
 		return nil
 	}
 	b.log.Info("the store is as the last backup left it, so its history is continued")
-	if db.folder != nil {
+	if db.folder != nil { // a location of one machine
 		return nil
 	}
 	level, found, err := db.Get(levelKey)
@@ -135,8 +135,8 @@ func (b *backups) closeStore(db *store, h *backup.Handoff) (err error) {
 	switch {
 	case h == nil:
 		err = db.Close()
-	case db.folder == nil:
-		handoffErr = announceHandoff(b.unrecorded, *h)
+	case db.folder == nil: // a location of several machines
+		handoffErr = announceHandoff(b.unrecorded, *h) // this write bypasses the shipper
 		err = db.Close()
 	default:
 		lastLog := db.folder.fingerprint().NewestLog

@@ -62,7 +62,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	defer d.links.Done()
 	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
 	l.registerHandlers()
-	collectAccounts(d.node, conn)
+	collectAccounts(d.node, conn) // receives the follower's metrics, usage and audit entries
 	publishQueryProperties(&d.node.web.service.Offload.Properties, conn)
 	conn.Start()
 	defer conn.Wait()
@@ -75,7 +75,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	select {
 	case <-l.attached:
 		d.add(l)
-		l.poll()
+		l.poll() // takes the follower's reports until the connection ends
 		d.recallAll(l)
 	case <-conn.Context().Done():
 	}

@@ -152,6 +152,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	if l.Everywhere {
 		return n.writeListing(ctx, l, l.Placement(), true)
 	}
+	// Each region (child fabric) must keep at least one location.
 	if err := n.regions.checkRemaining(h.reg, func(location string) bool { return l.Locations[location] }); err != nil {
 		return err
 	}
@@ -160,7 +161,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 		return api.Fail(api.BadParameter, "location %q is the anchor of fabric %q: it decides on its members and cannot be dropped; first let another one take over: selvedge location anchor NAME --fabric %s", anchor, name, name)
 	}
 	if old.Everywhere {
-		if err := n.placement().freezeLocations(ctx, old); err != nil {
+		if err := n.placement().freezeLocations(ctx, old); err != nil { // replaces "everywhere" by an explicit list
 			return err
 		}
 	}
@@ -292,7 +293,7 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
-	defer h.node.delegator.pinID(h.reg.ID)()
+	defer h.node.delegator.pinID(h.reg.ID)()   // keeps the fabric on this machine
 	h = cmp.Or(h.node.fabricByID(h.reg.ID), h) // pinning reopens a fabric that ran on another machine
 	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
@@ -320,7 +321,7 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-replyMargin))
 		defer cancel()
 	}
-	if err := n.awaitAdopted(ctx, id); err != nil {
+	if err := n.awaitAdopted(ctx, id); err != nil { // waits for a join or withdrawal in progress
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
 	// Without the fabric there is nothing to hand over. If it arrives later, reconciliation makes this location leave it.

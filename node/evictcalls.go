@@ -133,7 +133,7 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 
 // buildReport reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
 func (r *surveyRequest) buildReport(n *Node) eviction.Report {
-	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}}
+	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}} // heard maps member names to liveness
 	for _, h := range n.all() {
 		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() { // not asked for, still being copied here, or this location was evicted from it
 			continue
@@ -180,7 +180,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	for id := range o.Fabrics {
-		unpin := n.delegator.pinID(id)
+		unpin := n.delegator.pinID(id) // keeps the fabric on the location's leading machine
 		h, err := n.requestedFabric(id)
 		if err == nil {
 			err = h.orGone(o.evictFrom(ctx, h)) // orGone turns a failure into CodeNoFabric if the fabric was closed here meanwhile

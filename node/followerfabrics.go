@@ -92,7 +92,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	}
 	h.lasts, h.end = context.WithCancel(n.ctx) // h.lasts is the context of the open fabric
 	_, h.members = h.fabric.Known()
-	h.serve()
+	h.serve() // marks the fabric as ready
 	n.regions.opened(h)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,7 +103,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 // ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. The owner decides
 // which fabric a name stands for.
 func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
-	if !f.parentReadable(name) {
+	if !f.parentReadable(name) { // a region (child fabric) also needs its parent open here
 		return false
 	}
 	version := f.catalogVersion.Load()
@@ -178,9 +178,9 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 				return err
 			}
 		}
-		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
-		r.Carryover.Restore(n.web.service)
-		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))
+		n.memories.forFabric(reg.ID).generation.Store(r.Generation)                    // the generation number that the owner has reserved for the fabric's replication
+		r.Carryover.Restore(n.web.service)                                             // installs the in-memory state that moves with the fabric
+		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number)) // a store that commits its batches through the owner
 		n.db.delegated.Store(reg.Number, db)
 		if _, err := n.host(reg, false, nil); err != nil {
 			return err
@@ -225,6 +225,7 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		f.confirmedAt.Delete(name)
 		h.Demote() // its services still find the fabric while they stop
 		carried = n.web.service.TakeCarryover(name)
+		// followForRegions reopens the fabric read-only if regions on this machine need it as their parent.
 		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))
 	})
 	return carried, err

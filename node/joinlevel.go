@@ -15,24 +15,25 @@ import (
 // level of the joining location. Documents are scanned only for features above that level, so the result is exact only if it
 // exceeds offered.
 func joinLevel(f *fabric.Fabric, offered uint32) (uint32, error) {
-	needed := f.JoinLevel()
+	needed := f.JoinLevel() // covers the features in the schema and the log
 	for _, stored := range []struct {
 		level uint32
 		inUse func(*fabric.Fabric) (bool, error)
 	}{
+		// This finds JSON Schema patterns that repeat a large character class many times.
 		{feature.LargeClasses, func(f *fabric.Fabric) (bool, error) { return fabric.HasLargeClasses(f.Schema().All()), nil }},
 		{feature.Applications, hasApplicationCollections},
 		{feature.Applications, function.HasApplicationOptions},
-		{feature.Cells, pipelinerunner.NeedsCells},
+		{feature.Cells, pipelinerunner.NeedsCells}, // pipelines with state tables
 		{feature.Webhooks, function.HasSignedRequests},
 		{feature.Webhooks, pipelinerunner.HasWebhookSink},
-		{feature.Applications, access.HasMembershipRoles},
+		{feature.Applications, access.HasMembershipRoles}, // roles that look up attributes, such as the caller's teams
 		{feature.Topics, access.HasTopicRoles},
 		{feature.Topics, pipelinerunner.HasTopicSource},
 		{feature.TimeZones, function.HasExtendedSchedule},
 		{feature.TimeZones, pipelinerunner.HasExtendedSchedule},
-		{feature.Functions, function.NeedsFeature},
-		{feature.Roles, access.HasLimitedHolders},
+		{feature.Functions, function.NeedsFeature}, // timers, secrets or WebAssembly
+		{feature.Roles, access.HasLimitedHolders},  // users or keys with roles or grants
 	} {
 		if stored.level <= max(needed, offered) {
 			continue

@@ -27,7 +27,7 @@ const livenessTimeoutMs = 20_000
 // the background, so that replication does not wait for the directory.
 func (h *hosted) dial(locations []string) {
 	h.wanted.Store(&locations)
-	if h.node.ctx.Err() == nil && h.node.shared.follower == nil {
+	if h.node.ctx.Err() == nil && h.node.shared.follower == nil { // only the location's leading machine dials
 		h.node.go_(func(context.Context) { h.node.introducePeers() })
 	}
 }
@@ -36,7 +36,7 @@ func (h *hosted) dial(locations []string) {
 // relayed, so a location whose clients in presence rooms are visible to other locations links to all others.
 func (h *hosted) neighbours() (names []string) {
 	if rooms := h.rooms.Load(); rooms != nil && rooms.HasSharedGuests() {
-		for _, m := range h.fabric.Status().Members.Counted() {
+		for _, m := range h.fabric.Status().Members.Counted() { // the current members, including those that are being evicted
 			names = append(names, m.Name)
 		}
 		return names
@@ -114,7 +114,7 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	if n.shared.member != nil {
 		return members[:1] // the locations start together (startBarrier), so the others have no data yet
 	}
-	if len(members) <= n.shared.plans.Mesh() {
+	if len(members) <= n.shared.plans.Mesh() { // the fabric is small enough for a full mesh
 		return members
 	}
 	out, at := slices.Clone(members[:1]), int(n.env.Rand.Uint64()%uint64(len(members)))
@@ -236,7 +236,7 @@ func (h *hosted) heard() map[string]bool {
 		out[p.Name] = p.State == "up"
 	}
 	for _, m := range h.runner().Status().Members {
-		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < livenessTimeoutMs
+		out[m.Name] = out[m.Name] || m.Silent >= 0 && m.Silent < livenessTimeoutMs // Silent is the age of its last report, or -1
 	}
 	return out
 }
@@ -252,7 +252,7 @@ func (n *Node) addressOf(m member.Member) string {
 		// An error means that the directory has not arrived yet.
 		if d, found, err := v.Get(locationsCollection, m.Name); err == nil && found {
 			if doc, err := d.Value(); err == nil && placeOf(doc).Address != "" {
-				n.meshNet.updateAlternates(placeOf(doc.Clone()))
+				n.meshNet.updateAlternates(placeOf(doc.Clone())) // remembers the addresses of that location's machines
 				return placeOf(doc).Address
 			}
 		}

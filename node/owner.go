@@ -149,6 +149,7 @@ func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func(
 func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, compute.Env)) {
 	select {
 	case <-h.node.serving:
+		// An IsolatedCopy starts no runners. A region also waits until this machine has its parent fabric.
 		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil && h.parent.await(ctx) == nil {
 			run(ctx, functions.RunnerEnv(h.node.web.service, h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
 		}

@@ -132,6 +132,7 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 func evictedMembers(members member.Table, self clock.Origin, planet member.Table) (evicted []member.Member) {
 	for _, m := range members.Remaining() {
 		sameName := func(other member.Member) bool { return other.Name == m.Name }
+		// Closed lists the former members, and Counted the current ones, including those whose eviction is still in progress.
 		if m.Origin != self && slices.ContainsFunc(planet.Closed(), sameName) && !slices.ContainsFunc(planet.Counted(), sameName) {
 			evicted = append(evicted, m)
 		}
@@ -162,9 +163,10 @@ func (p placement) awaitFabrics(ctx context.Context) {
 func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
 	n := p.node
 	l := n.latest()[fabricName{tenant, name}]
-	if !l.Lives() || !l.Locations[n.cfg.Location.Name] {
+	if !l.Lives() || !l.Locations[n.cfg.Location.Name] { // Lives is false for a dropped or unknown fabric
 		return false, nil
 	}
+	// Plan an eviction of this location, without running it. Its outcome is Lost if no other location has a complete copy.
 	e := evictor{node: n, request: api.Eviction{Locations: []string{n.cfg.Location.Name}}, fabricID: l.ID}
 	if e.survey(ctx, []listing.Listing{l}).Plan(l.ID, l.Locations).Outcome != eviction.Lost {
 		return false, nil

@@ -42,10 +42,11 @@ type regionPurger struct {
 // machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
 // subjects, and contains no user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
+	// Unreplicated transactions that were saved before a rejoin may hold the subjects' data, so they must be recommitted first.
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
-	e.Records = mqttstore.Erasers()
+	e.Records = mqttstore.Erasers() // also erases the subjects from stored MQTT sessions
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}
@@ -87,6 +88,7 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 // removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and time-series points.
 func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
+		// First remove the documents in collections without a placement rule, such as timers. IgnoreSubjects permits writes to closed subjects.
 		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, maxRemovalsPerCommit) })
 		if err == nil && len(writes) > 0 {
 			_, err = f.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true})
@@ -95,7 +97,7 @@ func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure
 			return err
 		}
 		if len(writes) < maxRemovalsPerCommit {
-			return e.Sweep().Run(ctx, f)
+			return e.Sweep().Run(ctx, f) // deletes messages, change events, points and conflict records
 		}
 	}
 }
@@ -129,14 +131,14 @@ const purgedOriginKey = "\x01purged-for"
 func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
 	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {
-		return
+		return // this location has no earlier membership
 	}
 	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
 	e, err := inView(f, func(v *fabric.View) (fabric.Erasure, error) {
 		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {
 			return fabric.Erasure{}, err
 		}
-		return fabric.Erasure{Now: true}.WithErased(v)
+		return fabric.Erasure{Now: true}.WithErased(v) // Now: do not wait for the log's retention to pass
 	})
 	if err != nil {
 		p.files.log.Error("the erased data subjects of a region cannot be read", "fabric", p.id, "error", err)

@@ -179,6 +179,7 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The listing records what non-member locations may read (Expose), and that dropping the parent drops the region (BindTo).
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
 	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
 		return listing.BindTo(old.Expose(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
@@ -275,13 +276,13 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	var writes []fabric.Write
 	var copies []*hosted
 	for _, l := range append(listings, l) {
-		defer n.delegator.pinID(l.ID)()
+		defer n.delegator.pinID(l.ID)() // keeps the fabric on the location's leading machine
 		writes = append(writes, listingPatch(l.Key, l.Drop()))
 		if h := n.fabricByID(l.ID); h != nil {
 			copies = append(copies, h)
 		}
 	}
-	defer n.nudge()
+	defer n.nudge() // triggers a round of reconciliation
 	if _, err := p.system.fabric.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 		return err
 	}

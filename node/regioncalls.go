@@ -49,6 +49,7 @@ func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regio
 	if f == nil {
 		return c.route(ctx)
 	}
+	// A follower first tries the call itself. Calls that administer regions always go to the owner.
 	if cmp.Or(location, here) == here && c.adminHandler() == nil {
 		if reply, err := c.run(ctx); !isDeclined(err) {
 			return reply, err
@@ -57,6 +58,7 @@ func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regio
 	return c.relay(ctx, f.Owner)
 }
 
+// isDeclined reports whether the receiver has not run the call, so that it can be tried elsewhere.
 func isDeclined(err error) bool { return err != nil && errors.As(err, new(regioncall.Declined)) }
 
 func (c regionCall) ref() regional.Ref {
@@ -97,7 +99,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		}
 		reasons = append(reasons, location+" "+err.Error())
 	}
-	if c.Method == methodClaimRegion {
+	if c.Method == methodClaimRegion { // sent only to the parent's anchor, the location that decides on its membership
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
 	}
@@ -225,7 +227,7 @@ func (c regionCall) run(ctx context.Context) ([]byte, error) {
 	if administer := c.adminHandler(); administer != nil {
 		return c.administer(ctx, administer)
 	}
-	if n.routes == nil {
+	if n.routes == nil { // the location has a single machine
 		return c.handle(ctx)
 	}
 	name := routing.Fabric{Tenant: c.Tenant, Name: c.ref().FabricName()}
@@ -248,14 +250,14 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	visit := routing.Visit{Abort: cancel}
-	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil {
+	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil { // this machine runs the region
 		defer visit.Finish(routing.RequestWork)
-		if n.routes.Sync(ctx) != nil {
+		if n.routes.Sync(ctx) != nil { // a follower first catches up with the owner
 			return nil, errRegionMoving
 		}
 		return c.handle(ctx)
 	}
-	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.delegate != nil && h.remote.delegate.conn.Context().Err() == nil {
+	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.delegate != nil && h.remote.delegate.conn.Context().Err() == nil { // a connected follower runs the region
 		return c.relay(ctx, h.remote.delegate.conn)
 	}
 	return nil, errRegionMoving

@@ -29,15 +29,15 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
-	h := d.node.fabricByID(r.parent.ID) // it is closed while it moves between machines
-	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
+	h := d.node.fabricByID(r.parent.ID)                                         // it is closed while it moves between machines
+	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric) // Here: the copy is complete; foundedBy: it is not left over from a dropped fabric
 }
 
 // holdsRegionOf reports whether this location has yet to hand over a region of a fabric.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	return slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
 		h := d.node.fabricByID(r.ID)
-		return h != nil && !h.departure.sent.Load()
+		return h != nil && !h.departure.sent.Load() // departure.sent is set after the handover
 	})
 }
 
@@ -49,7 +49,7 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 		return true
 	}
 	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
-	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) {
+	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) { // nearest lists the region's locations
 		return true
 	}
 	return d.node.placement().delist(ctx, r.Listing, here) == nil

@@ -78,6 +78,7 @@ func (g restoredRegion) erasedSubjects() ([]string, error) {
 
 // applyErasures removes erased data subjects from the regions that will not rejoin other members, and from the files of the folder.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
+	// r.isolated is set for a temporary copy of one fabric or region, which needs no other regions.
 	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.neededBy(*r.isolated) })
 	if err != nil {
 		return err
@@ -195,7 +196,7 @@ func (g restoredRegion) becomeSoleMember(ctx context.Context, f *fabric.Fabric) 
 // eraseOffline takes all steps of an erasure in a region without other members or services.
 func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for _, coll := range f.Schema().All() {
-		if !coll.Derived {
+		if !coll.Derived { // Derived marks the results of a materialized query
 			continue
 		}
 		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
@@ -212,7 +213,7 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 	}
 	const maxPasses = 20 // a pass ends early if background maintenance has committed since SetStable
 	for attempt := 1; ; attempt++ {
-		if err := removeAuxiliaryData(ctx, f, e); err != nil {
+		if err := removeAuxiliaryData(ctx, f, e); err != nil { // timers, messages, time-series points and the like
 			return err
 		}
 		f.SetStable(f.Seen())

@@ -42,7 +42,7 @@ func (h *hosted) describeLocalData() (string, error) {
 	if len(descriptions) == 0 {
 		return "", nil
 	}
-	title, _ := h.titled()
+	title, _ := h.titled() // the fabric's name in messages for users
 	return fmt.Sprintf("%s has %s of %s (%s) that no other location has", h.node.cfg.Location.Name, counted(int64(len(descriptions)), "local collection"), title,
 		strings.Join(descriptions, "; ")), nil
 }
@@ -93,7 +93,7 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	if err := s.write(h, after); err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}
-	h.saveUnsent(after)
+	h.saveUnsent(after) // also stores the transactions, to commit them again after rejoining
 	h.salvaged = true
 	if s.count > 0 {
 		n.log.Warn("entries that others may not have were salvaged", "fabric", h.reg.ID, "entries", s.count, "file", s.name)
@@ -133,7 +133,7 @@ func (s *salvageWriter) write(h *hosted, after clock.Time) error {
 	var err error
 	if !h.departure.sent.Load() { // after a graceful leave, the other members have the whole log
 		err = h.fabric.OwnLog(after, func(stamp clock.Stamp, changes []codec.Change) error {
-			if fabric.WritesSubjectRecord(changes) {
+			if fabric.WritesSubjectRecord(changes) { // a step in moving or erasing a person's data, which the remaining members repeat
 				return nil
 			}
 			return s.add(stamp, salvagedChanges(changes, h.fabric.AppendPoints))

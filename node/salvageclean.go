@@ -135,6 +135,8 @@ func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
+		// A finished file loses all stored results of idempotent function calls. For other changes, OfCopy returns the subject that the
+		// key or text names, or "".
 		isReply := c.finished && ch.Collection == reserved.FunctionReplies
 		return !isReply && c.subjects.OfCopy(ch.Key, ch.Value) == "", nil
 	}
@@ -161,6 +163,7 @@ func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte)
 	if err != nil {
 		return false, err
 	}
+	// Reuse the store's eraser on this one batch, under a dummy key. It returns a put if it shortens the batch, and a deletion if no point remains.
 	key, _ := points.ArrivalKey(layout.Keys{}, 0, 0, clock.Stamp{}, 0)
 	eraser := points.NewEraser(memory.New(memory.Options{}), points.Space(layout.Keys{}, 0, 0), func(text string) bool { return c.subjects.OfKey(text) != "" })
 	if err := eraser.Visit(key, batch); err != nil {

@@ -23,7 +23,7 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 		if err != nil {
 			return err
 		}
-		if core.Members().Fabric() == reg.ID {
+		if core.Members().Fabric() == reg.ID { // the stored data is this fabric's
 			continue
 		}
 		n.log.Error("the data of a fabric was mixed up with that of another one here, by an earlier version: it is copied from the other locations again", "fabric", reg.ID)
@@ -31,9 +31,9 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 			return err
 		}
 		if reg.Self != 0 {
-			reg.Self, reg.Replaces = 0, reg.Self
+			reg.Self, reg.Replaces = 0, reg.Self // the rejoin evicts the old replica id
 		}
-		reg.Joining, reg.Nonce = true, fmt.Sprintf("%016x", n.env.Rand.Uint64())
+		reg.Joining, reg.Nonce = true, fmt.Sprintf("%016x", n.env.Rand.Uint64()) // the nonce identifies the join request
 		if err := n.registry.set(*reg); err != nil {
 			return err
 		}

@@ -130,10 +130,12 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		m.sleep = 0   // recompute the next wakeup
 	}
 	b.Echo -= m.cfg.monoOffset()
-	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held)
+	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held) // updates the round-trip time and the clock offset
 	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busyBeatDelay), b.Follows
+	// The follow list may have to be sent again if the neighbour has not confirmed its latest version.
 	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
+	// Record whether a silent neighbour is back and can forward logs again.
 	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
 	m.unsent = m.unsent || p.out.due // the new credit may unblock queued entries

@@ -104,7 +104,7 @@ func makeClaim(m *Machine) bool {
 	if !sparse(m) || m.joining() || m.sink.active || m.now.Mono < claimDue(m) { // m.sink is active while a snapshot is received
 		return false
 	}
-	if m.observe(m.store.Progress()); m.rejected.Reason != 0 {
+	if m.observe(m.store.Progress()); m.rejected.Reason != 0 { // a rejected location must send nothing more
 		return true
 	}
 	if m.now.Mono-c.lastQuestionAt >= claimIdleInterval {
@@ -124,13 +124,13 @@ func makeClaim(m *Machine) bool {
 	}
 	forwardClaim(m, m.origin(m.cfg.Self), own.Ask, own.newAnswers(&c.own))
 	c.own, c.lastClaimAt, c.answerPending = own, m.now.Mono, false
-	forgetDeps(m)
+	forgetDeps(m) // prunes the cache of entries' dependencies
 	return true
 }
 
-// forwardClaim queues a new claim for the next beat. Only questions, and answers on the path
-// to the member that asked, are sent immediately. Otherwise each question would cost a
-// message for every pair of members.
+// forwardClaim queues a new claim for the next heartbeat to each peer that gets the author's log from here. Only questions, and
+// answers on the path to the member that asked, are sent immediately. Otherwise each question would cost a message for every
+// pair of members.
 func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer) {
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
@@ -235,7 +235,7 @@ func neighbourCovers(m *Machine, o *origin, w clock.Vector) bool {
 
 // claimed returns the time up to which the author of a claim had applied the given log.
 func claimed(m *Machine, c *claim, log clock.Origin) clock.Time {
-	if c.floor == 0 {
+	if c.floor == 0 { // the report has a full version vector instead of a summary
 		return c.vector.At(log)
 	}
 	for _, lag := range c.lags {
@@ -264,7 +264,7 @@ func (c *claim) minTime() clock.Time {
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {
-		c := &o.said.counted
+		c := &o.said.counted // the latest claim that counts towards stability
 		if !counted(o) || o.id == m.cfg.Self || c.floor == 0 {
 			continue
 		}

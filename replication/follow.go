@@ -109,8 +109,8 @@ func updateRoutes(m *Machine) {
 	if r.dirty || r.peerRevived || m.now.Mono-r.livenessCheckedAt >= livenessInterval {
 		r.livenessCheckedAt, r.peerRevived = m.now.Mono, false
 		changed := refreshLiveness(m) || r.dirty
-		if changed || r.isolated {
-			dial(m)
+		if changed || r.isolated { // isolated: too few neighbours are alive
+			dial(m) // updates the set of links that this location wants
 		}
 		if changed {
 			for _, o := range m.origins {
@@ -121,7 +121,7 @@ func updateRoutes(m *Machine) {
 			r.dirty = false
 		}
 	}
-	seekClaims(m)
+	seekClaims(m) // tries further feeders for members whose progress reports have stopped
 	if !r.followsPending && (r.resendAt == 0 || m.now.Mono < r.resendAt) {
 		return
 	}
@@ -242,8 +242,8 @@ func follow(m *Machine, o *origin, p *peer) {
 		o.feeders = slices.Delete(o.feeders, 0, 1)
 	}
 	bumpFollowVersion(m, p)
-	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now))
-	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version}) // o.tail is the end of the log as received here
+	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now)) // must exceed the versions of an earlier Machine
+	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})   // o.tail is the end of the log as received here
 	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
 		p.follows.logs = slices.Insert(p.follows.logs, i, o)
 	}
@@ -299,7 +299,7 @@ func sendFollows(m *Machine, p *peer) {
 
 // onFollow handles a neighbour's follow list, which may be late or duplicated.
 func onFollow(m *Machine, p *peer, f Follow) {
-	p.beats.followAckDue, m.unsent = true, true
+	p.beats.followAckDue, m.unsent = true, true // schedules a confirmation, and a check for entries to send
 	defer func() {
 		if !sparse(m) {
 			sendBeat(m, p) // plain heartbeats cannot confirm a follow list
@@ -313,7 +313,7 @@ func onFollow(m *Machine, p *peer, f Follow) {
 	anyStarted := false
 	for _, l := range f.Logs {
 		old := p.out.feed(l.Log)
-		if old != nil && old.since == l.Since {
+		if old != nil && old.since == l.Since { // the neighbour has not restarted this feed, so it keeps its position
 			feeds = append(feeds, *old)
 			continue
 		}
@@ -337,13 +337,13 @@ func resume(m *Machine, p *peer, peerVector clock.Vector, newIncarnation bool) {
 		p.out.feeds, p.out.version = nil, 0
 	}
 	if p.out.version == 0 && (!sparse(m) || p.feature < feature.Trees) {
-		rewind(m, p, m.cfg.Self, peerVector.At(m.cfg.Self))
+		rewind(m, p, m.cfg.Self, peerVector.At(m.cfg.Self)) // sends this location's log from where the peer's copy ends
 		return
 	}
 	p.out.restart()
 	for i := range p.out.feeds {
 		f := &p.out.feeds[i]
-		f.stuck = false
+		f.stuck = false                          // it was set if the log no longer had the entries that the peer needed
 		if at := peerVector.At(f.log); at != 0 { // vectors omit the logs of former members
 			f.at = at
 		}

@@ -27,6 +27,7 @@ type marks struct {
 // routesKnown reports whether all members understand marks and leaves. A member of an
 // earlier version could not apply a log past them.
 func routesKnown(m *Machine) bool {
+	// Either the member table already has such changes, or the lowest protocol version of the members supports them.
 	return m.progress.Members.HasRoutes() || levelOf(m, func(o *origin) bool { return o.state == member.Joined }) >= feature.Trees
 }
 
@@ -56,6 +57,7 @@ func markEnds(m *Machine) (overdue bool) {
 // At most a quarter of all members become leaves. This affects only latency.
 func placeLeaves(m *Machine) {
 	at := &m.evict.marks.leavesCheckedAt
+	// Only the anchor does this, and not while it is joining or receiving a snapshot (m.sink).
 	if !sparse(m) || m.progress.Members.Anchor() != m.cfg.Self || m.joining() || m.sink.active || *at != 0 && m.now.Mono-*at < leafInterval {
 		return
 	}

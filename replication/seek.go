@@ -29,8 +29,8 @@ type feederSearch struct {
 	peer          *peer // the neighbour being tried
 }
 
-// seekClaims follows the logs of silent members at further neighbours. One that brings a new claim stays a feeder. The helpers
-// patient and paced lengthen timeouts if all locations share one process.
+// seekClaims subscribes to the logs of silent members at further neighbours. One that brings a new claim stays a feeder. The
+// helpers patient and paced lengthen timeouts if all locations share one process.
 func seekClaims(m *Machine) {
 	r, now := &m.routes, m.now.Mono
 	if now-r.claimsCheckedAt < seekInterval {
@@ -39,7 +39,7 @@ func seekClaims(m *Machine) {
 	r.claimsCheckedAt = now
 	for _, o := range m.origins {
 		wait := int64(onPlanSeekDelay)
-		if o.route.by == nil {
+		if o.route.by == nil { // the log does not come from its planned feeder
 			wait = offPlanSeekDelay
 		}
 		if s := &o.seek; now-max(s.since, r.treesSince) >= patient(m, wait) && now >= s.nextAttemptAt && o.state == member.Joined && o.id != m.cfg.Self {
@@ -53,7 +53,7 @@ func tryNextFeeder(m *Machine, o *origin) {
 	s, alive := &o.seek, m.routes.alive
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
-		if bumpFollowVersion(m, tried); s.tries > len(alive) {
+		if bumpFollowVersion(m, tried); s.tries > len(alive) { // the list of logs that are requested from that neighbour has changed
 			s.nextAttemptAt = m.now.Mono + seekBackoff
 			return
 		}
@@ -64,7 +64,7 @@ func tryNextFeeder(m *Machine, o *origin) {
 			p = alive[turn-1].peer
 		}
 		if s.tries++; p != nil && p.ready && !o.fedBy(p) {
-			follow(m, o, p)
+			follow(m, o, p) // requests the log of o from p
 			s.peer, s.nextAttemptAt = p, m.now.Mono+paced(m, seekTimeout)
 			return
 		}

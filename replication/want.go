@@ -64,13 +64,13 @@ type pendingWant struct {
 // Want starts a wait and asks the other members immediately. The machine emits Met with the
 // same id when w holds.
 func (m *Machine) Want(now Instant, id uint64, w Want) {
-	if !m.enter(now) {
+	if !m.enter(now) { // this location was rejected by the fabric, and must do nothing more
 		return
 	}
 	if w.Fresh && !w.Now {
 		m.wants.freshUntil = m.now.Mono + freshnessWindow
 		for _, p := range m.peers {
-			p.idle.wanted = false
+			p.idle.wanted = false // resume heartbeats on idle links
 		}
 	}
 	// The clock has millisecond resolution, so a heartbeat with the current time may predate this call.
@@ -80,6 +80,7 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 		return
 	}
 	m.wants.list = append(m.wants.list, pending)
+	// Without a full mesh, the request travels in this location's next progress report. A zero beatsAt reschedules the heartbeats.
 	m.claims.nextQuestionAt, m.claims.timesAsked, m.beatsAt = pending.after, 0, 0
 	for _, p := range m.peers {
 		if len(w.Held) == 0 && !w.appliesTo(p.origin) {
@@ -132,6 +133,7 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 			return out
 		}
 	}
+	// m.assess.stable is the version vector of what all members are known to have.
 	if len(w.Held) == 0 || w.Copies == Everywhere && m.claimCovers(&claim{vector: m.assess.stable}, w.Held) {
 		return out
 	}
@@ -144,6 +146,7 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 		switch {
 		case !counted(o) || o.id == m.cfg.Self: // skips former members and this location
 		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
+		// said.newest is the member's latest report, and said.counted the latest one that counts towards stability.
 		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held), w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
 		default:
@@ -197,7 +200,7 @@ func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
 		for _, o := range m.origins {
 			if counted(o) && o.id != m.cfg.Self && w.appliesTo(o.id) {
 				w.requiredVector = w.requiredVector.Max(o.said.newest.vector)
-				w.requiredTime = max(w.requiredTime, o.said.newest.newest)
+				w.requiredTime = max(w.requiredTime, o.said.newest.newest) // an upper bound of the stamps that the member has
 			}
 		}
 	}

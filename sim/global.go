@@ -219,7 +219,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		return nil
 	}
 	p.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	requested, after, room := p.machine.Wanted()
+	requested, after, room := p.machine.Wanted() // unacknowledged messages to reload; if none, up to room new ones
 	from, wanted := after.Number, map[subscription.ID]bool{}
 	for _, id := range requested {
 		from, wanted[id] = min(from, id.Number), true
@@ -227,7 +227,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 	var offered []subscription.Message
 	durable := store{k.s}.Progress().Vector
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
-		if !durable.Covers(b.Stamp) && k.core.Members().StateOf(b.Stamp.Origin) == member.Joined {
+		if !durable.Covers(b.Stamp) && k.core.Members().StateOf(b.Stamp.Origin) == member.Joined { // an unsynced batch of a current member
 			return false
 		}
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
@@ -331,16 +331,16 @@ func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error
 	v := k.core.NewView(k.s.wall())
 	coll, _ := v.Collection(k.stream)
 	position, change := p.machine.Position()
-	reached, next, err := p.tracker.Advance(v, coll, &position)
+	reached, next, err := p.tracker.Advance(v, coll, &position) // converts the local position into a checkpoint for all locations
 	if _ = v.Close(); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "advancing the partition %s: %v", p.Name, err)
 	}
 	key := fabric.PartitionKey(k.name, p.Name)
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Partition: &fabric.PartitionWrite{Key: key, Term: p.term, Checkpoint: reached}}}
 	switch {
-	case k.s.w.mutant == "slice-first" && k.rng.chance(10):
+	case k.s.w.mutant == "slice-first" && k.rng.chance(10): // injected bug: acknowledge without the results
 		t.Writes = nil
-	case k.s.w.mutant == "unfenced-slice":
+	case k.s.w.mutant == "unfenced-slice": // injected bug: store the checkpoint without checking the term
 		doc := value.Object(value.Member{Name: "reached", Value: value.String(fabric.CheckpointText(&reached))})
 		t.Writes, t.Positions = append(t.Writes, fabric.NewWrite(fabric.UpsertPatch, fabric.PartitionsCollection, key, doc)), nil
 	}

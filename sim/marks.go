@@ -48,7 +48,7 @@ func (s *site) knownMembers(current member.Table) member.Table {
 	if !s.learnsEvictionsLate() {
 		return current
 	}
-	if current.Evicted() == k.known.Evicted() {
+	if current.Evicted() == k.known.Evicted() { // Evicted counts all evictions so far
 		k.known, k.learnAt = current, 0
 		return current
 	}
@@ -72,7 +72,7 @@ func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	for _, m := range p.Members.Remaining() {
 		switch {
 		case m.Origin == p.Self:
-		case p.Members.Marked(m.Origin) == evicted:
+		case p.Members.Marked(m.Origin) == evicted: // its last mark covers all evictions
 			marked++
 		case w.mutant == "half-marked" || w.sawEvictions(p, m.Origin):
 			missing = append(missing, m.Origin)

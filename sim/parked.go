@@ -102,7 +102,7 @@ func (k *reminderConsumer) act() {
 	case k.term == stored.term || k.resumePartition(v, coll, stored):
 		k.deliverAndCommit(v, coll)
 	}
-	k.pollPartitions(v, coll)
+	k.pollPartitions(v, coll) // may take ownership of the partition
 }
 
 // resumePartition resumes from the stored checkpoint, and reports whether that succeeded.
@@ -151,7 +151,7 @@ func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection
 // deliverAndCommit handles what can be delivered, and commits the results with the checkpoint and the changes to the table of parked messages.
 func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collection) {
 	if k.offerMessages(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
-		return
+		return // there is nothing to deliver or to store
 	}
 	all, t, handled := k.durableMessages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
 	find := func(id subscription.ID) int {
@@ -181,7 +181,7 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 	reached, next, err := k.tracker.Advance(v, coll, &c.Position)
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Cells: k.parkedTable(coll, partition.Whole()).Writes(c),
 		Partition: &fabric.PartitionWrite{Key: k.subscription().Key(partition.Whole()), Term: k.term, Checkpoint: reached}}}
-	if k.committing = k.ok(err); k.s.w.mutant == "unparked-position" {
+	if k.committing = k.ok(err); k.s.w.mutant == "unparked-position" { // injected bug: store the position without the parked messages
 		t.Positions[0].Cells = nil
 	}
 	k.commit(t, func(ok bool) {

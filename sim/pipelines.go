@@ -98,6 +98,7 @@ func (k *simPipeline) act() {
 	if k.resetIfRestarted() || k.parts == nil {
 		k.parts, k.tables, k.keptTables = map[string]*pipelinePartition{}, map[string]*state.Table{}, map[string]*state.Table{}
 	}
+	// Until the faults end, the consumer connects and disconnects at random. Only the pipeline "origin" publishes.
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
 		k.publish()
 	}
@@ -115,6 +116,7 @@ func (k *simPipeline) act() {
 		}
 		stored, owned := k.loadPartition(v, part)
 		p := k.parts[part.Name]
+		// Discard the processor if the partition is lost or has no consumer, or if its stored ownership term or state differs from the processor's.
 		if !owned || !k.connected || p != nil && (p.term != stored.term || !bytes.Equal(p.state, stored.state)) {
 			if p != nil && !p.committing {
 				delete(k.parts, part.Name)
@@ -129,7 +131,7 @@ func (k *simPipeline) act() {
 		}
 	}
 	k.program.NextRound()
-	k.pollPartitions(v, coll)
+	k.pollPartitions(v, coll) // claims the partitions that the scheduler selects for this location
 }
 
 // publish publishes some messages, and writes the documents that they are joined with.
@@ -204,7 +206,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	if err == nil {
 		w.Checkpoint, next, err = p.tracker.Advance(v, coll, &checkpoint.Position)
 	}
-	if err == nil && k.s.w.mutant == "silent-late" {
+	if err == nil && k.s.w.mutant == "silent-late" { // an injected bug
 		w.State, err = k.withoutLate(w.State)
 	}
 	if err != nil {

@@ -107,7 +107,8 @@ func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, othe
 func (c *regionClient) canServe(s *site) bool {
 	own, others := c.parseToken(s, c.token)
 	// A full token replaces the vectors that do not fit by one time, Floor. The member must have applied all logs up to that time,
-	// and everything in the token's vector for its own region.
+	// and everything in the token's vector for its own region. ledger.Holds is the simulator's record of what the member has
+	// applied, and Recall drops the entries that can no longer arrive.
 	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
 }
 
@@ -126,6 +127,7 @@ func (c *regionClient) updateToken(s *site, seen clock.Vector) {
 		}
 		_, others = c.parseToken(s, full)
 	}
+	// Lost makes the reply carry a token even if it is empty.
 	reply := sessions.Reply{Tenant: fabricName, Name: s.w.scope.region, Seen: s.core.Recall(own).Seen.Max(seen), Others: others, Lost: true}
 	c.token = string(sessions.AppendAt(nil, reply, s.core, s.core.Members, func() bool { return true }))
 }

@@ -134,7 +134,7 @@ func (d *schemaDriver) randomWrite(s *site) fabric.Write {
 	case 3, 4:
 		return patch(accountsName, pick(rng, []string{"low", "high", "high"}), value.Int(rng.between(0, 3)))
 	case 5:
-		if c, ok := schemaOf(s.core).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register {
+		if c, ok := schemaOf(s.core).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register { // credit is already declared as a counter
 			return patch(accountsName, "credit", value.Int(rng.between(minCredit, -3)))
 		}
 	}
@@ -153,6 +153,7 @@ func (d *schemaDriver) copySchema(s *site) bool {
 	}
 	d.checkNote(parent, parentSchema)
 	d.checkNote(s, regionSchema)
+	// Compute the changes to copy in each direction. An injected bug may alter them.
 	toRegion, toParent := p.tamperSchemaCopies(parentSchema, regionSchema, regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region), regionschema.ToParent(parentSchema, regionSchema))
 	if toRegion != nil {
 		p.count.Copies++
@@ -242,7 +243,7 @@ func (d *schemaDriver) pendingWork(s *site) string {
 	}
 	for _, c := range regionSchema.All() {
 		for _, state := range c.States() {
-			if !state.Active && state.Broken.Count == 0 {
+			if !state.Active && state.Broken.Count == 0 { // Broken counts the existing documents that violate the constraint
 				return state.Name + " of " + c.Name + " is neither active nor broken"
 			}
 		}

@@ -29,7 +29,7 @@ type regionMember struct {
 func newRegionMember(p *planet, s *site) *regionMember {
 	m := &regionMember{p: p, s: s, retryAt: map[string]int64{}, salvage: salvager{p: p, s: s}}
 	p.repeat(regionalTick, func() {
-		if p.isIdle(s) && p.definitions.copySchema(s) {
+		if p.isIdle(s) && p.definitions.copySchema(s) { // copySchema reports whether the schema was up to date
 			salvaged := m.salvage.step()
 			m.advanceMovesAndErasures()
 			if salvaged && p.isIdle(s) {
@@ -79,7 +79,7 @@ func (m *regionMember) advanceMovesAndErasures() {
 	m.p.ok(m.s, err)
 	for _, hash := range active {
 		step, err := state.Step(hash)
-		switch step = m.tamperStep(state, hash, step); {
+		switch step = m.tamperStep(state, hash, step); { // tamperStep injects bugs
 		case !m.p.ok(m.s, err):
 		case step.Commit != nil:
 			m.commit(hash, step.Commit)
@@ -130,7 +130,7 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 	state := m.openState()
 	defer state.Close()
 	if p.cfg.Mutant == "answer-before-stable" {
-		state.Stable = s.w.ledger.Holds(s.book())
+		state.Stable = s.w.ledger.Holds(s.book()) // treats all writes that this member has as fully replicated
 	}
 	t, answer, err := state.Import(&decided)
 	switch {

@@ -96,13 +96,13 @@ func (o *population) moveOrErase() {
 		who.erasing, who.immediate = true, p.rng.chance(90)
 		return
 	}
-	s, name, _ := p.resolve(who.names[0], func(*site) bool { return true })
+	s, name, _ := p.resolve(who.names[0], func(*site) bool { return true }) // follows the person's moves to the current region and name
 	target := pick(&p.rng, p.regions())
 	if s == nil || target == s.w {
 		return
 	}
 	newName := fmt.Sprintf("%s:%s%d", target.scope.region, who.canary, len(who.names))
-	if p.cfg.Mutant == "keep-name" {
+	if p.cfg.Mutant == "keep-name" { // an injected bug
 		newName = target.scope.region + ":" + who.canary + "0"
 	}
 	state := p.members[s].openState()
@@ -142,6 +142,7 @@ func (o *population) erase(who *person) {
 	if part.State == subject.Pending {
 		return // the request has failed, or its commit is under way
 	}
+	// Collect each region's part of the receipt. An injected bug may drop links from a part.
 	receipt := subject.Collect(last.Link, func(link subject.Link) subject.Part { return p.tamperReceiptPart(who, queryRegion(link, nil)) })
 	if who.erased = receipt.Complete; !who.erased {
 		return
@@ -225,7 +226,7 @@ func (o *population) checkFinal() {
 		for _, name := range who.names {
 			s := p.regionOf(name).live()[0]
 			if shown := p.fieldsOf(s, name); len(shown) > 0 {
-				if fields != nil || p.members[s].checkSubject(name) != nil {
+				if fields != nil || p.members[s].checkSubject(name) != nil { // checkSubject fails for a name that is moving, moved or erased
 					p.fail(check.Relocation, s, "%s is a second copy of its person", name)
 				}
 				fields = shown

@@ -64,7 +64,7 @@ func runRegions(cfg Config) (Result, error) {
 		r.Counters.add(w.count)
 	}
 	if r.Count == 0 {
-		r.Missing = r.Counters.missing(&cfg)
+		r.Missing = r.Counters.missing(&cfg) // the expected kinds of events that the run never exercised
 	}
 	return r, nil
 }
@@ -102,7 +102,7 @@ func (p *planet) addScope(region string, locations ...int) error {
 func (p *planet) initialSchema(w *world, anchor clock.Origin) (changes []fabric.SchemaChange) {
 	specs := []fabric.CollectionSpec{placedSpec(personsName, byKey), placedSpec(accountsName, byKey), placedSpec(paymentsName, byKey)}
 	if w != p.parent {
-		records := fabric.PartitionsSpec(anchor)
+		records := fabric.PartitionsSpec(anchor) // borrows the spec of another system collection with single-writer documents
 		records.Name = reserved.Subjects
 		specs = []fabric.CollectionSpec{records, {Name: reserved.Confirmations, Type: fabric.DocumentCollection, System: true}}
 	}
@@ -120,7 +120,7 @@ func (p *planet) region(name string) *world {
 
 // isIdle reports whether a site takes requests and all its visible commits are durable. Production waits for that before it acts on a read.
 func (p *planet) isIdle(s *site) bool {
-	return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing
+	return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing // no group commit is open or awaits its sync
 }
 
 // pickIdle picks a random site of a scope. It returns nil if the site is not idle.

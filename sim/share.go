@@ -29,7 +29,7 @@ func (w *world) planShared(s *site) {
 	if !w.cfg.runsWorkers(s) || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
 		return
 	}
-	if w.cfg.Cells {
+	if w.cfg.Cells { // only the workload that writes state tables runs
 		if !slices.ContainsFunc(w.cellWriters, func(k *cellWriter) bool { return k.s == s }) {
 			w.cellWriters = append(w.cellWriters, newCellWriter(w.rng.split(), s))
 		}
@@ -37,7 +37,7 @@ func (w *world) planShared(s *site) {
 	}
 	w.planGlobal(s)
 	w.planPipelines(s)
-	if w.cfg.Parked {
+	if w.cfg.Parked { // the workload of delayed messages
 		new(reminderConsumer).start(s)
 	}
 }
@@ -163,6 +163,7 @@ func (k *subscriber) pollPartitions(v *fabric.View, coll *fabric.Collection) {
 		k.s.w.fail(check.Delivery, k.s, "reading new messages: %v", err)
 	}
 	statuses := k.statuses(v, k.allPartitions()...)
+	// The checkpoint advances past delayed (parked) messages, so the scheduler must be told separately when one is due.
 	for i := 0; i < len(statuses) && k.stream == remindersName; i++ {
 		if err := statuses[i].ReadOverdue(v, coll, k.parkedTable(coll, statuses[i].Partition), k.s.wall()); err != nil {
 			k.s.w.fail(check.Delivery, k.s, "reading parked messages: %v", err)
@@ -184,7 +185,7 @@ func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p 
 	if status.OwnedBy(k.s.self) {
 		return p, k.claims.InFlight(status.Key) == nil
 	}
-	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) {
+	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) { // the first consumer claims its location's partition without waiting for a poll
 		k.claim([]partition.Status{status}, func() {})
 	}
 	return p, false

@@ -68,6 +68,7 @@ func (s *site) checkCompacted(v *fabric.View) {
 		s.w.fail(check.Delivery, s, "reading messages: %v", err)
 		return
 	}
+	// Holding adds the logs of former members, which a version vector omits.
 	check.CompactedContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), shown)
 }
 

@@ -217,6 +217,7 @@ func (c *Cursor) checkAcknowledged(lease string, list []Acknowledgement) error {
 		if err != nil {
 			return Translate(err)
 		}
+		// The stored position acknowledges all messages through Upto, except those in Left.
 		pending := parked != nil || slices.ContainsFunc(c.Position.Left, func(l subscription.Unacked) bool { return l.ID == id })
 		if list[i].Failed || pending || c.Position.Upto.Less(id) {
 			return AtIndex(i, LeaseExpired(lease, list[i].ID))

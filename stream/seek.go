@@ -55,8 +55,8 @@ func seek(v *fabric.View, coll *fabric.Collection, from string) (after subscript
 	if err != nil {
 		return after, errcode.Fail(errcode.BadParameter, "%s is not a position in a stream: want earliest, latest, latest-N for the last N messages, a time as in 2026-01-31T12:00:00Z, or the id of a message", errcode.Quote(from))
 	}
-	number, found, err := v.BatchOf(coll, stamp)
-	if err == nil && !found {
+	number, found, err := v.BatchOf(coll, stamp) // the local number of the batch that has the message
+	if err == nil && !found {                    // the batch is not stored here, for example after retention
 		number, err = v.ResumeAfter(coll, stamp)
 		return subscription.Before(number), err
 	}

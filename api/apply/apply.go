@@ -85,7 +85,7 @@ type Difference struct {
 // Diff compares the fabric with a definition, and runs all checks of Apply. It changes nothing.
 func (a *Application) Diff(ctx context.Context, r Request) (Difference, error) {
 	r.Token = ""
-	caughtUp := a.live.catchUpOnDelegate(ctx)
+	caughtUp := a.live.catchUpOnDelegate(ctx) // true only on a follower machine that runs the fabric and has the writes of all locations
 	p, err := a.prepare(ctx, r)
 	if err != nil {
 		return Difference{}, err
@@ -124,7 +124,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	if len(problems) > 0 {
 		return &plan{problems: problems}, nil
 	}
-	stored, err := loadRecord(a.live.call.Fabric)
+	stored, err := loadRecord(a.live.call.Fabric) // the stored state of the most recently started apply
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +134,7 @@ func (a *Application) compare(ctx context.Context, r Request) (*plan, error) {
 	}
 	p := newLivePlan(a.live, have, want, &stored)
 	p.secrets, p.version = r.Secrets, digest(encode(want.Definition))[:12]
+	// An unreachable location may have data in collections that look empty here.
 	p.partialView = (r.Token == "" || stored.Version != p.version) && a.live.hasLinkDown(ctx) // later requests count new collections as empty
 	p.newlyPlaced = setOf(without(sortedKeys(want.placements()), sortedKeys(have.placements())))
 	if r.Token != "" && stored.Version == p.version {
@@ -169,7 +170,7 @@ type Progress struct {
 // Apply works towards a definition for about requestBudget. The caller repeats it with Result.Token until it is done.
 func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 	t := a.live
-	unpin, err := t.pin(ctx)
+	unpin, err := t.pin(ctx) // keeps the fabric on the leader machine, which alone can write roles
 	if err != nil {
 		return Result{}, err
 	}
@@ -179,7 +180,7 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		return Result{}, err
 	}
 	defer lock.Close()
-	if err := t.awaitRoles(ctx); err != nil {
+	if err := t.awaitRoles(ctx); err != nil { // waits for the roles and regions that the last apply changed
 		return Result{}, err
 	}
 	started := t.service.Monotonic()
@@ -241,7 +242,7 @@ func (p *plan) execute(ctx context.Context, run *execution) (Result, error) {
 			err = p.target.perform(ctx, s)
 		}
 		if err == nil && (s.Kind == kindRole || s.Kind == kindRegion || p.newlyPlaced[s.Name]) { // a placement may create shards
-			err = p.target.storeRolesPosition(ctx, run.lock)
+			err = p.target.storeRolesPosition(ctx, run.lock) // records what awaitRoles has to wait for
 		}
 		if out.Progress = run.progress; errors.Is(err, errUnfinished) {
 			return out, nil

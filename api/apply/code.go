@@ -167,6 +167,7 @@ func (p *plan) planPipelines() {
 			return err
 		}
 		s.setRun(phasePipelines, "deployPipeline", func(ctx context.Context, t *target) error {
+			// While the dry run copies existing pipelines, Stored skips the checks that apply only to new programs.
 			r := pipelines.DeployRequest{Name: s.Name, Text: want.Program, Active: trueIfNil(want.Active), Restart: new(s.Destructive != ""), Stored: t.copying}
 			if !t.isDryRun { // the dry run's copy has only one location
 				r.Locations = orEmpty(want.Locations)
@@ -196,7 +197,7 @@ func lostState(f *fabric.Fabric, name, text string) string {
 		return ""
 	}
 	d := pipelinerunner.Definition{Name: name, Text: text}
-	if abandoned, _ := d.InheritFrom(previous, next, ""); abandoned != "" {
+	if abandoned, _ := d.InheritFrom(previous, next, ""); abandoned != "" { // the new program gives up the subscription
 		return allStateLost
 	}
 	if lost := old.LostStates(next); len(lost) > 0 {

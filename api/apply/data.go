@@ -32,8 +32,8 @@ func (p *plan) planData(ctx context.Context) error {
 	p.hasMigrations = len(pending) > 0
 	for _, m := range pending {
 		s := p.add(definition.Run, object(kindMigration, m.Name), []string{"migrations", strconv.Itoa(positions[m.Name])}, nil)
-		s.warnAboutPlacedNames(m, p.have, p.want)
-		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) })
+		s.warnAboutPlacedNames(m, p.have, p.want)                                                                   // migrations must not use placed collections, whose rows are stored in regions
+		s.setRun(phaseData, "runQuery", func(ctx context.Context, t *target) error { return p.migrate(ctx, t, m) }) // the step is authorised as the operation runQuery
 	}
 	return p.planSeed()
 }

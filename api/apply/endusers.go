@@ -25,9 +25,12 @@ func (p *plan) planRoles() {
 			return errorOf(roles.Of(t.service).SetRole(ctx, t.call, name, valueOf(role)))
 		})
 	}
+	// A declared collection counts as new if this apply creates it in regions, or if it cannot have data yet.
 	isNew := func(name string) bool {
 		return p.want.kindOf(name) != "" && (p.newlyPlaced[name] || !p.target.mayHoldData(name))
 	}
+	// removed gives an empty list of rights to each collection that an earlier apply declared and this one does not. That includes
+	// remoteLeftovers, the unreplicated ones that other locations still have.
 	removed := map[string]value.Value{}
 	for _, name := range slices.Concat(sortedKeys(p.have.Collections), sortedKeys(p.have.Streams), sortedKeys(p.have.Materialized), sortedKeys(p.remoteLeftovers)) {
 		if p.remoteLeftovers[name] || p.want.kindOf(name) == "" && p.managed[object(p.have.kindOf(name), name)] {

@@ -88,13 +88,13 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 		o := indexObject(collection, x)
 		if named, unnamed := (identity{o, x.Name}), (identity{o, ""}); declared[named] || declared[unnamed] && !declaredNames[x.Name] {
 			present[named], present[unnamed] = true, true
-		} else if declaredNames[x.Name] || p.classifyUndeclared(o) {
+		} else if declaredNames[x.Name] || p.classifyUndeclared(o) { // its name is reused, or an earlier apply declared it
 			s := p.add(definition.Remove, o, []string{section, collection, "indexes"}, nil)
 			s.setRun(phaseRemoveIndexes, "dropIndex", func(ctx context.Context, t *target) error {
 				return errorOf(t.service.DropIndex(ctx, t.call, collection, x.Name))
 			})
 			if isConstraint(x) || declaredNames[x.Name] {
-				s.phase = phaseRemoveConflicts
+				s.phase = phaseRemoveConflicts // drop it before it can conflict with a new index or a migration
 			}
 			if x.Unique {
 				s.Destructive = "it withdraws a unique key"
@@ -110,7 +110,8 @@ func (p *plan) planIndexes(section, collection string, have, want []definition.I
 		s.setRun(stepPhase, "createIndex", func(ctx context.Context, t *target) error {
 			return errorOf(t.service.CreateIndex(ctx, t.call, collection, api.IndexRequest(indexSpec(x))))
 		})
-		if isConstraint(x) && p.mayLoseData(kindCollection, collection) {
+		if isConstraint(x) && p.mayLoseData(kindCollection, collection) { // the collection may already have documents
+			// phaseTighten follows the migrations, so that they can repair the documents first.
 			if s.phase = max(stepPhase, phaseTighten); x.Type == schema.TTL {
 				s.Destructive = "existing documents expire"
 			} else if !p.hasMigrations {

@@ -27,7 +27,7 @@ func (c *contents) localObjects() map[definition.Object]bool {
 	local := contents{Definition: definition.Definition{Collections: maps.Clone(c.Collections), Streams: maps.Clone(c.Streams)}}
 	maps.DeleteFunc(local.Collections, func(_ string, coll definition.Collection) bool { return !coll.Local })
 	maps.DeleteFunc(local.Streams, func(name string, s definition.Stream) bool {
-		publisher, events := rows.PublisherOf(name)
+		publisher, events := rows.PublisherOf(name) // events: the stream carries the changes of the collection publisher
 		return !s.Local && (!events || !c.Collections[publisher].Local)
 	})
 	out := local.objects()
@@ -71,14 +71,14 @@ func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	present, known := have.objects(), setOf(stored.Managed)
 	for _, o := range slices.SortedFunc(maps.Keys(want.objects()), compareObjects) {
 		if present[o] && !known[o] {
-			p.adopted = append(p.adopted, o)
+			p.adopted = append(p.adopted, o) // it exists already, and this apply begins to manage it
 		}
 	}
 	maps.Copy(p.local, want.localObjects())
 	for _, location := range t.otherLocations() {
 		for _, o := range stored.Local[location] {
 			if (o.Kind == kindCollection || o.Kind == kindStream) && want.kindOf(o.Name) == "" {
-				p.remoteLeftovers[o.Name] = true
+				p.remoteLeftovers[o.Name] = true // no longer declared, but another location still has its unreplicated copy
 			}
 		}
 	}
@@ -87,9 +87,10 @@ func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
-	if p.newlyPlaced[sourceCollection(name)] { // mayHoldData assumes that every collection in regions has rows
+	if p.newlyPlaced[sourceCollection(name)] { // this apply creates it in regions (geo-partitions), where mayHoldData would assume that it has rows
 		return false
 	}
+	// partialView means that a location is unreachable, and may have data in a collection that is empty here.
 	return p.target.mayHoldData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 

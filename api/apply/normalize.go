@@ -108,6 +108,7 @@ func normalizeRole(c *api.Call, d *definition.Definition, r definition.Role) (de
 	if err != nil {
 		return r, err
 	}
+	// Naming a collection under "rows" or "fields" implicitly grants read access to it. A definition must state that right explicitly.
 	if implied := parsed.Review(policy.Catalog{}).Readable; len(implied) > 0 {
 		section := "fields"
 		if hasKey(r.Rows, implied[0]) {

@@ -114,6 +114,7 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 		if err != nil {
 			return err
 		}
+		// Event streams and derived streams, such as those for dead letters, are created implicitly. Those for function logs and metrics are not.
 		if optIn := coll.Name == stream.LogStream || coll.Name == stream.MetricStream; isEventStream(coll.Name) || !optIn && len(stream.Sources(&coll)) > 0 {
 			c.autoCreated[coll.Name] = true
 		}
@@ -136,6 +137,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 	}
 	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
 	for _, s := range list {
+		// Leave out the subscriptions of functions, pipelines and MQTT sessions, and those with a topic filter.
 		if !s.Worker && s.Filter == "" && !api.IsSessionSubscription(s.Name) {
 			out.Subscriptions[s.Name] = normalizeSubscription(coll.Name, s.Name, definition.Subscription{Type: s.Type, Scope: s.Scope,
 				AckTimeout: s.AckTimeout, RetryDelay: s.RetryDelay, Attempts: s.Attempts, DeadLetter: s.DeadLetter, Private: s.Private})
@@ -187,7 +189,7 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 	for _, d := range list {
 		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: nilIfTrue(!d.Stopped), Locations: d.LocationNames()}
 		for _, name := range pipelineTargets(d.Name, d.Text) {
-			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) {
+			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) { // its dead-letter, log or outbox stream
 				c.autoCreated[name] = true
 			}
 			c.pipelineTargets[strings.TrimSuffix(name, rows.EventsOf(""))] = true

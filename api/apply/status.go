@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Status describes the last apply of a definition to the fabric, and how the fabric has drifted since.
+// Status describes the last apply, the deployment of an application's definition, and how the fabric has drifted from it since.
 type Status struct {
 	Version    string              `json:"version"`
 	AppliedAt  int64               `json:"appliedAt"` // Unix milliseconds
@@ -41,7 +41,7 @@ func (a *Application) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	have, err := a.live.read(ctx)
+	have, err := a.live.read(ctx) // the objects that the fabric holds now
 	if err != nil {
 		return Status{}, err
 	}
@@ -65,6 +65,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	if err != nil {
 		return nil, err
 	}
+	// Omit the shards, streams and collections that the database creates by itself, unless an apply has declared them or a function reads the stream.
 	needed := setOf(stored.Managed)
 	have.omitImpliedShards(a.live.locations(ctx), needed)
 	for _, f := range have.Functions {
@@ -79,7 +80,7 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 		return have.autoCreated[name] && !needed[object(kindCollection, name)]
 	})
 	for _, c := range have.Collections {
-		omitDerivedNames(c.Indexes)
+		omitDerivedNames(c.Indexes) // clears the index names that the database has chosen
 	}
 	for _, m := range have.Materialized {
 		omitDerivedNames(m.Indexes)
@@ -99,7 +100,7 @@ const (
 type record struct {
 	Format   int      `json:"format"`
 	Version  string   `json:"version"`
-	Contents contents `json:"contents"` // see contents.withCodeDigests
+	Contents contents `json:"contents"` // the applied definition, without data and with hashes in place of code
 	// Managed lists the objects that earlier applies declared. The next apply removes those that its definition omits.
 	Managed []definition.Object `json:"managed"`
 	// Local lists, by location, the managed objects that only an apply at that location can remove.

@@ -50,10 +50,10 @@ func normalizeSubscription(parent, name string, s definition.Subscription) defin
 // planStreams adds the steps that turn the existing streams and subscriptions (p.have) into the declared ones (p.want). The
 // change stream of a collection (its publisher) exists as long as that collection has events turned on.
 func (p *plan) planStreams() {
-	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections)
+	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections) // the collections as they will be after the plan
 	declared := map[string]definition.Stream{}
 	for name := range p.have.Streams {
-		if publisher, ok := rows.PublisherOf(name); ok && collections[publisher].Events && p.managed[object(kindStream, name)] {
+		if publisher, ok := rows.PublisherOf(name); ok && collections[publisher].Events && p.managed[object(kindStream, name)] { // managed: an earlier apply declared it
 			declared[name] = definition.Stream{} // an undeclared change stream stays, with default settings
 		}
 	}
@@ -62,11 +62,11 @@ func (p *plan) planStreams() {
 		have, want := p.have.Streams[name], declared[name]
 		publisher, events := rows.PublisherOf(name)
 		if !events {
-			p.checkKind(kindStream, "streams", name)
+			p.checkKind(kindStream, "streams", name) // refuses a name that a collection or materialized query has too
 		} else if !collections[publisher].Events {
 			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", publisher)
 		}
-		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) {
+		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) { // placed: partitioned among regions
 			p.problems.addf([]string{"streams", name, "subscriptions"}, "each region has its own subscriptions of a placed stream: create them in the regions after the apply, or read the stream with a function or a pipeline")
 		}
 		p.planSubscriptions(name, have.Subscriptions, want.Subscriptions)
@@ -90,7 +90,7 @@ func (p *plan) alterStream(name string, have, want definition.Stream) {
 		return
 	}
 	s := p.add(definition.Update, object(kindStream, name), []string{"streams", name}, differences(have, want))
-	checkUnaltered(p, s.path, have, want, "local", "placement")
+	checkUnaltered(p, s.path, have, want, "local", "placement") // these options are fixed at creation
 	s.setRun(phaseStreams, "keepStream", func(ctx context.Context, t *target) error {
 		return errorOf(t.streams().Change(ctx, t.call, name, api.StreamChange{Retention: new(retentionOf(want)), Compact: &want.Compact}))
 	})
@@ -103,7 +103,7 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 	for _, name := range sortedSet(slices.Concat(sortedKeys(have), sortedKeys(want))) {
 		o, path := object(kindSubscription, parent+"/"+name), []string{"streams", parent, "subscriptions", name}
 		old, next := have[name], want[name]
-		old.After = next.After // it matters only at the creation
+		old.After = next.After // the start position matters only at creation
 		declare := func(ctx context.Context, t *target) error {
 			return errorOf(t.streams().Subscribe(ctx, t.call, parent, name, next.After, api.SubscriptionSpec{Type: next.Type, Scope: next.Scope,
 				AckTimeout: next.AckTimeout, RetryDelay: next.RetryDelay, Attempts: next.Attempts, DeadLetter: next.DeadLetter, Private: next.Private}))
@@ -124,7 +124,7 @@ func (p *plan) planSubscriptions(parent string, have, want map[string]definition
 			if s.setRun(phaseStructure, "setSubscription", declare); old.Scope != api.ScopeGlobal {
 				s.check = checkIdle
 			}
-		case !hasKey(want, name) && p.classifyUndeclared(o):
+		case !hasKey(want, name) && p.classifyUndeclared(o): // true if the undeclared subscription is to be removed
 			s := p.add(definition.Remove, o, path, nil)
 			s.Destructive, s.check = "its position and backlog are lost", checkIdle
 			s.setRun(phaseRemoveDerived, "removeSubscription", func(ctx context.Context, t *target) error {

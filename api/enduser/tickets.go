@@ -94,7 +94,7 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 	if err != nil || !f.Here() { // Here is false until this location has copied the fabric
 		return ErrFabricNotLocal
 	}
-	current, err := r.snapshotOf(f)
+	current, err := r.snapshotOf(f) // the fabric's issuers; replaced after each change of them, and after each revocation
 	if err != nil || t.acceptedSnapshot.Load() == current.number {
 		return err
 	}
@@ -108,6 +108,7 @@ func (o *provenance) check(f *fabric.Fabric, s *snapshot) error {
 	if o.Fabric != "" && o.Fabric != fabricID(f) {
 		return unauthorized("the ticket is for an earlier fabric of this name: sign in again")
 	}
+	// The issuer must still exist, be unchanged, and not conflict with one that another location stored concurrently.
 	if t := s.find(o.Issuer); o.Issuer != "" && (t == nil || t.revision != o.Revision || t.conflict != nil) {
 		return unauthorized("the issuer %s was removed or changed: sign in again", o.Issuer)
 	}

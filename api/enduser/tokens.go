@@ -49,7 +49,7 @@ func (r *Registry) Identify(ctx context.Context, c Credential) (id access.Identi
 	switch {
 	case err != nil && errcode.From(err).Code == errcode.FabricNotFound:
 		current, err = new(snapshot), nil // a stranger must not learn which fabrics exist
-	case err == nil && !f.Here():
+	case err == nil && !f.Here(): // this location does not have the fabric's data yet
 		err = errcode.Fail(errcode.ReadOnly, "the fabric is being copied to this location, which cannot check its tokens yet: use another location")
 	case err == nil:
 		current, err = r.snapshotOf(f)

@@ -50,6 +50,8 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 	if f.rights == nil || f.replay {
 		return nil
 	}
+	// The feed must still know (Recalls) the previous states in each collection that has hidden rows. SeesRows means that no row is
+	// hidden entirely, while SeesAll means that no field is hidden either.
 	known, err := feed.Recalls(func(collection string) bool {
 		rights := f.rights.Collection(collection)
 		return rights.Right().Has(policy.Read) && !rights.SeesRows()
@@ -74,7 +76,7 @@ func (f *Filter) Apply(ch *fabric.FeedChange) bool {
 		return false
 	case rights.SeesAll():
 		return true
-	case ch.Points.Count > 0: // the points may belong to several series
+	case ch.Points.Count > 0: // time-series points are withheld, because they may belong to several series
 		return false
 	case ch.Key == "": // the change affects the whole collection
 		return true

@@ -64,11 +64,11 @@ func (n *Inserts) effectOf(ch *fabric.FeedChange) Effect {
 	noChange := ch.After != nil && len(ch.After) == 0 && ch.Before != nil && len(ch.Before) == 0
 	switch {
 	case noChange: // the empty states say nothing about the document
-	case ch.Before != nil && len(ch.Before) == 0:
+	case ch.Before != nil && len(ch.Before) == 0: // the document did not exist
 		return Insert
-	case f.rights != nil && !f.wasVisible(f.rights.Collection(ch.Collection), ch):
+	case f.rights != nil && !f.wasVisible(f.rights.Collection(ch.Collection), ch): // the reader's roles hid it before the write
 		return Insert
-	case ch.Before != nil, f.rights != nil && !f.rights.Collection(ch.Collection).SeesRows():
+	case ch.Before != nil, f.rights != nil && !f.rights.Collection(ch.Collection).SeesRows(): // it was visible; SeesRows is false if the roles hide some documents
 		return Update
 	}
 	switch {

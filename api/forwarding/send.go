@@ -39,7 +39,7 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 	}
 	failure := errors.New("no other location that holds it answers")
 	for _, wanted := range holders {
-		holder, pinned, err := f.bindKey(a, wanted)
+		holder, pinned, err := f.bindKey(a, wanted) // a concurrent retry may have pinned the idempotency key to another holder
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +52,7 @@ func (f *Forwarder) Forward(ctx context.Context, a Affinity, r *Request) (_ *Rep
 		case !r.ReadOnly && !isNotExecuted(err):
 			f.renewKey(a, holder)
 			return nil, fmt.Errorf("the request was forwarded to %s, and %w", holder.Name, ErrInDoubt)
-		case pinned || !f.unbindKey(a):
+		case pinned || !f.unbindKey(a): // this holder has the request's state, or may have run a retry of it
 			return nil, fmt.Errorf("the cursor, transaction or idempotency key of the request is at %s, and %s", holder.Name, failureReason(err))
 		}
 		failure = fmt.Errorf("%s was asked instead, but %s", holder.Name, failureReason(err))
@@ -143,13 +143,13 @@ func (f *Forwarder) candidates() []mesh.Peer {
 
 // Serving reports whether this location or a holder answers requests. If it knows no holder that answers, it probes for one in the background.
 func (f *Forwarder) Serving() bool {
-	if f.Idle() {
+	if f.Idle() { // the copy is complete, and nothing is forwarded any more
 		return true
 	}
 	f.mu.Lock()
 	installed, early := f.isInstalled(), f.cfg.Clock.Monotonic() < f.began+copyGracePeriod
 	f.mu.Unlock()
-	if installed || early {
+	if installed || early { // early in the copy, requests wait for it and are not forwarded
 		return installed
 	}
 	holders := f.candidates()

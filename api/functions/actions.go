@@ -47,6 +47,7 @@ func (h *functionHost) beginAction(transact action.Transact, recordFetch func([]
 
 // runAction runs an action and logs the call, unless an earlier call with the same key has finished.
 func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (result []byte, err error) {
+	// In a region (a child fabric), create the collections and streams that the deployment made in the parent.
 	if err := trigger.Provision(h.ctx, h.service.Compute.Clock, h.call.Fabric, h.function); err != nil {
 		return nil, api.AsError(err)
 	}
@@ -72,7 +73,7 @@ func (h *functionHost) runAction(event []byte, idempotent idempotentCall) (resul
 	if err != nil {
 		e := api.AsError(reply.Translate(err, fn.Name))
 		e.Message = redactor.MaskText(e.Message)
-		e.InDoubt = e.Undecided() // clients must not repeat it without a key
+		e.InDoubt = e.Undecided() // for example after a timeout; clients must not repeat the call without an idempotency key
 		err = e
 	} else if storeErr := h.storeResult(idempotent, r.Value); storeErr != nil {
 		r.Logs = append(r.Logs, quickjs.Line{Level: "warn", Text: "the result was not stored, so a repeat with its Idempotency-Key runs the action again: " + storeErr.Error()})
@@ -104,11 +105,11 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte)
 	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
 		inner.invocation, inner.depth, inner.repeatKey, inner.secretSnapshot = h.invocation, h.depth, h.repeatKey, h.secrets()
 		tx := h.call.Tx()
-		if h.depth > 0 {
+		if h.depth > 0 { // the length of the chain of triggered calls; 0 for a call by a client
 			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
 		}
-		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending})
-		h.subject = inner.subject
+		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending}) // a placeholder stands for a revision that the commit will assign
+		h.subject = inner.subject                                             // the person whose data the call handles
 		return cmp.Or(inner.conflict, err)
 	})
 }

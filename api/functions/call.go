@@ -24,7 +24,7 @@ func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte)
 	if err != nil {
 		return nil, reply.Translate(err, name)
 	}
-	if err := checkEventStream(c, &fn, event); err != nil {
+	if err := checkEventStream(c, &fn, event); err != nil { // only administrators may send an event that looks like a timer's
 		return nil, err
 	}
 	return f.call(ctx, c, &fn, invocationBy(c), event)
@@ -105,7 +105,7 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 // transact runs do in a transaction, with the permissions of a function. revise replaces the placeholders in a result with the
 // revisions that the commit assigned.
 func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
-	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil {
+	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil { // in a region, creates the function's collections and streams
 		return nil, api.AsError(err)
 	}
 	restore, err := f.service.RunAs(c, fn)
@@ -118,6 +118,6 @@ func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks s
 		return revise, nil
 	}
 	e := api.AsError(reply.Translate(c.RedactError(err), fn.Name))
-	e.Index = -1
+	e.Index = -1 // the error is not about one item of a bulk request
 	return nil, e
 }

@@ -88,7 +88,7 @@ func (f Verbs) Deploy(ctx context.Context, c *api.Call, d DeployRequest) (Deploy
 	}
 	fn := d.version(c.Identity.User)
 	code, _, err := f.load(ctx, c, &fn, &d)
-	if err == nil && fn.NeedsApplications() {
+	if err == nil && fn.NeedsApplications() { // it has an option that older versions would ignore
 		err = errcode.OrNil(c.Fabric.Require(ctx, feature.Applications))
 	}
 	if err != nil {
@@ -154,6 +154,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	}
 	for _, name := range ownStreams {
 		err := stream.Ensure(ctx, c.Fabric, name, false)
+		// Requests and timers may contain any data, so record their lineage: readers need the right to read the function and all data.
 		if err == nil && name != d.Name+trigger.ScheduleSuffix {
 			err = stream.AddSources(ctx, c.Fabric, name, trigger.Sources(d.Name)...)
 		}
@@ -161,6 +162,7 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 			return api.AsError(err)
 		}
 	}
+	// A subscription that all locations share stores the state of its partitions in the collection reserved.Slices.
 	if coll, ok := c.Fabric.Collection(d.Stream); len(ownStreams) > 0 || ok && !coll.Local {
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.Slices))
 	}

@@ -40,13 +40,14 @@ func checkHosts(c *api.Call, d *DeployRequest) error {
 // queueRequest publishes a request, to be sent when the transaction is committed.
 func (h *functionHost) queueRequest(address string, options value.Value) error {
 	r, err := h.parseRequest(address, options)
-	if err != nil || h.trial != nil {
+	if err != nil || h.trial != nil { // a dry run (trial) only validates the request
 		return err
 	}
-	redactor, err := h.redactor()
+	redactor, err := h.redactor() // keeps the values of secrets out of the stored request
 	if err != nil {
 		return err
 	}
+	// In a region, the key names the person whose data the call handles. The depth is a hop count that ends loops of functions.
 	m := api.StreamMessage{Key: h.subject, Payload: value.AppendJSON(nil, redactor.RedactRequest(r.Value())), Properties: consumer.WithDepth(value.Null(), h.depth), JSON: true}
 	return api.StreamsOf(h.service).PublishUnchecked(h.call, h.function.Name+trigger.RequestsSuffix, m)
 }

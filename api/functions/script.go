@@ -48,7 +48,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		}
 	}
 	var r quickjs.Result
-	var targetRegion string // the region in which the script has to run instead
+	var targetRegion string // the region (geo-partition) in which the script has to run instead
 	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.storedResult(c)
 		if err != nil || stored != nil {
@@ -75,7 +75,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	if err != nil {
 		return nil, scriptError(c.RedactError(err))
 	}
-	return revise(r.Value), nil
+	return revise(r.Value), nil // fills in the committed revisions of the documents in the result
 }
 
 // scriptError translates the error of a script. An uncaught database error

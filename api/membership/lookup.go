@@ -79,6 +79,7 @@ func indexPrefix(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Valu
 			return nil
 		case t != nil && len(prefix) == i:
 			prefix = append(prefix, t.Value)
+			// Where[0] is the condition that best tells callers apart. The prefix needs one that is as selective.
 			selective = selective || t.Selectivity() == m.Where[0].Selectivity()
 		}
 	}

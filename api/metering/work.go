@@ -190,9 +190,10 @@ func (t *Tenant) giveWay(ctx context.Context, b Budget, since time.Duration) (ne
 		return since, 0
 	}
 	wait = t.charge(b, now-since)
-	if !m.contention.observe(t, now) {
+	if !m.contention.observe(t, now) { // no other tenant was active recently, so keep the turn
 		return now, wait
 	}
+	// Idle briefly if necessary, so that the Go runtime notices new requests. Then queue for a turn again.
 	_ = m.pollNetwork(ctx) // the caller checks the context
 	m.release()
 	_, _ = m.acquire(ctx, t, now)

@@ -21,7 +21,7 @@ import (
 // seedBatchBytes ends a batch of large documents early.
 const seedBatchBytes = 1 << 20
 
-// seedDocument is a document of an application's initial (seed) data that no apply has seeded yet.
+// seedDocument is a document of an application's initial (seed) data that no apply (deployment) has inserted yet.
 type seedDocument struct {
 	collection, key string
 	content         value.Value
@@ -140,7 +140,7 @@ func (r *Runner) seedBatch(tx Tx, batch []*seedDocument) error {
 			return prefixError(d.id(), err)
 		}
 	}
-	return r.Lock.Fence(tx.Storage())
+	return r.Lock.Fence(tx.Storage()) // lets the transaction commit only while this request holds the apply lock
 }
 
 // seedBatches divides documents so that none refers to one in a later batch.

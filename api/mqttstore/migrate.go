@@ -57,6 +57,7 @@ func (s *Store) migrate() error {
 		if stale, err := s.load(name); err == nil && stale.Present { // left over from before a downgrade
 			stale.remove(&w)
 		}
+		// Add the records of the converted session to the batch.
 		if _, err := (&Session{store: s, name: name}).stage(&w, &old.head, &old.progress, true); err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (s *Store) legacySessions() (map[string]*legacySession, error) {
 	defer closeView(v)
 	sessions := map[string]*legacySession{}
 	for _, in := range v.Ground().Schema.Streams(0, math.MaxInt) {
-		if visible, _ := v.Collection(in.Name); visible != in {
+		if visible, _ := v.Collection(in.Name); visible != in { // another collection of the same name shadows the stream
 			continue
 		}
 		var failed error
@@ -114,7 +115,7 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 	old.positions = append(old.positions, fabric.PositionWrite{Stream: in.Name, Name: p.Name})
 	old.addFilters(in.Name, filter.Filters, 0)
 	old.addFilters(in.Name, filter.Shared, s.clock.WallMs())
-	if len(filter.Filters) == 0 {
+	if len(filter.Filters) == 0 { // only shared subscriptions, which need no cursor in the session
 		return nil
 	}
 	h := s.newStream(in)

@@ -18,14 +18,15 @@ func TestEveryOperationHasItsMachine(t *testing.T) {
 	for _, s := range All() {
 		counts[s.Machine]++
 		var fits bool
+		// s.Fabric means that the operation names a fabric, and s.Data that it also needs the fabric's contents.
 		switch s.Machine {
 		case OnOwner:
 			fits = !s.Data && s.Fabric == slices.Contains(reviewed, s.ID)
-		case OnOwnerRecalling:
+		case OnOwnerRecalling: // it may take the fabric back from a follower
 			fits = !s.Data && s.Fabric
 		case OnFabricMachine:
 			fits = !s.WritesSystem && (s.Fabric || s.ID == "visitFunction")
-		case OnAnyMachineIfShort:
+		case OnAnyMachineIfShort: // a query that is first tried on a read replica
 			fits = s.Data && s.Class == Queries && !s.Unmetered
 		case OnAnyMachine:
 			fits = s.Data && s.ReadOnly() && s.Class == Reads && s.Scope == OfCollection

@@ -79,13 +79,15 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if previous != nil && r.Locations == nil {
 		d.Locations = previous.Locations
 	}
+	// The scope says whether the pipeline runs in the fabric itself or in its regions (geo-partitions).
 	d.Scope, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), &d, previous, plan)
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return Info{}, err
 	}
+	// abandonedStream is set if the new program gives up the old subscription, and with it all its state.
 	abandonedStream, err := d.InheritFrom(previous, plan, partition.NewID(p.service.Compute.Rand))
 	if err == nil && abandonedStream != "" {
-		err = pipelinerunner.CheckDrop(c.Fabric, previous)
+		err = pipelinerunner.CheckDrop(c.Fabric, previous) // fails while early results of open windows may still need to be retracted
 	}
 	if err != nil {
 		return Info{}, err
@@ -107,7 +109,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, api.AsError(err)
 	}
 	c.Observe(receipt.Vector) // the caller's session token now covers this commit
-	d.DeclareOutbox(ctx, env)
+	d.DeclareOutbox(ctx, env) // subscribes to the queue of rows that wait for sinks
 	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return Info{}, err
 	}
@@ -249,6 +251,7 @@ func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelineru
 
 // provision creates the streams, the collections and the subscription of a pipeline, unless they exist.
 func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
+	// Each check fails if the program uses a feature that the release at some location lacks.
 	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
 		pipelinerunner.RequireSchedules, pipelinerunner.RequireCells, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
 		if err := require(ctx, c.Fabric, plan.Program); err != nil {
@@ -266,9 +269,11 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 			return err
 		}
 	}
+	// Record whose data the pipeline's own streams can contain, because their readers need permission to read that too.
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
 		return errcode.OrNil(err)
 	}
+	// Each Kafka source or sink (a link) gets a subscription of its own.
 	if err := pipelinerunner.DeclareLinks(ctx, functions.CallEnv(p.service, c).DB, d, previous, func(target, name, from string) error {
 		_, err := api.StreamsOf(p.service).Subscribe(ctx, c, target, name, from, api.SubscriptionSpec{Type: "failover", Scope: stream.ScopeGlobal, Pipeline: d.Name})
 		return err
@@ -276,7 +281,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 		return err
 	}
 	subscribed := d.SubscribedStream(plan)
-	if subscribed == "" {
+	if subscribed == "" { // each location runs the pipeline independently, without a subscription
 		return errcode.OrNil(reserved.Ensure(ctx, c.Fabric, reserved.PipelineStates))
 	}
 	_, err := api.StreamsOf(p.service).Subscribe(ctx, c, subscribed, d.Scope.Subscription(d.Name), pipelinerunner.StartFrom(plan, subscribed), subscriptionSpec(d, plan))

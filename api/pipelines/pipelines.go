@@ -227,6 +227,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err != nil {
 		return nil // a later version of Selvedge wrote the program; its subscription is dropped with its stream
 	}
+	// ReleaseLinks removes the subscriptions of the pipeline's Kafka connectors.
 	return cmp.Or(p.unsubscribe(ctx, c, name, d.SubscribedStream(plan)), pipelinerunner.ReleaseLinks(ctx, functions.CallEnv(p.service, c).DB, d, nil))
 }
 

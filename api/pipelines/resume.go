@@ -46,7 +46,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			info.Created, info.Warnings = created, slices.Concat(advice, localInputWarnings(c.Fabric, d))
 			return info, err
 		}
-		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev {
+		if _, current, err := pipelinerunner.FindRevision(c.Fabric, name); err != nil || current == rev { // retry only if the definition has changed
 			return Info{}, api.AsError(failure)
 		}
 	}
@@ -59,6 +59,7 @@ func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.D
 	if err != nil {
 		return nil, err
 	}
+	// ChooseScope refuses a program that the fabric's regions (geo-partitions) cannot run, or that their policies forbid.
 	_, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), d, d, plan)
 	return plan, cmp.Or(err, d.CheckLocations())
 }
@@ -84,7 +85,7 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 	if err != nil {
 		return err
 	}
-	c.Observe(receipt.Vector)
-	stored.DeclareOutbox(ctx, env)
+	c.Observe(receipt.Vector)      // advances the session token
+	stored.DeclareOutbox(ctx, env) // creates the subscription that sends queued rows to the sinks
 	return nil
 }

@@ -45,9 +45,10 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 		return Trial{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
 	for _, s := range pipelinerunner.Targets("", plan.Program) {
-		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) {
+		if name := cmp.Or(s.ChangesOf, s.Target); reserved.Hidden(name) { // ChangesOf is the collection behind a change stream
 			return Trial{}, api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
 		}
+		// Refuse to join a table whose rows are stored only in regions that this request does not run in.
 		if _, err := scope.IsInParent(c.Fabric, s.Target); err != nil && len(s.LookupFields()) > 0 && len(messages) > 0 {
 			return Trial{}, err
 		}
@@ -59,7 +60,7 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	}
 	ctx, cancel := context.WithTimeout(ctx, pipelineTrialTimeout)
 	defer cancel()
-	parent, err := scope.DefiningFabric(c.Fabric)
+	parent, err := scope.DefiningFabric(c.Fabric) // the parent of a region; otherwise the fabric itself
 	if err != nil {
 		return Trial{}, err
 	}
@@ -74,6 +75,6 @@ func (p Verbs) Try(ctx context.Context, c *api.Call, text string, messages []api
 	if err := out.Run(ctx, plan, pipelinerunner.TrialInput{Messages: inputs, Documents: documents, View: v, Parent: global, Now: p.service.Now(), Random: p.service.Compute.Rand.Uint64, Env: env}); err != nil {
 		return Trial{}, err
 	}
-	c.Observe(c.Fabric.Seen())
+	c.Observe(c.Fabric.Seen()) // the caller's session token now covers what the dry run has read
 	return out, nil
 }

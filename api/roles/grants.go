@@ -102,7 +102,7 @@ func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Su
 
 // Level returns the access level of a user or API key to a fabric or a resource in it.
 func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, subject Subject) (Level, error) {
-	if !v.service.Owns(c, h) {
+	if !v.service.Owns(c, h) { // callers may read their own levels and those of their keys
 		if err := v.requireFabricAdmin(c, subject.Fabric); err != nil {
 			return "", err
 		}
@@ -116,7 +116,7 @@ func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, subject Subje
 
 // requireResource refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
 func (v Verbs) requireResource(c *api.Call, subject Subject) error {
-	if subject.Fabric == access.Default {
+	if subject.Fabric == access.Default { // the wildcard "*"
 		return nil
 	}
 	f, err := v.service.Planet().Fabric(c.Tenant, subject.Fabric)
@@ -147,7 +147,7 @@ func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject 
 	if err != nil {
 		return err
 	}
-	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
+	if err := v.checkRestrictionChange(c, h, l == ""); err != nil { // only root may switch a user or key between restricted and unrestricted
 		return err
 	}
 	if err := v.requireResource(c, subject); err != nil {

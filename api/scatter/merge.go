@@ -32,7 +32,7 @@ func (m *merge) next(refill func(*regionStream) error) (out []value.Value, err e
 	}
 	for len(m.ready) > 0 && len(m.drained) == 0 && len(out) < mergeBatchRows {
 		s, n := m.ready[0], 1
-		if m.ready = slices.Delete(m.ready, 0, 1); len(m.Descending) == 0 {
+		if m.ready = slices.Delete(m.ready, 0, 1); len(m.Descending) == 0 { // there are no sort keys, so any order will do
 			n = len(s.items)
 		}
 		if out, s.items = append(out, s.items[:n]...), s.items[n:]; len(s.items) > 0 {
@@ -45,7 +45,7 @@ func (m *merge) next(refill func(*regionStream) error) (out []value.Value, err e
 }
 
 func (m *merge) insert(s *regionStream) {
-	s.keys = s.items[0].Items()
+	s.keys = s.items[0].Items() // a row is an array that begins with its sort keys
 	at, _ := slices.BinarySearchFunc(m.ready, s, func(a, b *regionStream) int { return cmp.Or(m.compare(a.keys, b.keys), -1) })
 	m.ready = slices.Insert(m.ready, at, s)
 }

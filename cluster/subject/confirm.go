@@ -69,7 +69,7 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 			return nil, nil, err
 		}
 		if !r.Removed || !s.Stable.Covers(r.stamp) {
-			continue
+			continue // wait until the subject's documents are removed and all members have applied that
 		}
 		at, err := s.confirmedAt(r, s.self)
 		if err != nil {

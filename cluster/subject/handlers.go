@@ -85,10 +85,10 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		if err != nil {
 			return false, err
 		}
-		if p.Problem = r.Problem; r.State == region.Closed && r.To != "" {
+		if p.Problem = r.Problem; r.State == region.Closed && r.To != "" { // the target has imported the subject, so its old name is closed
 			p.MovedTo, p.Complete = r.To, r.Removed
 		}
-		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) {
+		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) { // some member may still lack the record
 			p.Problem = "waiting for all members of region " + s.region
 		}
 		return p.Complete, nil
@@ -183,7 +183,7 @@ func (m *Member) handleClose(ctx context.Context, e Erasure) (Part, error) {
 	})
 	switch {
 	case err != nil:
-	case e.Earlier:
+	case e.Earlier: // a former name of a subject that has moved
 		err = m.awaitStable(ctx, e.Record) // until all locations of the region have the record
 	case closed && e.Name != "": // the caller's next query should not find the documents
 		_, err = m.await(ctx, func(s *State) (bool, error) {

@@ -68,14 +68,14 @@ func notMovedError(reason string) error {
 
 // Move returns the transaction that begins to move a subject to a newly generated name, or nil if the subject is moving or has moved to that region.
 func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
-	r, err := s.record(region.RecordKey(name))
+	r, err := s.record(region.RecordKey(name)) // the stored progress of its move or erasure
 	if err != nil {
 		return nil, err
 	}
 	if r.To != "" && LinkTo(r.To).Region == LinkTo(newName).Region {
 		return nil, nil
 	}
-	if r.State == region.Closed && r.To != "" {
+	if r.State == region.Closed && r.To != "" { // it has already moved
 		return nil, notMovedError("it is now " + r.To + ", so move that name")
 	}
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
@@ -91,7 +91,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 		return nil, errcode.Fail(errcode.DocumentNotFound, "region %s has no document of this data subject", s.region)
 	}
 	r.State, r.To = region.Moving, newName
-	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
+	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil // the task marks the subject as having steps left
 }
 
 // buildOffer is like offerDocuments, but refuses a subject that has stream messages, time series points or timers. It reads all
@@ -128,10 +128,10 @@ func (s *State) offerDocuments(name, newName string) (*Offer, error) {
 // Refusal, the caller puts that into the offer and calls Import again.
 func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 	r, err := s.record(region.RecordKey(o.To))
-	if err != nil || !s.Stable.Covers(r.stamp) {
+	if err != nil || !s.Stable.Covers(r.stamp) { // wait until all members have the record's latest write
 		return nil, nil, err
 	}
-	if r.rev != "" {
+	if r.rev != "" { // the record exists, so the offer is already decided
 		return nil, &Answer{Imported: r.Arrived, Refusal: r.Refusal}, nil
 	}
 	if r.Refusal = o.Refusal; r.Refusal == "" {
@@ -142,7 +142,7 @@ func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 		}
 		r.Refusal = err.Error()
 	}
-	r.State, r.ClosedMs = region.Closed, s.wallMs
+	r.State, r.ClosedMs = region.Closed, s.wallMs // a refused name accepts no writes
 	return r.transaction(put(activePrefix+r.hash, task{Name: o.To})), nil, nil
 }
 
@@ -203,6 +203,7 @@ func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
 		return r.transaction(), nil
 	}
+	// Links remembers the refusing region, so that a later erasure reaches it too.
 	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
 	return r.transaction(put(activePrefix+r.hash, task{})), nil
 }

@@ -48,7 +48,7 @@ func (s *State) Part(hash string) (Part, error) {
 		return Part{}, err
 	}
 	p := Part{Link: Link{s.region, hash}, State: Pending, Documents: r.Documents, Problem: r.Problem, Links: r.Links, Next: r.Next, Absent: r.rev == ""}
-	if r.State == region.Closed {
+	if r.State == region.Closed { // the name is retired: its subject has moved or was erased
 		p.NextName = r.To
 	}
 	if !r.isErased() {
@@ -98,6 +98,7 @@ func (s *State) ClosedRecords(after string, limit int) (list []ClosedRecord, err
 	}
 	scanErr := s.view.Each(reserved.Subjects, after, false, func(d fabric.Document) bool {
 		var r record
+		// Skip the records of refused moves into this region: their subjects were never stored under those names.
 		if err = json.Unmarshal(d.Text, &r); r.State == region.Closed && r.Refusal == "" {
 			list = append(list, ClosedRecord{Record: d.Key, ClosedMs: r.ClosedMs, Moved: r.To != "", Purged: len(r.Confirmed) > 0})
 		}

@@ -85,11 +85,11 @@ func (b *removalBatch) add(c *fabric.Collection, key string) (planned bool, err 
 			return false, err
 		}
 	}
-	ground := b.view.Ground()
+	ground := b.view.Ground() // raw access to the store, which also has the hidden documents
 	record, _, err := ground.Reader.Get(ground.Keys.Document(nil, c.Number, key))
 	b.bytes += len(record)
 	w := fabric.Write{Op: fabric.Expel, Collection: c.Name, Key: key} // Expel also removes an expired document
-	if codec.RecordOrphaned(record) {
+	if codec.RecordOrphaned(record) {                                 // it is hidden because a document that it refers to is gone
 		w.Op = fabric.RemoveOrphan
 	}
 	if b.planned[id] = planned; planned {

@@ -42,10 +42,10 @@ func (r *Runner) Run(ctx context.Context) {
 	defer workers.Wait()
 	workers.Go(func() { r.purgeLoop(ctx) })
 	wake, ended := make(chan struct{}, 1), make(chan string)
-	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
+	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)() // this collection also lists the pending subjects
 	running, slots := map[string]bool{}, make(chan struct{}, maxConcurrentSteps)
 	for {
-		active, err := inspect(ctx, &r.Member, (*State).Active)
+		active, err := inspect(ctx, &r.Member, (*State).Active) // the subjects whose move or erasure has steps left
 		if err != nil && env.Sleep(ctx, r.Clock, maxStepPollInterval) == nil {
 			continue
 		}
@@ -106,13 +106,13 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 	case step.Commit != nil:
 		_, err := r.Fabric.Commit(ctx, *step.Commit)
 		return true, err
-	case step.Offer != nil:
+	case step.Offer != nil: // send the documents of a moving subject to the target region
 		answer, err := call[Answer](ctx, &r.Member, LinkTo(step.Offer.To).Region, importMethod, step.Offer)
 		if err != nil {
 			return false, err
 		}
 		return true, r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.ApplyAnswer(step.Offer, &answer) })
-	case len(step.Notify) > 0:
+	case len(step.Notify) > 0: // pass an erasure on to other regions
 		for _, e := range step.Notify {
 			if _, failure := call[Part](ctx, &r.Member, e.Region, closeMethod, e); failure != nil && !isRegionDropped(failure) {
 				err = failure

@@ -56,7 +56,7 @@ func (s *State) Step(hash string) (step Step, err error) {
 	case len(leftovers) > 0:
 		step.Commit = r.transaction(leftovers...)
 	case r.State == region.Moving:
-		if s.Stable.Covers(r.stamp) {
+		if s.Stable.Covers(r.stamp) { // offer only when all members have stopped writing the subject
 			step.Offer, err = s.buildOffer(t.Name, r.To)
 		}
 	case r.State == region.Closed && !r.Removed:
@@ -93,7 +93,7 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 		}
 	}
 	r.Removed = true
-	return r.transaction(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil
+	return r.transaction(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil // drops the name, and requests the purge
 }
 
 // Erasure asks a region to erase a subject.
@@ -119,7 +119,7 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	switch {
 	case r.State == region.Moving:
 		return nil, errcode.Fail(errcode.SubjectMoving, "the data subject is moving out of region %s, and can be erased afterwards", s.region)
-	case r.Next != Link{} && !e.Earlier:
+	case r.Next != Link{} && !e.Earlier: // the subject has moved to another region
 		return nil, nil
 	case !r.isErased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
@@ -129,13 +129,13 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 			}
 		}
 		r.State, r.To, r.ClosedMs, r.Refusal = region.Closed, "", s.wallMs, ""
-		r.Round, r.Confirmed = r.Round+1, nil
-	case !e.Now || r.Now:
+		r.Round, r.Confirmed = r.Round+1, nil // every member must purge and confirm again
+	case !e.Now || r.Now: // already erased, and this request is no more urgent
 		return nil, nil
 	}
 	r.Now, r.Notified = r.Now || e.Now, false
 	writes := []fabric.Write{put(activePrefix+r.hash, t)}
-	if r.Removed && len(r.Confirmed) == 0 {
+	if r.Removed && len(r.Confirmed) == 0 { // the documents are gone, but not all members have purged them
 		writes = append(writes, put(purgePrefix+r.hash, struct{}{}))
 	}
 	return r.transaction(writes...), nil

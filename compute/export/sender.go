@@ -36,7 +36,7 @@ type Sender struct {
 	ID          string // the ID of the region's fabric; it changes if the region is recreated
 	Location    string
 	Clock       env.Clock
-	Region      func() region.Region // the current definition
+	Region      func() region.Region // the current definition, with the policy on what may leave the region
 	OwnerExists func(Owner) (bool, error)
 	Send        func(context.Context, *Batch) (Position, error) // calls Receive
 	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
@@ -116,7 +116,8 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	return r, r.Check(policy, r.Target)
 }
 
-// Step sends at most one batch, and reports whether the next step should follow at once.
+// Step sends at most one batch, and reports whether the next step should follow at once. The parent stores a cursor that names
+// the rows of the last batch. Step first removes those from the outbox, so that they are not sent twice.
 func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -156,7 +157,7 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 			return head, err
 		}
 		owner := ownerOf(d.Key)
-		after = owner.prefix() + "~"
+		after = owner.prefix() + "~" // skips the owner's other rows
 		switch _, blockedErr := s.decodeSendable(&d, s.Region()); {
 		case blockedErr != nil:
 			if err := s.deadLetterOrphans(ctx, owner); err != nil {
@@ -246,7 +247,7 @@ func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 			return s.removeSent(ctx, &p.Cursor)
 		case len(b.Rows) == 0 || ctx.Err() != nil || !causedByRow(err):
 			return err
-		case half == 0:
+		case half == 0: // the refused row is isolated; the cursor records that, and removeSent then dead-letters it
 			b.Rows, b.Cursor.Refused = nil, errcode.From(err).Code
 		default:
 			b.Rows, b.Cursor.Keys, s.halvings = b.Rows[:half], b.Cursor.Keys[:half], s.halvings+1

@@ -96,7 +96,7 @@ type scratchSink struct {
 func (s *scratchSink) Change(c circuit.Change) error {
 	at, found := slices.BinarySearch(s.ids, c.ID)
 	switch {
-	case found != (c.Weight < 0):
+	case found != (c.Weight < 0): // a negative weight retracts a row, which must exist; an added row must be new
 		return circuit.ErrDamaged
 	case found:
 		s.idBytes, s.bytes = s.idBytes-len(c.ID), s.bytes-len(s.rows[at])
@@ -121,6 +121,7 @@ func (s *scratchSink) Commit(ctx context.Context, p circuitrunner.Progress) erro
 	if s.chargedBytes += growth; !s.quota.grow(s.tenant, growth, s.fabric.Streams().Tables().MaxBytes()) && growth > 0 {
 		return circuitrunner.ErrStateTooLarge
 	}
+	// The commit can be skipped only if the result is Exact: equal to the query's result as of one transaction.
 	if s.steps++; p.Exact && s.steps < spillSteps && s.table.DirtyBytes() < spillBytes && !s.table.Full() {
 		return nil
 	}

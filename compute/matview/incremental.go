@@ -31,10 +31,12 @@ func (v *view) runIncremental(ctx context.Context) error {
 	switch err := v.runCircuit(ctx, id); {
 	case errors.Is(err, circuitrunner.ErrRebuild):
 		v.status.markIncomplete()
-		return circuitrunner.DropTable(ctx, v.fabric, id)
+		return circuitrunner.DropTable(ctx, v.fabric, id) // without its stored state, the circuit builds the rows again
 	case errors.Is(err, circuit.ErrDamaged):
 		return errors.Join(err, circuitrunner.DropTable(ctx, v.fabric, id))
 	case errors.Is(err, materialized.ErrKeyCollision), errors.Is(err, errRowFailed), errors.Is(err, circuitrunner.ErrStateTooLarge) && !v.plan.HasSourceKeys():
+		// Fall back to full refreshes for a while. A view whose rows take the keys of their source documents or groups does not do so
+		// for its size alone, because a full refresh would assign different keys.
 		count := v.fallback.count + 1
 		delay := backoff.Policy{Min: time.Minute, Max: time.Hour}.Delay(count)
 		v.fallback = fallback{err.Error(), v.views.cfg.Clock.Monotonic() + delay, count}
@@ -65,7 +67,7 @@ func (v *view) runCircuit(ctx context.Context, id fabric.TableID) error {
 	for {
 		idle, err := runner.Step(ctx)
 		if err == nil && runner.IsExact() && w.checkpoint.Staging { // a rebuild has reached a consistent result
-			err = w.swap(ctx)
+			err = w.swap(ctx) // replaces the old rows with the rebuilt ones
 		}
 		if err == nil && runner.IsExact() {
 			v.fallback.count = 0

@@ -78,6 +78,7 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		}
 		v.status.update(func(s *State) { s.Fault = "" })
 		v.status.markCaughtUp(core, order)
+		// The watch begins with all collections. Narrow it to those that the query has read, and update it when the query reads a new one.
 		wasNarrowed := watched != nil
 		if grown := slices.ContainsFunc(slices.Collect(maps.Keys(read)), func(name string) bool { return !watched[name] }); grown || !wasNarrowed {
 			watched = read
@@ -99,7 +100,7 @@ func (v *view) dropCircuit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	v.skipped = nil
+	v.skipped = nil // clears the reported list of documents and rows that were left out
 	v.publishSkipped()
 	return circuitrunner.DropTable(ctx, v.fabric, id)
 }
@@ -180,7 +181,7 @@ func (v *view) refresh(ctx context.Context) (read map[string]bool, err error) {
 			return err
 		}
 		if len(part) < len(writes) {
-			v.status.markIncomplete()
+			v.status.markIncomplete() // between these commits, the rows are a mix of two results
 		}
 		if err := v.commitRows(part, commit); err != nil {
 			return nil, err

@@ -88,10 +88,10 @@ func (v *view) recordFailure(err error) {
 
 // mode reports whether the view can be maintained incrementally, and if not, why.
 func (v *view) mode() (incremental bool, reason string) {
-	if v.plan.Circuit == nil {
+	if v.plan.Circuit == nil { // the query has no incremental dataflow
 		return false, v.plan.RefreshReason
 	}
-	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until {
+	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until { // the view has fallen back to full refreshes for a while
 		return false, v.fallback.reason
 	}
 	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.isUnreadable); i >= 0 {
@@ -101,7 +101,8 @@ func (v *view) mode() (incremental bool, reason string) {
 	return reason == "", reason
 }
 
-// isUnreadable reports whether materialized queries must not read a collection.
+// isUnreadable reports whether materialized queries must not read a collection: it is hidden, holds the rows of a materialized
+// query (Derived), or has its rows in regions while this fabric is their parent.
 func (v *view) isUnreadable(collection string) bool {
 	coll, exists := v.fabric.Collection(collection)
 	return v.views.cfg.Hidden(collection) || exists && (coll.Derived || coll.Placement != nil && v.fabric.Scope.Region == "")

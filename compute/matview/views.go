@@ -68,7 +68,7 @@ type Views struct {
 	watches        livequery.Dispatchers
 	schema         atomic.Pointer[schema.Schema]     // as of the last Notify
 	catalogue      atomic.Pointer[fabric.Collection] // in that schema
-	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue for which Unbuilt was empty
+	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue whose queries had all finished their first build
 	commitGroups   atomic.Uint64                     // counts durable commit groups
 	dirty          chan struct{}                     // holds an element when the catalogue has changed
 	ctx            context.Context
@@ -114,7 +114,7 @@ func (v *Views) Notify() {
 	if v.schema.Swap(all) == all {
 		return
 	}
-	parent, err := scope.DefiningFabric(v.cfg.Fabric)
+	parent, err := scope.DefiningFabric(v.cfg.Fabric) // the parent if this is a region, or else the fabric itself
 	if err != nil {
 		return // FollowParent notifies when the parent is back
 	}
@@ -285,7 +285,7 @@ func (v *Views) Await(ctx context.Context, names []string) error {
 	core := v.cfg.Fabric.Core()
 	newest := v.cfg.Fabric.NewestOrder()
 	for _, name := range names {
-		if slices.Contains(v.Unbuilt(), name) {
+		if slices.Contains(v.Unbuilt(), name) { // in a region, the first build has not finished yet
 			if err := v.AwaitBuilt(ctx, name); err != nil {
 				return err
 			}

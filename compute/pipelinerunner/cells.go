@@ -47,11 +47,12 @@ func (p *Processor) open(v *fabric.View) (err error) {
 	case p.program.plan.Program.NeedsCells():
 		err = errcode.Fail(errcode.UpgradeNeeded, "the pipeline waits until all locations have reported that they support %s", feature.Name(feature.Cells))
 	default:
+		// The state is inline in the record. Start with an empty one if it does not fit the program.
 		if p.run, p.needsCheckpoint, err = p.program.resume(v, nil, p.stored.flow); errors.Is(err, flow.ErrState) {
 			p.run, err = p.program.plan.New(), nil
 		}
 	}
-	if err == nil && p.inherits {
+	if err == nil && p.inherits { // this location stored the state under its previous replica id
 		p.run.Inherit(p.part.Origin)
 		p.needsCheckpoint = true
 	}
@@ -63,11 +64,11 @@ func (p *Processor) open(v *fabric.View) (err error) {
 // the pipeline's current program nor a known earlier version.
 func (p *Processor) openTableState(v *fabric.View) (err error) {
 	info, header, isNewTable := p.stored.table, p.stored.flow, !p.stored.hasTable()
-	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Self
+	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Self // localAt is the only location that has an unreplicated table
 	if isNewTable {
 		info.name = p.part.Name
 	}
-	if lost || isNewTable && p.program.hasFixedPartitions() {
+	if lost || isNewTable && p.program.hasFixedPartitions() { // the pipeline keeps its state unreplicated
 		info.localAt = p.cursor.Self
 	}
 	if lost {
@@ -86,7 +87,7 @@ func (p *Processor) openTableState(v *fabric.View) (err error) {
 		return err
 	}
 	if lost {
-		p.run.Counts = flow.CountsIn(p.stored.flow)
+		p.run.Counts = flow.CountsIn(p.stored.flow) // the counters survive, because the record holds them
 	}
 	p.run.MaxBytes, p.needsCheckpoint = p.tables.MaxBytes(), p.needsCheckpoint || lost || isNewTable && len(header) > 0
 	return nil

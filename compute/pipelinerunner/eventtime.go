@@ -59,7 +59,7 @@ func (p *Processor) nextStepDelay() time.Duration {
 	if ms == p.lastWait {
 		shortest = stalledWait
 	}
-	if p.lastWait = ms; ms == 0 {
+	if p.lastWait = ms; ms == 0 { // no window or trigger is pending
 		return idleInterval
 	}
 	if after := p.program.plan.Program.Provisional; after > 0 { // early results of open windows become due even while event time is stalled
@@ -75,7 +75,7 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 		p.horizon.closed = append(p.horizon.closed, m.Origin)
 	}
 	for _, in := range p.inputs {
-		if !p.hasMore || in.index < 0 {
+		if !p.hasMore || in.index < 0 { // everything has been read, or the program does not use this stream
 			continue
 		}
 		if in.hasMore && p.part.Origin != 0 { // the partition has no other source, so the backlog need not be searched

@@ -175,17 +175,17 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 		return false, err
 	}
 	if own.Final {
-		if run.handedOver = next.Term != ""; !run.handedOver {
+		if run.handedOver = next.Term != ""; !run.handedOver { // the handover is complete once the next partition has had an owner
 			s.set.RequestClaim(successor, nil) // open windows must close even if no message follows
 		}
 		return true, nil
 	}
-	level := s.Fabric.FeatureLevel()
+	level := s.Fabric.FeatureLevel() // the lowest protocol version of the members
 	run.timeLimit = 0
 	if len(next.State) > 0 && s.program.stateful() || feature.Lacks(level, feature.Handover) {
 		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
 	}
-	run.timeLimit = history.next.Incarnation.Millis()
+	run.timeLimit = history.next.Incarnation.Millis() // caps event time, so that no event of the next incarnation is late
 	if history.own.State != member.Closed || run.processor.needsCheckpoint || level < feature.Handover {
 		return false, nil
 	}

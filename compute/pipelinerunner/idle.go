@@ -39,12 +39,14 @@ func (r *partitionRun) idleTimeLeft() time.Duration {
 // other partitions, so that each is examined only once.
 func (in *input) hasMessages(v *fabric.View, program *Program) (has bool) {
 	c, err := inputStream(v, in.name)
+	// An index below MaxUint32 means that the last batch may be only partly processed.
 	if err != nil || c.ID() != in.streamID || in.consumed.Index != math.MaxUint32 {
 		return true
 	}
 	group, groups := in.filter.KeyGroup()
 	size := 0
 	err = v.Batches(c, max(in.consumed.Number, in.skippedUpto)+1, func(stored fabric.Batch) bool {
+		// Look for a message in this partition's key group. Assume that there is one if the batch is stored in fragments, or too much has been decoded.
 		if has, _ = in.filter.WantsBatch(stored.Stamp); has && size < maxStepInputBytes && !stored.Divided() {
 			b, err := program.reader.decode(in.streamID, &stored, groups)
 			if has = err != nil || len(b.group(group)) > 0; !has {

@@ -124,7 +124,7 @@ func resetSlice[T any](buffer []T) []T {
 func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, end uint64) error {
 	group, groups := in.filter.KeyGroup()
 	from, messages, size := in.consumed.Number, 0, 0
-	if in.consumed == subscription.Before(from+1) {
+	if in.consumed == subscription.Before(from+1) { // the whole batch is consumed
 		from++
 	}
 	var decodeErr error
@@ -132,7 +132,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 		if stored.Number >= end {
 			return false
 		}
-		some, all := in.filter.WantsBatch(stored.Stamp)
+		some, all := in.filter.WantsBatch(stored.Stamp) // whether the partition may need some of the batch's messages, or needs all
 		if some && in.index >= 0 && stored.Number > in.skippedUpto {
 			if in.hasMore = stored.Number > in.readEnd.Number && (messages >= program.StepEvents<<in.doublings*int(groups) || size >= maxStepInputBytes); in.hasMore {
 				return false
@@ -142,6 +142,7 @@ func (in *input) scan(v *fabric.View, c *fabric.Collection, program *Program, en
 				return false
 			}
 			for _, m := range b.group(group) {
+				// isFinal excludes the early results of open windows, and their retractions.
 				if in.consumed.Less(m.ID) && (all || in.filter.Wanted(m.Stamp, m.ID.Index, m.Key)) && isFinal(m.Properties) {
 					in.messages = append(in.messages, m)
 				}

@@ -27,6 +27,7 @@ const secondCopyTimeout = 3 * time.Second
 // sinkLink sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then its position in
 // the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
+	// Only the location that owns the single partition of the buffer's subscription, link.owned, sends rows.
 	*link
 	sink    *kafka.Sink // nil while it is not connected
 	sent    sentMark
@@ -46,7 +47,7 @@ func (l *sinkLink) runSink(ctx context.Context) error {
 			return err
 		case more:
 			continue
-		case l.sinkRemoved: // keep running, because an unreachable location may still add rows
+		case l.sinkRemoved: // a deployment has removed the sink; keep running, because an unreachable location may still add rows
 			l.disconnect()
 		}
 		timer.Reset(idleInterval)
@@ -110,11 +111,11 @@ func (l *sinkLink) sendBatch(ctx context.Context) (more bool, err error) {
 			l.maxRows = min(2*l.maxRows, maxLinkRecords)
 		case !errors.As(err, &refused):
 			return false, l.recordFailure(ctx, err)
-		case len(scanned.Messages) > 1:
+		case len(scanned.Messages) > 1: // retry with fewer rows, to isolate the refused one
 			l.disconnect()
 			l.maxRows = max(1, refused.Index)
 			return true, nil
-		default:
+		default: // the only row was refused, and becomes a dead letter
 			l.disconnect()
 			l.addFault(out, &scanned.Messages[0], refused)
 		}

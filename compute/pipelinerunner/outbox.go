@@ -144,8 +144,9 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		return // the pipeline runs in several regions (child fabrics), and others may still have unsent rows
 	}
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
-		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis()
+		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis() // the commits of all locations have arrived up to this time
 		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
+		// reportExpired first publishes a dead letter if rows have expired unsent.
 		if err != nil || backlog > 0 || completeUntil < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
 			continue
 		}
@@ -153,6 +154,7 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		if err != nil || stored == nil || *stored != *d {
 			continue // the former sinks of a later deployment may still get rows
 		}
+		// "sends" is the stored name of formerSinks.
 		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
 		change.IfRev = revision
 		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {

@@ -52,13 +52,13 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		if retractsInDroppedStream(v, row) {
 			continue
 		}
-		out.setSubject(v, nil, row.Text)
+		out.setSubject(v, nil, row.Text) // in a region, notes which person the row is about
 		if row.Depth >= consumer.MaxDepth {
 			p.run.Faults++
 			out.addLoopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
 			continue
 		}
-		if row.Into.Table && !p.region.isExported(row) {
+		if row.Into.Table && !p.region.isExported(row) { // the row goes to a collection of this fabric, not of its parent
 			if w := documentWrite(row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
@@ -70,6 +70,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		if depth != int(row.Depth) {
 			depth, properties = int(row.Depth), nextDepthProperties(row.Depth)
 		}
+		// A revision tells consumers how the row relates to a provisional result, for example that it retracts one.
 		m := rowMessage(row, withRevision(properties, out.pipeline, p.cells.name, row.Revision))
 		if err := out.publishRow(v, row, &m); err != nil {
 			p.run.Faults++
@@ -77,7 +78,7 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		}
 	}
 	for _, f := range r.Faults {
-		if f.Event < 0 {
+		if f.Event < 0 { // the fault concerns a result row, not an input event
 			out.setSubject(v, nil, nil)
 			out.addFault(f.Depth, f.Err.Error())
 			continue

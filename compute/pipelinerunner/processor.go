@@ -147,7 +147,7 @@ func (p *Processor) merge() {
 	}
 	for i, in := range p.inputs {
 		if next[i] < len(in.messages)/2 {
-			in.doublings = 0
+			in.doublings = 0 // most of this read goes unused, so the next one returns to the base size
 		}
 		if next[i] < len(in.messages) { // the next read repeats the rest
 			in.readEnd = in.consumed
@@ -234,7 +234,7 @@ type Checkpoint struct {
 // Checkpoint returns the positions and the state after Run.
 func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 	for _, in := range p.inputs {
-		if in.tracker == nil {
+		if in.tracker == nil { // the subscribed stream, whose position the subscription stores
 			c.Position.Upto = in.consumed
 			continue
 		}

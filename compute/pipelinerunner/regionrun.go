@@ -60,11 +60,13 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 			err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
 		}
 	}
+	// reserved.Exports queues rows for the parent. RequireCells checks that all locations support state tables, if the program needs them.
 	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireCells(ctx, f, plan.Program)); err != nil {
 		return err
 	}
 	from := StartFrom(plan, d.Scope.input)
 	if from == stream.FromLatest {
+		// Start at the time of the pipeline's first deployment, however late this region subscribes.
 		from = time.UnixMilli(d.FaultOwner().Since).UTC().Format(time.RFC3339Nano)
 	}
 	if err := r.cfg.Subscribe(ctx, d, plan, from); err != nil {
@@ -130,6 +132,7 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		if _, global := r.globalTargets[s]; global {
 			in = parent
 		}
+		// An output with an empty Sink.Kind is a stream or collection, not an external sink.
 		if _, exists := in.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
 			return nil, errcode.Fail(errcode.CollectionNotFound, "%s, which the pipeline uses, is not at this location", errcode.Quote(s.Target))
 		}

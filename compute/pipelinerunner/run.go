@@ -38,7 +38,7 @@ func runPipeline(ctx context.Context, cfg *Config, d *Definition, clearFailure f
 	if err != nil {
 		return err
 	}
-	if err := program.plan.Program.CheckNew(); err != nil {
+	if err := program.plan.Program.CheckNew(); err != nil { // an earlier version may have stored a program with a clause that has no effect
 		return errcode.Fail(errcode.PipelineInvalid, "replace it to process the waiting messages: %v", err)
 	}
 	r := &pipelineRun{Config: cfg, program: program, core: cfg.Fabric.Core(), wake: make(chan struct{}, 1)}
@@ -90,8 +90,8 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 	}
 	if r.program.def.HasOutbox() {
 		background.Go(func() { r.sendOutbox(ctx) })
-		background.Go(func() { r.watchExpired(ctx) })
-		background.Go(func() { r.retireFormerSinks(ctx) })
+		background.Go(func() { r.watchExpired(ctx) })      // reports calls that retention deleted before they were sent
+		background.Go(func() { r.retireFormerSinks(ctx) }) // forgets removed sinks once the outbox is empty
 	}
 	timer := r.Clock.Timer(0)
 	defer timer.Stop()
@@ -100,7 +100,7 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 		if err != nil {
 			return err
 		}
-		r.program.NextRound()
+		r.program.NextRound() // frees the cached batches that no partition reads any more
 		if clearFailure(); delay > 0 {
 			r.sleep(ctx, timer, delay)
 		}

@@ -92,7 +92,7 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 // pipelineTask runs a pipeline. One that is stopped or limited to other locations has a task too, so that it is cleaned up when it is dropped.
 func (r *Runner) pipelineTask(d Definition) compute.Task {
 	run := func(ctx context.Context, clearFailure func()) error {
-		if d.Stopped || d.Scope.Regional() || !d.RunsAt(r.cfg.Location) {
+		if d.Stopped || d.Scope.Regional() || !d.RunsAt(r.cfg.Location) { // a regional pipeline runs in each region instead
 			return nil
 		}
 		return runPipeline(ctx, &r.cfg, &d, clearFailure)
@@ -131,7 +131,7 @@ func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error)
 
 // cleanUp removes the local state and the outbox subscription of a definition that was replaced or dropped, unless its successor needs them.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
-	if old.id == "" {
+	if old.id == "" { // a pipeline without an id stores nothing outside the subscription of its input
 		return nil
 	}
 	all, complete, err := listComplete(r.cfg.Fabric)
@@ -143,6 +143,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
 	}
 	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
+		// forgetExpired deletes the stored count of rows that expired in the outbox.
 		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()), forgetExpired(ctx, r.cfg.Fabric, old.id))
 	}
 	return err
@@ -157,7 +158,7 @@ func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	if err != nil {
 		return err
 	}
-	upto := r.cfg.Fabric.Watermark().Millis()
+	upto := r.cfg.Fabric.Watermark().Millis() // all definitions that any location stored before this time have arrived
 	all, complete, err := listComplete(r.cfg.Fabric)
 	if !complete {
 		return cmp.Or(err, compute.ErrRestart)

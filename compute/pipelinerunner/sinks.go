@@ -61,7 +61,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 			return err
 		}
 		if k := row.Into.Connector; k != nil {
-			r.Reply = k.SinkID
+			r.Reply = k.SinkID // pairs the sink with the sources that consume its replies
 		}
 		return o.publishCall(row, m, r.Value())
 	}
@@ -71,6 +71,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 // publishCall queues the HTTP request or saved-query call of a row in the pipeline's outbox stream, from which it is sent after the commit.
 func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Value) error {
 	if k := row.Into.Connector; k != nil && k.SinkID != "" {
+		// Record the sink and the row, so that the reply can be routed to the sources that consume it.
 		content = content.With(outbox.CallField, outbox.Call(k.SinkID, value.Lazy(row.Text)))
 	}
 	m.Payload = value.AppendJSON(nil, content)

@@ -146,7 +146,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	if err != nil {
 		return false, err
 	}
-	if r.processor.region, err = r.beginRegionStep(); err != nil {
+	if r.processor.region, err = r.beginRegionStep(); err != nil { // nil unless the fabric is a region (a geo-partition)
 		closeView(v)
 		return false, err
 	}
@@ -156,7 +156,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 	}
 	r.processor.region.attach(v, &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
-	size := r.processor.cells.size()
+	size := r.processor.cells.size() // the size of the pipeline's state before the step
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
 	if err := cmp.Or(r.processor.region.end(), scripts.err); err != nil {

@@ -55,7 +55,7 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	}
 	closeView(v)
 	s.subscriptionKey = fabric.SubscriptionKey(coll, name)
-	return s, s.dropEarlierTables(ctx)
+	return s, s.dropEarlierTables(ctx) // removes the local state from before this location last rejoined the fabric
 }
 
 // close lets other locations take the partitions.
@@ -68,7 +68,7 @@ func (s *subscriptionRun) busy() bool { return !s.closed.Load() }
 
 // step processes one batch in each partition that this location owns, and returns how long to wait before the next call.
 func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err error) {
-	if err := s.subscription.Verify(); err != nil {
+	if err := s.subscription.Verify(); err != nil { // fails if the subscription was removed or repositioned
 		return 0, err
 	}
 	parts, partial := s.nextPartitions()
@@ -83,7 +83,7 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 		delay = min(delay, next)
 	}
 	s.updateAssignment()
-	if err := s.set.Poll(s.wake); err != nil {
+	if err := s.set.Poll(s.wake); err != nil { // requests, in the background, the partitions that this location should take over
 		return 0, err
 	}
 	if err := s.pollInputs(); err != nil {
@@ -137,6 +137,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if owns {
 		delay, err = s.stepOwned(ctx, part)
 	}
+	// A stale position means lost ownership, unless a snapshot has replaced the local copy of the stream (IsStale).
 	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location owns the partition
 		delete(s.owned, part.Name)
 		return idleInterval, nil

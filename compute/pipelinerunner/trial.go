@@ -15,7 +15,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Trial is the result of a dry run of a program, which writes nothing.
+// Trial is the result of a dry run of a program, the SQL of a stream processing job. The run writes nothing.
 type Trial struct {
 	Reads    string   // see InputNames
 	Writes   []string // see OutputNames
@@ -83,20 +83,21 @@ func (t *Trial) Run(ctx context.Context, plan *flow.Plan, in TrialInput) error {
 		events = append(events, flow.Event{Input: input, At: now, Index: uint32(i), Time: m.EventTime, Topic: stream.TopicOf(from.Target, m.Key), Payload: asChangeEvent(from, m.Payload)})
 	}
 	t.Warnings = slices.Concat(t.Warnings, absentFields(plan, events), skippedTopics(plan, events))
+	// Upto is the time up to which the input is complete. The first pass feeds the messages, and the second closes the windows.
 	for _, upto := range []int64{now, now + trialHorizon} {
 		for step.Upto = upto; ; {
 			if ctx.Err() != nil {
 				return errcode.Fail(errcode.DeadlineExceeded, "the trial took too long, after %d of %d messages: give fewer of them, or make windows and joins narrower", len(messages)-len(events), len(messages))
 			}
 			step.Events = events[:min(len(events), trialStepMessages)]
-			scripts := attachScripts(ctx, &in.Env, "", plan.Program, &step)
-			step.Unread = withSources(nil, events[len(step.Events):])
+			scripts := attachScripts(ctx, &in.Env, "", plan.Program, &step) // lets the step call the program's user-defined functions
+			step.Unread = withSources(nil, events[len(step.Events):])       // sources with messages left must not count as idle
 			r := run.Do(&step)
 			if scripts.err != nil {
 				return errcode.From(scripts.err)
 			}
 			t.add(r, len(messages)-len(events))
-			if events = events[r.Taken:]; !r.More && len(events) == 0 {
+			if events = events[r.Taken:]; !r.More && len(events) == 0 { // a step that reaches its size limits consumes only some events
 				break
 			}
 		}
@@ -113,7 +114,7 @@ func absentFields(plan *flow.Plan, events []flow.Event) (warnings []string) {
 		}
 		var absent []pipeline.Field
 		for k, f := range in.Fields {
-			if !in.Topic.Sets(k) {
+			if !in.Topic.Sets(k) { // the field comes from the payload, not from the topic
 				absent = append(absent, f)
 			}
 		}
@@ -193,7 +194,7 @@ type trialTables struct {
 // find implements flow.Step.Find.
 func (t trialTables) find(table, field string, want value.Value, visit func(doc value.Value) bool) (indexed bool, err error) {
 	testDocuments, _ := t.testDocuments.Get(table)
-	if field == flow.KeysAfter && len(testDocuments.Items()) > 0 { // they can have any keys
+	if field == flow.KeysAfter && len(testDocuments.Items()) > 0 { // a scan of a key range is not offered, because the test documents can have any keys
 		return false, nil
 	}
 	for _, doc := range testDocuments.Items() {

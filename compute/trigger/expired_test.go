@@ -42,6 +42,7 @@ func TestExpiredRequestsAreAFault(t *testing.T) {
 			l.check(err)
 			return data
 		}
+		// The record holds its format version, the name and ID of the outbox's subscription, and the number of requests reported so far.
 		if !regexp.MustCompile(`^1 function:f:\w+ \S+ 3$`).Match(record()) {
 			l.Errorf("the record is %q", record())
 		}

@@ -5,12 +5,13 @@ import (
 	"slices"
 )
 
-// LogState is a JSON-encodable copy of a Log's lines and counts. It lets another machine continue the log with the same line numbers.
+// LogState is a JSON-encodable copy of a Log: the recent output lines and the call counts of a fabric's functions. It lets
+// another machine continue the log with the same line numbers.
 type LogState struct {
 	Lines                   []LogLine
-	Unpublished             map[uint64]bool // the numbers of the lines that must never be published (LogLine.skipPublish)
-	Last, PublishedLine     uint64
-	Counts, PublishedCounts map[string]Counts
+	Unpublished             map[uint64]bool   // the numbers of the lines that must never be published (LogLine.skipPublish)
+	Last, PublishedLine     uint64            // the numbers of the newest line, and of the last one processed for the log stream
+	Counts, PublishedCounts map[string]Counts // by function: the totals, and the part already published to the metric stream
 }
 
 // State returns a copy of the lines and counts.

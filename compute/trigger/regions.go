@@ -26,6 +26,7 @@ func (r *runner) removeObsoleteInRegion(ctx context.Context, _ func()) error {
 		_, needed, err := storedTriggers(r.env)
 		return slices.DeleteFunc(stored, func(id compute.SubscriptionID) bool { return needed[id] }), errors.Join(storedErr, err)
 	}
+	// A subscription can replicate before its function, so SweepRegion waits for other locations and checks again before it removes one.
 	return r.env.SweepRegion(ctx, obsolete, func(ctx context.Context, id compute.SubscriptionID) error { return r.removeUnlessNeeded(ctx, nil, id) })
 }
 
@@ -55,6 +56,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 		err = errors.Join(err, reserved.Ensure(ctx, f, name))
 	}
 	for _, name := range streams {
+		// AddSources records that readers of the stream need permission to read the function's code and all data of the fabric.
 		err = errors.Join(err, stream.Ensure(ctx, f, name, false), stream.AddSources(ctx, f, name, Sources(fn.Name)...))
 	}
 	return err

@@ -121,6 +121,7 @@ func TestCounterAgreesWithAScan(t *testing.T) {
 	}
 }
 
+// A Counter caches sums in a tree over ranges of batches (spans), each with fanout children. A repeated count therefore needs few scans.
 func TestCounterReadsLittleOfALongStream(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t)
@@ -153,6 +154,7 @@ func TestCounterDecodesMessagesOnlyForKeyGroups(t *testing.T) {
 	if got := count(c, Selection{}); got[0] != want[0] {
 		t.Errorf("%d messages, want %d", got[0], want[0])
 	}
+	// Inspect a cached sum. Until a count selects a key group (a hash bucket of keys), all messages are counted in group 0.
 	if c.spans[span{0, fanout * fanout}].origins[0].messages[1] != 0 {
 		t.Error("a count of all messages has hashed their keys")
 	}

@@ -121,6 +121,7 @@ func (s *Schema) link(collections []*Collection) {
 			all = append(all, f)
 		}
 	}
+	// All foreign keys of a chain must agree on HideChild, so propagate false until nothing changes.
 	for changed := true; changed; {
 		changed = false
 		for _, f := range all {

@@ -77,7 +77,7 @@ func (c *catalog) ambiguityError() error {
 // newer. Upload times distinguish a concurrent writer, which is an error, from an earlier writer whose clock was ahead.
 func (c *catalog) currentGeneration() (name string, laterLog time.Time, err error) {
 	last := c.lastSuccessor(c.snapshots[len(c.snapshots)-1])
-	name = last.next.generationName()
+	name = last.next.generationName() // next is the first log segment after the snapshot or link
 	endMs, firstUploadMs, lastUploadMs := c.newestTimeMs(name), last.Modified.UnixMilli(), last.Modified.UnixMilli()
 	for id, s := range c.segments {
 		if id.generation == last.next.generation {
@@ -91,7 +91,7 @@ func (c *catalog) currentGeneration() (name string, laterLog time.Time, err erro
 	for id, s := range c.segments {
 		switch until, uploadMs := time.UnixMilli(s.untilMs).UTC(), s.Modified.UnixMilli(); {
 		case id.generation == last.next.generation:
-		case hasSnapshot[id.generation] && s.untilMs >= endMs && uploadMs > firstUploadMs:
+		case hasSnapshot[id.generation] && s.untilMs >= endMs && uploadMs > firstUploadMs: // another process wrote concurrently
 			return "", time.Time{}, c.ambiguityError()
 		case (s.untilMs > endMs || uploadMs > lastUploadMs) && until.After(laterLog):
 			laterLog = until
@@ -161,7 +161,7 @@ func (p Plan) Restore(ctx context.Context, db kv.DB, filter Filter, progress fun
 			err = replaySegment(batch, content, p.beforeMs, filter)
 		case p.manifest.Offset > len(content):
 			err = errMalformed
-		default:
+		default: // the first log segment; the snapshot already has its writes before Offset
 			err = replaySegment(batch, content[p.manifest.Offset:], p.beforeMs, filter)
 		}
 		if err != nil {

@@ -23,7 +23,7 @@ func (l *lifecycle) runAsOwner(ctx context.Context, replica *replicated.Replica)
 		l.state.awaitChange(ctx, v, pollInterval)
 		return nil
 	}
-	owner, err := replica.Claim()
+	owner, err := replica.Claim() // commits the record that makes this machine the writer, and fences earlier owners
 	if err == nil {
 		err = l.runLocation(owner, replica)
 	}
@@ -52,6 +52,7 @@ func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Rep
 	watcher.Go(func() {
 		defer stepDown()
 		for v := l.state.load(); ctx.Err() == nil && !v.stopping; v = l.state.load() {
+			// Step down if another machine should be the owner, and one is able to take over.
 			if v.unfitReason() != "" && l.machine.members.findSuccessor(ctx, replica) != nil {
 				if v.location != nil && !v.location.ClockTrusted() {
 					l.state.update(func(v *view) { v.badClock = true })
@@ -75,6 +76,7 @@ func (l *lifecycle) runLocation(owner *replicated.Owner, replica *replicated.Rep
 	return err
 }
 
+// isTakeover reports whether the location was already running, on this machine or on another that answers.
 func (l *lifecycle) isTakeover(ctx context.Context) bool {
 	return l.state.load().started || slices.ContainsFunc(l.peers.all(), func(p *peer) bool {
 		r := p.poll(ctx)
@@ -82,7 +84,7 @@ func (l *lifecycle) isTakeover(ctx context.Context) bool {
 	})
 }
 
-// matchFinalError returns the error of Config.Final that err wraps, or nil.
+// matchFinalError returns the error of Config.Final that err wraps, or nil. After such an error no other machine should take over.
 func (l *lifecycle) matchFinalError(err error) error {
 	for _, final := range l.cfg.Final {
 		if errors.Is(err, final) {

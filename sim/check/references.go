@@ -70,10 +70,11 @@ func parentsOf(links []Link, id string, doc value.Value, required bool) (out []s
 func visibleDocuments(l *Ledger, links []Link, v clock.Vector) map[string]string {
 	all := map[string]linkedDocument{}
 	for p := range l.docs {
+		// Skip unreplicated documents, which belong to one site, and collections without foreign keys.
 		if p.site != "" || !slices.ContainsFunc(links, func(link Link) bool { return link.From == p.name || link.To == p.name }) {
 			continue
 		}
-		root, exists := stateOf(l, p.collection, p.key, v)
+		root, exists := stateOf(l, p.collection, p.key, v) // merges the document's recorded operations that v covers
 		if root == nil {
 			continue
 		}

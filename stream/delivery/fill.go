@@ -20,7 +20,7 @@ func (s *runner) fill() (more bool, err error) {
 	s.round++
 	err = errors.Join(s.applyTruncation(), s.checkRoom())
 	s.machine.Tick(s.clock.Monotonic())
-	pending, after, limit := s.machine.Wanted()
+	pending, after, limit := s.machine.Wanted() // pending lists what the stored position left unacknowledged
 	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
 	s.mu.Unlock()
 	if err != nil {
@@ -36,9 +36,9 @@ func (s *runner) fill() (more bool, err error) {
 		}
 	}
 	switch {
-	case s.streamEnd == after && after != subscription.ID{}:
+	case s.streamEnd == after && after != subscription.ID{}: // the stream was already read to its end
 		return false, nil
-	case stalled:
+	case stalled: // further messages might have to be parked, and the table is full
 		return false, s.checkStream()
 	case limit == 0 || demand == 0:
 		err := s.checkStream()

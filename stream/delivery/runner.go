@@ -83,7 +83,7 @@ func (s *runner) run(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		s.watchStream()
-		more, err := s.fill()
+		more, err := s.fill() // loads more messages into the machine's in-memory window
 		if err == nil {
 			err = s.deliver()
 		}
@@ -186,7 +186,7 @@ func (s *runner) maintain(ctx context.Context, failed *error) time.Duration {
 	if *failed != nil {
 		return min(wait, storeRetryDelay)
 	}
-	if at, ok := s.lot.RecallAt(); ok {
+	if at, ok := s.lot.RecallAt(); ok { // when the next parked message is due
 		wait = min(wait, parking.Until(at, s.clock.WallMs()))
 	}
 	if !s.lot.Unstored() && len(s.deadLetters) == 0 {
@@ -208,6 +208,7 @@ func (s *runner) nextStoreTime(now time.Duration) time.Duration {
 	if at, ok := s.lot.CommitDeadline(); ok {
 		return min(due, now+parking.Until(at, s.clock.WallMs()))
 	}
+	// If the position has only moved past filtered-out messages, storing it can wait longer.
 	if s.machine.Change()-s.storedChange == s.skippedChanges && len(s.deadLetters) == 0 && !s.machine.MayPark() {
 		return max(due, s.storedAt+skippedStoreInterval)
 	}
@@ -234,7 +235,7 @@ func (s *runner) lockStoring() (unlock func()) {
 // write does the work of store. The caller holds the lock s.storing.
 func (s *runner) write(ctx context.Context) error {
 	s.machine.Tick(s.clock.Monotonic())
-	c, err := s.lot.Prepare(s.clock.WallMs(), s.copyOf)
+	c, err := s.lot.Prepare(s.clock.WallMs(), s.copyOf) // builds the commit of the position and the messages to park
 	if err != nil {
 		return err
 	}
@@ -301,7 +302,7 @@ func (s *runner) removeConsumer(c *Consumer, crashed bool) {
 
 // isLingering reports whether a subscription without consumers waits for the next one. The caller holds mu.
 func (s *runner) isLingering() bool {
-	_, _, room := s.machine.Wanted()
+	_, _, room := s.machine.Wanted() // the free space in the window; lingering pays only if messages were read ahead
 	return room < s.config.Window && s.clock.Monotonic() < s.leftAt+s.config.Linger
 }
 

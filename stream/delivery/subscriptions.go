@@ -84,10 +84,11 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			s.machine.RestoreRetries(b.takeRetries(name))
 			s.machine.RestoreAttempts(initial.Failed)
 			s.parked, s.truncated = initial.Parked, initial.Stream.Truncated()
-			if s.lot, err = parking.Open(s.parked, s.machine); err != nil {
+			if s.lot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the stored delayed and failed messages
 				return err
 			}
 		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
+			// It has no consumers and does not wait for new ones, or its partition has moved to another location.
 			return errEnding
 		}
 		if s.config.Mode != mode {

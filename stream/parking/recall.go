@@ -10,6 +10,7 @@ const minRecallBatch = 64
 
 // RecallAt returns when Recall next has work to do, in Unix milliseconds, unless something else happens first.
 func (l *Lot) RecallAt() (at int64, ok bool) {
+	// Nothing is recalled while earlier messages of a key's queue are being parked again, or while no consumer has room.
 	return l.nextTimer.at, l.nextTimer.at != never && !l.reparking && len(l.recalled) < l.machine.Window && l.machine.Demand() > 0
 }
 
@@ -21,7 +22,7 @@ func (l *Lot) Recall(nowMs int64) (recallAgain bool, err error) {
 		return false, nil
 	}
 	err = l.source.ReadParked(func(v *View) error {
-		l.refresh(v)
+		l.refresh(v) // notices a full table, or a truncation of the stream
 		r := recallScan{Lot: l, view: v, nowMs: nowMs, limit: min(max(l.machine.Demand(), minRecallBatch), l.machine.Window-len(l.recalled))}
 		unread := timer{at: never}
 		v.eachTimer(l.nextTimer, func(e entry) bool {
@@ -67,6 +68,7 @@ func (r *recallScan) fireTimer(e entry) (all bool) {
 	}
 	q, _ := r.view.queue(e.key)
 	all = true
+	// Continue after the part of the queue that is already in the window.
 	r.view.eachQueued(e.key, max(e.sequence, r.queues[e.key].last+1), func(queued entry) bool {
 		all = r.recallEntry(queued)
 		return all
@@ -95,11 +97,11 @@ func (r *recallScan) recallEntry(e entry) bool {
 	if e.failed > 0 {
 		m.Delay, r.hasRetries = Until(e.at, r.nowMs), true
 	}
-	if !m.Done && r.view.KeepMs > 0 && r.nowMs-e.since > r.view.KeepMs {
+	if !m.Done && r.view.KeepMs > 0 && r.nowMs-e.since > r.view.KeepMs { // it has been parked for too long
 		m.Done, r.expired[id] = true, true
 	}
 	if !e.queued {
-		m = r.route(m, queues[e.key], r.nowMs)
+		m = r.route(m, queues[e.key], r.nowMs) // it may have to be parked again, behind the queue of its key
 	}
 	r.addRecalled(id, e)
 	r.messages = append(r.messages, m)

@@ -109,7 +109,7 @@ func (m *Scheduler) isMisplaced(s *Status, self clock.Origin) bool {
 	if m.Assignment == nil {
 		return s.Origin == self
 	}
-	return s.Term != "" && (m.Assignment.Homes[s.Name] == self || !slices.Contains(m.Assignment.Allowed, s.Home))
+	return s.Term != "" && (m.Assignment.Homes[s.Name] == self || !slices.Contains(m.Assignment.Allowed, s.Home)) // Term is empty until the first claim
 }
 
 // Watch detects partitions of one stream that other locations own and whose checkpoints stall although messages wait. The zero value is ready.
@@ -123,7 +123,7 @@ type Watch struct {
 // remotePartition is a partition that this location may have to claim.
 type remotePartition struct {
 	checkpoint string          // as last seen; progress restarts the timeout
-	overdue    parking.Summary // likewise
+	overdue    parking.Summary // the delayed or failed messages, if one is due; a change also restarts the timeout
 	claimAt    time.Duration   // monotonic
 	claims     int             // claims attempted since the last progress
 }
@@ -183,7 +183,7 @@ func (w *Watch) hasBacklog(p Partition, c *Checkpoint) bool {
 	switch {
 	case len(c.Pending) > 0:
 		return true
-	case p.Origin != 0:
+	case p.Origin != 0: // the partition has the messages of one location
 		return c.Done.At(p.Origin) < w.newest.At(p.Origin)
 	}
 	return !c.Done.Dominates(w.newest)

@@ -50,7 +50,7 @@ func (s *Set) Owns(ctx context.Context, p Partition) (bool, error) {
 		return s.coordinator.awaitClaim(ctx, status.Key) == nil, nil
 	}
 	s.mu.Lock()
-	atOnce := s.scheduler.ClaimAtOnce(p, self)
+	atOnce := s.scheduler.ClaimAtOnce(p, self) // true only for the first consumer, on the partition of its own location
 	s.mu.Unlock()
 	return atOnce && s.coordinator.claim(ctx, s.sub, joinGracePeriod, p) == nil, nil // Poll repeats a failed claim
 }
@@ -75,6 +75,7 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 	for _, p := range s.sub.Partitions() {
 		status, err := s.sub.Status(v, p)
 		if err == nil && !status.OwnedBy(s.sub.self()) {
+			// The checkpoint advances past delayed and failed (parked) messages, so check separately whether one of them is due.
 			err = status.ReadOverdue(v, coll, s.sub.parkedTable(p), s.coordinator.cfg.Clock.WallMs())
 		}
 		if err != nil {
@@ -161,6 +162,7 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	stored, _ := doc.Get("reached") // the checkpoint
 	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
+		// Begin translates the checkpoint, which is valid at every location, into a position in the local copy of the stream.
 		if o.Tracker, o.Position, o.failedAttempts, err = Begin(v, coll, p, r.Checkpoint); err != nil {
 			return nil, err
 		}

@@ -86,8 +86,8 @@ func (m *Machine) Leave(number uint64, crashed bool) {
 		it, number := &m.items[i], m.first+uint64(i)
 		switch {
 		case it.consumer != c:
-			m.mayPark = m.mayPark || it.state == delayed
-		case it.state == committing:
+			m.mayPark = m.mayPark || it.state == delayed // a delayed message may now be parked, that is, moved to disk
+		case it.state == committing: // a transaction that acknowledges it is in flight
 			m.detachFromConsumer(it)
 		case it.state == sent && crashed:
 			m.fail(number, 0)
@@ -116,7 +116,7 @@ func (m *Machine) Next() (d Delivery, ok bool) {
 		}
 		it := m.at(number)
 		var c *consumer
-		held := m.blocked.hold(it.key, number)
+		held := m.blocked.hold(it.key, number) // to keep a key's order, a message waits while an earlier one awaits a retry
 		if !held {
 			if c = m.chooseConsumer(it); c == nil {
 				return Delivery{}, false
@@ -231,6 +231,7 @@ func (m *Machine) detachFromConsumer(it *item) {
 		m.mayPark = m.mayPark || m.blocked[it.key] != nil
 		c.inFlight--
 		m.releaseQueued(c)
+		// A consumer that takes no more messages gives up a key once it has no message of that key in flight.
 		if o := m.keyOwners[it.key]; o != nil && c.limit == 0 && m.detachIdleKey(o, it.key) {
 			delete(m.keyOwners, it.key)
 		}
@@ -241,7 +242,7 @@ func (m *Machine) detachFromConsumer(it *item) {
 func (m *Machine) Done(id ID) error {
 	number, ok := m.find(id)
 	switch {
-	case !ok && !id.Recalled() && m.lastOffered.Less(id):
+	case !ok && !id.Recalled() && m.lastOffered.Less(id): // the message has not been read from the stream yet
 		return ErrUndelivered
 	case !ok:
 		return nil
@@ -296,7 +297,7 @@ func (m *Machine) markDone(it *item) {
 		if it.state != parking { // the stored position has passed a parked message
 			m.changes++
 		}
-		it.state, it.delivered = done, it.delivered || it.failedBy != 0
+		it.state, it.delivered = done, it.delivered || it.failedBy != 0 // failedBy is its last consumer before it was parked
 		m.doneCount++
 	}
 }
@@ -322,10 +323,10 @@ func (m *Machine) fail(number uint64, delay time.Duration) {
 		it.failedAttempts++
 	}
 	m.changes++
-	it.state, it.change = failedUnstored, m.changes
+	it.state, it.change = failedUnstored, m.changes // the retry waits until the failed attempt is stored
 	it.deadline = m.now + max(delay, backoff.Policy{Min: m.Backoff, Max: m.MaxBackoff}.Delay(int(it.failedAttempts)))
 	m.unstoredFailures = append(m.unstoredFailures, number)
-	m.blocked.block(it.key, number)
+	m.blocked.block(it.key, number) // holds back the later messages of its key
 }
 
 // scheduleRetry schedules the retry or the dead-lettering of a message whose failed attempt is now stored.

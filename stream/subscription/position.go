@@ -53,7 +53,7 @@ type Unacked struct {
 // parked, which the caller must store in the same commit.
 func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	p.Upto = m.doneUpTo
-	for id, failed := range m.pendingAttempts {
+	for id, failed := range m.pendingAttempts { // unacknowledged messages of the stored position that are not loaded yet
 		p.Left = append(p.Left, Unacked{id, failed})
 	}
 	slices.SortFunc(p.Left, func(a, b Unacked) int { return a.ID.compare(b.ID) })
@@ -62,6 +62,8 @@ func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 		isBeingParked[id] = true
 	}
 	passed := func(it *item) bool { return it.countsAsDone() || it.state == parking && isBeingParked[it.id] }
+	// Upto need not advance over trailing messages that have nothing to record. Recalled messages, which have returned from
+	// parking, are never in a position, because package parking stores them until they are done.
 	untouched := func(it *item) bool {
 		return it.id.Recalled() || !passed(it) && it.failedAttempts == 0 && m.doneUpTo.Less(it.id)
 	}
@@ -84,7 +86,8 @@ func (m *Machine) Position(parked ...ID) (p Position, change uint64) {
 	return p, m.changes
 }
 
-// countsAsDone reports whether a position that is stored at this moment counts the message as done.
+// countsAsDone reports whether a position that is stored at this moment counts the message as done. That includes a message
+// that a transaction is acknowledging.
 func (it *item) countsAsDone() bool { return it.state == done || it.state == committing }
 
 // Change is the number of the latest change of the position.

@@ -96,7 +96,8 @@ func mustClose(t *testing.T, db kv.DB) {
 	}
 }
 
-// TestEncryptRotateAndDecrypt encrypts a plaintext store, rotates its key, and decrypts it again.
+// TestEncryptRotateAndDecrypt encrypts a plaintext store, rotates its key, and decrypts it again. In each list of keys, the
+// first one encrypts, and "none" stands for plaintext. The store's format version is 5 without encryption and 6 with it.
 func TestEncryptRotateAndDecrypt(t *testing.T) {
 	t.Parallel()
 	f, other := disk.Memory(), encrypted.NewKey()

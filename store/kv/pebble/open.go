@@ -73,7 +73,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	if err != nil {
 		return nil, mark(err)
 	}
-	ring, saved, err := loadRing(o, dir, version)
+	ring, saved, err := loadRing(o, dir, version) // the data encryption keys, and whether their copy on disk is current
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 	if writeErr == nil {
 		var db *DB
 		if db, writeErr = openWritable(newDB(dir, lock, o, ring, saved), o, version); writeErr == nil {
-			db.discarded = tails.tails
+			db.discarded = tails.tails // the invalid file ends that recovery drops
 			return db, nil
 		}
 	}
@@ -116,13 +116,14 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	d.encryption.ring, d.encryption.saved, d.encryption.done = ring, saved, make(chan struct{})
 	if ring != nil {
 		d.encryption.files = encrypted.New(o.FS, ring)
-		if o.Groups != nil && !o.Keys.Plain() {
+		if o.Groups != nil && !o.Keys.Plain() { // separate the sstables by key group
 			d.Groups = o.Groups
 			d.encryption.files.SetGrouping(isTable, d.Groups.groupOfTable)
 		}
+		// Beside selects other files of the directory that are encrypted like the store.
 		d.encryption.shouldRewrite = func(name string) bool { return IsFile(name) || o.Beside != nil && o.Beside(name) }
 	}
-	d.spaces = newBusySpaces(o.MemtableBytes)
+	d.spaces = newBusySpaces(o.MemtableBytes) // tracks hot key prefixes, which get their own sstables
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
 	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal)
 	d.guard.plain = ring == nil
@@ -136,7 +137,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 	if err := removeOrphanedMarkers(o.FS, d.dir); err != nil {
 		return nil, mark(err)
 	}
-	if err := removeCleanFile(o.FS, d.dir); err != nil {
+	if err := removeCleanFile(o.FS, d.dir); err != nil { // the marker of a clean shutdown
 		return nil, mark(err)
 	}
 	engine := o.engine(d)
@@ -152,6 +153,7 @@ func openWritable(d *DB, o Options, version int) (*DB, error) {
 		return nil, mark(err)
 	}
 	d.db = db
+	// Rewrite in the background the files that do not match the current encryption keys.
 	rewriter{&d.encryption, d.guard, d.disk, d.dir, d.warn}.start()
 	return d, nil
 }

@@ -62,6 +62,7 @@ func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
 // giveWay sleeps or yields so that commits can run. It is called before each write to a table.
 func (f *file) giveWay() {
 	clock := f.g.clock
+	// Never sleep while the store purges deleted data from its files.
 	if !f.throttle.shouldSleep(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {
 		f.pacer.pace(clock, env.Yield)
 		return
