@@ -75,7 +75,7 @@ func (r *Request) statusOf(err error) int {
 
 func (r *Request) isAudited(op *operation.Spec, status int) bool {
 	if r.tentative && status >= http.StatusBadRequest && status < http.StatusInternalServerError {
-		return false // the gateway repeats each write of a refused batch by itself
+		return false // the gateway repeats each write of a refused batch separately
 	}
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	return op.Audit == operation.AuditAlways || refused && op.Audit == operation.AuditRefusals

@@ -202,7 +202,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		return nil, AsError(err)
 	}
 	for i := range out {
-		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil // it refuses those of functions and pipelines
+		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil // true for the subscriptions of functions and pipelines
 	}
 	return out, c.settle(ctx, v)
 }

@@ -35,7 +35,7 @@ func TestBacklogIsAppliedInParts(t *testing.T) {
 	f := openOn(t, db, fabric.Limits{})
 	seen := f.Progress().Vector
 	at := seen.Newest().Plus(10)
-	// A mark is a change that writes no data. The body unknown has an invalid kind of change, so its entry is refused.
+	// A mark is a change that writes no data. The body named "unknown" has an invalid kind of change, so its entry is refused.
 	mark := codec.AppendChange(nil, codec.Change{Kind: codec.Mark})
 	long, unknown := bytes.Repeat(mark, (8<<10)/len(mark)), []byte{200, 1, 2, 3}
 	lastEntries := map[clock.Origin]codec.Entry{}

@@ -76,7 +76,7 @@ func TestEscrowMovesToTheWritingLocation(t *testing.T) {
 		time.Sleep(time.Second)
 		v := all[2].View()
 		r, bounded, err := v.CounterRights("items", "a", value.Path{"stock"})
-		// The fields are the value, min, max, this location's share, and all shares. A share is {location, may subtract, may add}.
+		// The fields are the value, min, max, this location's share, and all nonzero shares. A share is {location, may subtract, may add}.
 		if got := fmt.Sprint(r, bounded, err); got != "{91 0 null {tok 0 null} [{fra 50 null} {syd 41 null}]} true <nil>" {
 			t.Errorf("tok says of the rights: %s", got)
 		}

@@ -156,7 +156,7 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 	switch c := b.core; name {
 	case layout.StateHead:
 		head, err := sequencer.DecodeStoredHead(op.Value)
-		if err == nil && head.Partial { // the record has only the changes since a base vector, which ReadHead adds
+		if err == nil && head.Partial { // the record has only the changes since a base vector; ReadHead combines the two
 			head, _, err = sequencer.ReadHead(c.db, c.keys)
 		}
 		if err == nil {

@@ -26,7 +26,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 			change = recreatePlaced(f.Scope, schema.ReadDefinition(op.Value))
 		case f.Scope.Region != "" && f.Schema().Definition(d.key) != nil:
 			continue // the region copies the definition from its parent again, and activates it again
-		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of one
+		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of a geo-partitioned collection
 			change = repeatSetting(d.key, op.Path[1], op.Value)
 		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:
 			change = recreateCollection(d.key, op.Value)

@@ -109,7 +109,7 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		c := constraintCheck{core, core.begin(wall, inOrder)}
 		err := c.requireTargets(targets)
 		if err == nil && reads {
-			err = t.ending.requireReadHomes(c) // it also needs the homes of the strong documents that it has read
+			err = t.ending.requireReadHomes(c) // the transaction also needs the homes of the strong documents that it has read
 		}
 		if err == nil && !c.p.Lacks() { // this location has all the homes that are needed
 			err = c.releaseResources() // returns the homes of absent documents to the default owner

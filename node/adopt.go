@@ -127,7 +127,7 @@ func (c comparison) requestEviction(ctx context.Context, reg registration) error
 		return err
 	}
 	err = cluster.ErrNoAddress
-	for _, p := range n.directoryOf(reg) { // the locations that should hold the fabric, its anchor first
+	for _, p := range n.directoryOf(reg) { // the other locations that should hold the fabric, its anchor first
 		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {

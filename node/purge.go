@@ -42,7 +42,7 @@ type regionPurger struct {
 // machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
 // subjects, and contains no user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
-	// Unreplicated transactions that were saved before a rejoin may hold the subjects' data, so they must be recommitted first.
+	// Unsent transactions that were saved before a rejoin may hold the subjects' data, so they must be recommitted first.
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}

@@ -53,7 +53,7 @@ func tryNextFeeder(m *Machine, o *origin) {
 	s, alive := &o.seek, m.routes.alive
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
-		if bumpFollowVersion(m, tried); s.tries > len(alive) { // the list of logs that are requested from that neighbour has changed
+		if bumpFollowVersion(m, tried); s.tries > len(alive) { // the bump records the changed follow list; back off once all neighbours have been tried
 			s.nextAttemptAt = m.now.Mono + seekBackoff
 			return
 		}

@@ -183,7 +183,7 @@ func (s *site) readLinked() {
 
 // removalWins is a mutant (injected bug) that hides a removed document although references to it should keep it visible.
 func removalWins(key, record []byte) ([]byte, bool) {
-	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) { // a removed document that references keep visible; 5 is layout.PrefixLen
+	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) { // 5 is layout.PrefixLen
 		record = append([]byte(nil), record...)
 		codec.Overrule(record) // flips the record's visibility
 	}

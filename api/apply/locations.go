@@ -27,7 +27,7 @@ func (c *contents) localObjects() map[definition.Object]bool {
 	local := contents{Definition: definition.Definition{Collections: maps.Clone(c.Collections), Streams: maps.Clone(c.Streams)}}
 	maps.DeleteFunc(local.Collections, func(_ string, coll definition.Collection) bool { return !coll.Local })
 	maps.DeleteFunc(local.Streams, func(name string, s definition.Stream) bool {
-		publisher, events := rows.PublisherOf(name) // events: the stream carries the changes of the collection publisher
+		publisher, events := rows.PublisherOf(name) // events is true for a change stream, and publisher then names its collection
 		return !s.Local && (!events || !c.Collections[publisher].Local)
 	})
 	out := local.objects()

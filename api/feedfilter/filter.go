@@ -51,7 +51,7 @@ func (f *Filter) CheckResume(feed *fabric.Feed) error {
 		return nil
 	}
 	// The feed must still know (Recalls) the previous states in each collection that has hidden rows. SeesRows means that no row is
-	// hidden entirely, while SeesAll means that no field is hidden either.
+	// hidden entirely, although some fields may be.
 	known, err := feed.Recalls(func(collection string) bool {
 		rights := f.rights.Collection(collection)
 		return rights.Right().Has(policy.Read) && !rights.SeesRows()

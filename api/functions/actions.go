@@ -105,7 +105,7 @@ func (h *functionHost) actionTransaction(do func(action.Tx) error) (func([]byte)
 	return Of(h.service).transact(h.ctx, h.call, h.function, stream.Acks{}, func(inner *functionHost) error {
 		inner.invocation, inner.depth, inner.repeatKey, inner.secretSnapshot = h.invocation, h.depth, h.repeatKey, h.secrets()
 		tx := h.call.Tx()
-		if h.depth > 0 { // the length of the chain of triggered calls; 0 for a call by a client
+		if h.depth > 0 { // depth is the length of the chain of triggered calls, or 0 for a call by a client
 			tx.CausedBy(h.depth, tracing.FromContext(h.ctx))
 		}
 		err := do(action.Tx{HostCall: inner.Ask, HasPlaceholder: tx.Pending}) // a placeholder stands for a revision that the commit will assign

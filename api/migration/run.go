@@ -88,7 +88,7 @@ func (r *Runner) Migrate(ctx context.Context, m *Migration, budget time.Duration
 
 func progressOf(c *applylock.Checkpoint) Progress { return Progress{c.Name, c.Batches, c.Rows, c.Done} }
 
-// transact runs a transaction while the lock is not renewed. A renewal would conflict with it, so a long one could never commit.
+// transact runs a transaction with the lock's renewals paused. They would conflict with it, so a long transaction could never commit.
 func (r *Runner) transact(ctx context.Context, do func(Tx) error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -68,7 +68,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 		return nil, queryError(err)
 	}
 	home := c.region(q.SingleRegion)
-	// Even a query of one region is split if it reads a local collection or a global materialized query, if it accepts a partial
+	// Even a read of one region is split if it reads a local collection or a global materialized query, if it accepts a partial
 	// result, or if the reply leaves a region whose data residency policy lets only aggregates out.
 	mustSplit := preferSplit || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
 	if !q.Writes && (q.SingleRegion == "" || mustSplit) {

@@ -39,7 +39,7 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 // updateAssignment recomputes which location should own each partition, because locations join and leave the fabric.
 func (s *subscriptionRun) updateAssignment() {
 	_, members := s.Fabric.Membership()
-	if s.program.hasFixedPartitions() { // the state is not replicated, so each partition stays at the location that published it
+	if s.program.hasFixedPartitions() { // the state is not replicated, so each partition stays at the location that published its messages
 		s.set.Assign(fixedAssignment(members))
 		return
 	}

@@ -27,7 +27,7 @@ const secondCopyTimeout = 3 * time.Second
 // sinkLink sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then its position in
 // the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
-	// Only the location that owns the single partition of the buffer's subscription, link.owned, sends rows.
+	// Only the location that owns the single partition (link.owned) of the buffer's subscription sends rows.
 	*link
 	sink    *kafka.Sink // nil while it is not connected
 	sent    sentMark

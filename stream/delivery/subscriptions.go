@@ -88,7 +88,7 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 				return err
 			}
 		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
-			// It has no consumers and does not wait for new ones, or its partition has moved to another location.
+			// The runner has no consumers and does not wait for new ones, or its partition has moved to another location.
 			return errEnding
 		}
 		if s.config.Mode != mode {
