@@ -71,6 +71,7 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	case !u.Active:
 		err = fmt.Errorf("%w: the user %s is not active", ErrUnauthorized, u.Name)
 	default:
+		// link binds the user to the provider's account at the first sign-in, and refuses any other account later.
 		if err = g.link(ctx, a); err == nil {
 			err = g.syncRoles(ctx, a, &u.held)
 		}
@@ -86,6 +87,8 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 // resolveUser returns the guest's user, or nil, and sets g.Name to the name of that user.
 func (g *Guest) resolveUser(a *Access) (*user, error) {
 	if g.Name != "" {
+		// A derived name is a valid user name that includes a hash. A name that already looks derived is derived again, so that it
+		// cannot claim another person's user.
 		if CheckUser(g.Name) != nil || isDerivedName(g.Name) {
 			g.Name = derivedName(g.Account.Issuer, g.Name)
 		}

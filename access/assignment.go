@@ -28,13 +28,13 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 	if as.Roles == nil {
 		return out, nil
 	}
-	if err := h.checkRestrictable(); err != nil {
+	if err := h.checkRestrictable(); err != nil { // the user root cannot have roles
 		return nil, err
 	}
-	if err := a.system.Require(ctx, feature.Roles); err != nil {
+	if err := a.system.Require(ctx, feature.Roles); err != nil { // all locations must run a version with roles
 		return nil, err
 	}
-	if h.Key && isMonitor(as.Roles) {
+	if h.Key && isMonitor(as.Roles) { // the built-in role for reading metrics needs no lookup
 		return append(out, field(rolesMember, rolesValue(as.Roles))), nil
 	}
 	roles := map[string][]string{}

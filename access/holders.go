@@ -43,9 +43,9 @@ func (h Holder) errNotFound() error {
 // Documents from versions without roles have none.
 type privileges struct {
 	roles      map[string][]string // by fabric; nil if never set, which differs from having no roles
-	grants     Grants
-	attributes value.Value // an object, or null if never set
-	billing    Level       // empty if not set
+	grants     Grants              // access levels, such as rw or ro, by fabric and resource
+	attributes value.Value         // an object, or null if never set
+	billing    Level               // empty if not set
 }
 
 // The members of a user's or key's document that hold its privileges.
@@ -101,7 +101,7 @@ func (b *rolebook) findPrivileges(h Holder) (*privileges, error) {
 
 // patchHolder merges a patch into the holder's document. A null removes the member.
 func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Member) error {
-	if err := b.refuseMonitor(h); err != nil {
+	if err := b.refuseMonitor(h); err != nil { // the rights of a monitoring key cannot be changed
 		return err
 	}
 	collection, key := h.documentKey()
@@ -245,7 +245,7 @@ func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value) {
 			key = all
 		}
 	}
-	if id.Scope != "" {
+	if id.Scope != "" { // the caller has a ticket, a short-lived token with its own attributes
 		if s, err := parseScope(id.Scope); err == nil {
 			user = overlay(user, s.Attributes)
 		}

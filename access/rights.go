@@ -93,14 +93,14 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 		return entitlements{}, err
 	}
 	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
-	effective := &u.held
+	effective := &u.held // held has the stored roles, grants and attributes
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
 		if err != nil || k == nil {
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
-		if k.held.limited() {
+		if k.held.limited() { // a key's own roles or grants replace those of its user
 			effective = &k.held
 		}
 	}
@@ -110,7 +110,7 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	default:
 		entitled.roles = effective.roles[fabric]
 		if effective.roles == nil || len(effective.grants) > 0 {
-			entitled.levels = effective.grants.levelsIn(fabric, effective.roles == nil)
+			entitled.levels = effective.grants.levelsIn(fabric, effective.roles == nil) // without roles, the default level is rw
 			entitled.caps = effective.grants.capsIn(fabric)
 		}
 	}
@@ -175,6 +175,7 @@ func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*p
 	}
 	attributes := entitled.attributes.With("tenant", value.String(tenant))
 	rights, err := rightsWithLevels(roles, capLevels(entitled.levels, entitled.caps), attributes)
+	// Streams may have other levels than collections, and then need a second set of rights.
 	levels := cappedStreamLevels(entitled.levels, entitled.caps)
 	if err != nil || levels == nil {
 		return rights, err

@@ -22,6 +22,8 @@ func (c hookedContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
+// ForgetFabric removes the role assignments of a dropped fabric from their holders: users and API keys. If a user is deleted
+// between its scan and its commit, it must still succeed, and must not recreate that user.
 func TestForgetFabricSkipsRemovedHolders(t *testing.T) {
 	t.Parallel()
 	names := []string{"ann", "bob", "eve"}

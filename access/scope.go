@@ -24,7 +24,7 @@ type Scope struct {
 	Fabric     string
 	Roles      []string    // nil means all the issuer's rights there
 	Attributes value.Value // an object, or null
-	Origin     string      // for Identity.Origin. It is not encoded, so that a renewed ticket has the same Identity.Bearer
+	Origin     string      // the revocations and token issuer that the ticket depends on; not encoded, so that renewal keeps Identity.Bearer
 
 	omitted []string // roles that an end user has left out of a derived ticket; their denials still apply
 }
@@ -139,6 +139,7 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 	if s.Roles == nil {
 		s.Roles = parent.Roles
 	}
+	// An end user has no user record, only a token. Record the roles that it leaves out, so that it cannot shed their denials.
 	if id.User == EndUser {
 		s.omitted = slices.DeleteFunc(slices.Concat(parent.omitted, parent.Roles), func(name string) bool { return slices.Contains(s.Roles, name) })
 	}

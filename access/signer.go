@@ -106,16 +106,17 @@ func (s signer) current(c *claims) (Identity, error) {
 	if err != nil || k == nil {
 		return Identity{}, cmp.Or(err, fmt.Errorf("%w: the API key was removed", ErrUnauthorized))
 	}
+	// A key can have restrictions of its own. A monitoring key may only read metrics.
 	id.Less, id.Monitor = id.Less || k.held.limited(), k.monitor
 	return id, nil
 }
 
 // epochOf returns the current epoch of the identity's API key, or else of its user's password.
 func (s signer) epochOf(id Identity) (string, error) {
-	if id.User == EndUser && id.Scope != "" {
+	if id.User == EndUser && id.Scope != "" { // an application's end user has no user record, and so no password
 		return "", id.CheckTenant(s.access)
 	}
-	u, err := s.access.alive(id.Tenant, id.User)
+	u, err := s.access.alive(id.Tenant, id.User) // fails unless the user exists and is active
 	if err != nil {
 		return "", err
 	}

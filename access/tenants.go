@@ -198,7 +198,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	if err := y.CheckNew(&t); err != nil {
 		return err
 	}
-	if err := a.collections(ctx, tenantsCollection); err != nil {
+	if err := a.collections(ctx, tenantsCollection); err != nil { // creates the collection if it is missing
 		return err
 	}
 	// The reservation waits for the network, so it precedes the lock. It also precedes provision, which drops the fabrics of that name.
@@ -285,7 +285,7 @@ func (y Tenancy) Change(ctx context.Context, name string, c TenantChange) (Tenan
 	op := fabric.Update
 	if name == a.planet() { // it was never created, so it may have no record
 		op = fabric.UpsertPatch
-		if err := a.collections(ctx, tenantsCollection); err != nil {
+		if err := a.collections(ctx, tenantsCollection); err != nil { // creates the collection if it is missing
 			return t, err
 		}
 	}

@@ -96,7 +96,7 @@ func (a *Access) Redeem(text string) (header, purpose string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("the ticket is invalid or has expired: request a new one: %w", err)
 	}
-	id, err := s.current(&t.claims)
+	id, err := s.current(&t.claims) // fails if the password or API key has changed since the ticket was signed
 	if err != nil {
 		return "", "", err
 	}

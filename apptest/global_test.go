@@ -132,6 +132,7 @@ func TestGlobalSubscription(t *testing.T) {
 		if list[0].Backlog == 0 {
 			return "" // the other locations took over its partitions before it died
 		}
+		// Slices are the subscription's partitions. Waits is the reason why no location can handle one.
 		for _, one := range list[0].Slices {
 			if one.Waits != "" && one.Backlog == list[0].Backlog {
 				return ""

@@ -72,7 +72,7 @@ func BenchmarkMachines(b *testing.B) {
 		}
 		acknowledged += measure("owner-inserts", owner, insert, *machinesRound) + measure("follower-inserts", follower, insert, *machinesRound)
 		move(follower)
-		acknowledged += measure("delegate-inserts", follower, insert, *machinesRound)
+		acknowledged += measure("delegate-inserts", follower, insert, *machinesRound) // the follower now runs the fabric itself, as the owner's delegate
 		move(owner)
 	}
 	for range 5 {

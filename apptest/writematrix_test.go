@@ -102,7 +102,7 @@ func (c *matrixCell) String() string {
 
 // canExpress reports whether a verb of a path can make the write of a scenario.
 func canExpress(p *writePath, verb writeVerb, promise *matrixPromise, s *writeScenario) bool {
-	if p.conditional && (promise.declares != "Home" || s.rival.value == nil) {
+	if p.conditional && (promise.declares != "Home" || s.rival.value == nil) { // a conditional path sends the revision of the competing write (rival)
 		return false // Preconditions hold for all locations in strong collections only.
 	}
 	switch verb {
@@ -126,7 +126,7 @@ func matrixCells(t *testing.T) (cells []*matrixCell) {
 						continue
 					}
 					c := &matrixCell{number: len(cells), path: path, verb: verb, promise: promise, scenario: &promise.scenarios[k], collection: promise.name + path.model}
-					if promise.exclusive || verb == verbTruncate {
+					if promise.exclusive || verb == verbTruncate { // the write affects the whole collection, so the cell needs its own
 						c.collection += fmt.Sprint(c.number)
 					}
 					cells = append(cells, c)
@@ -418,7 +418,7 @@ func (m *writeMatrix) commitRival(t *testing.T, c *matrixCell) {
 
 // valueBefore is the value of the document if the write has no effect.
 func (c *matrixCell) valueBefore() any {
-	if r := c.scenario.rival; r != nil && r.target == "" {
+	if r := c.scenario.rival; r != nil && r.target == "" { // an empty target means that the competing write is to the same document
 		return c.resolve(r.value)
 	}
 	return c.resolve(c.scenario.seed)
@@ -508,7 +508,8 @@ func (m *writeMatrix) checkNoOpenTransactions(t *testing.T, s situation) {
 }
 
 // allowedResults lists the correct results for the first write of a cell. A scenario has "informed" results for a location that
-// has applied the competing write, and "uninformed" ones for a location that decides without having seen it.
+// has applied the competing write, and "uninformed" ones for a location that decides without having seen it. The outcome
+// undecided means that the deadline passed, and that the write may have committed.
 func (c *matrixCell) allowedResults(s situation) (results []writeResult) {
 	waitsForHeal := c.path.worker != "" // a function or pipeline waits until the network heals
 	switch {

@@ -100,7 +100,8 @@ var writePaths = []writePath{
 	{name: "truncate key-values", model: "kv", ignoresMissing: true, send: sendTruncate("kv"), verbs: verbsOf("truncateKeyValues", verbTruncate)},
 }
 
-// notDocumentWrites gives the reason why each of these operations, which could write, is not in the matrix.
+// notDocumentWrites gives the reason why each of these operations, which could write, is not in the matrix. Promises are the
+// constraints that the matrix checks, such as unique keys.
 var notDocumentWrites = map[string]string{
 	"beginTransaction":  "the paths that commit a transaction begin one",
 	"abortTransaction":  "it writes nothing",
@@ -238,7 +239,8 @@ func inTransaction(send func(restClient, *matrixWrite) restReply) func(restClien
 		if w.transaction != "" {
 			return c.send("PUT", "/transaction/"+w.transaction, nil)
 		}
-		// The durability and deadline of c are for the commit. During a cut the steps have no deadline, so that they are refused at once.
+		// The durability and deadline of c are for the commit. During a network partition the earlier requests have no deadline, so
+		// that they are refused at once.
 		withLongDeadline := c.withoutHeaders().with("Selvedge-Deadline", "1m")
 		steps := withLongDeadline
 		if w.cut {
@@ -275,8 +277,8 @@ func sendScript(c restClient, w *matrixWrite) restReply {
 		"params":      object{"query": writeQueries[w.verb], "bindVars": w.bindVars()}})
 }
 
-// writerFunction catches refusals, so a violation that only shows at the commit fails the matrix. When a stream
-// triggers it, it stores its result in the collection results.
+// writerFunction catches refusals, so a violation that only shows at the commit fails the matrix. When a stream triggers it, it
+// stores its result in the collection results. It is also deployed as an action, a function that is not one transaction.
 const writerFunction = `export default function (event, db) {
   const { verb, collection, document } = event.value
   let result = {}
@@ -332,7 +334,7 @@ func pipelineText(w *matrixWrite, valueType string) string {
 
 func sendMessage(c restClient, w *matrixWrite) restReply {
 	messages := []object{{"key": w.key, "value": w.event()}}
-	if w.stream != "writes" {
+	if w.stream != "writes" { // the input of a pipeline; "writes" triggers the function
 		messages = []object{{"value": object{"id": w.key, "value": w.document["value"], "last": false}}, {"value": object{"id": w.key, "last": true}}}
 	}
 	return c.send("POST", "/streams/"+w.stream+"/messages", messages)

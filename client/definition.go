@@ -92,7 +92,7 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 	var crdt map[string]map[string]json.RawMessage
 	if json.Unmarshal(properties["crdt"], &crdt) == nil {
 		for _, declaration := range crdt {
-			delete(declaration, "disputed")
+			delete(declaration, "disputed") // set when locations have concurrently declared different types
 		}
 		properties["crdt"], _ = json.Marshal(crdt) // the members were JSON before
 	}
@@ -115,6 +115,7 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 // CreateFromDefinition creates a collection with the name and the properties of d, without indexes and metadata. For a
 // key-value collection, it sets only isLocal and placement; SetProperties sets the others.
 func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
+	// A location whose version lacks regions would ignore the placement, and store the rows everywhere.
 	if err := c.regions.require(ctx, c, d.Properties["placement"] != nil); err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 	}
 	body := map[string]any{"name": d.Name}
 	if d.Properties["schema"] != nil {
-		body["restoreSchema"] = true
+		body["restoreSchema"] = true // accepts keywords without effect, which a new schema may not have
 	}
 	for name, v := range d.Properties {
 		body[name] = v

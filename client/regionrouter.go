@@ -36,7 +36,8 @@ type routedCall struct {
 	client *Client
 }
 
-// isPinned reports whether the call must go to the client's own location.
+// isPinned reports whether the call must go to the client's own location: its path is outside the fabric's API, or it continues
+// a cursor or transaction.
 func (r routedCall) isPinned() bool {
 	first, rest, _ := strings.Cut(strings.TrimPrefix(r.path, "/"), "/")
 	return r.absolute || r.client.transaction != "" || first == "cursor" && rest != "" || strings.HasPrefix(r.path, "/restql/fetch/") ||
@@ -64,7 +65,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 			return response, nil
 		}
 		var refusal *Error
-		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" {
+		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" { // a status that a user function throws says nothing about routing
 			return nil, err
 		}
 		if reroutes > 0 && r.path == path { // refused again without a redirect, so the call spans regions: report the earlier refusal
@@ -75,7 +76,7 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		}
 		table, _ = c.regions.load(ctx, c) // if this fails, the refusal is returned below
 		name = cmp.Or(r.regionIn(table), refusal.Region)
-		if r.clientForRegion(table, name) == c && r.at == c.URL() {
+		if r.clientForRegion(table, name) == c && r.at == c.URL() { // the retry would go to the location that has just refused
 			return nil, err
 		}
 	}
@@ -115,7 +116,7 @@ func (r routedCall) clientForRegion(table *regionTable, name string) *Client {
 		return r.client
 	}
 	member := *r.client
-	member.locations, member.bound = table.members[name], ""
+	member.locations, member.bound = table.members[name], "" // bound pins a client to one location
 	acknowledges := slices.ContainsFunc(r.operations(), func(o Operation) bool { return o.Op == "ack" })
 	if acknowledges || strings.HasPrefix(r.path, "/streams/") && (strings.Contains(r.path, "/subscriptions") || strings.HasSuffix(r.path, "/backlog")) {
 		member.bound = slices.Min(member.locations.list) // a subscription and its leases may exist at one location only

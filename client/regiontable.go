@@ -82,6 +82,7 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 			URLs    []string
 		}
 	}
+	// Ask the client's own locations, without its consistency levels, region, transaction or pinned location.
 	own, k := c.With(Levels{}), &call{method: http.MethodGet, path: "/regions", repeat: repeatSafe}
 	own.region, own.transaction, own.bound, own.locations = "", "", "", ts.locations
 	_, err := own.send(ctx, k, func(response *http.Response) error {
@@ -95,6 +96,7 @@ func (ts *regionTables) load(ctx context.Context, c *Client) (*regionTable, erro
 	for _, r := range answer.Result {
 		urls := slices.DeleteFunc(r.URLs, func(u string) bool { return !isUsableFrom(k.at, u) })
 		members, err := parseLocations(strings.Join(urls, ","))
+		// A region needs no route if the answering location stores it, or forwards its requests and Config.Regional is off.
 		if err != nil || r.Member || r.Outside == region.Forward && !c.cfg.Regional {
 			continue
 		}

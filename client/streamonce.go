@@ -38,7 +38,7 @@ func (s Stream) commit(ctx context.Context, subscription, lease string, all []pe
 	var operations []Operation
 	for i := range all {
 		h := &all[i]
-		if o.blocked[h.message.Key] {
+		if o.blocked[h.message.Key] { // an earlier message with this key has failed, so give this one back to keep their order
 			o.released = append(o.released, h.message.ID)
 			continue
 		}
@@ -57,7 +57,7 @@ func (s Stream) commit(ctx context.Context, subscription, lease string, all []pe
 	switch isRefusal := errors.As(err, &refused); {
 	case !isRefusal && encodeErr == nil, NumOf(err) == numMessageNotHeld:
 		// The transaction is committed, or the messages are delivered again.
-	case isRefusal && refused.Undecided() || len(list) == 1:
+	case isRefusal && refused.Undecided() || len(list) == 1: // bisecting cannot help with a transient error or a single message
 		for i := range list {
 			o.fail(&list[i].message)
 		}

@@ -79,10 +79,12 @@ func Make(r Request, progress ProgressFunc) (*Plan, error) {
 	}
 	w := newWorld(r)
 	report := func(chosen int, weight float64) error { return progress(chosen, weight/w.total) }
-	sets, err := w.usersWithin(mesh.Reach(r.Within), report)
+	sets, err := w.usersWithin(mesh.Reach(r.Within), report) // for each city, the user groups within the latency limit
 	if err != nil {
 		return nil, err
 	}
+	// This is a weighted maximum coverage problem. It ignores distances within the limit, so the loop below moves the chosen
+	// locations closer to their users.
 	choice, err := cover.Choose(cover.Problem{Weights: w.weights, Sets: sets, Keep: r.Keep, Budget: r.Budget}, report)
 	if err != nil {
 		return nil, err
@@ -123,7 +125,8 @@ func (r Request) check() error {
 	return invalid("no users are at a known place")
 }
 
-// plan converts a choice to a Plan.
+// plan converts the chosen cities to a Plan. A point is the index of a group of users, and nearestCities.first holds the
+// position in choice.Chosen of the city nearest to each.
 func (w *world) plan(r Request, choice *cover.Choice, nearestCities *nearestIndex) *Plan {
 	p := &Plan{Users: w.total, UsersWithin: choice.Weight}
 	for at, city := range choice.Chosen {

@@ -2,6 +2,8 @@ package rowfile
 
 import "testing"
 
+// In the tables of this file, rows lists the expected documents: "2!" stands for a rejected row in line 2, and "!" for an error
+// that ends the input. wantMessages lists substrings of the expected errors and warnings, separated by |.
 func TestAdviceForFilesOfOtherPrograms(t *testing.T) {
 	t.Parallel()
 	checkCases(t, []readCase{

@@ -65,7 +65,7 @@ func (s *csvSource) appendValue(out []byte, c *column, f field) ([]byte, error) 
 		if truth := booleanJSON(text); truth != "" {
 			return append(out, truth...), nil
 		}
-	case t.name == Mixed && len(text) < len(f.text), !t.strict && quotingOf(f, s.tally.delimiter) > t.quoting:
+	case t.name == Mixed && len(text) < len(f.text), !t.strict && quotingOf(f, s.tally.delimiter) > t.quoting: // padding or quotes mark the field as text
 	case t.decimal == 0:
 		if isNumber(text) {
 			return append(out, text...), nil

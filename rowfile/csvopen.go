@@ -54,7 +54,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 		r.detected.LinesAboveHeader, r.detected.LinesAboveRows = r.detected.HeaderLine-top, firstLine-top
 	}
 	if !usesBareCR(text) {
-		found.width = len(names)
+		found.width = len(names) // helps the reader tell a CR inside a field from a line end
 	}
 	openBody := func(w *window) *bodyReader {
 		w.skipTo(firstLine)
@@ -62,6 +62,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	}
 	s.warnOfHeader(found, otherDelimiter)
 	s.tally.columns, s.tally.delimiter, s.typesFromSample = make([]columnTally, len(names)), found.delimiter, truncated && !in.rereadable
+	// A first pass infers the types: over the whole input if it can be read again, and otherwise over the sample.
 	scanned := windowOf(text, in.line)
 	if truncated && in.rereadable {
 		if scanned, err = in.reread(); err != nil {
@@ -165,7 +166,7 @@ func (s *csvSource) scan(body *bodyReader) error {
 			}
 			return err
 		}
-		if rec.terminated || !s.typesFromSample {
+		if rec.terminated || !s.typesFromSample { // the last record of a sample may be cut off
 			s.tally.add(rec)
 		}
 	}
@@ -186,6 +187,8 @@ func (s *csvSource) chooseTypes() error {
 		c.kind, hasDates = chosen.kind, hasDates || chosen.kind.name == Date
 		s.warnOfColumn(i, p, chosen)
 		reported := c.kind.name
+		// A Mixed column decides between number and text for each field, so one without numbers is reported as text. Numeric columns
+		// show which decimal sign the file uses.
 		if reported == Mixed && !p.hasAny(jsonNumberKinds) && (inf.decimalOption == 0 || !p.hasAny(numberKinds)) {
 			reported = Text
 		} else if reported == DecimalComma {
@@ -217,7 +220,7 @@ func (s *csvSource) checkDates(hasDates bool, profiles []profile) error {
 		return nil
 	}
 	for i, p := range profiles {
-		if p.hasAny(1 << localDate) {
+		if p.hasAny(1 << localDate) { // a date such as 31.01.2024
 			return fmt.Errorf("--date-format %q fits no column: column %q has %s", s.o.DateFormat, s.columns[i].name, p.first(1<<localDate))
 		}
 	}

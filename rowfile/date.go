@@ -108,6 +108,7 @@ func (f *dateFormat) appendISO(out, text []byte) ([]byte, bool) {
 
 // matches reports whether a text of the given kind is a date in this format.
 func (f *dateFormat) matches(text []byte, kind valueKind) bool {
+	// Only a compact format can match a number. A digitCode, such as 01067, is tried with any format.
 	if numberKinds.has(kind) != f.compact && kind != digitCode || len(text) > 60 || !bytes.ContainsAny(text, "0123456789") {
 		return false
 	}

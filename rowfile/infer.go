@@ -75,7 +75,8 @@ func (inf inference) mayBeLists(p profile) bool {
 	return inf.delimiter == ',' && inf.ignoredQuotes != optionalQuotes && p.hasAny(1<<commaDecimal) && !p.hasAny(1<<commaGrouped)
 }
 
-// choose returns the type of the named column: the declared one, or else one inferred from its values.
+// choose returns the type of the named column: the declared one, or else one inferred from its values. AutoTypes is the option
+// --types auto, which gives each column a single type. A strict type rejects the rows that do not fit it.
 func (inf inference) choose(name string, p profile) typeChoice {
 	if declared := inf.options.Types[name]; declared != "" {
 		return typeChoice{kind: inf.declaredType(declared, p)}
@@ -85,6 +86,7 @@ func (inf inference) choose(name string, p profile) typeChoice {
 	switch {
 	case name == "_key" || inf.options.Prefix[name] != "" || inf.options.AutoTypes && strings.HasPrefix(name, "_"):
 		return text
+	// p.dates counts the values that fit --date-format, and dates those that look like a date such as 31.01.2024.
 	case p.dates > 0 && (p.dates == p.total || 2*dates >= p.total):
 		return typeChoice{kind: columnType{name: Date, strict: inf.options.AutoTypes}}
 	case p.hasAny(1<<digitCode) && p.hasOnly(1<<digitCode|1<<integer):
@@ -127,7 +129,9 @@ func (inf inference) untypedChoice() typeChoice {
 	return typeChoice{kind: inf.mixedType()}
 }
 
-// chooseNumber decides on a column in which each value is a number with one decimal sign or the other.
+// chooseNumber decides on a column in which each value is a number with one decimal sign or the other. The kinds in needsPoint
+// and needsComma are numbers only with that decimal sign. Those in groupsOfThree, such as "1.234.567", may also be addresses,
+// lists or phone numbers.
 func (inf inference) chooseNumber(name string, p profile) typeChoice {
 	columnSign := decimalSignOf(p.kinds, needsPoint, needsComma)
 	sign := cmp.Or(inf.decimalOption, columnSign, inf.tableDecimal)

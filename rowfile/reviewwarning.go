@@ -86,7 +86,7 @@ func (r *Review) End() {
 	r.ended = true
 	hasKey := slices.ContainsFunc(r.root.children, func(f *reviewedField) bool { return f.name == "_key" })
 	for _, f := range r.fields {
-		if f.similar != nil && f.similar.line <= f.line {
+		if f.similar != nil && f.similar.line <= f.line { // similar is a sibling field with almost the same name
 			r.warnf("field %q in line %d is not field %q in line %d; give them one name if they are one", f.path, f.line, f.similar.path, f.similar.line)
 			f.similar.similar = nil
 		}
@@ -98,6 +98,9 @@ func (r *Review) End() {
 	}
 }
 
+// warnOfTypes warns of long integers that end in .0, and of a field whose strings all look like numbers or all look like dates.
+// numberText, dateText and longInteger are the first examples of each, with line 0 if there is none. hasWords means that some
+// string looks like neither a number nor a date.
 func (r *Review) warnOfTypes(f *reviewedField) {
 	numbers, dates := f.numberText.line > 0, f.dateText.line > 0
 	switch {

@@ -98,8 +98,9 @@ func withCollection(err error, c *rows.Collection) error {
 	return err
 }
 
-// checkWrite authorises a write and returns the write to perform. Updates become full
-// replacements, so that the stored document is the one that was checked.
+// checkWrite authorises a write and returns the write to perform. Updates become full replacements, so that the stored document
+// is the one that was checked. p.Change only checks that the caller may turn one document into another; null stands for a
+// missing one.
 func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write, error) {
 	key := w.Key
 	if key == "" {
@@ -107,6 +108,7 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 		key = keyField.Str()
 	}
 	upsert := w.Op == rows.Overwrite || w.Op == rows.Merge
+	// A geo-partitioned collection stores keys with a region prefix, and the checks must use the stored key.
 	if w.Collection.Placement != nil && w.Collection.Series == nil && key != "" && (upsert || w.Op == rows.Insert) {
 		var err error
 		if w, err = t.region.withStoredKey(w, key); err != nil {
@@ -120,7 +122,7 @@ func (t *transaction) checkWrite(p *policy.Collection, w rows.Write) (rows.Write
 	if !upsert && !p.Right().Has(policy.Read) {
 		return w, &policy.DeniedError{Missing: policy.Read, Text: "without the right to read, documents can only be inserted"}
 	}
-	t.inner.Target(w.Collection, key)
+	t.inner.Target(w.Collection, key) // makes the store check that the document was current, even if the write is refused
 	row, found, err := t.inner.Get(w.Collection, key)
 	if err != nil {
 		return w, err
@@ -162,7 +164,7 @@ func checkExisting(p *policy.Collection, w rows.Write, row, redacted *rows.Row) 
 	if w.Op == rows.Update || w.Op == rows.Merge {
 		next = value.MergePatch(value.Lazy(redacted.Text), next, w.KeepNull, w.MergeObjects)
 	}
-	next, err := p.KeepHidden(old, next)
+	next, err := p.KeepHidden(old, next) // copies the fields that the caller cannot see into the replacement
 	if err != nil {
 		return w, err
 	}

@@ -13,6 +13,7 @@ const graphsCollection = "_graphs"
 // collection which does not exist for the caller. If a role names the
 // collection _graphs, its rights apply unfiltered.
 func (r *Rights) hideGraphs() {
+	// defaultUser and defaultSystem hold the rights to the user and system collections that no role names.
 	hidesSome := r.defaultUser.right == 0
 	for _, c := range r.collections {
 		hidesSome = hidesSome || c.right == 0

@@ -6,6 +6,7 @@ func (r *Rights) Nothing() bool {
 	if r == nil {
 		return false
 	}
+	// Workers are saved queries, pipelines and functions. The defaults apply to the workers, user collections and system collections that no role names.
 	granted := r.fabric | r.defaultWorker | r.defaultUser.right | r.defaultSystem.right
 	for _, c := range r.collections {
 		granted |= c.right

@@ -29,7 +29,7 @@ type resolveInputs struct {
 // Resolved is the part of a caller's rights that depends on the values of its memberships. It is immutable.
 type Resolved struct {
 	rights  *Rights
-	streams *Resolved         // for Rights.streams
+	streams *Resolved         // for Rights.streams, the separate rights to streams; nil if streams have the rights of collections
 	digests map[string]string // the hash of each membership's value, by ID
 	shape   string            // the IDs that have values
 	digest  string            // the concatenation of digests
@@ -144,6 +144,7 @@ func (r *Rights) RolesFingerprint() string {
 	if r.Memberships() == nil {
 		return r.Fingerprint()
 	}
+	// limitedFingerprint covers the roles and attributes, and changes once the caller's Limit withdraws more rights.
 	return r.limitedFingerprint() + r.resolveInputs.key
 }
 

@@ -25,7 +25,7 @@ type Rights struct {
 	parameters    value.Value // the attributes under their names as bind parameters
 	shape         string      // see Shape
 	fingerprint   string
-	limit         *Limit                 // may be nil
+	limit         *Limit                 // withdraws rights depending on the data; may be nil
 	streams       *Rights                // nil if streams have the rights of collections
 	isStream      func(name string) bool // nil without streams
 	topics        []topicGrant
@@ -86,6 +86,7 @@ func build(roles []Role, attributes value.Value, memberships map[string]value.Va
 	for name := range r.collections {
 		r.collections[name] = combine(roles, name, r.attributes, memberships)
 	}
+	// The name "_" stands for any system collection that no role names.
 	r.defaultUser, r.defaultSystem = combine(roles, wildcard, r.attributes, memberships), combine(roles, "_", r.attributes, memberships)
 	for name := range r.workers {
 		for i := range roles {
@@ -144,7 +145,7 @@ func (r *Rights) Collection(name string) *Collection {
 // withoutTopics returns the rights to a collection without those from topic patterns.
 func (r *Rights) withoutTopics(name string) *Collection {
 	isStream := r.isStream != nil && r.isStream(name)
-	if publisher, ok := rows.PublisherOf(name); ok {
+	if publisher, ok := rows.PublisherOf(name); ok { // name is the change stream of the collection publisher
 		if isStream && !r.streams.granted(name).right.Has(Read) {
 			return &Collection{}
 		}
@@ -246,12 +247,12 @@ func combine(roles []Role, name string, attributes value.Value, memberships map[
 		if condition := entryFor(roles[i].rows, name); condition != nil {
 			c.memberships = append(c.memberships, roles[i].membershipsIn(condition)...)
 			bound, ok := condition.Bind(roles[i].withMemberships(attributes, memberships))
-			if !ok {
+			if !ok { // an attribute is missing or null, so the condition never holds
 				continue
 			}
 			g.condition, g.filters = bound, roles[i].filtersOf(condition)
 		}
-		if f.hidesAll {
+		if f.hidesAll { // a malformed path could mean any field, so the role shows no document
 			continue
 		}
 		if right.Has(Read) {

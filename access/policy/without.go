@@ -27,6 +27,7 @@ func (r *Rights) Without(collections []string) *Rights {
 	for _, name := range collections {
 		out.collections[name] = &Collection{}
 	}
+	// Change the cache keys, so that these rights share no query plan (shape) or result (fingerprint) with the original ones.
 	sum := sha256.Sum256([]byte(strings.Join(collections, "\x00")))
 	suffix := "-" + hex.EncodeToString(sum[:])
 	out.shape, out.fingerprint = out.shape+suffix, out.fingerprint+suffix

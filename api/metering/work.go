@@ -12,7 +12,7 @@ type Work struct {
 	Budget  Budget // charged in addition to the tenant; may be nil
 	class   Class
 	since   time.Duration // the start of the time that is not charged yet
-	hasTurn bool          // the request currently holds a turn
+	hasTurn bool          // the request holds a turn, or takes one again after a Pause
 }
 
 // Begin counts a request and waits for its turn. It fails with *LimitError if the request would exceed a limit. The caller

@@ -21,7 +21,9 @@ var (
 	tsInput    = regexp.MustCompile(`(Options|Credentials|Levels|Events)$`) // interfaces that programs fill in
 )
 
-// TypeScriptAPI returns the declarations that the entry files of a folder export or re-export, as Facts for comparison with an earlier release.
+// TypeScriptAPI returns the declarations that the entry files of a folder export or re-export, for comparison with an earlier
+// release. Facts maps each subject, here an exported name or method, to short statements about it. Those added by require say
+// what a caller must supply.
 func TypeScriptAPI(folder fs.FS, entries ...string) (Facts, error) {
 	facts := Facts{}
 	for _, entry := range entries {

@@ -48,6 +48,7 @@ func run(t *testing.T, q *nexmark.Query, all []nexmark.Event) (rows []string) {
 		t.Fatal(err)
 	}
 	r, left := plan.New(), nexmark.Inputs(plan, all)
+	// upto is the time up to which the input is complete. It stays 0 until all events are consumed, and then closes the windows.
 	for upto := int64(0); ; {
 		out := r.Do(&flow.Step{Events: left[:min(len(left), 1000)], Now: start, Upto: upto})
 		if len(out.Faults) > 0 || len(out.Late) > 0 {
@@ -56,7 +57,7 @@ func run(t *testing.T, q *nexmark.Query, all []nexmark.Event) (rows []string) {
 		for _, row := range out.Rows {
 			rows = append(rows, string(row.Text))
 		}
-		if left = left[out.Taken:]; len(left) > 0 || out.More {
+		if left = left[out.Taken:]; len(left) > 0 || out.More { // Taken counts the consumed events; More asks for another step
 			continue
 		}
 		if upto > 0 {

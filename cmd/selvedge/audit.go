@@ -92,6 +92,7 @@ func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, 
 			if err := json.Unmarshal(ch.Document, &e); err != nil {
 				return fmt.Errorf("entry %s: %w", ch.Key, err)
 			}
+			// Keys begin with the entry's time, and ParseBound has converted the bounds to key prefixes.
 			if e.Key < since || until != "" && e.Key >= until {
 				continue // the feed stays open: earlier entries may still arrive from other locations
 			}
@@ -121,7 +122,7 @@ func (a *app) printAuditEntry(e *client.AuditEntry) error {
 		_, err = fmt.Fprintf(a.data(), "%s\n", text)
 		return err
 	}
-	_, err := io.WriteString(a.out, strings.Join(plain([]string{formatAuditEntry(e)}), "")+"\n")
+	_, err := io.WriteString(a.out, strings.Join(plain([]string{formatAuditEntry(e)}), "")+"\n") // plain makes the text safe for a terminal
 	return err
 }
 

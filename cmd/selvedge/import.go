@@ -218,9 +218,10 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	if !missing {
 		existing, o.readOptions.Fields = &coll, fieldNames(ctx, c, &coll)
 	}
-	if err := state.checkImported(ctx, c, existing, &o, a.err); err != nil {
+	if err := state.checkImported(ctx, c, existing, &o, a.err); err != nil { // refuses to resume if imported rows were lost
 		return err
 	}
+	// restore has the settings to declare from the collection's definition file, if any: most before the rows (early), the rest after them.
 	restore, err := a.planRestore(ctx, c, &o, missing, state.resumed)
 	if err != nil {
 		return err

@@ -181,6 +181,7 @@ func (r *collectionRestore) prepareCollection(ctx context.Context) error {
 		if err := r.client.CreateFromDefinition(ctx, r.early); err != nil {
 			return r.wrapError(err)
 		}
+		// Creation has set all properties, except for a key-value collection.
 		if r.needsCreate = false; rest.KeyValue == nil {
 			rest.Properties = nil
 		}
@@ -219,6 +220,7 @@ func (r *collectionRestore) declare(ctx context.Context, d *client.Definition) e
 			return err
 		}
 		added, _ := invariantsOf(d) // readDefinitionFile has checked them
+		// The server replaces all constraints of each kind that a change names, so withPromises repeats the existing ones.
 		maps.Copy(change, withPromises(&existing, &client.CollectionSpec{Invariants: &added}))
 	}
 	if len(change) > 0 {

@@ -228,7 +228,7 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 	err = a.importFile(ctx, "-", importFlags{to: o.target, onError: o.onError, overwrite: o.overwrite, batch: 1000, edges: isEdgeCollection(&definition.Collection),
 		readOptions: rowfile.Options{Format: rowfile.JSONL}, definition: definitionFlags{name: "the backup", file: definition, rowsOnly: o.rowsOnly, withSeals: true}})
 	if err == nil {
-		err = o.loadSeals(ctx, a, cluster, file)
+		err = o.loadSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
 	}
 	if err != nil {
 		flag := "--replace"
@@ -244,7 +244,7 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 
 // dropTarget drops the existing collection. It first checks the references of d, which would otherwise fail the import after the drop.
 func (o *collectionRestoreFlags) dropTarget(ctx context.Context, cluster *client.Client, d client.Definition) error {
-	early, _ := splitDefinition(d)
+	early, _ := splitDefinition(d) // the declarations that an import makes before the rows
 	if err := (&collectionRestore{client: cluster, file: "the backup", early: early}).checkReferences(ctx); err != nil {
 		return err
 	}

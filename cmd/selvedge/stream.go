@@ -18,6 +18,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
+// streamCommand groups the subcommands for streams. All but publish call connect(true), which returns a client without a session.
 func (a *app) streamCommand() *cobra.Command {
 	return holding("stream", "Create streams of messages, publish to them and read them",
 		"  selvedge stream create alarms\n  selvedge stream publish alarms '{\"sum\":7}'\n  selvedge stream read alarms --after earliest --limit 1\n  selvedge stream list",
@@ -396,6 +397,7 @@ func (a *app) readStream(ctx context.Context, s client.Stream, after string, lim
 	return nil
 }
 
+// printMessage prints one message. plain and a.data strip control characters, so that a message cannot control the terminal.
 func (a *app) printMessage(m *client.StreamMessage) error {
 	if a.flags.output == outputTable {
 		content := string(m.Value)

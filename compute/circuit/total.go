@@ -24,10 +24,10 @@ type total struct {
 // add adds a value (weight 1) or retracts it (weight -1). values stores the inputs of MIN, MAX and COUNT_DISTINCT.
 func (t *total) add(v value.Value, weight int64, values aggregate.Multiset) {
 	switch kind := t.numbers.Kind; {
-	case kind == aggregate.Count:
+	case kind == aggregate.Count: // COUNT_DISTINCT: values.Add returns the change in the number of distinct values
 		t.numbers.Add(v, values.Add(v, weight))
 	case v.IsNull():
-	case !kind.Invertible():
+	case !kind.Invertible(): // MIN or MAX
 		t.extreme = values.AddExtreme(kind, t.extreme, withSpelling(v), weight)
 	case v.Kind() == value.KindNumber:
 		t.numbers.Add(v, weight)

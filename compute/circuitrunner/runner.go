@@ -100,6 +100,7 @@ func New(env Env, plan *circuit.Plan, table *Table, sink Sink, from Progress) (*
 		return nil, ErrRebuild
 	}
 	r.Feed, err = table.stored.core.ChangesOnly(token, func(name string) bool { return slices.Contains(plan.Collections, name) })
+	// The state is unusable if the log no longer has its position, or the position belongs to another copy of the fabric.
 	if fabric.CodeOf(err) == fabric.HistoryGone || err == nil && !r.Feed.Continues() {
 		return nil, ErrRebuild
 	}
@@ -209,7 +210,7 @@ func (r *Runner) applyFeed() (drained bool, err error) {
 func (r *Runner) apply(change *fabric.FeedChange) error {
 	text := change.Document
 	switch {
-	case change.Type == "drop" || change.Type == "points":
+	case change.Type == "drop" || change.Type == "points": // points are the writes of a time series
 		return ErrRebuild
 	case change.Type == "write" && text == nil: // a later message has the text
 		r.readAhead = true

@@ -154,8 +154,9 @@ func (r *retrier) retry(ctx context.Context, fault *delivery.Message) error {
 	default:
 		err = r.call(ctx, fault, source, &m)
 		if err == nil || ctx.Err() != nil || errors.Is(consumer.MarkUnavailable(err), consumer.ErrUnavailable) {
-			return err
+			return err // an outage is not the function's failure, so it leaves no new fault
 		}
+		// The function has failed again. Publish a new fault with the error, or an unchanged copy if that is too large.
 		next := content.With("event", event.With("attempt", value.Int(int64(m.Failed)+1))).With("version", value.String(r.owner.Function.Version))
 		if err = r.publishFault(ctx, fault, next.With("error", value.String(errcode.From(err).Message))); consumer.IsTooLarge(err) {
 			err = r.publishFault(ctx, fault, content)
@@ -171,6 +172,7 @@ func (r *retrier) call(ctx context.Context, fault *delivery.Message, source stri
 	if !r.owner.Function.Action {
 		return r.commit(ctx, fault, r.owner.Function, func(ctx context.Context, tx compute.Tx) error { return r.owner.Call(ctx, tx, source, m) })
 	}
+	// An action cannot share a transaction with the cursor. So check the cursor, call the action, and then advance the cursor.
 	var retried bool
 	err := r.env.DB.Transact(ctx, compute.TxOptions{}, func(_ context.Context, tx compute.Tx) error {
 		stored, _, err := readCursor(tx.Storage().View(), &r.owner)

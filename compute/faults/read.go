@@ -43,10 +43,11 @@ func (r *retrier) readPage(until string) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	retried, _, err := readCursor(v, &r.owner)
+	retried, _, err := readCursor(v, &r.owner) // the last retried fault of each origin (location)
 	if err != nil {
 		return page{}, err
 	}
+	// A batch holds the messages of one transaction. The stream numbers its batches in the order in which this location applied them.
 	first := uint64(math.MaxUint64) // the first batch that can have an unretried fault; the timestamps are faster to read than the messages
 	err = v.EachStamp(coll, func(stamp clock.Stamp, number uint64) bool {
 		if !stamp.Less(retried[stamp.Origin].stamp) {

@@ -49,7 +49,9 @@ func DigestMap(sourceMap string) string {
 // mapKey is the key of the source map, which has a document of its own so that it does not count against the size of the code.
 func (f *Function) mapKey() string { return f.Key() + ":map" }
 
-// ApplicationOptions returns the options strict, action, runAs, tickets and limits as JSON members, omitting those that are not set.
+// ApplicationOptions returns the options strict, action, runAs, tickets and limits as JSON members, omitting those that are not
+// set. A strict function fails on unhandled rejections and unsupported locale options. An action runs its own transactions.
+// tickets lists the roles for which the function may issue short-lived credentials.
 func (f *Function) ApplicationOptions() (out []value.Member) {
 	if f.Strict {
 		out = append(out, value.Member{Name: "strict", Value: value.Bool(true)})

@@ -91,6 +91,8 @@ func (s *Source) Wait(ctx context.Context) error {
 		return err
 	}
 	if ready := s.readyQueues(); len(ready) > 0 {
+		// When the buffer overflows, trim replaces the latest records of a partition with a placeholder. If the merge has reached one,
+		// refill removes it, so that those records are fetched again.
 		if !ready[0].records[0].placeholder {
 			return nil
 		}
@@ -112,7 +114,7 @@ func (s *Source) Wait(ctx context.Context) error {
 	start := s.client.cfg.Clock.Monotonic()
 	fetches := s.client.PollFetches(waitCtx)
 	s.pollTime += min(s.client.cfg.Clock.Monotonic()-start, pollTimeout)
-	s.decompressor.bytes.Store(0)
+	s.decompressor.bytes.Store(0) // the decompression budget is per poll
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if err == nil && !errors.Is(p.Err, context.DeadlineExceeded) {
 			err = s.enqueue(&p)
@@ -153,10 +155,10 @@ func (s *Source) enqueue(p *kgo.FetchTopicPartition) error {
 		delete(s.queues, id)
 		s.refreshAt = min(s.refreshAt, s.client.cfg.Clock.Monotonic()+fetchMaxWait)
 		return nil
-	case p.Err != nil && !errors.Is(p.Err, errFetchLater):
+	case p.Err != nil && !errors.Is(p.Err, errFetchLater): // errFetchLater only means that the decompression budget is used up
 		return fmt.Errorf("%s: %w", id, p.Err)
 	}
-	if q.deadline != 0 && len(p.Records) > 0 {
+	if q.deadline != 0 && len(p.Records) > 0 { // the merge was waiting for this partition
 		s.filledAt = s.pollTime
 	}
 	for _, r := range p.Records {

@@ -44,7 +44,7 @@ func (r *Rows) Change(c circuit.Change) error {
 	if r.Plan.keys == fromResult {
 		return r.changeNumbered(c)
 	}
-	pair := c.Value.Items()
+	pair := c.Value.Items() // withKeys has rewritten the query to return [source of the key, row]
 	key := pair[0].Str()
 	switch r.Plan.keys {
 	case fromDocumentAndOrdinal:

@@ -11,10 +11,10 @@ import (
 type keySource int
 
 const (
-	fromResult             keySource = iota // see ResultKeys
+	fromResult             keySource = iota // the row's own _key, or a hash of its content; see ResultKeys
 	fromDocument                            // the key of the source document
-	fromDocumentAndOrdinal                  // see NumberedKey
-	fromGroup                               // see GroupKey
+	fromDocumentAndOrdinal                  // that key and the row's number within the document; see NumberedKey
+	fromGroup                               // the values by which the query groups; see GroupKey
 )
 
 // simpleQuery holds the parts of a query over a single collection that groups at most once.

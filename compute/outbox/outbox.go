@@ -81,7 +81,7 @@ func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) (e
 	if err != nil {
 		return err
 	}
-	if _, expectsReply := content.Get(CallField); expectsReply && s.AddSources != nil {
+	if _, expectsReply := content.Get(CallField); expectsReply && s.AddSources != nil { // CallField identifies the sink and the row that made the call
 		if err := s.AddSources(ctx); err != nil {
 			return errors.Join(consumer.ErrUnavailable, err)
 		}
@@ -134,6 +134,7 @@ func (s *Sender) send(ctx context.Context, grant *Grant, m *stream.LeasedMessage
 	}
 	endRequestSpan(span, &delivery)
 	s.Env.Deliveries.Add(s.Consumer.Subscription, delivery)
+	// If a source of the pipeline takes replies with this status, publish the response to it, even if the status would otherwise cause a retry.
 	if reply := s.replyTo(content, answer.Status); len(reply.sources) > 0 && (err == nil || answer.Temporary()) {
 		return func(ctx context.Context, tx compute.Tx) error { return s.publishReply(ctx, tx, m, &reply, answer.Body) }, nil
 	}

@@ -74,7 +74,7 @@ func (p *parser) annotation(c *checker) {
 	}
 	switch lower := strings.ToLower(written); {
 	case p.err != nil:
-	case classicForms[lower] != "" || lower == "onerror":
+	case classicForms[lower] != "" || lower == "onerror": // @source, @sink, @store and @OnError configure the next declaration
 		a.text = lower
 		if c.pendingAnnotations = append(c.pendingAnnotations, a); !p.isSymbol("@") && !p.current.is("DEFINE") && !p.current.is("CREATE") {
 			p.unexpected("DEFINE STREAM or DEFINE TABLE after @" + written)
@@ -126,7 +126,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		if c.Idle, c.usesNewerSyntax = NeverIdle, true; !strings.EqualFold(text, "never") {
 			c.Idle, hint = parseDuration(text)
 		}
-	case "provisional":
+	case "provisional": // the delay after which a window that waits only for unreachable locations emits early results
 		c.usesNewerSyntax = true
 		if c.Provisional, hint = parseDuration(text); c.Provisional == 0 {
 			return "write a time such as '10 sec'"
@@ -135,7 +135,7 @@ func (c *checker) annotate(annotation, option, text string) (hint string) {
 		if c.LocalState, c.usesNewerSyntax = text == "local", true; !c.LocalState && text != "replicated" {
 			return "the state is 'replicated' or 'local'"
 		}
-	case "late":
+	case "late": // the stream that receives late events
 		if c.Late = text; text == "" {
 			return "write the name of a stream"
 		}

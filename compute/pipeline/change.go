@@ -22,7 +22,7 @@ func (c *checker) checkChangeStatement(s *statement) {
 	selection.change, selection.into = nil, rows
 	if c.checkQuery(&selection); c.err == nil {
 		c.stream(rows.text).Target = "the rows for " + table.Target // stored state is matched by Target, so it must not depend on the order of statements
-		if table.Aggregated {
+		if table.Aggregated {                                       // the table belongs to a CREATE AGGREGATION
 			copy(table.Fields, c.stream(rows.text).Fields) // with the inferred types
 		}
 		c.addChangeQuery(s, rows, table, false)
@@ -51,7 +51,7 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 	if r.resolveJoin(&statement{from: rows, join: &joinClause{other: tableName, alias: tableName, on: s.change.on, outer: [2]bool{insert, false}}}); c.err != nil {
 		return
 	}
-	j := q.Join
+	j := q.Join // it finds the documents whose j.Field equals the expression j.Equals
 	foundKey := ref(posAt(s.at), q.From.Row[q.From.stageFieldIndex(table.Name, keyField)])
 	q.Select = []Column{{keyField, c.keyOf(s, j, foundKey, insert)}}
 	set := s.change.set
@@ -81,10 +81,10 @@ func (c *checker) addChangeQuery(s *statement, rows name, table *Stream, insert 
 		}
 		readsDocument := !j.readsOnlyStream(e)
 		if b, ok := w.expr.(*ast.Binary); ok && readsDocument && !table.Aggregated && (b.Op == ast.OpAdd || b.Op == ast.OpSubtract) {
-			c.recordDifference(addsToNull)
+			c.recordDifference(addsToNull) // the two language versions differ here: in version 2, adding to a missing field gives null
 		}
 		if readsDocument && c.Language == 1 && !table.Aggregated {
-			e = r.resolveRunningTotal(w.expr)
+			e = r.resolveRunningTotal(w.expr) // its + and - treat null as 0
 		}
 		e = r.cast(e, table, table.fieldIndex(w.text))
 		if q.Select = append(q.Select, Column{w.text, e}); !table.Local && c.Placement == ByOrigin && readsDocument {

@@ -57,7 +57,7 @@ func (c *checker) inferPlacement() Placement {
 	switch {
 	case c.explicitPlacement || c.LocalState || c.Language == 1 && !c.compatMode && c.aggregations == nil:
 	case slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Local }):
-		return Everywhere
+		return Everywhere // the program reads an unreplicated stream, so it runs at each location
 	case c.err != nil: // the default placement may have caused the error; if not, the second pass reports it again
 		return SingleLocation
 	case c.classic && c.Placement == ByOrigin && slices.ContainsFunc(c.Queries, combinesEvents): // its author expects to see all events
@@ -130,7 +130,7 @@ func (c *checker) declare(p *parser, s *Stream) {
 	}
 	s.Table = s.form == formTable || s.form == formStore
 	s.stored = s.stored || s.form != formStream
-	if s.ChangesOf != "" {
+	if s.ChangesOf != "" { // the source reads the change events of a collection
 		s.ChangesOf, s.Target = s.Target, rows.EventsOf(s.Target)
 	}
 	if hint := s.completeOptions(); hint != "" {
@@ -166,7 +166,7 @@ func (c *checker) check() {
 	if len(c.statements) == 0 {
 		c.fail(len(c.src), "the program has no query", "write INSERT INTO results SELECT ... FROM ...")
 	}
-	c.lower()
+	c.lower() // rewrites the constructs that have no runtime operator
 	c.setTriggerPlacement()
 	remaining := slices.Clone(c.statements)
 	for len(remaining) > 0 && c.err == nil {
@@ -194,7 +194,7 @@ func (c *checker) check() {
 
 // checkQuery checks a statement and adds the resulting query to the program.
 func (c *checker) checkQuery(s *statement) {
-	if s.change != nil {
+	if s.change != nil { // the statement is not an INSERT INTO
 		c.checkChangeStatement(s)
 		return
 	}
@@ -236,7 +236,7 @@ func (c *checker) checkQuery(s *statement) {
 			q.Into.Fields = append(q.Into.Fields, Field{Name: column.Name})
 		}
 		if strings.HasPrefix(s.into.text, "#") {
-			q.Into.inner = s.part
+			q.Into.inner = s.part // a #stream belongs to its PARTITION WITH block
 		}
 		q.Into.initRowVariables()
 		c.Streams = append(c.Streams, q.Into)
@@ -280,6 +280,7 @@ func (r *resolver) resolveInput(s *statement) {
 		r.resolveTokenizer(s)
 	case s.join != nil || s.alias.text != "":
 		if r.resolveJoin(s); r.err == nil && q.Join != nil {
+			// guardKeys keeps null join keys from matching each other.
 			q.Join.On = q.From.guardKeys(q.Join.On) // resolveJoin also serves UPDATE, which must find the nulls that it has inserted
 		}
 	default:

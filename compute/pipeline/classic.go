@@ -20,7 +20,7 @@ func (c *checker) declareAnnotated(p *parser, s *Stream) {
 	for i, a := range annotations {
 		target := s
 		switch kind := classicForms[a.text]; {
-		case kind == "":
+		case kind == "": // @OnError
 			for k := range a.settings {
 				a.settings[k].text = "onerror.action"
 			}

@@ -109,7 +109,7 @@ func (c *checker) inheritDeclaredWindows(s *statement) {
 		return nil
 	}
 	switch {
-	case len(s.stages) > 0:
+	case len(s.stages) > 0: // a row pattern
 	case s.join == nil && s.window == nil:
 		s.window = windowOf(s.from)
 	case s.join != nil:

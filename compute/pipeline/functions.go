@@ -130,7 +130,8 @@ func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 // findFunction looks a function up in the original table, which every release supports.
 func findFunction(name string, args int) *Function { return findFunctionIn(functions, name, args) }
 
-// findFunctionIn looks a function up by name, ignoring case. The number of arguments selects among overloads.
+// findFunctionIn looks a function up by name. It ignores case except in unit conversions, where Mm is not mm. The number of
+// arguments selects among overloads.
 func findFunctionIn(table []Function, name string, args int) (found *Function) {
 	for i := range table {
 		f := &table[i]
@@ -154,7 +155,8 @@ func (f *Function) acceptsArgCount(args int) bool {
 	return args >= minArgs && (maxArgs < 0 || args <= maxArgs)
 }
 
-// lookupFunction returns the function of a call in the program's language. If there is none, it records an error and returns nil.
+// lookupFunction returns the function of a call. Version 2 of the pipeline language redefines some functions, and those take
+// precedence there. If there is no such function, it records an error and returns nil.
 func (c *checker) lookupFunction(e *ast.Call) *Function {
 	n := len(e.Args)
 	if f := findFunctionIn(language2Functions, e.Name, n); c.Language == 2 && f.acceptsArgCount(n) {
@@ -167,7 +169,7 @@ func (c *checker) lookupFunction(e *ast.Call) *Function {
 	}
 	added := cmp.Or(findFunctionIn(addedFunctions, e.Name, n), findFunctionIn(aggregationFunctions, e.Name, n))
 	if added.acceptsArgCount(n) {
-		c.usesNewerSyntax = true
+		c.usesNewerSyntax = true // older releases reject the program
 		return added
 	}
 	if f := cmp.Or(original, added); f != nil {

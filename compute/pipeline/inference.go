@@ -53,7 +53,7 @@ func (r *resolver) nodeType(e ast.Expr) Type {
 	}
 	switch e := e.(type) {
 	case *ast.Literal:
-		if r.fractions[e] {
+		if r.fractions[e] { // written with a fraction, such as 2.0
 			return Double
 		}
 		return literalTypes[e.Value.Kind()]
@@ -106,7 +106,7 @@ func (r *resolver) variableType(v *ast.Variable) Type {
 	if w == nil || v == nil {
 		return ""
 	}
-	i := slices.Index(w.Row, v)
+	i := slices.Index(w.Row, v) // a window's row holds its group keys, followed by its aggregates
 	if i < len(w.Keys) {
 		return r.typeOf(w.Keys[i])
 	}
@@ -150,7 +150,7 @@ func (r *resolver) cast(e ast.Expr, into *Stream, field int) ast.Expr {
 	}
 	actual, declared := r.typeOf(e), into.Fields[field].Type.widened()
 	if into.inferred { // all queries that write the stream come before those that read it
-		if into.written {
+		if into.written { // an earlier query has already given the field a type
 			actual = commonType(actual, declared)
 		}
 		into.Fields[field].Type = actual

@@ -44,16 +44,18 @@ func (r *resolver) resolveJoin(s *statement) {
 	}
 	j.On = simplifyCondition(r.inputExpr(s.join.on))
 	if s.join.filter != nil {
-		r.stage = s.join.alias.text
+		r.stage = s.join.alias.text // unqualified names in the filter refer to the table
 		j.On = conjoin(j.On, simplifyCondition(r.inputExpr(s.join.filter)))
 		r.stage = ""
 	}
 	if r.err != nil {
 		return
 	}
+	// Prefer a lookup by document key, then by any other field. Without an equality, j.Field is empty and the join scans the table.
 	if j.Field, j.Equals = j.findJoinKey(j.On, keyField); j.Equals == nil {
 		j.Field, j.Equals = j.findJoinKey(j.On, "")
 	}
+	// WITHIN is the time range of a join with an aggregation table. It narrows the range of keys to read.
 	if s.join.within != nil {
 		j.findPeriods(r, s.join)
 	}
@@ -111,6 +113,7 @@ func (j *Join) findJoinKey(e ast.Expr, name string) (field string, expr ast.Expr
 	}
 	for _, side := range [][2]ast.Expr{{b.L, b.R}, {b.R, b.L}} {
 		ref, isRef := side[0].(*ast.Ref)
+		// Variable IDs are positions in the joined row, where the table's fields follow the stream's.
 		if b.Op == ast.OpEqual && isRef && (name == "" || ref.Name == name) && ref.Var.ID >= len(j.Stream.Fields) && ref.Var != j.eventTime && j.readsOnlyStream(side[1]) {
 			return ref.Name, side[1]
 		}

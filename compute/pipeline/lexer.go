@@ -69,9 +69,10 @@ func scan(src string) (out []token, err *parse.Error) {
 		t := token{kind: tokenEOF, at: at, end: at}
 		switch n := len(out); {
 		case at == len(src):
-		case src[at] == '{' && n > 1 && out[n-2].is("RETURN"):
+		case src[at] == '{' && n > 1 && out[n-2].is("RETURN"): // CREATE FUNCTION ... RETURN type {body}
 			t, err = scriptBody(src, at)
 		case src[at] == '!' && at+1 < len(src) && isLetter(src[at+1]) && n > 0 && (out[n-1].is("FROM") || out[n-1].is("JOIN") || out[n-1].is("STREAM")):
+			// !name is the error stream of name: it receives the rows on which a query fails.
 			t, err = scanToken(src, at+1)
 			t.text, t.at = faultPrefix+t.text, at
 		default:

@@ -37,6 +37,7 @@ func (c *checker) refuseUnusedWindows(s *statement) {
 			c.fail(s.at, "the window "+abbreviate(w.text)+" would have no effect in this query", ownQueryHint)
 		}
 	}
+	// The stages are the elements of a row pattern. A pattern ignores the windows that its input streams declare.
 	for _, st := range s.stages { // other windows pass on all rows as they arrive
 		if from := c.stream(st.from.text); from != nil && from.window != nil && (from.window.unique != nil || strings.EqualFold(from.window.text, "delay")) {
 			refuse(from.window)
@@ -58,7 +59,7 @@ const faultPrefix = "!"
 // declareFaults declares the fault stream of s, if a query reads it. Otherwise failed rows remain dead letters of the whole pipeline.
 func (c *checker) declareFaults(s *Stream) {
 	faults := faultPrefix + s.Name
-	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) {
+	if !s.onError || !slices.ContainsFunc(c.statements, func(reader *statement) bool { return reader.reads(faults) }) { // onError is the option OnError.action = 'stream'
 		return
 	}
 	s.Faults = &Stream{Name: faults, Target: faultPrefix + s.Target, at: s.at, form: formSource, written: true, Fields: append(slices.Clone(s.Fields), Field{Name: "_error", Type: String})}
@@ -127,7 +128,7 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 		c.fail(s.window.at, "this window takes one plain stream and has no expired events", ownQueryHint)
 	}
 	intermediate := "the rows of " + s.from.text + " for " + s.into.text
-	if s.part != nil {
+	if s.part != nil { // inside PARTITION WITH, where # marks an inner stream
 		intermediate = "#" + intermediate
 	}
 	upstream.target = intermediate // stored state is matched by Target, so it must not depend on the order of statements
@@ -137,7 +138,7 @@ func (c *checker) insertUpstream(s, upstream *statement) {
 	upstream.at, upstream.selectAll, upstream.part, upstream.into = s.at, true, s.part, name{intermediate, s.at}
 	upstream.from, upstream.alias, upstream.filters = s.from, s.alias, s.filters
 	s.alias, s.from, s.filters, s.window = cmp.Or(s.alias, s.from), upstream.into, nil, nil
-	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true
+	c.statements, c.usesNewerSyntax = append(c.statements, upstream), true // older releases reject these windows
 }
 
 // lowerExternalTime makes the first argument of a window the event time of its input.

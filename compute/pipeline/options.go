@@ -5,7 +5,9 @@ import (
 	"strings"
 )
 
-// applyOption applies an option of a stream. For an invalid one it returns a hint that says what is valid.
+// applyOption applies an option of a stream. For an invalid one it returns a hint that says what is valid. s.form is the kind
+// of CREATE statement that declares s, and s.Target is its name in the fabric. s.ChangesOf is the collection whose change
+// events a source reads.
 func (c *checker) applyOption(s *Stream, option, text string) (hint string) {
 	table := s.form == formTable || s.form == formStore
 	option, text = c.canonicalOption(s, option, text)
@@ -75,7 +77,8 @@ var (
 	typeSynonyms   = map[string]string{"c8streams": "stream", "c8db": "database", "logger": "log"}
 )
 
-// canonicalOption translates the reference system's spelling of an option.
+// canonicalOption translates the reference system's spelling of an option. It then sets usesNewerSyntax, because older releases
+// reject such a program.
 func (c *checker) canonicalOption(s *Stream, written, writtenText string) (option, text string) {
 	option, text = cmp.Or(optionSynonyms[written], written), writtenText
 	switch lower := strings.ToLower(text); {

@@ -39,19 +39,21 @@ func (r *resolver) resolvePattern(s *statement) {
 	r.query.From, r.query.Pattern = match, p
 	for i := range p.Stages {
 		resolved, parsed := &p.Stages[i], &s.stages[i]
-		r.stage = resolved.Name
+		r.stage = resolved.Name // this stage's fields need no qualifier
 		resolved.Filter = simplifyCondition(r.inputExpr(parsed.filter))
 		r.checkReferences(i, parsed.filter)
 		if r.err != nil {
 			return
 		}
 		resolved.findJoinKey(match, resolved.Filter)
-		resolved.Filter = match.guardKeys(resolved.Filter)
+		resolved.Filter = match.guardKeys(resolved.Filter) // null keys must not match each other
 	}
 	r.stage = ""
 }
 
-// checkStage refuses a stage that is not allowed at its position in the pattern.
+// checkStage refuses a stage that is not allowed at its position in the pattern. In a Stage, Absent is the duration of NOT ...
+// FOR, Never marks NOT without FOR, and Pair is the AND or OR that links it to the next stage. Min and Max bound a repetition,
+// and are 0 without one.
 func (p *Pattern) checkStage(r *resolver, s *statement, i int) {
 	st, at := &p.Stages[i], s.stages[i].from.at
 	second := i > 0 && p.Stages[i-1].Pair != ""
@@ -86,9 +88,10 @@ func (s *Stream) hasStage(name string) bool {
 // checkReferences refuses a stage's condition if it refers to a later stage, or to the other stage of its AND or OR pair.
 func (r *resolver) checkReferences(i int, written ast.Expr) {
 	stages, s := r.query.Pattern.Stages, &r.query.Pattern.Stages[i]
+	// A match holds the fields of all stages in order, and a variable's ID is the index of its field. This stage's fields begin at First.
 	before, end := s.First, s.First+len(s.From.Fields)
 	if s.Max > 0 {
-		end++
+		end++ // a repeated stage also has the field stageRowsField
 	}
 	if i > 0 && stages[i-1].Pair != "" {
 		before = stages[i-1].First

@@ -81,8 +81,8 @@ func (r *resolver) groupExpr(e ast.Expr) (ast.Expr, bool) {
 	}
 	if r.refersToRow(e) { // a field that is not a key has the value of the group's last row
 		kind := "last"
-		if w.Events != CurrentEvents {
-			kind = OwnValue
+		if w.Events != CurrentEvents { // the window emits expired events
+			kind = OwnValue // the value of the row that enters or leaves the window
 		}
 		return r.aggregateVariable(e.At(), AggregateCall{Kind: kind, Arg: r.inputExpr(e)}), true
 	}
@@ -155,7 +155,7 @@ func (r *resolver) walk(e ast.Expr, override func(ast.Expr) (ast.Expr, bool)) as
 	case *ast.Index:
 		return &ast.Index{Pos: e.Pos, Of: resolve(e.Of), Index: resolve(e.Index)}
 	case *ast.Attribute:
-		if row := r.resolveIndexedRow(e); row != nil {
+		if row := r.resolveIndexedRow(e); row != nil { // stage[i].field in a pattern
 			return row
 		}
 		if owner, ok := e.Of.(*ast.Ref); ok {
@@ -177,7 +177,7 @@ func (r *resolver) walk(e ast.Expr, override func(ast.Expr) (ast.Expr, bool)) as
 		return &ast.Unary{Pos: e.Pos, Op: e.Op, X: resolve(e.X)}
 	case *ast.Binary:
 		if e.Op == ast.OpEqual || e.Op == ast.OpNotEqual {
-			if row := r.resolveRowIsNull(e); row != nil {
+			if row := r.resolveRowIsNull(e); row != nil { // IS NULL on a whole row of a pattern or join
 				return row
 			}
 		}
@@ -235,7 +235,7 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	if f == nil || r.err != nil {
 		return e
 	}
-	if f.Definition == convertDefinition {
+	if f.Definition == convertDefinition { // a type conversion
 		r.checkConversion(e.Pos.Offset, args[1], r.adHoc)
 	}
 	switch {
@@ -243,7 +243,7 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 		r.checkTimeArguments(f, args)
 	case f.Family == "pii":
 		r.checkPseudonym(e.Pos.Offset, args)
-	case r.Language == 1:
+	case r.Language == 1: // the remaining cases apply to version 2 of the language only
 	case f.Name == "between":
 		return callOf(e.Pos, logicBetween, args...)
 	case f.Name == "ifThenElse":
@@ -251,7 +251,7 @@ func (r *resolver) expandCall(e *ast.Call, args []ast.Expr) ast.Expr {
 	case f.Definition == convertDefinition && r.resultType(f, args) == Object:
 		return args[0]
 	case f.Params == "json, path" && r.typeOf(args[0]) == String:
-		r.recordDifference(parsesJSON)
+		r.recordDifference(parsesJSON) // notes that the language versions differ for this program
 		args[0] = callOf(e.Pos, "JSON_PARSE", args[0])
 	}
 	// An expansion can repeat its arguments, so nested calls grow exponentially. Null guards do not count towards

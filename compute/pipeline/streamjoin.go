@@ -23,7 +23,7 @@ func (r *resolver) joinStreams(s *statement) {
 		from := r.input(inputs[i])
 		resolved.Sides[i] = Side{From: from, First: len(row.Fields), Outer: j.outer[i]}
 		if r.applySideWindow(&resolved.Sides[i], sideWindows[i]); j.unidirectional[i] {
-			resolved.Sides[i].Kind = ""
+			resolved.Sides[i].Kind = "" // this side's rows are matched on arrival and not kept
 		}
 		for _, f := range from.Fields {
 			row.Fields = append(row.Fields, Field{f.Name, f.Type, names[i].text})
@@ -36,7 +36,7 @@ func (r *resolver) joinStreams(s *statement) {
 	r.query.From, r.query.StreamJoin = row, resolved
 	for i, filter := range []ast.Expr{s.filters, j.filter} {
 		side := &resolved.Sides[i]
-		r.stage = names[i].text
+		r.stage = names[i].text // this side's fields need no qualifier
 		side.Filter = simplifyCondition(r.inputExpr(filter))
 		ast.Walk(side.Filter, func(e ast.Expr) bool {
 			if x, ok := e.(*ast.Ref); ok && x.Var != nil && x.Var != row.EventTime && (x.Var.ID < side.First || x.Var.ID >= side.First+len(side.From.Fields)) {
@@ -48,7 +48,7 @@ func (r *resolver) joinStreams(s *statement) {
 	r.stage, s.filters = "", nil
 	if resolved.On = simplifyCondition(r.inputExpr(j.on)); r.err == nil {
 		resolved.findJoinKey(resolved.On)
-		resolved.On = row.guardKeys(resolved.On)
+		resolved.On = row.guardKeys(resolved.On) // null keys must not match each other
 	}
 }
 
@@ -104,7 +104,7 @@ func (q *Query) inputs() (out []*Stream) {
 		}
 	case q.Join != nil:
 		out = append(out, q.Join.Stream)
-	case q.Each != nil:
+	case q.Each != nil: // the query unnests a list or object
 		out = append(out, q.Each.Stream)
 	case q.StreamJoin != nil:
 		out = append(out, q.StreamJoin.Sides[0].From)
@@ -117,7 +117,8 @@ func (q *Query) inputs() (out []*Stream) {
 	return out
 }
 
-// resolvePartitionKeys resolves the keys of PARTITION WITH.
+// resolvePartitionKeys resolves the keys of the PARTITION WITH block s.part. A stream named #name is private to one block,
+// Stream.inner, and needs no key.
 func (r *resolver) resolvePartitionKeys(s *statement) {
 	if inner := strings.HasPrefix(s.into.text, "#"); inner && (s.part == nil || r.query.Into != nil && r.query.Into.inner != s.part) {
 		r.fail(s.into.at, s.into.text+" is a stream within a partition", "write a name without #")

@@ -36,13 +36,14 @@ func (t *aggregateProof) proveStream(s *Stream) bool {
 // allWriters reports whether all rows of a stream come from queries that read one stream and pass a test.
 func (t *aggregateProof) allWriters(s *Stream, test func(*Query) bool) bool {
 	if slices.ContainsFunc(t.program.Streams, func(other *Stream) bool { return other.Faults == s }) {
-		return false
+		return false // s is an error stream, which receives whole rows that failed
 	}
 	written := false
 	for _, q := range t.program.Queries {
 		if q.Into != s {
 			continue
 		}
+		// The proof does not cover patterns, joins of two streams, unnested lists (Each) or PARTITION WITH (Parts).
 		if written = true; q.Pattern != nil || q.StreamJoin != nil || q.Each != nil || len(q.Parts) > 0 || !test(q) {
 			return false
 		}
@@ -65,11 +66,11 @@ func (t *aggregateProof) trace(q *Query, e ast.Expr) bool {
 		switch i := slices.Index(q.From.Row, v); {
 		case i < 0 || i >= len(q.From.Fields):
 			return false
-		case i >= len(from.Fields):
+		case i >= len(from.Fields): // a field of the joined table
 			t.groups = append(t.groups, q.Join.Table.Target+"."+q.From.Fields[i].Name)
-		case from.Input:
+		case from.Input: // a field of an input stream, or of the collection whose changes it carries
 			t.groups = append(t.groups, cmp.Or(from.ChangesOf, from.Target)+"."+from.Fields[i].Name)
-		default:
+		default: // a field of an intermediate stream: follow it into the queries that write it
 			field := &from.Fields[i]
 			t.traced[field] = t.traced[field] || t.allWriters(from, func(writer *Query) bool {
 				return writer.Window == nil && i < len(writer.Select) && t.trace(writer, writer.Select[i].Expr)
@@ -80,6 +81,7 @@ func (t *aggregateProof) trace(q *Query, e ast.Expr) bool {
 	})
 }
 
+// proveQuery reports whether a query reads only aggregates, or reduces its input to them.
 func (t *aggregateProof) proveQuery(q *Query) bool {
 	if (q.Join == nil || q.Join.Table == nil) && t.proveStream(streamBeforeJoin(q)) {
 		return true

@@ -404,12 +404,12 @@ func (i *Instance) runToCompletion(method string, text []byte) ([]byte, error) {
 		return nil, err
 	}
 	switch {
-	case i.current.stopped:
+	case i.current.stopped: // the call is out of time or canceled, so "stop" throws
 		return i.runCommand("stop", input)
 	case len(out) == 0: // the function is asynchronous
-		return i.runCommand("settle", input)
+		return i.runCommand("settle", input) // returns the value of its promise, or throws the rejection
 	}
-	if _, err := i.runCommand("check", input); err != nil {
+	if _, err := i.runCommand("check", input); err != nil { // throws if an async callback of forEach has failed
 		return nil, err
 	}
 	return out, nil

@@ -96,7 +96,7 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 		reply, err := l.awaitFrame()
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			if err := p.checkSilence(r, f, &watch); err != nil {
+			if err := p.checkSilence(r, f, &watch); err != nil { // kills the process if it has sent no frame for too long
 				return quickjs.Result{}, err
 			}
 			continue
@@ -114,7 +114,7 @@ func (p *Process) runOnLane(ctx context.Context, r *subprocess, l *lane, number 
 				answerErr = err
 			}
 		}
-		if watch.measuring = false; ctx.Err() != nil {
+		if watch.measuring = false; ctx.Err() != nil { // each frame resets the watchdog
 			_ = r.wire.send(number, kindCancel, nil) // the first cancellation may have overtaken the call
 		}
 	}

@@ -250,7 +250,7 @@ func (p *Process) stopWhenIdle(r *subprocess) {
 
 // Run calls a function. Without an event it only loads it.
 func (p *Process) Run(ctx context.Context, f *Function, event []byte, host quickjs.Host) (quickjs.Result, error) {
-	if f.Module {
+	if f.Module { // a WebAssembly module
 		return p.invoke(ctx, kindModule, f, event, host)
 	}
 	if f.Action && f.Export == "" && len(event) > 0 {
@@ -343,7 +343,7 @@ func (p *Process) checkSilence(r *subprocess, f *Function, watch *watchdog) erro
 	switch {
 	case !stuck:
 		if watch.cpuElapsed >= probeDelay {
-			p.startSuccessor(r)
+			p.startSuccessor(r) // warms up a replacement, in case this process must be killed
 		}
 		return nil
 	case starved:
@@ -362,7 +362,7 @@ func (r *subprocess) serveHostCall(to *frameWriter, number uint32, request []byt
 	var out []byte
 	switch {
 	case err != nil:
-	case method == sourceMethod:
+	case method == sourceMethod: // the child asks for the function's code
 		var source string
 		if source, err = f.Source(); err == nil {
 			r.keepForWarmup(f, source)

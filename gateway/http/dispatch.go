@@ -36,6 +36,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 		return false
 	}
 	op, _, _ := s.routes.find(&q.path, hr.Method, q.query)
+	// op.Machine says where an operation can run. OnAnyMachineIfShort marks queries, which may be tried on a read-only replica.
 	if op != nil && op.Machine == operation.OnAnyMachineIfShort {
 		return hasShortBody(hr) && q.transaction() == "" || s.service.Routes.AnyDelegated(cmp.Or(q.path.fabric, api.SystemFabric))
 	}
@@ -68,6 +69,7 @@ type dispatch struct {
 // run answers the request here or forwards it, and retries while its fabric moves. It reports whether it forwarded the request.
 func (d *dispatch) run() (forwarded bool) {
 	s := d.server
+	// Unwrap a request of another location that the owner has passed on. It is then served with a *relay as its writer.
 	if _, relayed := d.w.(*relay); !relayed && d.hr.Header.Get(relayHeader) != "" {
 		d.acceptRelayed()
 		return false
@@ -116,6 +118,7 @@ func (d *dispatch) setDeadline(remaining time.Duration) {
 // attempt serves the request on this machine, or sets d.detour without any other effect.
 func (d *dispatch) attempt() {
 	s, routes := d.server, d.server.service.Routes
+	// Sync waits until this follower has every write that the location has acknowledged.
 	if routes.Follower() && (!s.MayAnswer(d.hr) || routes.Sync(d.hr.Context()) != nil) {
 		d.detour = &routing.WrongMachineError{Machine: routing.Owner}
 		return
@@ -163,6 +166,7 @@ func (d *dispatch) finishVisit(q *request) {
 	case q.call.Fabric == nil:
 		d.visit.Leave()
 	case d.visit.Followed || op.Machine != operation.OnFabricMachine && op.Machine != operation.OnAnyMachineIfShort:
+		// Report no load if another machine runs the fabric (Followed), or if the operation is not tied to the machine that runs it.
 		d.visit.Finish(0)
 	case op.Class == operation.Queries || q.upload != nil:
 		d.visit.Finish(routing.RequestWork + d.server.service.Monotonic() - q.started)

@@ -100,6 +100,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 		return owner.ServeForwarded(t.Context(), &forwarding.Request{Method: method, Target: base + path, Host: "syd.example", Body: []byte(body),
 			Header: http.Header{"Authorization": {"apikey " + rootKey}}})
 	}
+	// The reply to a forwarded request names the open transaction (Lease), and carries a version vector (Seen).
 	if r := relayed("POST", "/transaction/begin", `{"collections":{}}`); r.Status != 201 || r.Lease == "" || len(r.Seen) == 0 {
 		t.Errorf("a transaction of another location: %+v", r)
 	}
@@ -108,7 +109,7 @@ func TestRequestsWithoutAConnectionReachTheDelegate(t *testing.T) {
 	}
 	for name, m := range w.machines {
 		w.server = m.server
-		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1")
+		w.expectAnsweredBy(name, 421, "GET", "/document/c/a", "", relayHeader, "1") // only the owner may send this header, not a client
 	}
 }
 

@@ -19,13 +19,14 @@ func hasShortBody(hr *http.Request) bool {
 // The body of such a request is buffered, so that it can be replayed on the machine that writes the fabric.
 func (d *dispatch) maySpeculate() bool {
 	switch d.w.(type) {
-	case *relay, *recorder:
+	case *relay, *recorder: // forwarded by another location, run in the background, or part of a batch
 		return false
 	}
 	var p path
 	if d.hr.Method != http.MethodPost || !hasShortBody(d.hr) || p.cut(d.hr.URL) != nil {
 		return false
 	}
+	// The location's leading machine writes every fabric that it has not delegated to a follower, so it needs no replica.
 	if routes := d.server.service.Routes; !routes.Follower() && !routes.AnyDelegated(p.fabric) {
 		return false
 	}
@@ -33,8 +34,9 @@ func (d *dispatch) maySpeculate() bool {
 	return op != nil && op.Machine == operation.OnAnyMachineIfShort
 }
 
-// bufferBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another machine.
-// The buffer is not pooled, because the Front forwards a request after the gateway has returned.
+// bufferBody reads the body before the first attempt, so that a slow client cannot delay a move of the fabric to another
+// machine. The buffer is not pooled, because the Front, which holds the client connections, forwards a request after the
+// gateway has returned.
 func (d *dispatch) bufferBody() error {
 	d.body = make([]byte, d.hr.ContentLength)
 	if _, err := io.ReadFull(d.hr.Body, d.body); err != nil {

@@ -56,6 +56,7 @@ func (w *machinesWorld) expectQueryAt(machine, want, text, options string, heade
 	}
 }
 
+// The fabric runs on the leader (routing.Owner) or on machine b. The follower c answers simple reads itself, and forwards other queries.
 func TestWhichMachineAnswersAQuery(t *testing.T) {
 	t.Parallel()
 	for _, runner := range []string{routing.Owner, "b"} {
@@ -69,7 +70,7 @@ func TestWhichMachineAnswersAQuery(t *testing.T) {
 			w.expectQueryAt(runner, `"writesExecuted":1`, "INSERT {_key: 'a', n: 7, at: [1, 1]} INTO "+name, "")
 			w.good(202, "POST", base+"/document/e", `{"_from":"`+name+`/a","_to":"`+name+`/a"}`)
 			at := runner
-			if name == "c" {
+			if name == "c" { // only the collection with default consistency and durability is read at the follower
 				at = "c"
 			}
 			for _, text := range []string{"FOR d IN %s RETURN d.n", "FOR i IN ['%s'] RETURN DOCUMENT(CONCAT(i, '/a')).n",

@@ -82,7 +82,7 @@ func (e *fileExport) send(rows spread.Rows) error {
 	}
 	switch {
 	case err != nil && f.begun():
-		f.breakOff()
+		f.breakOff() // aborts the reply, so that the client cannot take it for a complete one
 		return nil
 	case err != nil && deadline.Err() != nil:
 		return deadline.Err()
@@ -104,7 +104,7 @@ func (w flowWriter) Write(p []byte) (int, error) {
 func (w flowWriter) flush() error {
 	if q := w.q; !w.begun() && q.header("Selvedge-Deadline") == "" { // the first chunk may have to wait for other locations
 		q.cancel()
-		if _, err := q.context(); err != nil {
+		if _, err := q.context(); err != nil { // restarts the default deadline
 			return err
 		}
 	}

@@ -232,6 +232,8 @@ func TestRunOnlySavedQueryDoesNotRedactErrors(t *testing.T) {
 	}
 }
 
+// The streams f-requests and f-schedule belong to the function f, so an ordinary writer may not publish to them, even if the
+// definition of f cannot be read. There is no function "none", so its streams are ordinary ones.
 func TestStreamsOfUnreadableFunctionStayProtected(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -40,7 +40,7 @@ func (r workerRoutes) retryFaults(q *request) error {
 		return err
 	}
 	out := []value.Member{member("retried", value.Int(int64(result.Retried))), member("failed", value.Int(int64(result.Failed))), member("skipped", value.Int(int64(result.Skipped)))}
-	if result.Unmarked > 0 {
+	if result.Unmarked > 0 { // skipped because a client or an earlier version wrote them without the fault tag
 		out = append(out, member("unmarked", value.Int(int64(result.Unmarked))))
 	}
 	if result.Until != "" {

@@ -71,6 +71,7 @@ func (f *follower[M]) next() (got bool, err error) {
 			break
 		}
 	}
+	// If only the wait context has ended, that is no failure: a heartbeat is due.
 	if err != nil && (f.ctx.Err() != nil || f.wait.ctx.Err() == nil) {
 		return false, err
 	}
@@ -220,7 +221,7 @@ func (q *request) sendText(ctx context.Context, r *socketClient, text []byte) er
 	}
 	r.sending.Store(true)
 	defer r.sending.Store(false)
-	q.call.EndSend(ctx, len(text), 0)
+	q.call.EndSend(ctx, len(text), 0) // meters the bytes
 	return r.socket.Write(ctx, websocket.MessageText, text)
 }
 

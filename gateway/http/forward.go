@@ -16,7 +16,8 @@ import (
 )
 
 // routing reports whether the request can be, or has been, forwarded to another location, and which cursor or transaction (its
-// Lease) it names. server.region[0] is the name of this location.
+// Lease) it names. A portable operation can be sent to a location that stores the region (geo-partition) of its rows. Outsider
+// means that the sender does not store that region. server.region[0] is the name of this location.
 func (q *request) routing() api.Routing {
 	o := q.operation
 	portable := o != nil && o.forwardable
@@ -81,7 +82,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 	}
 	defer s.relays.lock.RUnlock()
 	target, err := url.ParseRequestURI(r.Target)
-	if s.streams.Err() != nil || err != nil {
+	if s.streams.Err() != nil || err != nil { // s.streams ends at shutdown
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -113,7 +114,7 @@ func (s *Server) ServeForwarded(ctx context.Context, r *forwarding.Request) *for
 			w.header.Del(name)
 		}
 	}
-	w.finish()
+	w.finish() // sets an error status if the reply was too long or broke off
 	w.reply.Status, w.reply.Header, w.reply.Body = w.status, w.header, w.body
 	return &w.reply
 }

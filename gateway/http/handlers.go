@@ -126,15 +126,15 @@ var handlers = map[string]func(*request) error{
 	"replaceDocument":          (*request).replaceDocument,
 	"updateDocument":           (*request).updateDocument,
 	"removeDocument":           (*request).removeDocument,
-	"refuseKey":                (*request).refuseKey,
-	"getSeal":                  (*request).getSeal, // a seal closes an increasing field to further writes
+	"refuseKey":                (*request).refuseKey, // the error for a key with a slash
+	"getSeal":                  (*request).getSeal,   // a seal closes an increasing field to further writes
 	"sealField":                (*request).sealField,
 	"listEdges":                (*request).listEdges,
 	"writeAtomically":          (*request).writeAtomically,
 	"getProvenance":            (*request).getProvenance,
-	"getWhy":                   (*request).getWhy,
+	"getWhy":                   (*request).getWhy, // the writes that produced a document, and those that lost a conflict
 	"getCosts":                 (*request).getCosts,
-	"restoreLost":              (*request).restoreLost,
+	"restoreLost":              (*request).restoreLost, // writes a value again that lost a conflict
 	"getHome":                  (*request).getHome,
 	"moveHome":                 (*request).moveHome,
 	"getRights":                (*request).getRights, // the escrow shares of bounded counters
@@ -199,7 +199,7 @@ var handlers = map[string]func(*request) error{
 	"retryPipelineFaults":      workerRoutes{pipelines.Worker}.retryFaults,
 	"listPipelineDeliveries":   workerRoutes{pipelines.Worker}.listDeliveries,
 	"tryPipeline":              (*request).tryPipeline,
-	"listStreamApps":           (*request).listStreamApps,
+	"listStreamApps":           (*request).listStreamApps, // stream apps are pipelines in the compatible API
 	"createStreamApp":          (*request).createStreamApp,
 	"checkStreamApp":           (*request).checkStreamApp,
 	"listStreamAppSamples":     (*request).listStreamAppSamples,
@@ -207,7 +207,7 @@ var handlers = map[string]func(*request) error{
 	"updateStreamApp":          (*request).updateStreamApp,
 	"activateStreamApp":        (*request).activateStreamApp,
 	"dropStreamApp":            (*request).dropPipeline,
-	"askStreamApp":             (*request).askStreamApp,
+	"askStreamApp":             (*request).askStreamApp, // an ad hoc query of a pipeline's table
 	"visitFunction":            (*request).callPublicFunction,
 	"listSecrets":              (*request).listSecrets,
 	"setSecret":                (*request).setSecret,
@@ -245,12 +245,12 @@ var handlers = map[string]func(*request) error{
 	"forgetJobs":               (*request).forgetJobs,
 	"forgetExpiredJobs":        (*request).forgetExpiredJobs,
 	"forgetJob":                (*request).forgetJob,
-	"useLaterParts":            (*request).comesLater,
+	"useLaterParts":            (*request).comesLater, // routes of the compatible API that are not implemented
 	"createStreamPassword":     (*request).createStreamPassword,
 	"listStreams":              (*request).listStreams,
 	"createStream":             (*request).createStream,
 	"getStream":                (*request).getStream,
-	"keepStream":               (*request).keepStream,
+	"keepStream":               (*request).keepStream, // sets retention and compaction
 	"dropStream":               (*request).dropStream,
 	"publishMessage":           (*request).publishMessage,
 	"publishMessages":          (*request).publishMessages,
@@ -305,7 +305,7 @@ var handlers = map[string]func(*request) error{
 	"followMesh":               (*request).followMesh,
 	"getSelf":                  (*request).getSelf,
 	"listEvents":               (*request).listEvents,
-	"getTree":                  (*request).getTree,
+	"getTree":                  (*request).getTree, // the paths by which one location's writes replicate
 	"getHistory":               (*request).getHistory,
 	"getUsage":                 (*request).getUsage,
 	"listPlans":                (*request).listPlans,

@@ -37,7 +37,9 @@ func (q *request) moveHome() error {
 	return q.getHome()
 }
 
-// getHomes answers with the number of documents that each location owns in a strongly consistent collection.
+// getHomes describes which locations own the documents of a strongly consistent collection. In the reply, "home" is the
+// declared rule, and "owner" is the location that owns all documents that were not moved. "locations" counts the documents
+// moved to each location, and "waiting" those that each has requested.
 func (q *request) getHomes() error {
 	h, err := q.server.service.Homes(q.ctx, &q.call, q.path.at(1))
 	if err != nil {

@@ -18,7 +18,7 @@ type reviewedRows struct {
 func newReviewedRows(source rowSource, fields []string) *reviewedRows {
 	s := &reviewedRows{rowSource: source, eofWarning: rowfile.NoRowsWarning}
 	s.review = rowfile.NewReview(rowfile.JSON, fields, func(warning string) {
-		s.warnings = append(s.warnings, rowfile.Respell(warning, queryParameterName))
+		s.warnings = append(s.warnings, rowfile.Respell(warning, queryParameterName)) // turns --flags into query parameters
 	})
 	return s
 }
@@ -37,6 +37,7 @@ func (s *reviewedRows) next() (importRow, error) {
 	case err == nil && row.err == nil && len(row.text) > 0 && row.text[0] == '{':
 		s.review.AddRaw(row.text[:min(row.size, len(row.text))], row.line)
 		if _, isLines := s.rowSource.(*jsonLines); isLines && s.rows == 1 {
+			// If this stays the only row, it may be a wrapper such as {"data": [...]} around the real rows.
 			s.eofWarning = rowfile.WrapperWarning(row.text)
 		}
 	}

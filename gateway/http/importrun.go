@@ -75,12 +75,12 @@ func (q *request) importLines() error {
 	if kind == "" && run.request.PrimaryKey == "_id" { // the caller chooses the keys, so a MongoDB export is not converted
 		kind = "auto"
 	}
-	if options.anyParameter == "" {
+	if options.anyParameter == "" { // the request sets no option of file formats
 		if run.source, err = openJSON(q.bodyStream(), kind, q.server.service.Limits().BodyBytes); err != nil {
 			return err
 		}
 		if run.source != nil && q.query.get("type") == "" {
-			run.source = newReviewedRows(run.source, run.request.KnownFields(&q.call))
+			run.source = newReviewedRows(run.source, run.request.KnownFields(&q.call)) // adds the warnings that a file import would give
 		}
 	}
 	if run.source != nil {
@@ -120,9 +120,9 @@ func (q *request) newImportRun() (*importRun, error) {
 		flagPlace{"details", &run.report.withDetails}, flagPlace{"dryRun", &run.dryRun})
 }
 
-// writeAll writes the rows in batches. Their boundaries depend only on the
-// body, so a retry has the same batches. A body within the limits of an
-// ordinary request is one batch if it is JSON or has an idempotency key.
+// writeAll writes the rows in batches. Their boundaries depend only on the body, so a retry has the same batches. A body within
+// the limits of an ordinary request is one batch if it is JSON or has an idempotency key. An all-or-nothing import (Complete)
+// must fit into one batch.
 func (r *importRun) writeAll() error {
 	limits := r.q.server.service.Limits()
 	repeatable := r.q.call.Idempotency != "" && r.q.transaction() == "" && !r.dryRun

@@ -23,7 +23,7 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	}
 	ctx, cancel := context.WithTimeout(q.hr.Context(), wait+timeout)
 	defer cancel()
-	defer context.AfterFunc(q.server.streams, cancel)()
+	defer context.AfterFunc(q.server.streams, cancel)() // server.streams ends at shutdown
 	// Add the fabric's version vector to the session token. The token must cover the writes that arrive during the poll, or a later
 	// read at another location could miss them.
 	defer func() { q.call.Observe(q.call.Fabric.Seen()) }()
@@ -31,6 +31,7 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 		return verb(ctx, 0)
 	}
 	if visit := q.api.Visit; visit != nil {
+		// The poll also ends when this machine drains its requests to the fabric.
 		defer context.AfterFunc(visit.MarkLongLived(), cancel)()
 	}
 	var refusal error

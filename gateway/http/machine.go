@@ -158,7 +158,7 @@ func (q *request) getMetrics() error {
 		return err
 	}
 	if flush := q.server.service.FlushFollowers; flush != nil {
-		flush()
+		flush() // fetches the counters that the location's other machines have not reported yet
 	}
 	q.headers() // the CORS headers let the console of another location read the metrics
 	q.status = http.StatusOK

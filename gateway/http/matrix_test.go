@@ -108,7 +108,8 @@ func hasRight(rights string, right operation.Right) bool {
 	return right == operation.Authenticated || right == anyRight && rights != "" || strings.Contains(rights, "admin") || slices.Contains(strings.Fields(rights), string(right))
 }
 
-// isAllowed reports whether the table of operations permits the caller's request. own means that the target belongs to the caller.
+// isAllowed reports whether the table of operations permits the caller's request. own means that the target belongs to the
+// caller. The sample request s may also need a right to the test data, s.needs.
 func (p *matrixCaller) isAllowed(o *openapi.Operation, s *sample, own bool) bool {
 	right := o.Right
 	switch {
@@ -132,7 +133,7 @@ func (p *matrixCaller) isAllowed(o *openapi.Operation, s *sample, own bool) bool
 		return hasRight(p.fabricRights, right)
 	case operation.OfWorker:
 		return hasRight(p.workerRights, right) && (s.needs == "" || hasRight(p.shopRights, s.needs))
-	case operation.OfOwn:
+	case operation.OfOwn: // a resource of one user, such as a key or cursor
 		return own && (s.needs == "" || hasRight(p.shopRights, s.needs)) || right == operation.Admin && hasRight(p.fabricRights, right)
 	case operation.OfCollection, operation.OfContent:
 		return p.isAllowedOnContent(o, s)
@@ -157,6 +158,7 @@ func (p *matrixCaller) isAllowedOnContent(o *openapi.Operation, s *sample) bool 
 	if !hasRight(p.shopRights, right) || p.restriction != "" && !o.FineGrainedAccess {
 		return false
 	}
+	// writeKind is set if the request updates or replaces an existing document.
 	return s.writeKind == "" || p.restriction != "insert" && (p.restriction != "fixed" || s.writeKind == "update")
 }
 
@@ -331,7 +333,7 @@ func (m *matrix) checkOperation(o *openapi.Operation, s *sample) {
 			}
 			continue
 		}
-		if s.setup != nil {
+		if s.setup != nil { // setup creates the resource, so someone else's can be tried too
 			m.checkCaller(o, s, p, false, want)
 		}
 		if p.otherTenant {

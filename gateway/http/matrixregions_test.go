@@ -28,7 +28,7 @@ var euRegionHeader = []string{region.Header, "eu"}
 // provision creates the streams of pipelines and functions in a region, as their runners do. It leaves out those that no region has.
 func (m *readMatrix) provision(f *fabric.Fabric) {
 	ctx := m.t.Context()
-	m.good(400, "PUT", base+"/pipelines/ask", `{"text":`+value.String(connectorPipeline).String()+`}`)
+	m.good(400, "PUT", base+"/pipelines/ask", `{"text":`+value.String(connectorPipeline).String()+`}`) // the pipeline with HTTP and Kafka connectors is refused
 	m.streams = slices.DeleteFunc(m.streams, func(s derivedStream) bool {
 		return strings.HasPrefix(s.name, "ask-") || strings.HasPrefix(s.name, "function-")
 	})
@@ -66,14 +66,15 @@ const (
 func TestReadMatrixInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
-	w.placeShop()
+	w.placeShop() // stores the rows of the test collections in the region eu
 	m := newReadMatrix(t, w.world, w.member.service, euRegionHeader...)
 	paths := slices.DeleteFunc(readPaths(), func(p readPath) bool {
 		return regexp.MustCompile(readsDefinitions).MatchString(p.operation + " " + p.variant)
 	})
+	// check expects that the cases whose names match refused fail even for root, and runs the matrix on the others.
 	check := func(situation, refused string, header ...string) {
 		t.Log(situation)
-		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header)
+		m.allCallers[0].header = slices.Concat(m.allCallers[0].header[:2], header) // root's credentials, then the given header
 		isRefused, refusal := regexp.MustCompile(refused), regexp.MustCompile(`wrong-scope|outside-region|^refused with|not-found`)
 		checkReadCases(t, m, slices.DeleteFunc(m.readCases(paths), func(c readCase) bool {
 			if !isRefused.MatchString(c.name) {
@@ -81,6 +82,7 @@ func TestReadMatrixInRegions(t *testing.T) {
 			}
 			globalFeed := header == nil && strings.HasPrefix(c.name, "followChanges")
 			closedAtOnce := c.root.status == 101 && c.root.answer.body == ""
+			// c.root is the reply to root, and c.secrets lists the marker strings (canaries) of the test data that it contains.
 			if slices.Contains(c.secrets, rowCanary) || !globalFeed && !closedAtOnce && c.root.status != 421 && !refusal.MatchString(c.root.answer.body) {
 				t.Errorf("%s is not refused: %d %.300s", c.name, c.root.status, c.root.answer.body)
 			}
@@ -94,7 +96,7 @@ func TestReadMatrixInRegions(t *testing.T) {
 	m.address = m.listen()
 	check("at an outsider, with the header", needsMember+`|^askStreamApp|`+takesNoHeader, euRegionHeader...)
 	check("at an outsider, without the header", needsHeader+`|CSV`)
-	w.policies.Store("eu", region.Refuse)
+	w.policies.Store("eu", region.Refuse) // the region now refuses requests through outsiders
 	check("at a refused outsider, with the header", `.`, euRegionHeader...)
 	check("at a refused outsider, without the header", `.`)
 }
@@ -104,7 +106,7 @@ func TestReadMatrixInRegions(t *testing.T) {
 func TestMatrixOfWritesInRegions(t *testing.T) {
 	t.Parallel()
 	w := newRegionWorld(t)
-	w.settles.Store(true)
+	w.settles.Store(true) // durable writes count as replicated everywhere
 	w.placeShop()
 	m := newMatrixIn(w.world, slices.DeleteFunc(matrixCallers(), func(p *matrixCaller) bool {
 		return !slices.Contains([]string{"root", "reader", "rows", "insert", "other"}, p.name)

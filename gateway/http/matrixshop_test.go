@@ -75,7 +75,7 @@ func (m *matrix) resetShop() {
 	}
 	for _, g := range shopSetupRequests {
 		var header []string
-		if m.keys != nil && strings.Contains(g.path, "/subscriptions/") {
+		if m.keys != nil && strings.Contains(g.path, "/subscriptions/") { // m.keys is set in the variant of the test that has regions
 			header = euRegionHeader
 		}
 		if got := m.sendUnchecked(g.method, base+g.path, g.body, header...); got.Code >= 300 && got.Code != 409 {

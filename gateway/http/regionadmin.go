@@ -22,8 +22,8 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 	}
 }
 
-// regionValue encodes a region. "outside" is the policy for requests from locations outside the region, and "member" says
-// whether this location is inside it.
+// regionValue encodes a region. "outside" is the policy for requests from locations outside the region, and "public" lists the
+// fields by which they may group its aggregates. "member" says whether this location is inside it.
 func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
 	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
@@ -55,6 +55,7 @@ func (q regionAdminRequest) readSettings() (name string, _ regional.Change, err 
 	return given.Name, given.Change, nil
 }
 
+// listRegions answers with the regions and the placements: the rules that assign the rows of each collection or stream to regions.
 func (q regionAdminRequest) listRegions() error {
 	placements, err := json.Marshal(q.verbs.Placements())
 	if err != nil {

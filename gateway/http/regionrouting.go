@@ -52,7 +52,7 @@ func (a rowAddress) target(q *request) api.Target {
 
 // namedRegion returns the region that the header or the path names, or "".
 func (a rowAddress) namedRegion(q *request) (string, error) {
-	if q.relay != nil && q.relay.request.Region != "" {
+	if q.relay != nil && q.relay.request.Region != "" { // another location has forwarded the request to a region
 		return q.relay.request.Region, nil
 	}
 	name := q.path.at(a.region)

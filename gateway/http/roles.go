@@ -9,7 +9,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// roleMembers describes a role: its name, its rules, what they imply, and warnings.
+// roleMembers describes a role: its name, its rules, warnings, and under "implied" the read access and the denials that follow
+// from the rules without being written in them.
 func roleMembers(r *roles.Role) []value.Member {
 	out := append([]value.Member{str("name", r.Name)}, r.Rules.Members()...)
 	var implied, readable []value.Member

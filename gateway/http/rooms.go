@@ -62,7 +62,7 @@ func (q *request) enterRoom() error {
 		return err
 	}
 	defer guest.Leave()
-	f, stop := watch(q, guest)
+	f, stop := watch(q, guest) // f reads the messages for this guest
 	defer stop()
 	r, err := q.openSocket(q.w)
 	if err != nil {
@@ -88,7 +88,7 @@ func (q *request) enterRoom() error {
 // serveRoom sends the room's messages to a guest until the connection ends or one of the guest's frames is refused.
 func (q *request) serveRoom(f *follower[[]byte], r *socketClient, heartbeats bool) error {
 	for {
-		got, err := f.next()
+		got, err := f.next() // got is false when a heartbeat is due
 		text := f.message
 		switch {
 		case err != nil:
@@ -125,6 +125,7 @@ func (q *request) handleRoomFrame(ctx context.Context, guest rooms.Guest, text [
 				return err
 			}
 		}
+		// The broadcast is authorized and audited as an operation of its own.
 		return r.DoNested(operation.Find("sayInRoom"), q.path.at(1), func() error {
 			return verbs.Broadcast(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
 		})

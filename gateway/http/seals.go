@@ -18,7 +18,7 @@ func (q *request) getSeal() error {
 	return q.sendSealState(state, err)
 }
 
-// sealField closes an increasing field, so that its value cannot grow any more.
+// sealField closes an increasing field, so that its value cannot grow any more. The value is final once all locations have it and it cannot change.
 func (q *request) sealField() error {
 	waitForFinal, err := q.query.flag("wait", false)
 	if err != nil {
@@ -35,7 +35,7 @@ func (q *request) sealField() error {
 	}
 	state, err := q.server.service.Seal(q.ctx, &q.call, q.path.at(1), q.path.at(2), field, waitForFinal)
 	if err == nil && waitForFinal { // the final value includes writes that arrived during the wait
-		err = q.api.Recheck()
+		err = q.api.Recheck() // the caller may have lost access in that time
 	}
 	return q.sendSealState(state, err)
 }

@@ -19,6 +19,7 @@ type siteHandler struct {
 // address returns the static file that a request asks for, or false if the request is not for a site. A site's own host serves
 // nothing else, because the console or the API there would share the site's browser origin.
 func (h *siteHandler) address(q *request) (site.Address, bool) {
+	// q.relay is set if another location has forwarded the request. hostServed matches the host names of the API.
 	if h.domain != "" && q.relay == nil && !q.server.hostServed(q.hr.Host) {
 		name, _, _ := strings.Cut(q.hr.Host, ":")
 		if a, ok := site.ParseHost(plainHost(name), h.domain); ok {
@@ -57,7 +58,8 @@ func (h *siteHandler) serveFile(q *request) error {
 	return nil
 }
 
-// siteDownload is the ResponseWriter for a static file. It stops writing when the tenant exceeds its limits.
+// siteDownload is the ResponseWriter for a static file. It stops writing when the tenant exceeds its limits. The embedded
+// writer records the status of the reply.
 type siteDownload struct{ answered }
 
 // Write implements io.Writer. After an error the client notices that the body is shorter than its Content-Length.

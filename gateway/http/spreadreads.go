@@ -14,7 +14,8 @@ import (
 )
 
 // locateKey returns the region that stores a key. A region is a child database for rows that only some locations may store. The
-// handlers in this file scatter a read over a collection's regions, and merge the replies.
+// handlers in this file scatter a read over a collection's regions, and merge the replies. The requests to the regions are
+// built from s.template, the client's request without its body.
 func (s *spreadRequest) locateKey(key value.Value) (string, error) {
 	return s.rows.RegionOfKey(key.Str())
 }
@@ -96,7 +97,7 @@ func (s *spreadRequest) getValues() error {
 		return s.listValues((*api.Document).AppendServed)
 	}
 	for i, key := range keys {
-		keys[i] = regional.WholeKey(s.rows.Placement, key)
+		keys[i] = regional.WholeKey(s.rows.Placement, key) // adds the shard prefix if the collection is sharded by _key
 	}
 	found, err := s.regions.ReadFound(q.ctx, s.template, textArray(keys).Items(), s.locateKey)
 	if err != nil {
@@ -120,6 +121,7 @@ func (s *spreadRequest) exportCollection() error {
 	}
 	return s.withListing(page, appendExported, func(list *spread.Listing) error {
 		format := q.query.choice("format")
+		// Parquet needs a temporary file, which a location outside the rows' regions may not write.
 		if err := q.server.regions.checkDiskAllowed(q); err != nil && format == "parquet" {
 			return err
 		}
@@ -136,7 +138,7 @@ func (s *spreadRequest) exportCollection() error {
 // Fetched rows come from the operation's ordinary reply, so encode must produce the same form.
 func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []byte) []byte, send func(*spread.Listing) error) error {
 	q := s.q
-	if err := s.regions.AdmitAll(); err != nil {
+	if err := s.regions.AdmitAll(); err != nil { // each region's policy must let this location handle its rows
 		return err
 	}
 	fetch := spread.Request{Method: s.template.Method, Query: url.Values{}}
@@ -156,7 +158,7 @@ func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []
 			list.Snapshots[name] = encodedRows(snapshot, encode)
 		}
 	}
-	if err := list.Check(q.ctx); err != nil {
+	if err := list.Check(q.ctx); err != nil { // finds errors now, because none can be sent once the reply has begun
 		return err
 	}
 	return send(list)

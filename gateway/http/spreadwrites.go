@@ -45,7 +45,7 @@ func (s *spreadRequest) writeDocuments(op api.Op) error {
 	if q.query.get("transaction") == "all" {
 		write = s.regions.WriteAtomically
 	}
-	done, err := write(q.ctx, s.template, items, s.locator(op))
+	done, err := write(q.ctx, s.template, items, s.locator(op)) // template is the client's request without its body
 	if err != nil {
 		return err
 	}
@@ -193,6 +193,7 @@ func (r regionRelay) importWriter(q *request) api.ImportWriter {
 	return nil
 }
 
+// importBatch writes one batch of an import to its regions. r.Batch counts the earlier batches, and r.Complete means all or nothing.
 func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, documents []value.Value) ([]api.Item, error) {
 	name := url.PathEscape(r.Collection)
 	if r.Overwrite {

@@ -45,7 +45,7 @@ func (q *request) publishBySocket() error {
 		return err
 	}
 	frames := make(frameQueue, maxQueuedFrames)
-	f, stop := watch(q, frames)
+	f, stop := watch(q, frames) // f reads the queue, and rechecks the client's credential while it does
 	defer stop()
 	r, err := q.openSocket(q.w)
 	if err != nil {
@@ -67,11 +67,11 @@ func (q *request) publishBySocket() error {
 	for {
 		got, err := f.next()
 		switch {
-		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit):
+		case f.ctx.Err() != nil && !q.server.stopped(q.api.Visit): // the connection has ended, and not for a shutdown or a move of the fabric
 			return nil
 		case err == nil && got:
 			err = q.publishFrames(f.ctx, r, takeBatch(f.message, frames))
-		case err == nil:
+		case err == nil: // no frame has arrived, and a heartbeat is due
 			r.ping(f.ctx)
 		}
 		if err != nil {
@@ -140,7 +140,7 @@ func (q *request) publishFrames(ctx context.Context, r *socketClient, frames []p
 		}
 		return nil
 	}
-	r.conn.hold()
+	r.conn.hold() // buffers the answers until release
 	defer r.conn.release()
 	for i := range frames {
 		answer := value.Object(str("result", "ok"))

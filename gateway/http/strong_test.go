@@ -14,6 +14,7 @@ import (
 // argument home selects ownership per document or per collection.
 func (w *world) createRemoteStrongCollection(name, home string) {
 	w.t.Helper()
+	// Write the schema directly: "strong" is stored as a numbered constraint (promise), and is marked as active.
 	numbers := map[string]uint64{schema.StrongName: 1}
 	promises, active := schema.Promises{Owner: remoteOrigin, Home: home, Numbers: numbers}, schema.Activation{Active: numbers}
 	spec := fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection,
@@ -65,6 +66,8 @@ func TestStrongReads(t *testing.T) {
 		if refused := a.status == 400; refused != (c.refusal != "") || a.status > 404 || !strings.Contains(string(a.body), c.refusal) {
 			t.Errorf("%s %s %s: %d %s", c.method, c.path, c.body, a.status, a.body)
 		}
+		// awaited holds the last wait for replication. An accepted request must wait until this location has all writes that the owning
+		// location made before the wait began.
 		want := w.awaited.Load()
 		if waits := c.refusal == ""; waits != (want != nil) || waits && (!want.Fresh || !want.Now || !slices.Equal(want.Of, []clock.Origin{remoteOrigin})) {
 			t.Errorf("%s %s %s waits for %+v", c.method, c.path, c.body, want)

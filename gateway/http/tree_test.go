@@ -36,13 +36,13 @@ func TestEveryOperationIsRouted(t *testing.T) {
 			continue
 		}
 		forms := o.Method + " " + o.Path
-		if o.Also != "" {
+		if o.Also != "" { // alternative forms "METHOD PATH"
 			forms += ";" + o.Also
 		}
 		for form := range strings.SplitSeq(forms, ";") {
 			method, path, _ := strings.Cut(strings.TrimSpace(form), " ")
 			got := find(method, path)
-			if got != nil && o.When != "" {
+			if got != nil && o.When != "" { // a query parameter selects o over another operation with the same path
 				got = got.override
 			}
 			if got == nil || got.ID != o.ID {
@@ -66,7 +66,8 @@ func TestEveryOperationIsRouted(t *testing.T) {
 	}
 }
 
-// The method decides whether a path segment is a literal or a parameter: a fabric may be called "user".
+// The method decides whether a path segment is a literal or a parameter: a fabric may be called "user". Each case expects an
+// operation id or, if no route matches, a colon and the allowed methods. useLaterParts stands for unimplemented endpoints.
 func TestAmbiguousPathsAreRoutedByMethod(t *testing.T) {
 	t.Parallel()
 	tree, err := newRoutes(openapi.All(), handlers)

@@ -236,6 +236,7 @@ func TestLegacySessionsAreResumed(t *testing.T) {
 		writer.publish(flagQoS2, "sport/a=goal")
 		p.expect("sport/a=goal q1")
 		two := b.handshake(persistentConnect(5, "two"), "CONNACK 00 present")
+		// A legacy session did not record which packet ids were in use, so the server releases all 64 that may have been.
 		two.expect(append(slices.Repeat([]string{"PUBREL"}, 64), "sport/a=goal q2")...)
 		b.handshake(persistentConnect(5, "expired"), "CONNACK 00")
 		if list, err := api.StreamsOf(b.service).Subscriptions(t.Context(), b.callAs(rootKey), "news"); err != nil || len(list) != 1 || list[0].Filter != "" {

@@ -86,6 +86,7 @@ func (n *session) signIn(ctx context.Context, p *packets.ConnectParams) error {
 }
 
 // sessionKey identifies the session among those of all clients. Only a connection with the same key may take it over.
+// Identity.Bearer is the name of the caller, not a token.
 func (n *session) sessionKey() string {
 	return strings.Join([]string{n.call.Tenant, n.call.FabricName, n.call.Identity.Bearer(), n.clientID}, "\x00")
 }
@@ -101,8 +102,9 @@ const recheckInterval = 15 * time.Second
 // watchAccess ends the session when its credential expires or is revoked, or when the rights of the caller change. It returns after one
 // check and schedules the next, so that an idle connection needs no goroutine for it.
 func (n *session) watchAccess() {
+	// Rights can also depend on memberships: attributes that a role looks up in a collection, such as the caller's teams.
 	rightsChanged, stopWatchingMemberships := n.call.Rights.Watch(n.server.service.UntilRightsChange())
-	authorityChanged := n.envelope.Device.UntilChange()
+	authorityChanged := n.envelope.Device.UntilChange() // ends when the device's certificate authority changes
 	interval, err := n.server.checkAccess(n.ctx, n.copyCall(), &n.envelope)
 	if err != nil {
 		stopWatchingMemberships()

@@ -112,7 +112,7 @@ func TestStreamsKeepTheirTopicsApart(t *testing.T) {
 func TestSlowClientsReadFromTheStore(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(t *testing.T, b *broker) {
-		slow, fast := b.handshake(connectPacket{level: 5, client: "slow", properties: "\x21\x00\x01"}, "CONNACK 00"), b.newWatcher()
+		slow, fast := b.handshake(connectPacket{level: 5, client: "slow", properties: "\x21\x00\x01"}, "CONNACK 00"), b.newWatcher() // Receive Maximum 1
 		slow.subscribe("news/#", 1)
 		const size = 200 << 10
 		var messages []string
@@ -133,7 +133,7 @@ func TestNewFiltersBeginAtTheEnd(t *testing.T) {
 	t.Parallel()
 	withBroker(t, func(_ *testing.T, b *broker) {
 		h := persistentConnect(5, "a")
-		h.properties += "\x21\x00\x01"
+		h.properties += "\x21\x00\x01" // Receive Maximum 1
 		p := b.handshake(h, "CONNACK 00")
 		p.subscribe("news/a", 1)
 		p.disconnect()

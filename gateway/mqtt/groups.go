@@ -27,17 +27,19 @@ const memberBuffer = 64
 // that the client has just sent SUBSCRIBE.
 func (s *sources) join(ctx context.Context, sub *subscription, stream mqttstore.Stream, isNew bool) error {
 	n, joined := s.session, slices.Contains(sub.Joined, stream.ID)
+	// A new group is shared by all locations if its counterpart in TemplateStream is.
 	r := mqttstore.GroupRequest{Stream: stream, Group: sub.group, Filter: sub.filter, Window: s.window, TemplateStream: sub.Stream,
 		Create: stream.Name != DefaultStream || sub.primaryStream == DefaultStream}
 	if !isNew && !joined {
-		r.Since = sub.Since
+		r.Since = sub.Since // a group that is created late begins at the time of the SUBSCRIBE
 	}
 	group, err := s.store.Join(ctx, n.copyCall(), r)
 	if group == nil {
-		sub.streams[stream.ID] = false
+		sub.streams[stream.ID] = false // marks the stream for another attempt
 		return err
 	}
 	if !joined {
+		// Record the stream as joined, and forget those that the subscription no longer covers.
 		gone := func(id string) bool { _, covered := sub.streams[id]; return !covered }
 		sub.Joined, s.changed = append(slices.DeleteFunc(slices.Clone(sub.Joined), gone), stream.ID), true
 	}

@@ -184,7 +184,7 @@ func (p *publisher) publish(list []inboundPacket, useSharedQueue bool) {
 	switch {
 	case err == nil, len(messages) == 0, api.AsError(err).Status >= http.StatusInternalServerError:
 		p.sendAcks(list, err)
-	case !alone:
+	case !alone: // the commit was merged with those of other connections, which may have caused the refusal
 		p.publish(list, false)
 	case len(messages) > 1:
 		p.publish(list[:len(list)/2], false)
@@ -236,6 +236,7 @@ func (p *publisher) selectMessages(list []inboundPacket) (messages []*inboundPac
 }
 
 // commit stores messages and the unreleased ids in one transaction, so that a crash cannot make a message of QoS 2 look new.
+// alone reports that the transaction was not merged with those of other connections.
 func (p *publisher) commit(messages []*inboundPacket, unreleased map[uint16]uint64, useSharedQueue bool) (alone bool, err error) {
 	storeIDs := unreleased != nil && p.stored.Persistent
 	if len(messages) == 0 {

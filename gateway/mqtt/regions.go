@@ -28,14 +28,14 @@ func namedRegion(user, fabric string) string {
 // checkWillRegion refuses a will that could not reach its region, because the client cannot be told later.
 func (n *session) checkWillRegion(m *api.Publication) error {
 	rows := n.server.service.Scopes.Placed(&n.call, m.Stream)
-	if rows == nil {
+	if rows == nil { // the stream is not placed
 		return n.server.checkScope(&n.call, m.Stream, m.Key)
 	}
 	name, err := rows.RegionOfMessage(m.Key)
 	if err != nil {
 		return err
 	}
-	return rows.Admit(name)
+	return rows.Admit(name) // applies the region's policy on access from other locations
 }
 
 // checkScope refuses, on a connection to a region, a topic or filter whose stream is outside that region.
@@ -45,6 +45,8 @@ func (s *Server) checkScope(c *api.Call, stream, topic string) error {
 	}
 	streams := api.StreamsOf(s.service)
 	first, _, _ := strings.Cut(topic, "/")
+	// A topic falls back to DefaultStream if its first level names no stream of the region. That is valid only if the region has
+	// DefaultStream, and the level names no other stream of the parent. Wildcards always pass.
 	if first == "#" || first == "+" || streams.Exists(c, stream) && (first == stream || !streams.Exists(s.service.Scopes.Parent(c), first)) {
 		return nil
 	}

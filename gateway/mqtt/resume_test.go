@@ -45,6 +45,7 @@ func (r *receiver) run(d *device, dropAt byte) {
 	}
 }
 
+// The last argument of connect is the Session Expiry Interval in seconds, and resumed is the Session Present flag of CONNACK.
 func TestInterruptedQoS2DeliveryResumes(t *testing.T) {
 	t.Parallel()
 	for _, filter := range []string{"news/#", "$share/group/news/#"} {

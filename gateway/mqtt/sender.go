@@ -27,7 +27,7 @@ type sender struct {
 	acks   []ack
 
 	lock         chan struct{} // guards the fields below; it is held during commits and writes
-	sources      sources
+	sources      sources       // the subscriptions, and a read cursor (feed) for each stream that they cover
 	flights      flights
 	saveAt       time.Duration // monotonic; 0 while nothing waits to be stored
 	checkpointAt time.Duration // monotonic; see checkpointInterval
@@ -90,7 +90,7 @@ func (s *sender) withLock(run func(context.Context) error) error {
 func (s *sender) wake() {
 	if !s.started {
 		s.started = true
-		s.session.hub.setSender(s, true)
+		s.session.hub.setSender(s, true) // the hub is the state that all connections to the fabric share
 		s.session.goroutines.Go(s.run)
 	}
 	signal(s.wakeup)
@@ -158,6 +158,7 @@ func (s *sender) step() error {
 		return err
 	}
 	s.applyAcks()
+	// It is time to retry postponed shared subscriptions. Forgetting the version of the set of streams forces the refresh below.
 	if s.sources.retryDue.Swap(false) {
 		s.sources.retryScheduled, s.sources.version = false, nil
 	}
@@ -168,6 +169,7 @@ func (s *sender) step() error {
 			return err
 		}
 	}
+	// The dispatcher turns a bounded number of new messages into flights.
 	d := dispatcher{sources: &s.sources, flights: &s.flights, persistent: s.stored.Persistent, now: s.session.server.clock.WallMs()}
 	err := d.run()
 	if len(d.newSharedQoS2) > 0 {
@@ -206,6 +208,7 @@ func (s *sender) claimShared(list []*flight) error {
 	return err
 }
 
+// progress returns the delivery state to store. While the client is connected, all flights count as sent, because any may be sent before a crash.
 func (s *sender) progress(connected bool) *mqttstore.Progress {
 	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.snapshot(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
 	for _, f := range s.sources.feeds {
@@ -246,6 +249,7 @@ func (s *sender) nextDue() time.Duration {
 		}
 		due = min(due, s.saveAt)
 	}
+	// firstDue is the due time of the earliest delayed message.
 	if at, found := s.sources.firstDue(&s.flights); found && len(s.flights.unsent) == 0 {
 		wait := min(max(at-clock.WallMs(), 1), checkpointInterval.Milliseconds())
 		due = min(due, clock.Monotonic()+time.Duration(wait)*time.Millisecond)
@@ -316,6 +320,7 @@ func (s *sender) encode(to *bytes.Buffer, batch []*flight, now int64) error {
 		if err != nil {
 			return err
 		}
+		// f.group is set for a message of a shared subscription.
 		if f.message, f.Sent = nil, true; f.group != nil && f.QoS != 1 { // no other member may get it, even if this session ends
 			f.group.Done()
 			f.group = nil

@@ -102,6 +102,9 @@ func (s *Server) maxPacketBytes() int {
 	return s.service.Limits().Streams.MessageBytes + maxConnectBytes
 }
 
+// serve runs one connection; local means that the client is on this machine and is no web page. In a location of several
+// machines service.Routes is set. The connection may then be proxied to the machine that runs the client's fabric, beginning
+// with the bytes already read (replay). If the fabric runs here and moves away, shutDown ends the connection.
 func (s *Server) serve(ctx context.Context, conn net.Conn, from netip.AddrPort, local bool) {
 	defer func() { _ = conn.Close() }()
 	s.metrics.open.Add(1)

@@ -125,7 +125,7 @@ func (s *sources) attachAll(ctx context.Context) error {
 		return nil
 	}
 	first := s.feeds[0]
-	first.takeQueue()
+	first.takeQueue() // moves the messages that the tail has queued to the feed's backlog
 	end, err := first.stream.End(ctx)
 	if err == nil {
 		first.barrier = end
@@ -154,7 +154,7 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 	for _, stream := range covered {
 		sub.streams[stream.ID] = before[stream.ID]
 	}
-	postponed := false // each further attempt would wait for the same locations
+	postponed := false // a group that all locations share could not be declared; each further attempt would wait for the same locations
 	for _, stream := range covered {
 		if sub.streams[stream.ID] || postponed && !slices.Contains(sub.Joined, stream.ID) {
 			continue
@@ -218,17 +218,17 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 		return nil
 	}
 	if f.tail == nil {
-		stream.Renumber(&f.Cursor, &end)
+		stream.Renumber(&f.Cursor, &end) // adapts the cursor if a snapshot has renumbered the stream's batches
 		s.session.hub.attachToTail(f, end)
 	}
 	if isNew {
-		f.setStart(sub.Filter, end)
+		f.setStart(sub.Filter, end) // the new filter matches no earlier message
 	} else {
 		f.backlog, f.end = nil, f.Position // it was read without this filter
 	}
 	f.subscriptions = append(f.subscriptions, sub)
 	f.tail.setFilter(f, sub.filter, true)
-	f.readUpTo(end)
+	f.readUpTo(end) // the feed reads from the store up to end, and from its tail afterwards
 	return nil
 }
 

@@ -11,6 +11,9 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
+// In this file, level is the MQTT protocol level: 4 for 3.1.1, or 5. A message is written as "topic=payload", followed by its
+// QoS and flags. Reason codes are hexadecimal, "present" is the flag Session Present, and "nothing" means that no packet
+// arrives.
 func TestSpecSessionState(t *testing.T) {
 	t.Parallel()
 	inBothVersions(t, func(_ *testing.T, b *broker, level byte) {

@@ -19,7 +19,7 @@ func (n *session) handleSubscribe(p *packets.Packet) error {
 	if err := n.publisher.drain(); err != nil { // the client's earlier messages come before the subscription
 		return err
 	}
-	if err := n.syncAccess(); err != nil {
+	if err := n.syncAccess(); err != nil { // on a follower machine, rechecks the client's permissions
 		return err
 	}
 	return n.sender.withLock(func(ctx context.Context) error {
@@ -60,8 +60,8 @@ func (s *sender) commitSubscriptions(answer *packets.Packet) error {
 	if err := cmp.Or(context.Cause(s.session.ctx), s.sources.failure); err != nil {
 		return err
 	}
-	s.applyAcks() // a shared subscription would otherwise redeliver messages that the client has acknowledged
-	s.sources.prune()
+	s.applyAcks()     // a shared subscription would otherwise redeliver messages that the client has acknowledged
+	s.sources.prune() // stops reading the streams that no subscription needs
 	if err := s.saveIfDue(); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 		return packets.ErrQuotaExceeded
 	}
 	primaryStream, _ := n.resolveStream(filter)
-	if err := n.server.checkScope(&n.call, primaryStream, filter); err != nil {
+	if err := n.server.checkScope(&n.call, primaryStream, filter); err != nil { // a connection to a region (geo-partition) may use only its streams
 		return err
 	}
 	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {
@@ -98,7 +98,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 			return s.reattach(ctx, sub)
 		}
 		sub = newSubscription(mqttstore.Subscription{Filter: request.Filter, Stream: primaryStream})
-		if sub.group != "" {
+		if sub.group != "" { // a shared subscription, $share/GROUP/FILTER
 			sub.Since = n.server.clock.WallMs()
 		}
 		s.subscriptions = append(s.subscriptions, sub)
@@ -147,7 +147,7 @@ func (s *sources) scanRetained(ctx context.Context, sub *subscription, isNew boo
 			} else if err != nil {
 				return err
 			}
-			f.setStart(repeatKey(sub.Filter), end)
+			f.setStart(repeatKey(sub.Filter), end) // the retained messages are sent again at this position of the stream
 		}
 		s.scans = append(s.scans, mqttstore.Scan{Filter: sub.Filter, Stream: f.stream.ID})
 	}

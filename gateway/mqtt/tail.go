@@ -102,6 +102,7 @@ func (t *tail) dispatch(list []mqttstore.Message, end mqttstore.Position) (woken
 			} else if f.queue[len(f.queue)-1] == m {
 				return // another filter has matched
 			}
+			// Drop the queue of a client that is too slow. Its feed reads the messages up to queueStart from the store instead.
 			if f.queue, f.queuedBytes = append(f.queue, m), f.queuedBytes+m.size; f.queuedBytes > maxQueuedBytes {
 				f.queue, f.queuedBytes, f.queueStart = nil, 0, maxPosition(f.queueStart, m.Position())
 			}

@@ -55,8 +55,8 @@ func TestFlagsAgreeWithPaths(t *testing.T) {
 			"Audit":        !changes || !privileged || o.Audit == operation.AuditAlways,
 			"Publishes":    o.PublishOnly == (o.Tag == "streams" && o.Right == operation.Write),
 			"Removes":      o.FreesStorage == (o.Class == operation.Writes && o.Method == "DELETE" || o.ID == "eraseSubject" || o.ID == "acknowledgeMessages"),
-			"Unmetered":    o.Unmetered == (o.Alone && o.Class != operation.Streams),
-			"WritesSystem": o.WritesSystem == (changes && system && !o.Data && o.ID != "validateKey"),
+			"Unmetered":    o.Unmetered == (o.Alone && o.Class != operation.Streams),                  // Alone: not for batches or background jobs
+			"WritesSystem": o.WritesSystem == (changes && system && !o.Data && o.ID != "validateKey"), // Data: it needs the fabric's contents
 		} {
 			if !agrees {
 				t.Errorf("%s: %s does not fit %s %s", o.ID, flag, o.Method, o.Path)

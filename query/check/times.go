@@ -79,7 +79,7 @@ func (c *checker) setShape(v *ast.Variable, shape value.Value) {
 
 // shapeOf returns the shape of a checked expression.
 func (c *checker) shapeOf(e ast.Expr) value.Value {
-	if !c.series {
+	if !c.series { // the query has named no time series so far
 		return value.Null()
 	}
 	switch e := e.(type) {
@@ -213,7 +213,7 @@ func (c *checker) aggregateShape(a ast.Aggregate) value.Value {
 		return value.Null()
 	}
 	arg := a.Arg
-	if list, ok := arg.(*ast.Array); ok && a.Wide {
+	if list, ok := arg.(*ast.Array); ok && a.Wide { // the aggregate has several arguments, packed into an array
 		arg = list.Items[0]
 	}
 	f, ok := fn.LookupAggregate(a.Func)

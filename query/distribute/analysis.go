@@ -124,7 +124,7 @@ func (a *analysis) mayScanUnknown(e ast.Expr) bool {
 		_, known := a.collectionName(c.Args[0])
 		return !known
 	}
-	return f != nil && callsByName(f)
+	return f != nil && callsByName(f) // CALL and APPLY may call any function
 }
 
 // isUnreplicated reports whether each location has its own rows of a collection, so that a member cannot read it for another location.
@@ -138,7 +138,7 @@ func (a *analysis) needsCoordinator(e ast.Expr) bool {
 			return true
 		}
 		named = a.resolve(c.Args[0])
-		if id, ok := named.(*ast.Call); ok && id.Name == "CONCAT" {
+		if id, ok := named.(*ast.Call); ok && id.Name == "CONCAT" { // as in DOCUMENT(CONCAT("collection/", key))
 			named = id.Args[0]
 		}
 	} else if _, ok := e.(*ast.CollectionRef); !ok {
@@ -173,6 +173,7 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 			return nil
 		}
 	}
+	// If the argument depends on a loop over a constant list, inspect it once for each item.
 	a.eachBinding(l.argument, func() {
 		ids, array := a.items(l.argument)
 		if l.array = l.array || array; !array {
@@ -180,8 +181,8 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 		}
 		for _, id := range ids {
 			v, known := a.constant(id)
-			name, key, whole := strings.Cut(v.Str(), "/")
-			if !whole {
+			name, key, isID := strings.Cut(v.Str(), "/")
+			if !isID {
 				name, key = named, v.Str()
 			}
 			l.collection = cmp.Or(l.collection, a.placedCollection(name))
@@ -192,6 +193,7 @@ func (a *analysis) lookupOf(e ast.Expr) *lookup {
 			}
 		}
 	})
+	// The keys count as complete only if the argument is always an array or always a single key.
 	if l.complete = l.complete && scalar != l.array; l.collection == nil {
 		return nil
 	}
@@ -229,6 +231,7 @@ func (a *analysis) touchesPlaced(ops ...ast.Operation) bool { return a.firstPlac
 // leakedKeyRegion returns a region other than here that has a key in ops and whose policy forbids sending that key out, or "".
 func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner string) {
 	var search func(v value.Value) bool
+	// The key of a regional row has the form REGION:KEY, and its _id has COLLECTION/ before that.
 	isKey := func(text string) bool {
 		prefix, rest, _ := strings.Cut(text, ":")
 		name := prefix[strings.LastIndexByte(prefix, '/')+1:]

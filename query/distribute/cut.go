@@ -36,7 +36,7 @@ func (c *cutter) cutBlock(b *ast.Block, fullCount bool) *ast.Block {
 	}
 	fullCount = fullCount && slices.ContainsFunc(ops, is[*ast.Limit])
 	if first := slices.IndexFunc(ops, func(o ast.Operation) bool { return c.touchesPlaced(o) }); first >= 0 && c.err == nil {
-		ops = cutLoop(ops, first, c, fullCount)
+		ops = cutLoop(ops, first, c, fullCount) // pushes what it can down into a regional part
 	}
 	if at := slices.IndexFunc(ops, is[*ast.Collect]); at >= 0 {
 		needed := uses(ops[at+1:]...)
@@ -59,13 +59,14 @@ func (c *cutter) staysInRegion(ops ...ast.Operation) bool {
 }
 
 // loopStaysInRegion is staysInRegion for the loop itself, without its expressions. It is true for an operation that is not a
-// loop. c.Confined means that the caller has restricted the query to one region.
+// loop. c.Confined means that the caller has restricted the query to one region. A loop is colocated if a filter ties its rows
+// to the region of an earlier row.
 func (c *cutter) loopStaysInRegion(o ast.Operation, following []ast.Operation) bool {
 	if loop, ok := o.(*ast.For); ok {
 		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following) // rowOf is nil unless the loop scans a placed collection
 	}
-	w := walkOf(o, c.analysis) // a graph traversal; followable if the edges from each vertex are global or all in one region
-	return (w.followable || c.Confined) && !w.local
+	w := walkOf(o, c.analysis)                      // a graph traversal; followable if the edges from each vertex are global or all in one region
+	return (w.followable || c.Confined) && !w.local // local means that an edge collection is not replicated
 }
 
 // sameEverywhere reports whether each region gets the same result for an operation, given the same variables.
@@ -92,7 +93,7 @@ func (h *hoister) define(let *ast.Let) ast.Expr {
 }
 
 func (h *hoister) hoist(e ast.Expr) ast.Expr {
-	if l := h.lookupOf(e); l != nil && l.complete {
+	if l := h.lookupOf(e); l != nil && l.complete { // a call of DOCUMENT whose keys are all known before the query runs
 		return h.hoistLookup(l)
 	}
 	s, ok := e.(*ast.Subquery)

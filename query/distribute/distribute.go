@@ -67,7 +67,7 @@ type Query struct {
 func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	a := newAnalysis(checked, cfg)
 	if !a.touchesPlaced(checked.Query.Body.Ops...) {
-		return nil, a.checkStepLimit()
+		return nil, a.checkStepLimit() // fails if the analysis has exceeded its work budget
 	}
 	q := &Query{analysis: a, checked: checked, body: normalize(checked.Query.Body, a), Writes: len(checked.Writes) > 0}
 	a.indexVariables(q.body.Ops...)
@@ -91,7 +91,8 @@ func Analyze(checked *check.Checked, cfg Config) (*Query, error) {
 	return q, nil
 }
 
-// mayRunIn reports whether a member of a region may get the whole text, and has all the data.
+// mayRunIn reports whether the unchanged query can run in a region. It must contain no key that may not leave another region.
+// Unless this location is a member, it must also need nothing that only the coordinator has, such as a local collection.
 func (q *Query) mayRunIn(name string) bool {
 	a := q.analysis
 	return a.leakedKeyRegion(name, q.checked.Query.Body.Ops...) == "" && a.checkStepLimit() == nil &&
@@ -130,7 +131,7 @@ func (q *Query) Cut() (*Plan, error) {
 	}
 	uniqueNames(q.body, c.analysis)
 	body := c.cutBlock(q.body, q.analysis.FullCount)
-	if name := c.firstPlaced(body.Ops...); name != "" {
+	if name := c.firstPlaced(body.Ops...); name != "" { // the final part would still read a placed collection
 		c.fail(refuse("the query would join %s across regions. Begin with the loop over the placed collection, and join other placed collections "+
 			"by key or placing field, as in FILTER o.customer == c._key; follow edges from the end that places them; or %s", name, regionHeaderHint))
 	}

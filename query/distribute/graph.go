@@ -53,7 +53,7 @@ func walkOf(o ast.Operation, a *analysis) walk {
 			w.perEdge, w.local = false, w.local || exists && isUnreplicated(c)
 			continue
 		}
-		field := placingField(c)
+		field := placingField(c) // the field whose value selects the region of an edge
 		w.placed, w.edges = c, append(w.edges, c.Placement)
 		w.followable = w.followable && is[*ast.Traversal](o) && // a path search also walks back from its target
 			(field == "_from" && edges.Direction == ast.Outbound || field == "_to" && edges.Direction == ast.Inbound)
@@ -61,7 +61,7 @@ func walkOf(o ast.Operation, a *analysis) walk {
 			w.start = name
 		}
 	}
-	if _, known := a.policies[w.start]; !known || !w.followable {
+	if _, known := a.policies[w.start]; !known || !w.followable { // a.policies has an entry for each of the query's regions
 		w.start = ""
 	}
 	return w

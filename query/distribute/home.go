@@ -25,9 +25,9 @@ func regionsTouched(body *ast.Block, a *analysis) []string {
 	f := footprint{a, map[string]bool{}}
 	eachOperation(body.Ops, f.addOperation)
 	ast.WalkBlock(body, nil, func(e ast.Expr) bool {
-		if a.mayScanUnknown(e) {
+		if a.mayScanUnknown(e) { // it may scan a collection that is named only at run time
 			f.addAll(nil)
-		} else if l := a.lookupOf(e); l != nil {
+		} else if l := a.lookupOf(e); l != nil { // a call of DOCUMENT on a collection that is partitioned by region
 			for _, key := range l.keys {
 				name, _ := l.collection.Placement.RegionOfKey(key.Str()) // no row has a key without a region
 				if _, exists := a.policies[name]; exists {
@@ -53,10 +53,12 @@ func (f footprint) addOperation(o ast.Operation, following []ast.Operation) {
 	switch o := o.(type) {
 	case *ast.For:
 		c := f.rowOf[o.Var]
+		// A loop adds nothing if its collection is not partitioned, or if a filter ties its rows to the region of an earlier row.
 		if c == nil || f.colocated(o, following) {
 			return
 		}
 		for _, r := range f.Regions {
+			// Prune a region if a filter after the loop is false for all of its rows.
 			if c.Placement.Includes(r.Name) && !slices.ContainsFunc(rowwisePrefix(following), conditionFolder{f.analysis, r.Name, o.Var}.rejectsAllRows) {
 				f.regions[r.Name] = true
 			}
@@ -81,6 +83,7 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 		return
 	}
 	p := c.Placement
+	// If target depends on a loop over a constant list, eachBinding tries each item of that list.
 	f.eachBinding(target, func() {
 		key := f.fieldOf(target, "_key")
 		if !insert && f.addKey(p, target) || f.addKey(p, key) || f.addPlacingField(p, target) {
@@ -107,8 +110,9 @@ func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 	return attribute(doc, name)
 }
 
-// addKey adds the region of a key, and reports whether the key determines one. It adds nothing for a key that comes from a row
-// that the query reads (see locator), because that read adds the region.
+// addKey adds the region of a key, and reports whether the key determines one. It adds nothing for a locator: a field of a row
+// that the query reads, whose value determines that row's region. The read adds that region. A locator's shards is 0 if its
+// value names the region, and otherwise the number of shards that it is hashed over.
 func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
 	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
 		return true

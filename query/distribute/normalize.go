@@ -25,7 +25,7 @@ func normalize(body *ast.Block, a *analysis) *ast.Block {
 	return &ast.Block{Pos: body.Pos, Ops: rewriteBlocks(ast.TransformAll(body.Ops, n.rewriteExpr), n.rewriteOperations)}
 }
 
-// uniqueNames renames variables, so that those of different blocks do not clash in the text of a regional part.
+// uniqueNames renames variables, so that those of different blocks do not clash in the query text that is sent to a region.
 func uniqueNames(body *ast.Block, a *analysis) {
 	clear(a.names)
 	eachOperation(body.Ops, func(o ast.Operation, _ []ast.Operation) {
@@ -35,6 +35,8 @@ func uniqueNames(body *ast.Block, a *analysis) {
 	})
 }
 
+// rewriteExpr turns an implicit scan of a placed collection, such as LENGTH(orders), into a subquery with a FOR. It returns nil
+// if e itself needs no rewrite.
 func (n normalizer) rewriteExpr(e ast.Expr) ast.Expr {
 	c, f := functionOf(e)
 	if f == nil {
@@ -50,6 +52,7 @@ func (n normalizer) rewriteExpr(e ast.Expr) ast.Expr {
 	args := slices.Clone(c.Args)
 	for i, arg := range args {
 		if named, ok := arg.(*ast.CollectionRef); ok && i == 0 && f.Reads {
+			// The function reads the collection itself, so its argument is a name and not a scan.
 			args[i] = literal(value.String(named.Collection.Name))
 		} else {
 			args[i] = ast.Transform(arg, n.rewriteExpr)
@@ -61,6 +64,7 @@ func (n normalizer) rewriteExpr(e ast.Expr) ast.Expr {
 	} else if placed != nil {
 		return n.expandSearch(c)
 	}
+	// LENGTH of a subquery becomes a count, if dropping the RETURN cannot change the outcome.
 	if s, ok := args[0].(*ast.Subquery); ok && f.Name == "LENGTH" && n.touchesPlaced(s.Body.Ops...) {
 		last := len(s.Body.Ops) - 1
 		if r, ok := s.Body.Ops[last].(*ast.Return); ok && !r.Distinct && repeatable(r) && !n.touchesPlaced(r) {
@@ -157,6 +161,8 @@ func (n normalizer) inline(loop *ast.For) []ast.Operation {
 	}
 	last := len(s.Body.Ops) - 1
 	r, ok := s.Body.Ops[last].(*ast.Return)
+	// Only operations that treat each row by itself are inlined, and LIMIT unless the caller wants the row count before the query's
+	// last LIMIT (FullCount).
 	if !ok || r.Distinct || slices.ContainsFunc(s.Body.Ops[:last], func(o ast.Operation) bool { return !rowwise(o) && (n.FullCount || !is[*ast.Limit](o)) }) {
 		return []ast.Operation{loop}
 	}

@@ -21,6 +21,7 @@ type locator struct {
 	optional bool // the row comes from a call of DOCUMENT, which may find nothing
 }
 
+// locatorOf returns the locator that e reads, if it reads one.
 func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 	field, ok := a.resolve(e).(*ast.Attribute)
 	if !ok {
@@ -30,7 +31,8 @@ func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 	of := a.resolve(field.Of)
 	if r, ok := of.(*ast.Ref); ok {
 		l.row, c = r.Var, a.rowOf[r.Var]
-	} else if found := a.lookupOf(of); found != nil {
+	} else if found := a.lookupOf(of); found != nil { // a call of DOCUMENT
+		// The document's region is known if its key is constant, or is itself a locator that names a region.
 		if key, ok := a.locatorOf(found.argument); found.complete || ok && key.shards == 0 {
 			l.row, l.optional, c = key.row, true, found.collection
 		}
@@ -42,6 +44,7 @@ func (a *analysis) locatorOf(e ast.Expr) (l locator, ok bool) {
 		return l, true
 	}
 	l.shards = c.Placement.Shards
+	// A field that is hidden from the caller reads as null, so it says nothing about the region.
 	return l, l.field == placingField(c) && (a.Hides == nil || !a.Hides(c.Name, l.field))
 }
 
@@ -214,6 +217,7 @@ func (f conditionFolder) hasForeignPrefix(field, text ast.Expr) bool {
 func (f conditionFolder) rejectsAllRows(o ast.Operation) bool {
 	filter, rejected := o.(*ast.Filter)
 	if rejected {
+		// If the condition depends on a loop over a known list, it must be false for every item.
 		f.eachBinding(filter.Cond, func() { rejected = rejected && isLiteralWithTruth(f.fold(filter.Cond), false) })
 	}
 	return rejected

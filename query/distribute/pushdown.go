@@ -48,7 +48,7 @@ func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Op
 	if len(c.parts) == maxParts {
 		c.fail(refuse("a query has at most %d independent reads of placed collections: combine them, or send several queries", maxParts))
 	}
-	p.addRequests()
+	p.addRequests() // generates the subquery for each region that can contribute rows
 	c.parts = append(c.parts, &p.part)
 	return append([]ast.Operation{&ast.For{Var: p.row, In: call(fn.Gather, literal(value.Int(int64(len(c.parts)-1))))}}, rest...)
 }
@@ -80,6 +80,8 @@ func (p *pushdown) isDrivingLoop(o ast.Operation) bool {
 	if loop, ok := o.(*ast.For); ok {
 		return p.rowOf[loop.Var] != nil
 	}
+	// A traversal qualifies if its start region is known, if each row comes from one placed edge, or if the caller has restricted
+	// the query to one region. It must not use unreplicated (local) edges.
 	w := walkOf(o, p.analysis)
 	return w.placed != nil && !w.local && (w.start != "" || w.perEdge || p.Confined)
 }
@@ -155,6 +157,7 @@ func (p *pushdown) readsPlaced(e ast.Expr) bool {
 func (p *pushdown) groupsWithinRegion(o ast.Operation) bool {
 	collect, ok := o.(*ast.Collect)
 	return ok && slices.ContainsFunc(collect.Groups, func(g ast.Group) bool {
+		// A locator is a field that determines the region of its row. It is optional if the row comes from a lookup that may find nothing.
 		l, ok := p.locatorOf(g.Expr)
 		return ok && !l.optional
 	})
@@ -236,6 +239,7 @@ func (p *pushdown) project(rest []ast.Operation) []ast.Operation {
 		p.columnAt[ast.String(k.Expr)] = i
 	}
 	distinct := false
+	// The regions evaluate a RETURN themselves if they can, unless it contains a document key that must not leave its region.
 	if r, ok := rest[0].(*ast.Return); ok && p.computable(r) && uses(r).Within(p.regional) && p.leakedKeyRegion("", r) == "" {
 		distinct, rest = r.Distinct, []ast.Operation{&ast.Return{Distinct: r.Distinct, Expr: p.column(r.Expr)}}
 	}

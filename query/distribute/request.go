@@ -14,7 +14,7 @@ import (
 // addRequests generates the subquery for each region (geo-partition) that can contribute rows, and prunes the other regions.
 func (p *pushdown) addRequests() {
 	for _, r := range p.Regions {
-		f := conditionFolder{analysis: p.analysis, region: r.Name}
+		f := conditionFolder{analysis: p.analysis, region: r.Name} // simplifies conditions for the rows of this region
 		if p.err != nil || p.startsElsewhere(r.Name) || slices.ContainsFunc(p.ops, f.rejectsAllRows) || slices.ContainsFunc(p.ops, f.lacksCollection) {
 			continue
 		}
@@ -23,6 +23,7 @@ func (p *pushdown) addRequests() {
 			continue
 		}
 		ops = p.withPrelude(ast.TransformAll(rewriteBlocks(ops, f.specialize), p.narrowParameter))
+		// A key must not leave its region unless that region's policy allows it.
 		if owner := p.leakedKeyRegion(r.Name, ops...); owner != "" {
 			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, regionHeaderHint))
 		}
@@ -59,8 +60,8 @@ func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bo
 		if !ok {
 			continue
 		}
-		following := rowwisePrefix(ops[i+1:])
-		feedsDriver := i < p.driver && p.driver <= i+len(following)
+		following := rowwisePrefix(ops[i+1:])                       // stops at the first operation that combines rows, such as COLLECT or LIMIT
+		feedsDriver := i < p.driver && p.driver <= i+len(following) // an item may be the start vertex of the driving traversal
 		filters := slices.DeleteFunc(slices.Clone(following), func(o ast.Operation) bool {
 			filter, ok := o.(*ast.Filter)
 			return !ok || !slices.Contains(p.sources(filter.Cond), loop.Var)
@@ -130,6 +131,8 @@ func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
 func render(name string, ops []ast.Operation, bind map[string]value.Value) Request {
 	used := map[string]value.Value{}
 	body := ast.RewriteBlock(&ast.Block{Ops: ops}, func(e ast.Expr) ast.Expr {
+		// The checker wraps values that are compared with the time of a time series in AS_TIME, and turns calls of JavaScript functions
+		// into SCRIPT(name, ...).
 		if x, ok := e.(*ast.Call); ok && x.Name == fn.AsTime {
 			return x.Args[0]
 		} else if ok && x.Name == fn.Script {

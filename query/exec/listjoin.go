@@ -12,7 +12,7 @@ import (
 // hashes once.
 type listTable struct {
 	t          *task
-	key, probe closure.Eval
+	key, probe closure.Eval  // compute the join key of an element and of an outer row
 	row        []value.Value // the scratch row on which key is evaluated
 	slot       int           // of the element in row
 
@@ -30,11 +30,11 @@ func (h *listTable) find(array value.Value, row []value.Value) []value.Value {
 	changed := !value.Identical(array, h.array)
 	h.array = array // so that the next value.Identical only has to compare pointers
 	if changed {
-		h.t.shrink(h.held)
+		h.t.shrink(h.held) // releases the memory charged for the old table
 		h.items, h.first, h.next, h.held = array.Items(), nil, nil, 0
 	}
 	items := h.items
-	if len(items) == 0 || h.t.step() != nil {
+	if len(items) == 0 || h.t.step() != nil { // step counts work, and fails once the query must stop
 		return nil
 	}
 	h.matches = h.matches[:0]
@@ -65,7 +65,7 @@ func (h *listTable) build() {
 		h.encoded = value.AppendKey(h.encoded[:0], h.keyOf(item))
 		bytes := int64(4)
 		if h.next[i] = h.first[string(h.encoded)]; h.next[i] == 0 {
-			bytes += int64(len(h.encoded) + seenBytes)
+			bytes += int64(len(h.encoded) + seenBytes) // seenBytes is the overhead of a map entry
 		}
 		h.first[string(h.encoded)] = int32(i + 1)
 		h.held += bytes

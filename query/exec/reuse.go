@@ -66,7 +66,7 @@ func (b *documentBuffer) reset() {
 // returnsDocuments reports whether a plan only reads an index and returns the documents as they are, up to a limit.
 func returnsDocuments(p *plan.Plan) bool {
 	result, ok := p.Root.(*plan.Return)
-	if !ok || len(p.Inline) > 0 {
+	if !ok || len(p.Inline) > 0 { // Inline has the subqueries within expressions
 		return false
 	}
 	below := result.Below
@@ -77,7 +77,7 @@ func returnsDocuments(p *plan.Plan) bool {
 	if !ok {
 		return false
 	}
-	_, once := index.Below.(*plan.Singleton)
+	_, once := index.Below.(*plan.Singleton) // no outer loop repeats the index scan
 	returned, ok := result.Expr.(*ast.Ref)
 	return once && ok && returned.Var == index.Fetch.Out
 }

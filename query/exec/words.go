@@ -26,6 +26,8 @@ func (s *scope) wordAccess(n *plan.Index, a plan.Access) (access, error) {
 // repeats reports whether the access can yield a document more than once.
 func (a *wordAccess) repeats() bool { return false }
 
+// open runs the search for one input row, and returns an iterator over the matching keys. x is the running index operator.
+// x.t.grown counts the bytes that its task has charged to the query's memory budget with growTransient.
 func (a *wordAccess) open(x *index, row []value.Value) (finder, error) {
 	before, limit := x.t.grown, 0
 	if a.limit != nil {
@@ -56,7 +58,7 @@ func (t *task) words(c *rows.Collection, x *rows.Index, query string, limit int)
 			if err != nil || !found {
 				return value.Null(), err
 			}
-			return extract.Extract(doc.Text, nil)[0], t.step()
+			return extract.Extract(doc.Text, nil)[0], t.step() // step counts work, and fails if the query must stop
 		},
 	})
 	if limit > 0 {

@@ -34,6 +34,7 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 			continue
 		}
 		for at, f := range w.filtersAbove(p, i) {
+			// Look for key == probe, where key reads only the loop variable, and probe reads only other variables.
 			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
 			// An earlier filter may guard against this one's warnings, so this one must be first or unable to warn.
 			if key != nil && (at == 0 || neverWarnsOrFails(f.Cond)) {
@@ -57,14 +58,14 @@ func (w rewriter) repeatsArray(p *Plan, i int, in ast.Expr) bool {
 		return false
 	}
 	for _, n := range slices.Backward(p.nodes[:i]) {
-		if slices.Contains(sets(n), v) {
+		if slices.Contains(sets(n), v) { // the array is assigned anew before each run of the loop
 			return false
 		}
 		if isLoop(n) {
 			return true
 		}
 	}
-	return p != w.whole
+	return p != w.whole // w.whole is the top-level plan; a subquery may run repeatedly
 }
 
 // pushFilters moves filters on the rows of a subquery into it, where they can run before its sorts and groups.
@@ -131,7 +132,8 @@ func pushFilter(sub *Plan, row *ast.Variable, cond ast.Expr) bool {
 }
 
 // onlyCompares reports whether a condition has the same result for values that DISTINCT treats as equal, such as [] and [null].
-// Op.Turned, the mirrored operator, is nonzero only for comparisons.
+// A cheap operand is a literal, a parameter or an attribute path. Op.Turned, the mirrored operator, is nonzero only for
+// comparisons.
 func onlyCompares(cond ast.Expr) bool {
 	x, ok := cond.(*ast.Binary)
 	return ok && cheap(x.L) && cheap(x.R) && (x.Op.Turned() != 0 || x.Op == ast.OpIn && len(uses(x.R)) == 0)

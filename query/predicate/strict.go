@@ -27,7 +27,7 @@ func (s strictRewriter) truthTest(e ast.Expr, want bool) ast.Expr {
 		if e.Op == ast.OpAnd || e.Op == ast.OpOr {
 			op := e.Op
 			if !want {
-				op = ast.OpAnd + ast.OpOr - op
+				op = ast.OpAnd + ast.OpOr - op // De Morgan: swaps AND and OR
 			}
 			return &ast.Binary{Pos: e.Pos, Op: op, L: s.truthTest(e.L, want), R: s.truthTest(e.R, want)}
 		}
@@ -49,7 +49,7 @@ func (s strictRewriter) truthTest(e ast.Expr, want bool) ast.Expr {
 		out = &ast.Binary{Pos: e.At(), Op: ast.OpAnd, L: noNulls, R: out}
 	}
 	if s.checkTypes {
-		out = and(out, s.strictFilters(typeGuard(e, want)))
+		out = and(out, s.strictFilters(typeGuard(e, want))) // the guard tests the operands' types
 	}
 	for _, x := range slices.Backward(s.appendRequired(e, needs)) {
 		notNull := &ast.Binary{Pos: e.At(), Op: ast.OpNotEqual, L: s.strictFilters(x), R: &ast.Literal{Pos: e.At(), Value: value.Null()}}
@@ -104,7 +104,7 @@ func expandInList(e *ast.Binary) (out ast.Expr) {
 	return out
 }
 
-// strictFilters makes the filters of expansions strict.
+// strictFilters applies truthTest to the filters of array expansions, such as list[* FILTER ...].
 func (s strictRewriter) strictFilters(e ast.Expr) ast.Expr {
 	s.checkTypes = false // the guard of the whole expansion covers its filter
 	return ast.Rewrite(e, func(x ast.Expr) ast.Expr {

@@ -118,7 +118,8 @@ func textGuard(text, pattern ast.Expr) ast.Expr {
 	return and(call(fn.Comparable, text, sample), call(fn.Comparable, pattern, sample))
 }
 
-// expansionGuard requires the guards of the parts of an expansion for every element that reaches them.
+// expansionGuard covers an array expansion, Of[* FILTER Filter RETURN Return].Then. It requires the guard of each clause for
+// every element that reaches that clause.
 func expansionGuard(e *ast.Expansion) ast.Expr {
 	out := and(guard(e.Of), and(guard(e.Offset), guard(e.Count)))
 	every := func(each ast.Expansion) {

@@ -41,6 +41,7 @@ func (t Target) PreviewCreation(ctx context.Context, p *project.Project) ([]clie
 	if IsUnsupported(err) {
 		return nil, err
 	}
+	// A fabric is empty if no project was applied to it and it has no objects that were created by other means (Unmanaged).
 	if err != nil || status.State != "none" || len(status.Unmanaged) > 0 {
 		changes[0].Details = []string{"with everything that the project declares", "only the form of the files was checked; for all checks, run selvedge fabric create first"}
 		return changes, nil

@@ -35,6 +35,7 @@ func Export(definition []byte, fabric string) (Files, error) {
 	if err != nil {
 		return nil, fmt.Errorf("definition: %w", err)
 	}
+	// Escape "${" in the settings where loading the project would expand it as a variable.
 	e := &exporter{manifest: rewriteExpandable(decoded, escapeReferences), files: Files{}, exactPaths: map[string]string{}}
 	if fabric != "" {
 		e.manifest["fabric"] = fabric
@@ -84,7 +85,8 @@ func (e *exporter) addRenamed(folder, name, extension string, content []byte) st
 	}
 }
 
-// exportSource moves the source text of an object into a file. A source that no file can represent stays in the manifest.
+// exportSource moves the source text of an object into a file. A source that no file can represent stays in the manifest. The
+// option "verbatim" keeps the file from being converted or bundled when the project is loaded.
 func (e *exporter) exportSource(kind sourceKind, name string, options object) {
 	source, ok := options[kind.sourceField].(string)
 	content, extension := []byte(source), kind.extensions[0]
@@ -102,6 +104,7 @@ func (e *exporter) exportSource(kind sourceKind, name string, options object) {
 	delete(options, kind.sourceField)
 	delete(options, "language")
 	file := kind.section + "/" + name + extension
+	// A companion file is named like a test, documentation or type declarations, and would not be loaded as a source.
 	if strings.Contains(name, "/") || isCompanion(file) || !e.add(file, content) {
 		file = e.addRenamed(kind.section, name, extension, content)
 		options["file"] = file

@@ -18,6 +18,7 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 	}
 	r := p.newRun(table)
 	r.Counts, r.sequence, r.lastID = old.Counts, old.sequence, old.lastID
+	// Carry over the watermark and the progress that all inputs share. The loop then copies the clocks of each input that remains.
 	r.clocks.combinedWatermark, r.clocks.floor, r.clocks.completeUpto, r.clocks.firstUpto = old.clocks.combinedWatermark, old.clocks.floor, old.clocks.completeUpto, old.clocks.firstUpto
 	for input, s := range p.Inputs {
 		oldInput := previous.matchInput(s)
@@ -31,14 +32,14 @@ func (p *Plan) OpenFrom(previous *Plan, table *state.Table, stored []byte) (*Run
 			}
 		}
 	}
-	kept := p.matchQueries(previous)
+	kept := p.matchQueries(previous) // for each new query, the index of the old one whose state it keeps
 	for oldIndex := range old.chains {
 		from := &old.chains[oldIndex]
 		if i := slices.Index(kept, oldIndex); i >= 0 {
 			r.chains[i].id = from.id
 			r.chains[i].build(r, &p.queries[i])
 			r.chains[i].readWatermarks(newDecoder(from.appendWatermarks(nil)))
-		} else if from.id != 0 {
+		} else if from.id != 0 { // a stateless query has the id 0
 			from.drop(table)
 		}
 	}

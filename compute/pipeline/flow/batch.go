@@ -102,8 +102,9 @@ func (s *batches) drain(b batch, from []byte, stop func() bool) (next []byte, do
 	return next, done
 }
 
+// advance releases the postponed batches in order. It returns false if the step reaches its size limits first.
 func (s *batches) advance() bool {
-	return s.full.Fire(never, func(number int64, part, cell []byte) bool {
+	return s.full.Fire(never, func(number int64, part, cell []byte) bool { // never is the largest time, so all timers are due
 		s.restorePartitionKey(part)
 		dec := s.decode(cell)
 		b := dec.batch()
@@ -115,6 +116,7 @@ func (s *batches) advance() bool {
 	})
 }
 
+// deadline returns the watermark at which advance has work. A postponed batch is due at once.
 func (s *batches) deadline() int64 {
 	if _, waiting := s.full.Next(); waiting {
 		return math.MinInt64
@@ -138,12 +140,12 @@ func newBatchWindow(g windowBase) *batchWindow {
 }
 
 func (o *batchWindow) processRow(_ int, row []value.Value, m eventMeta) {
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // computes o.scope and the arguments of the aggregates
 		return
 	}
 	b := o.batches.open(m.Time)
 	cell, _ := o.table.Get(o.batches.memberKey(b, o.scope))
-	if cell = o.update(cell, m); cell != nil {
+	if cell = o.update(cell, m); cell != nil { // nil if the row would exceed the state's size limit
 		o.table.Put(o.batches.memberKey(b, o.scope), cell)
 		b.last = max(b.last, m.Time)
 		o.batches.countRow(b, o.q.Window.Size)

@@ -70,7 +70,7 @@ func (c *partialMatch) tooEarly(p *pipeline.Pattern, at int64) bool {
 		case c.stage == 1 && p.Stages[0].Max == 0:
 			return at < c.firstTime
 		}
-		return at < c.Time-c.gap
+		return at < c.Time-c.gap // gap is the time between the match's last two rows
 	}
 	return at < c.Time
 }
@@ -118,6 +118,7 @@ func (o *branchingPattern) processRow(port int, row []value.Value, m eventMeta) 
 			o.drop(c)
 		}
 	}
+	// Without EVERY, an existing match blocks a new one. canBegin first lets expire drop it if it has exceeded WITHIN.
 	if mayStartMatch && o.r.rowErr == nil && o.canBegin(expire) {
 		o.begin(from, row, m)
 	}
@@ -145,7 +146,7 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 			return false
 		}
 	}
-	list, _ := o.listOf(0, field, row, s.First)
+	list, _ := o.listOf(0, field, row, s.First) // the matches with the row's join key, or all of them if field is nil
 	o.eachMatch(list, func(c *partialMatch) {
 		before := c.stage
 		if passAbsences(q, c, m.Time, len(stages)-1); c.stage != before {
@@ -175,6 +176,7 @@ func (o *branchingPattern) offer(stage int, row []value.Value, m eventMeta) (tak
 // After false the match must not be stored.
 func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value, m eventMeta) bool {
 	s := &o.q.Pattern.Stages[stage]
+	// c.row holds the fields of all stages, followed by the event time. This stage's fields start at s.First.
 	fields := c.row[s.First : s.First+len(s.From.Fields)]
 	copy(fields, row)
 	c.row[len(c.row)-1] = row[len(row)-1]
@@ -184,7 +186,7 @@ func (o *branchingPattern) extend(c *partialMatch, stage int, row []value.Value,
 	if s.Absent > 0 || s.Never {
 		return true
 	}
-	if s.Max > 0 {
+	if s.Max > 0 { // a repeated stage also keeps an array of all its rows, after its fields
 		members := make([]value.Member, len(fields))
 		for i, f := range s.From.Fields {
 			members[i] = value.Member{Name: f.Name, Value: fields[i]}

@@ -37,6 +37,8 @@ func TestClauseExamples(t *testing.T) {
 	}
 }
 
+// runExample returns the output rows for the events. Each step is one transaction; upto is the time up to which the input is
+// complete, or 0 if that is unknown. With restartEach, the state is reloaded from the store after each step.
 func runExample(t *testing.T, plan *flow.Plan, events []flow.Event, restartEach bool) (rows []string) {
 	run, tables := newCellRun(t, plan, nil), map[string]value.Value{"press": mustParse(t, `{"_key": "press", "most": 10, "readings": 7}`)}
 	step := func(upto int64, events ...flow.Event) {

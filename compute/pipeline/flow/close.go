@@ -15,9 +15,9 @@ func (r *Run) advance() (done bool) {
 		return true
 	}
 	c.combinedWatermark = max(c.combinedWatermark, c.watermark(r.plan.allInputs))
-	for i := range r.chains {
+	for i := range r.chains { // a chain is the operators of one query
 		watermark := c.combinedWatermark
-		if !r.version1 && len(r.chains[i].all) > 0 {
+		if !r.version1 && len(r.chains[i].all) > 0 { // state format 1 has one watermark for all queries
 			watermark = c.watermark(r.plan.queries[i].upstream)
 		}
 		for _, op := range r.chains[i].all {
@@ -40,7 +40,7 @@ func catchUp(op operator) (done bool) {
 // updateDeadline computes r.untilDue in advance, because MillisUntilDue is called between steps, when the state table cannot be read.
 func (r *Run) updateDeadline() {
 	r.untilDue = never
-	if _, found := droppedRanges(r.table).Next(); found {
+	if _, found := droppedRanges(r.table).Next(); found { // the state of a dropped query has yet to be deleted
 		r.untilDue = 1
 	}
 	for i := range r.chains {
@@ -51,7 +51,7 @@ func (r *Run) updateDeadline() {
 		for _, op := range r.chains[i].all {
 			switch at, now := op.deadline(), r.clocks.slowest(from); {
 			case at == never:
-			case op.base().pending || now == unset:
+			case op.base().pending || now == unset: // the operator has work left, or its inputs have no event time yet
 				r.untilDue = 1
 			default:
 				const maxWaitMillis = 1 << 40 // callers convert the result to nanoseconds

@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
+// mixedStream2 declares the stream s (p, k, v) in version 2 of the pipeline language.
 const mixedStream2 = "@App:language('2') " + mixedStream
 
-// redeploy continues with another program.
+// redeploy switches the test pipeline to another program, which takes over the stored state.
 func (c *cellRun) redeploy(program string) {
 	next := compile(c.t, program)
 	run, err := next.OpenFrom(c.plan, c.table, c.Header())
@@ -24,7 +25,8 @@ func (c *cellRun) redeploy(program string) {
 	c.Run, c.plan = run, next
 }
 
-// wantAtEnd runs events to the end of time, and compares their rows.
+// wantAtEnd processes events, closes all windows, and compares the output rows. The first argument of do is the time up to
+// which the input is complete. No event may be late or fail.
 func (c *cellRun) wantAtEnd(want string, events ...flow.Event) {
 	c.t.Helper()
 	if got := strings.Join(c.do(endOfTime, events...), " "); got != want || c.Late > 0 || len(c.faults) > 0 {

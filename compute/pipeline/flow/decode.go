@@ -9,10 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// decode turns an event into a row of its input, and returns its event time.
+// decode turns an event into a row of its input, and returns its event time, which it also stores in the row's last column.
 func (e *Event) decode(input *pipeline.Stream, row []value.Value) (at int64, hasRow bool, err error) {
-	at = cmp.Or(e.Time, e.At)
-	if hasRow, err = e.decodeFields(input, row); hasRow && input.Time >= 0 {
+	at = cmp.Or(e.Time, e.At)                                                // the publish time, unless the message has an event time
+	if hasRow, err = e.decodeFields(input, row); hasRow && input.Time >= 0 { // input.Time is the index of the timestamp field, if any
 		at, err = eventTime(row[input.Time], at)
 	}
 	if last, ok := row[len(row)-1].Int64(); !ok || last != at { // a number takes an allocation, and many events share their time
@@ -48,7 +48,7 @@ func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow 
 	if err != nil {
 		return false, fmt.Errorf("the message is not JSON: %w", err)
 	}
-	if input.ChangesOf != "" {
+	if input.ChangesOf != "" { // the input is the change stream of a collection
 		if v, hasRow = v.Get("after"); !hasRow {
 			return false, nil
 		}
@@ -57,7 +57,7 @@ func (e *Event) decodeFields(input *pipeline.Stream, row []value.Value) (hasRow 
 		return false, fmt.Errorf("the message is %s, want an object with the fields of %s", v.Kind(), input.Name)
 	}
 	for i, f := range input.Fields {
-		if input.Topic.Sets(i) {
+		if input.Topic.Sets(i) { // Match has filled this field from the topic
 			continue
 		}
 		x, _ := v.Get(f.Name)

@@ -29,7 +29,7 @@ func droppedRanges(table *state.Table) state.Timers { return state.NewTimers(tab
 // drop schedules the removal of a query's cells.
 func (c *chain) drop(table *state.Table) {
 	for _, op := range c.all {
-		if _, ok := op.(previewer); ok {
+		if _, ok := op.(previewer); ok { // a window that can emit provisional rows, which it stores under previewSpace
 			droppedRanges(table).Insert(retractPhase, op.base().key(previewSpace), nil)
 		}
 	}
@@ -40,7 +40,7 @@ func (c *chain) drop(table *state.Table) {
 // New events wait until it is done, because the old cells count towards Run.MaxBytes.
 func removeDropped(r *Run) (done bool) {
 	ranges := droppedRanges(r.table)
-	return ranges.Fire(deletePhase, func(phase int64, prefix, resumeAt []byte) bool {
+	return ranges.Fire(deletePhase, func(phase int64, prefix, resumeAt []byte) bool { // visits the queued ranges of both phases
 		from, to, finished := slices.Concat(prefix, resumeAt), state.PrefixEnd(prefix), true
 		r.table.Scan(from, to, func(key, cell []byte) bool {
 			if r.stepFull() {

@@ -13,11 +13,12 @@ func TestARestartedQueryRetractsItsProvisionalRows(t *testing.T) {
 	for seed, window := range []string{"TUMBLING_TIME(50 ms)", "HOPPING_TIME(150 ms, 50 ms)"} {
 		program := "@App:provisional('1 sec') " + twoStreams + "INSERT INTO o SELECT k, sum(v) AS v FROM s WINDOW " + window + " GROUP BY k;"
 		c := newArrivalCheck(t, program, uint64(seed))
-		c.deliver(c.events, 1, 9000)
+		c.deliver(c.events, 1, 9000) // at 9000 ms the input is complete only up to 1 ms, so all windows stay open
 		c.redeploy(strings.Replace(program, "sum", "max", 1))
 		c.commit()
 		c.redeploy(twoStreams + countQuery) // before the previous deployment has processed anything
 		c.deliver(nil, 1, 9000)
+		// No final row may appear, and no provisional row may be left unretracted.
 		if err := c.compare(nil); err != nil || len(c.rows) == 0 || c.store.Len() > 0 {
 			t.Errorf("%s: %v, with %d rows and %d cells", window, err, len(c.rows), c.store.Len())
 		}
@@ -32,6 +33,7 @@ func TestADroppedQueryIsDeletedInSteps(t *testing.T) {
 	c.do(0, deviceEvents(groups, 1, 1, "")...)
 	c.store.scanned = 0
 	c.redeploy(mixedStream + countQuery)
+	// Overdue ends the step, which is one transaction, after about perStep cells.
 	if out := c.Do(&flow.Step{Overdue: func() bool { return c.store.scanned > perStep }}); !out.More || c.store.scanned > 3*perStep {
 		t.Errorf("one step scans %d cells, and leaves more: %t", c.store.scanned, out.More)
 	}

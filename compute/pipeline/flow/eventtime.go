@@ -12,7 +12,7 @@ import (
 type eventTimePlan struct {
 	upstream  upstream
 	ports     map[int][]streamReader // its readers, grouped by stream; the key is the streamReader.stage of a group's first reader
-	rowID     []byte                 // the Run.rowID of its results, if it is stateful
+	rowID     []byte                 // breaks ties between its results and other rows of the same time, if it is stateful
 	language2 bool                   // the program uses version 2 of the pipeline language
 	reorders  bool                   // a reorder buffer feeds its first operator in event-time order
 }
@@ -31,7 +31,8 @@ func (u *upstream) add(other upstream) {
 
 var errNothingProvisional = errors.New("@App:provisional needs a tumbling or hopping window without OUTPUT that writes a stream of the fabric: add one, or leave the annotation out")
 
-// planEventTime sets the eventTimePlan of all queries.
+// planEventTime sets the eventTimePlan of all queries. It fails if the program asks for provisional rows and no query can emit
+// them (canPreview). These are early results of a window whose watermark is held back by an unreachable location.
 func (p *Plan) planEventTime() error {
 	for i, readers := range p.inputReaders {
 		p.allInputs.inputs = append(p.allInputs.inputs, i)
@@ -46,7 +47,7 @@ func (p *Plan) planEventTime() error {
 		q.language2, q.rowID = p.Program.Language == 2, appendOrdered([]byte{computedRow}, uint64(i))
 		p.addUpstream(q.downstream, q.upstream)
 		for _, readers := range q.ports {
-			p.addUpstream(readers[0].faults, q.upstream)
+			p.addUpstream(readers[0].faults, q.upstream) // these read the error stream, which gets the rows on which q fails
 		}
 		anyProvisional = anyProvisional || q.canPreview()
 	}
@@ -56,7 +57,8 @@ func (p *Plan) planEventTime() error {
 	return nil
 }
 
-// addUpstream records that the readers of a stream get rows from upstream.
+// addUpstream records that the readers of a stream get rows from upstream. A reader is one input of a query, and its stage says
+// which: for example a side of a join, or an element of a pattern.
 func (p *Plan) addUpstream(readers []streamReader, from upstream) {
 	for len(readers) > 0 {
 		q, n := &p.queries[readers[0].query], 1
@@ -84,7 +86,7 @@ func (p *Plan) planReordering() {
 	for i := len(p.queries) - 1; i >= 0; i-- {
 		q := &p.queries[i]
 		if !q.language2 {
-			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // such a pattern waits for the watermark anyway
+			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // a pattern that ends in NOT ... FOR waits for the watermark anyway
 		} else {
 			after := orderRequirement{immediate: q.Into.Output}
 			for _, reader := range q.downstream {
@@ -104,7 +106,7 @@ func (q *query) inputRequirement(downstream orderRequirement) (d orderRequiremen
 	}
 	switch w := q.Window; {
 	case w == nil:
-	case w.Kind == pipeline.Running && !q.Ordered:
+	case w.Kind == pipeline.Running && !q.Ordered: // a running aggregate over all rows so far
 		reorders = d.deterministic && !d.immediate
 		d.ordered = reorders
 	case w.Kind == pipeline.Tumbling || w.Kind == pipeline.Hopping || w.Kind == pipeline.Session:

@@ -66,19 +66,19 @@ func (o *expiringWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if o.q.unique != nil {
 		e.unique = o.q.appendKey(o.appendPartitionKey(nil), o.q.unique(o.r.env, row))
 	}
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // computes the group key and the arguments of the aggregates
 		return
 	}
 	switch e.scope = bytes.Clone(o.scope); {
 	case m.Time < o.watermark:
 		o.r.countLate()
-	case !o.encodeRow():
+	case !o.encodeRow(): // the state has no room for the row
 	case o.q.ignoresTime():
 		o.arrive(e, m)
 	default:
 		o.cell = append(appendMeta(e.append(o.cell[:0]), m), o.encoded...)
 		if o.timeline.Insert(m.Time, appendOrdered([]byte{arrival}, o.r.nextSequence()), o.cell); m.Time == o.watermark {
-			o.wake()
+			o.wake() // schedules advance, although the watermark has not moved
 		}
 	}
 }
@@ -129,7 +129,7 @@ func (q *rowQueue) entryKey(position uint64) []byte {
 
 func (o *expiringWindow) queueOf(scope []byte) rowQueue {
 	if o.q.Window.Shared {
-		scope = scope[:bytes.IndexByte(scope, 0)+1]
+		scope = scope[:bytes.IndexByte(scope, 0)+1] // keeps only the key of PARTITION WITH
 	}
 	q := rowQueue{key: slices.Concat(o.key(lengthSpace), scope)}
 	cell, found := o.table.Get(q.key)
@@ -190,14 +190,14 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 	o.retractRow(x, 0)
 	o.unlink(x)
 	if o.storeGroup(); o.q.Window.Events != pipeline.CurrentEvents {
-		m.Depth = max(m.Depth, x.Depth)
+		m.Depth = max(m.Depth, x.Depth) // how many pipelines the events have passed through
 		o.emitFrame(x, m)
 	}
 }
 
 func (o *expiringWindow) advance() bool {
 	return o.timeline.Fire(o.watermark, func(at int64, _, cell []byte) bool {
-		if o.r.stepFull() {
+		if o.r.stepFull() { // the current transaction has reached its size limits
 			return false
 		}
 		dec := o.decode(cell)

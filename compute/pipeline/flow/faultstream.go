@@ -10,7 +10,7 @@ import (
 // (pipeline.Stream.Faults). The row gets the error text as its field _error. Run.Do reports a Fault only if one of those
 // queries fails too.
 func (reader *streamReader) sendToFaultStream(r *Run, row []value.Value, m eventMeta) {
-	fault := slices.Insert(slices.Clip(row), len(row)-1, value.String(r.rowErr.Error()))
-	r.allocated = 0
+	fault := slices.Insert(slices.Clip(row), len(row)-1, value.String(r.rowErr.Error())) // the event time stays the last value
+	r.allocated = 0                                                                      // the new row gets its own memory budget
 	r.fanOut(reader.faults, fault, m)
 }

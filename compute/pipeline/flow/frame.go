@@ -170,8 +170,8 @@ func (o *frames) accumulate(x linkedRow, weight int64) {
 	dec := o.decode(x.args)
 	for i := range o.group.aggregates {
 		switch t, v := &o.group.aggregates[i], dec.value(); {
-		case !t.accepts(v) || t.storage == inList:
-		case t.storage == inSet:
+		case !t.accepts(v) || t.storage == inList: // emitFrame builds lists from the rows of the frame
+		case t.storage == inSet: // t.items has one state entry for each distinct value
 			for _, member := range t.members(v) {
 				t.items.addWeighted(&o.operatorBase, member, weight)
 			}
@@ -189,13 +189,14 @@ func (o *frames) accumulate(x linkedRow, weight int64) {
 // emitFrame emits the group's result after the row current has entered or left the frame.
 func (o *frames) emitFrame(current linkedRow, m eventMeta) {
 	m.Depth = uint8(max(int(m.Depth), len(o.depths)-1))
+	// A failure here is reported for the emitted row, and does not fail the current input event.
 	o.r.isolateFaults(m.Depth, func() {
 		row, first := o.results(&o.group), o.row(o.first)
 		for i, f := range o.functions {
 			switch result := &row[len(o.q.keys)+i]; {
 			case f.kind == aggregate.First && first.id != 0:
 				*result = o.argumentAt(first, i)
-			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && current.id == o.last:
+			case o.q.Window.Aggregates[i].Kind == pipeline.OwnValue || f.kind == aggregate.Last && current.id == o.last: // OwnValue is the argument of the entering or leaving row
 				*result = o.argumentAt(current, i)
 			case f.kind == aggregate.Last && o.last != 0:
 				*result = o.argumentAt(o.row(o.last), i)

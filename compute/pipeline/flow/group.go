@@ -95,9 +95,9 @@ type windowBase struct {
 
 func newWindowBase(base operatorBase) windowBase {
 	w := base.q.Window
-	base.lag += base.q.patternLag
+	base.lag += base.q.patternLag // rows from a pattern arrive late, so the window's watermark trails by that much
 	o := windowBase{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
-	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
+	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running // reorders means that a buffer sorts the input by event time
 	for _, call := range w.Aggregates {
 		f := aggregateFuncs[call.Kind]
 		f.takesNulls = f.takesNulls || call.Arg == nil
@@ -183,7 +183,7 @@ func (o *windowBase) fits(g *group, isNew bool) bool {
 		switch t := &g.aggregates[i]; {
 		case t.storage != inAccumulator:
 			growth += t.items.growth(&o.operatorBase, t.aggregateFunc, v)
-		case !t.kind.Invertible() && v.Kind() >= value.KindString:
+		case !t.kind.Invertible() && v.Kind() >= value.KindString: // min, max, first and last store a value of variable size
 			growth += v.Memory() - t.accumulator.Result().Memory()
 		}
 	}

@@ -39,6 +39,7 @@ func (o *hoppingWindow) paneKey(pane int64, scope []byte) []byte {
 	return append(state.AppendTime(o.key(groupSpace), pane), scope...)
 }
 
+// firstKey returns the state key that a row will read, so that it can be prefetched.
 func (o *hoppingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 	o.evaluateScope(row)
 	return o.paneKey(o.q.periodNumber(at), o.scope)
@@ -60,7 +61,7 @@ func (o *hoppingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 	before, found := o.table.Get(o.paneKey(pane, o.scope))
 	cell := o.update(before, m)
-	if cell == nil {
+	if cell == nil { // the row would exceed the state's size limit
 		return
 	}
 	if o.table.Put(o.paneKey(pane, o.scope), cell); found {
@@ -68,7 +69,7 @@ func (o *hoppingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 	if _, known := o.panes.Get(pane, nil); !known {
 		if o.panes.Insert(pane, nil, nil); pane < open {
-			o.putPosition(closedSpace, groupPosition{window: open})
+			o.putPosition(closedSpace, groupPosition{window: open}) // a late pane must not reopen closed windows
 		}
 	}
 }
@@ -107,6 +108,7 @@ func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(c
 	return done
 }
 
+// advance emits the windows that the watermark has closed, starting at the stored window and group. It returns false if the step ends first.
 func (o *hoppingWindow) advance() bool {
 	for o.deadline() <= o.watermark {
 		at, previewed := o.position(closedSpace), o.previews.exist()
@@ -114,7 +116,7 @@ func (o *hoppingWindow) advance() bool {
 		done := o.eachGroup(&at, panes, func(cells []*rangeCursor) {
 			first := len(o.r.out.Rows)
 			if o.emitGroup(at, cells); previewed {
-				o.previews.finalize(at, first)
+				o.previews.finalize(at, first) // replaces or retracts the group's early result
 			}
 			if oldest := panes[cells[0].index]; oldest+o.panesPerWindow-1 == at.window {
 				o.deleteItems(o.load(cells[0].cell))
@@ -125,7 +127,7 @@ func (o *hoppingWindow) advance() bool {
 			return false
 		}
 		o.previews.forgetUpto(at.window)
-		o.panes.Fire(at.window-o.panesPerWindow, func(int64, []byte, []byte) bool { return true })
+		o.panes.Fire(at.window-o.panesPerWindow, func(int64, []byte, []byte) bool { return true }) // removes the timers of panes that no open window includes
 		if _, left := o.panes.Next(); !left {
 			o.table.Delete(o.key(closedSpace))
 		}
@@ -133,6 +135,7 @@ func (o *hoppingWindow) advance() bool {
 	return true
 }
 
+// preview emits early results, once for each group, for the open windows that a watermark at mark would close.
 func (o *hoppingWindow) preview(mark int64) (done bool) {
 	at := o.position(previewedSpace)
 	at.skipTo(o.firstOpen(o.watermark))
@@ -153,7 +156,7 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 	for n, c := range cells {
 		dec := o.decode(c.cell)
 		o.read(&dec, &o.pane)
-		g.depth = max(g.depth, o.pane.depth)
+		g.depth = max(g.depth, o.pane.depth) // the number of pipelines that the rows have passed through
 		for i := range g.aggregates {
 			if t := &o.pane.aggregates[i]; t.storage == inAccumulator {
 				g.aggregates[i].accumulator.Merge(&t.accumulator)
@@ -197,13 +200,14 @@ func (o *hoppingWindow) combine(f aggregateFunc, panes []items) value.Value {
 		distinct++
 		return !f.unnests || add(value.Lazy(member))
 	})
-	if !f.unnests {
+	if !f.unnests { // a distinct count, as opposed to a union of lists
 		return value.Int(distinct)
 	}
 	slices.SortStableFunc(all, value.Compare)
 	return value.OwnItems(all)
 }
 
+// deadline returns the watermark at which the next window with rows closes.
 func (o *hoppingWindow) deadline() int64 {
 	first, ok := o.panes.Next()
 	if !ok {

@@ -14,7 +14,7 @@ import (
 // operator is a stateful part of a query. Its state is its watermark and its cells, the entries of the state table under its
 // prefix; its other fields are buffers. Queries form no cycles, so an operator never receives a row that it has emitted.
 type operator interface {
-	// processRow handles one input row, which is valid during the call. For a pattern or join, port is the streamReader.stage.
+	// processRow handles one input row, which is valid during the call. port is the index of the pattern element or join side that receives it.
 	processRow(port int, row []value.Value, m eventMeta)
 	// advance fires the timers that are due at the operator's watermark. It returns false if the step (one transaction) reaches its size limits first.
 	advance() (done bool)
@@ -117,7 +117,7 @@ type chain struct {
 	id           uint64   // stays the same when the program is deployed again; 0 for a query without state
 	source       operator // a pattern, or a join of streams
 	window       operator
-	rate         operator
+	rate         operator   // limits the output rate: OUTPUT ... EVERY
 	all          []operator // in the order in which rows pass them
 	partitionKey []byte     // a buffer for Run.partitionKey
 }
@@ -128,7 +128,7 @@ func (c *chain) prefix() []byte { return binary.AppendUvarint(nil, c.id) }
 // build creates the operators.
 func (c *chain) build(r *Run, q *query) {
 	switch {
-	case q.isBranching:
+	case q.isBranching: // a partial match can continue in several ways
 		c.source = newBranchingPattern(newOperatorBase(r, q, sourceSlot))
 	case q.Pattern != nil:
 		c.source = newPattern(newOperatorBase(r, q, sourceSlot))
@@ -162,7 +162,7 @@ func newWindow(g windowBase) operator {
 	case pipeline.Session:
 		return newSessionWindow(g)
 	}
-	if tracksDepartures(g.q.Window) {
+	if tracksDepartures(g.q.Window) { // a sliding window that must act on each row that leaves it
 		return newExpiringWindow(g)
 	}
 	return newSlidingWindow(g)

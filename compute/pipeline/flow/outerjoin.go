@@ -31,13 +31,14 @@ func (o *streamJoin) unmatchedTimer(side int, number uint64, at int64) (due int6
 // trackPartners updates the unmatched rows after the current row has found its partners. number is 0 if that row is not buffered.
 func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	for i := 0; i < len(o.partners) && o.waitsForPartner(1-side); i++ {
-		o.unmatched.Cancel(o.unmatchedTimer(1-side, o.partners[i].number, o.partners[i].Time))
+		o.unmatched.Cancel(o.unmatchedTimer(1-side, o.partners[i].number, o.partners[i].Time)) // these rows of the other side now have a match
 	}
 	if len(o.partners) > 0 || !o.waitsForPartner(side) {
 		return
 	}
+	// The current row has no partner yet, so store it until it leaves its window.
 	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
-		if number = o.r.nextSequence(); !o.r.hasRoom(len(o.cell)) {
+		if number = o.r.nextSequence(); !o.r.hasRoom(len(o.cell)) { // hasRoom fails the row if the state is over its limit
 			return
 		}
 	}
@@ -56,12 +57,13 @@ func (o *streamJoin) emitDisplaced(side int, number uint64, at int64) {
 	}
 }
 
+// emitUnmatched pads a stored row with nulls for the other side, and passes it to the rest of the query.
 func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 	dec := o.decode(cell)
 	m := eventMeta{Time: at, Depth: dec.byte()}
 	clear(o.joined)
 	dec.row(o.fieldsOf(side))
-	o.joined[len(o.joined)-1] = value.Int(at)
+	o.joined[len(o.joined)-1] = value.Int(at) // the last column is the event time
 	o.r.isolateFaults(m.Depth, func() { o.r.filterRow(o.q.number, o.joined, m) })
 }
 
@@ -69,7 +71,7 @@ func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 // last millisecond as their time, so downstream queries need not wait for them.
 func (o *streamJoin) advance() bool {
 	return o.unmatched.Fire(o.watermark, func(due int64, key, cell []byte) bool {
-		if o.r.stepFull() {
+		if o.r.stepFull() { // the transaction is full; a later one continues
 			return false
 		}
 		dec := o.decode(o.restorePartitionKey(key))

@@ -22,7 +22,7 @@ func newPattern(base operatorBase) *pattern { return &pattern{newMatches(base, l
 // cannotComplete reports whether a match that waits for a stage has timed out by the time at. A match that ends with NOT
 // ... FOR is exempt if that period ends in time, because it may only be waiting for the watermark.
 func (q *query) cannotComplete(p *partialMatch, stage int, at int64) bool {
-	absent := q.Pattern.Stages[stage].Absent
+	absent := q.Pattern.Stages[stage].Absent // the length of the NOT ... FOR period; 0 for other stages
 	complete := absent > 0 && stage == len(q.Pattern.Stages)-1 && !q.exceedsWithin(p, p.Time+absent)
 	return q.exceedsWithin(p, at) && !complete
 }
@@ -36,7 +36,7 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 		o.passAbsences(stage-1, m.Time)
 	}
 	s := &o.q.Pattern.Stages[stage]
-	list, ok := o.listOf(stage, s.JoinField, row, s.First)
+	list, ok := o.listOf(stage, s.JoinField, row, s.First) // the list for the row's join key; ok is false if that key is null
 	if !ok {
 		return
 	}
@@ -53,7 +53,7 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 			o.drop(p)
 		default:
 			o.removeWaiting(p)
-			depth := max(p.Depth, m.Depth)
+			depth := max(p.Depth, m.Depth) // how many pipelines the events have passed through
 			p.eventMeta = m
 			p.Depth = depth
 			o.advanceStage(p)
@@ -61,7 +61,7 @@ func (o *pattern) processRow(stage int, row []value.Value, m eventMeta) {
 	})
 }
 
-// begin offers a row to the first stage.
+// begin offers a row to the first stage. Without EVERY, markStarted blocks further matches in the part until allowRestart is called.
 func (o *pattern) begin(row []value.Value, m eventMeta) {
 	canBegin := o.q.Pattern.Every || o.canBegin(func(p *partialMatch) {
 		if o.q.cannotComplete(p, p.stage, m.Time) {
@@ -80,7 +80,7 @@ func (o *pattern) begin(row []value.Value, m eventMeta) {
 func (o *pattern) extend(p *partialMatch, row []value.Value) bool {
 	s := &o.q.Pattern.Stages[p.stage]
 	copy(p.row[s.First:], row[:len(s.From.Fields)])
-	p.row[len(p.row)-1] = row[len(row)-1]
+	p.row[len(p.row)-1] = row[len(row)-1] // the event time
 	test := o.q.stages[p.stage]
 	return test == nil || test(o.r.env, p.row)
 }
@@ -99,7 +99,8 @@ func (o *pattern) advanceStage(p *partialMatch) {
 	}
 }
 
-// storeWaiting stores a match in the list of the stage that it waits for, and sets its timers.
+// storeWaiting stores a match in the list of the stage that it waits for, and sets its timers. Timer queue 0 holds timeouts.
+// The end of a NOT ... FOR period goes into the queue with the number of its stage.
 func (o *pattern) storeWaiting(p *partialMatch, list []byte) {
 	o.addToList(p, list)
 	absent := o.q.Pattern.Stages[p.stage].Absent
@@ -148,7 +149,7 @@ func (o *pattern) passAbsences(stage int, at int64) {
 		}
 		o.remove(&p)
 		p.Time = end
-		o.r.isolateFaults(p.Depth, func() { o.advanceStage(&p) })
+		o.r.isolateFaults(p.Depth, func() { o.advanceStage(&p) }) // an error counts against the match, not against the arriving row
 		return true
 	})
 	o.r.partitionKey = part
@@ -157,7 +158,7 @@ func (o *pattern) passAbsences(stage int, at int64) {
 // advance drops the matches that are too old, and advances those whose NOT ... FOR period has ended without a matching row.
 func (o *pattern) advance() bool {
 	return o.fireTimers(func(p *partialMatch) {
-		if p.queue == 0 {
+		if p.queue == 0 { // the match has timed out
 			o.drop(p)
 			return
 		}

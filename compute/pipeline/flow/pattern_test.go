@@ -55,6 +55,8 @@ INSERT INTO pairs SELECT a.id AS a, b.id AS b, b.k AS k FROM EVERY a=s[v > 5] ->
 	}
 }
 
+// NOT ... FOR matches once the watermark reaches the end of its period. The second argument of runStep is the time up to which
+// the input is complete. MillisUntilDue is 0 if no timer is pending.
 func TestAbsenceMatchesWhenItsPeriodEnds(t *testing.T) {
 	t.Parallel()
 	plan := compile(t, `@App:lateness('0 ms')

@@ -97,7 +97,7 @@ func (p *Plan) computeLags() {
 		if q.Join != nil {
 			q.lag = max(q.lag, lags[q.Join.Stream])
 		}
-		if q.Each != nil {
+		if q.Each != nil { // the query unnests a list
 			q.lag = max(q.lag, lags[q.Each.Stream])
 		}
 		if q.StreamJoin != nil {
@@ -106,13 +106,14 @@ func (p *Plan) computeLags() {
 		if q.Pattern != nil {
 			for _, s := range q.Pattern.Stages {
 				if q.lag = max(q.lag, lags[s.From]); s.Absent > 0 && !q.language2 {
+					// Version 1 of the language checks the timeouts of NOT ... FOR only periodically.
 					q.patternLag = q.expiryInterval()
 				}
 			}
 		}
 		q.ownLag = q.patternLag
 		if q.Window != nil && q.Window.Kind == pipeline.Session {
-			q.ownLag += q.Window.Size + q.closeInterval()
+			q.ownLag += q.Window.Size + q.closeInterval() // the session gap, plus the time between checks for ended sessions
 		}
 		lags[q.Into] = max(lags[q.Into], q.lag+q.ownLag)
 		if q.Into.Faults != nil {
@@ -160,7 +161,7 @@ func hashQuery(h io.Writer, number int, q *pipeline.Query) {
 			fmt.Fprintf(h, " %q", pipeline.Text(t.Arg))
 		}
 	}
-	if tracksDepartures(q.Window) {
+	if tracksDepartures(q.Window) { // the sliding window uses the operator expiringWindow
 		fmt.Fprintf(h, " departures %t", q.Window.Shared)
 	}
 	if q.Window.Unique != nil {

@@ -33,7 +33,7 @@ func (r *Run) prefetch(events []Event) {
 	}
 	before := r.lastPrefetch
 	r.lastPrefetch = missCount{r.table.Misses(), r.Events}
-	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
+	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events { // a version 1 state is a single record, held in memory
 		return
 	}
 	var keys keyList
@@ -66,7 +66,7 @@ func (l *keyList) add(key []byte) {
 // collectKeys adds to keys the first state key that the reader's operator will need for each event of an input.
 func (reader *streamReader) collectKeys(r *Run, input int, events []Event, keys *keyList) {
 	q, op, row := &r.plan.queries[reader.query], r.chains[reader.query].source, r.inputRows[input]
-	if reader.stage == asInput {
+	if reader.stage == asInput { // the rows go to the query's window, not to a pattern or join
 		op = r.chains[reader.query].window
 	}
 	target, ok := op.(prefetcher)
@@ -123,7 +123,7 @@ func (o *tumblingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 }
 
 func (o *streamJoin) firstKey(port int, row []value.Value, _ int64) []byte {
-	o.evaluateScope(asLeft-port, row)
+	o.evaluateScope(asLeft-port, row) // the side: 0 for left, 1 for right
 	return o.headKey(o.scope)
 }
 

@@ -47,10 +47,11 @@ func (s *Step) preview(r *Run) (done bool) {
 	if r.plan.Program.Provisional == 0 || s.UptoAt == 0 || r.clocks.completeUpto >= assumed {
 		return true
 	}
+	// Advance a copy of the event-time clocks, as if the input were complete up to the assumed time.
 	c := r.clocks
 	c.list, c.awaited, c.idleAfter = slices.Clone(c.list), nil, 0
 	c.advanceIdle(assumed, s.Unread)
-	for i := range r.chains {
+	for i := range r.chains { // a chain holds the operators of one query
 		for _, op := range r.chains[i].all {
 			o := op.base()
 			if window, ok := op.(previewer); ok && o.q.canPreview() && !window.preview(saturatingAdd(c.watermark(o.q.upstream), -o.lag)) {
@@ -184,7 +185,7 @@ func (o *tumblingWindow) preview(mark int64) (done bool) {
 		}
 		if done = !o.r.stepFull(); done {
 			o.previews.emit(at, func() { o.emit(at.scope, o.load(cell), o.start(at.window, at.scope), at.window-1) })
-			next, moved = groupPosition{at.window, append(bytes.Clone(at.scope), 0)}, true
+			next, moved = groupPosition{at.window, append(bytes.Clone(at.scope), 0)}, true // the zero byte makes the next preview begin after this group
 		}
 		return done
 	})

@@ -84,7 +84,7 @@ func (o *rate) emit(cell []byte, at int64) {
 	dec := o.decode(cell)
 	if x := dec.delayedRow(); len(x.row) > 0 {
 		x.Time = at
-		o.r.isolateFaults(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) })
+		o.r.isolateFaults(x.Depth, func() { o.r.emit(o.q.number, x.row, x.eventMeta) }) // an error is reported for this row, not for the current event
 	}
 }
 
@@ -111,7 +111,7 @@ func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 	if b.last = m.Time; o.r.rowErr == nil {
 		o.batches.mustReleaseAtOnce = o.r.version1State != nil // the single-record state format (version 1) cannot represent a partly emitted period
-		o.batches.countRow(b, o.q.Rate.Every)
+		o.batches.countRow(b, o.q.Rate.Every)                  // emits the batch once it is full
 	} else if number != nil {
 		o.batches.store(b)
 	}
@@ -134,7 +134,7 @@ type timeRate struct {
 const snapshotNumber = 0xff
 
 func newTimeRate(base operatorBase) *timeRate {
-	base.interval, base.lag = base.q.Rate.Every, base.lag+base.q.ownLag
+	base.interval, base.lag = base.q.Rate.Every, base.lag+base.q.ownLag // the watermark also trails by the delay of the query's own results
 	return &timeRate{rate{base}, base.timers(rowSpace)}
 }
 
@@ -180,7 +180,8 @@ func (o *timeRate) latestKey(group []byte) []byte {
 	return append(o.appendPartitionKey(o.key(groupSpace)), group...)
 }
 
-// mustPause is Run.stepFull, but always false for SNAPSHOT in a version 1 state, which cannot represent a partly emitted snapshot.
+// mustPause reports whether the current transaction has reached its size limits. It is always false for SNAPSHOT in the
+// single-record state format (version 1), which cannot represent a partly emitted snapshot.
 func (o *timeRate) mustPause() bool {
 	return o.r.stepFull() && (o.r.version1State == nil || o.q.Rate.Kind != pipeline.RateSnapshot)
 }

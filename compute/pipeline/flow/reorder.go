@@ -17,7 +17,8 @@ const (
 	computedRow        // followed by the number of the stateful query
 )
 
-// appendID appends the id of the event's row.
+// appendID appends the id of the event's row: the hybrid timestamp of the publishing commit (At, Count, Origin), the message's
+// index in that commit, and the number of the pipeline's input.
 func (e *Event) appendID(b []byte) []byte {
 	b = append(b, messageRow)
 	for _, n := range [...]uint64{uint64(e.At), uint64(e.Count), uint64(e.Origin), uint64(e.Index), uint64(e.Input)} {
@@ -57,7 +58,7 @@ func (c *chain) addReorderBuffer(r *Run, q *query) {
 		return
 	}
 	o := &reorderBuffer{operatorBase: newOperatorBase(r, q, reorderSlot), next: c.all[0]}
-	o.interval, o.rows = 1, o.timers()
+	o.interval, o.rows = 1, o.timers() // an interval of 1 leaves the watermark unrounded
 	c.all = append([]operator{o}, c.all...)
 	for _, first := range []*operator{&c.source, &c.window, &c.rate} {
 		if *first == o.next && q.reorders {
@@ -95,6 +96,8 @@ func (o *reorderBuffer) advance() bool {
 	})
 }
 
+// release decodes a buffered row, appends its event time, and passes it to each port of the next operator that reads its
+// stream. If that fails, the row goes to the stream's error stream, provided that it has readers (faults).
 func (o *reorderBuffer) release(at int64, cell []byte) {
 	r, dec := o.r, o.decode(cell)
 	port, m := int(dec.int()), eventMeta{Time: at, Depth: dec.byte()}

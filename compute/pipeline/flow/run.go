@@ -48,7 +48,7 @@ type Step struct {
 	Overdue func() bool
 }
 
-// Row is a row that leaves the program.
+// Row is a row that leaves the program. A provisional row is an early result of a window that still waits for unreachable locations.
 type Row struct {
 	Into   *pipeline.Stream
 	Change pipeline.Change // what the row does to a table
@@ -164,6 +164,7 @@ func (r *Run) nextSequence() uint64 {
 func (r *Run) Do(s *Step) Result {
 	var out Result
 	r.beginStep(s, &out)
+	// First delete the state of queries that a redeployment has removed. Events wait until that is done.
 	out.More = !removeDropped(r) || !r.process(s)
 	if r.updateDeadline(); r.version1State != nil {
 		r.version1State.commit()
@@ -177,6 +178,8 @@ func (r *Run) Do(s *Step) Result {
 
 // process does the work of a step, and returns false if it leaves some for the next one.
 func (r *Run) process(s *Step) (done bool) {
+	// Sources with unread messages hold back the watermark. advance closes the windows that are due, and returns false if the step
+	// reaches its size limits first.
 	if r.clocks.holdForUnread(s.Unread, s.Events); !r.advance() {
 		return false
 	}
@@ -205,7 +208,7 @@ func (r *Run) process(s *Step) (done bool) {
 	}
 	r.clocks.advanceIdle(s.Upto, s.Unread)
 	r.clocks.dropClosedOrigins(s.Closed, s.Unread)
-	return r.advance() && s.preview(r)
+	return r.advance() && s.preview(r) // preview emits the provisional rows
 }
 
 // beginStep creates the environment of expressions. Each step gets a new one, because expressions cache what is constant within a step.
@@ -279,7 +282,7 @@ func (r *Run) deliver(reader *streamReader, row []value.Value, m eventMeta) {
 		r.joinTable(reader.query, row, m)
 	case asList:
 		unnest(r, reader.query, row, m)
-	default:
+	default: // a side of a stream join, or an element of a row pattern
 		r.chains[reader.query].source.processRow(reader.stage, row, m)
 	}
 }
@@ -348,7 +351,7 @@ func (r *Run) emit(queryIndex int, row []value.Value, m eventMeta) {
 			added.Refused = r.write(added)
 		}
 		if added.Refused == nil {
-			recordWrite(r, added)
+			recordWrite(r, added) // so that later joins in this step find the document
 		}
 	}
 	if len(q.downstream) == 0 || r.previewing {

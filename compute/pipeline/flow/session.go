@@ -75,7 +75,7 @@ func (o *sessionWindow) schedule(s *session, isLatest bool) {
 }
 
 func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // computes scope and the aggregates' arguments
 		return
 	}
 	if end := o.end(m.Time); end <= o.watermark || end == never {
@@ -90,13 +90,13 @@ func (o *sessionWindow) processRow(_ int, row []value.Value, m eventMeta) {
 		if o.extend(latest, m, false) {
 			o.put(o.groupKey(), latest)
 		}
-	case o.begin(m, true) && found:
+	case o.begin(m, true) && found: // the new session displaces the latest, which moves to earlierSpace
 		o.expiry.Cancel(latest.timer, o.scope)
 		o.schedule(latest, false)
 	}
 }
 
-// begin stores a new session with the current row, if there is room.
+// begin stores a new session with the current row. Like extend, it returns false at the state's size limit.
 func (o *sessionWindow) begin(m eventMeta, isLatest bool) bool {
 	s := session{group: *o.load(nil), start: m.Time, last: m.Time}
 	if !o.extend(&s, m, true) {
@@ -106,7 +106,7 @@ func (o *sessionWindow) begin(m eventMeta, isLatest bool) bool {
 	return true
 }
 
-// extend adds the current row to a session, if there is room.
+// extend adds the current row to a session. At the state's size limit it fails the row and returns false.
 func (o *sessionWindow) extend(s *session, m eventMeta, isNew bool) bool {
 	if !o.fits(&s.group, isNew) {
 		return false
@@ -174,18 +174,18 @@ func (o *sessionWindow) canMerge(earlier, later *session) bool {
 // advance emits the sessions that have ended, in order of their ends and keys.
 func (o *sessionWindow) advance() bool {
 	return o.expiry.Fire(o.watermark, func(at int64, scope, _ []byte) bool {
-		if o.r.stepFull() {
+		if o.r.stepFull() { // the rest is left for the next transaction
 			return false
 		}
 		o.scope = append(o.scope[:0], scope...)
 		s, key := &o.latest, o.groupKey()
-		if !o.get(key, s) || s.timer != at {
+		if !o.get(key, s) || s.timer != at { // the timer belongs to an earlier session
 			if key = o.earlierKey(at); !o.get(key, s) {
-				o.r.damaged = true
+				o.r.damaged = true // a timer without a session means corrupt state
 				return false
 			}
 		}
-		if o.end(s.last) > at {
+		if o.end(s.last) > at { // the session was extended after its timer was set
 			o.schedule(s, true)
 			return true
 		}

@@ -26,14 +26,14 @@ func newSlidingWindow(g windowBase) *slidingWindow {
 func (o *slidingWindow) leavesAt(at int64) int64 { return saturatingAdd(at, o.q.Window.Size) }
 
 func (o *slidingWindow) processRow(_ int, row []value.Value, m eventMeta) {
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // computes the group key and the arguments of the aggregates
 		return
 	}
 	if !o.q.ignoresTime() && o.leavesAt(m.Time) <= o.watermark {
 		o.r.countLate()
 		return
 	}
-	if !o.encodeRow() {
+	if !o.encodeRow() { // the state has no room for the row
 		return
 	}
 	if o.insert(m); o.r.rowErr == nil {
@@ -73,7 +73,7 @@ func (o *slidingWindow) moveEnd(at int64) {
 		o.last = x.id
 	}
 	for x := last; x.id != 0 && x.Time > at && o.r.canWrite(); x = o.row(x.previous) {
-		o.retractRow(x, x.previous)
+		o.retractRow(x, x.previous) // if x was the frame's only row, its predecessor takes its place
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // their arrival order. The rows that a row matches are its partners.
 type streamJoin struct {
 	joinBuffer
-	unmatched state.Timers // see outerjoin.go
+	unmatched state.Timers // the rows of an outer join that still wait for a partner; see outerjoin.go
 	// These are buffers.
 	joined   []value.Value
 	partners []bufferedRow
@@ -62,7 +62,7 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 		return
 	}
 	copy(o.fieldsOf(side), row)
-	o.joined[len(o.joined)-1] = row[len(row)-1]
+	o.joined[len(o.joined)-1] = row[len(row)-1] // the last value of a row is its event time
 	if test := o.q.sides[side]; test != nil && !test(r.env, o.joined) || r.rowErr != nil {
 		return
 	}
@@ -71,6 +71,8 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 	if o.partners = o.partners[:0]; hasKey {
 		o.findPartners(side, heads[1-side], m.Time)
 	}
+	// A side without a window has an empty Kind. Its rows are still buffered if the other side has a time window, because their
+	// partners may arrive out of order. number stays 0 if the row is not buffered.
 	var number uint64
 	if r.rowErr == nil && (o.isCountBased(side) || hasKey && (own.Kind != "" || other.Kind == pipeline.Sliding)) {
 		if o.fields = appendRow(o.fields[:0], o.fieldsOf(side)); r.hasRoom(len(o.scope) + len(o.fields)) {
@@ -78,21 +80,22 @@ func (o *streamJoin) processRow(port int, row []value.Value, m eventMeta) {
 		}
 	}
 	if r.rowErr == nil {
-		o.trackPartners(side, number, m)
+		o.trackPartners(side, number, m) // updates o.unmatched
 	}
 	for i := 0; i < len(o.partners) && r.rowErr == nil; i++ {
 		partner, meta := &o.partners[i], m
 		o.fill(partner)
 		meta.Time, meta.Depth = max(m.Time, partner.Time), max(m.Depth, partner.Depth)
 		o.joined[len(o.joined)-1] = value.Int(meta.Time)
-		r.filterRow(o.q.number, o.joined, meta)
+		r.filterRow(o.q.number, o.joined, meta) // passes the result to the rest of the query
 	}
+	// In version 1 of the pipeline language, an outer join emits an unmatched row at once, padded with nulls.
 	if len(o.partners) == 0 && own.Outer && !o.waitsForPartner(side) && r.rowErr == nil {
 		clear(o.fieldsOf(1 - side))
 		r.filterRow(o.q.number, o.joined, m)
 	}
-	o.emitDisplaced(side, number, m.Time)
-	clear(o.partners) // drop the references, so that the rows' memory can be freed
+	o.emitDisplaced(side, number, m.Time) // an outer join emits the unmatched row that this one pushed out of a count-based window
+	clear(o.partners)                     // drop the references, so that the rows' memory can be freed
 }
 
 // fill puts a buffered row into the joined row.

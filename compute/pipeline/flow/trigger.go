@@ -16,7 +16,8 @@ type trigger struct {
 // firedAtStart is the value of Run.nextFire for a 'start' trigger that has fired.
 const firedAtStart = math.MaxInt64
 
-// fireTriggers emits the rows of the triggers that are due. Of several missed times only the last one fires.
+// fireTriggers emits the rows of the triggers that are due. Of several missed times only the last one fires. It sets
+// r.out.Fired to make the caller store the new due times.
 func fireTriggers(r *Run, now int64) {
 	r.clocks.triggeredUpto, r.rowID = now, rowID{encoded: []byte{triggerRow}}
 	for i := range r.plan.triggers {
@@ -41,6 +42,7 @@ func fireTriggers(r *Run, now int64) {
 			continue
 		}
 		r.out.Fired = true
+		// If a reader fails on the row, the failure is recorded for this row alone, and the other triggers still fire.
 		r.isolateFaults(0, func() { r.fanOut(t.readers, []value.Value{value.Int(at), value.Int(at)}, eventMeta{Time: at}) })
 	}
 }

@@ -16,7 +16,7 @@ type tumblingWindow struct {
 	previews previews // tracks the provisional (early) results of open windows
 	groups   state.Timers
 	cron     cronPeriods
-	calendar *calendar // nil if the bounds of all windows follow from the query
+	calendar *calendar // records the bounds of open windows of months and years; nil if all bounds follow from the query
 }
 
 func newTumblingWindow(g windowBase) *tumblingWindow {
@@ -26,7 +26,7 @@ func newTumblingWindow(g windowBase) *tumblingWindow {
 }
 
 func (o *tumblingWindow) processRow(_ int, row []value.Value, m eventMeta) {
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // computes the group key and the aggregates' arguments
 		return
 	}
 	start, end := o.cron.period(o.q, m.Time)
@@ -42,7 +42,7 @@ func (o *tumblingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 	before, found := o.table.Get(o.windowKey(end))
 	switch cell := o.update(before, m); {
-	case cell == nil:
+	case cell == nil: // the state is over its size limit
 	case found:
 		o.table.Put(o.windowKey(end), cell)
 	default:
@@ -65,6 +65,7 @@ func (o *tumblingWindow) start(end int64, scope []byte) int64 {
 	return start
 }
 
+// advance emits and deletes the windows that the watermark has passed. It returns false if more remain for a later transaction.
 func (o *tumblingWindow) advance() bool {
 	previewed := o.previews.exist()
 	done := o.groups.Fire(o.watermark, func(end int64, scope, cell []byte) bool {
@@ -74,7 +75,7 @@ func (o *tumblingWindow) advance() bool {
 		g := o.load(bytes.Clone(cell))
 		first := len(o.r.out.Rows)
 		if o.emit(scope, g, o.start(end, scope), end-1); previewed {
-			o.previews.finalize(groupPosition{end, scope}, first)
+			o.previews.finalize(groupPosition{end, scope}, first) // replaces or retracts the group's early result
 		}
 		o.deleteItems(g)
 		return true

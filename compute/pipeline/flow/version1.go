@@ -76,7 +76,7 @@ func openInMemory(stored []byte, open func(*state.Table, []byte) (*Run, error)) 
 	if err != nil {
 		return nil, err
 	}
-	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells()
+	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells() // releases without state tables cannot read a program that NeedsCells
 	return r, nil
 }
 
@@ -101,7 +101,8 @@ func (m *memoryState) fits(r *Run, growth int) bool {
 	return m.stateBytes+int64(growth) <= MaxStateBytes
 }
 
-// version1Operators lists the operators in the order of their sections.
+// version1Operators lists the operators in the order of their sections. A chain holds the operators of one query, and an
+// operator's slot identifies it within that query.
 func (r *Run) version1Operators() []version1Operator {
 	var windows, patterns, branchings, joins, rates []version1Operator
 	for i := range r.chains {

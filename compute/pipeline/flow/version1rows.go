@@ -92,6 +92,7 @@ func (o *streamJoin) exportSections() map[string][]byte {
 		order encodedList
 	}
 	var all []bufferedRow
+	// The buffered rows of each join key form one linked list per side. headSpace has the heads of these lists.
 	o.eachCell(headSpace, func(_, cell []byte) {
 		dec := o.decode(cell)
 		for i := range 2 {
@@ -125,21 +126,22 @@ func (o *streamJoin) importSection(dec *decoder, _ int64) {
 			o.scope = append(o.appendPartitionKey(o.scope[:0]), key...)
 			o.insert(side, o.heads(o.scope), x.fields, x.eventMeta)
 		}
-		counted := map[string][]bufferedRow{}
+		rowsByKey := map[string][]bufferedRow{}
 		dec.lists(func(key []byte) {
 			x := bufferedRow{eventMeta: dec.meta()}
 			dec.row(o.fieldsOf(side))
 			if x.fields = appendRow(nil, o.fieldsOf(side)); o.isCountBased(side) {
-				counted[string(key)] = append(counted[string(key)], x)
+				rowsByKey[string(key)] = append(rowsByKey[string(key)], x)
 			} else {
 				insert(key, &x)
 			}
 		})
+		// A count-based window needs its rows in arrival order, which this list of join keys gives.
 		for range dec.count() {
 			key := dec.text()
-			if rows := counted[string(key)]; len(rows) > 0 {
+			if rows := rowsByKey[string(key)]; len(rows) > 0 {
 				insert(key, &rows[0])
-				counted[string(key)] = rows[1:]
+				rowsByKey[string(key)] = rows[1:]
 			}
 		}
 	}
@@ -185,6 +187,7 @@ func (o *rate) importRows(dec *decoder, put func(group, cell []byte)) {
 
 func (o *rowRate) exportSections() map[string][]byte {
 	var parts autoMap[rateSection]
+	// openSpace has the batch of rows that each part is still filling.
 	o.eachCell(openSpace, func(_, cell []byte) {
 		dec := o.decode(cell)
 		b := dec.batch()
@@ -206,13 +209,13 @@ func (o *rowRate) importSection(dec *decoder, _ int64) {
 		})
 		o.batches.store(b)
 	}
-	dec.skipEmpty(1)
+	dec.skipEmpty(1) // the list of snapshot rows, which only a timeRate fills
 }
 
 func (o *timeRate) exportSections() map[string][]byte {
 	var parts autoMap[rateSection]
 	o.eachTimer(rowSpace, func(end int64, key, cell []byte) {
-		if !bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) {
+		if !bytes.Equal(o.restorePartitionKey(key), []byte{snapshotNumber}) { // skip the timer of OUTPUT SNAPSHOT, which holds no row
 			parts.entry(o.r.partitionKey).period(end - o.interval).add(cell)
 		}
 	})
@@ -220,13 +223,13 @@ func (o *timeRate) exportSections() map[string][]byte {
 	return parts.sections(o.q, o.encodeSection)
 }
 
-func (o *timeRate) importSection(dec *decoder, mark int64) {
+func (o *timeRate) importSection(dec *decoder, watermark int64) {
 	for range dec.count() {
 		end := saturatingAdd(dec.int(), o.interval)
 		o.importRows(dec, func(group, cell []byte) { o.put(end, o.newNumber(end, group), cell) })
 	}
 	o.importRows(dec, func(group, cell []byte) {
 		o.table.Insert(o.latestKey(group), cell)
-		o.scheduleSnapshot(saturatingAdd(mark, o.interval), false)
+		o.scheduleSnapshot(saturatingAdd(watermark, o.interval), false)
 	})
 }

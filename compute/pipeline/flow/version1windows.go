@@ -40,7 +40,8 @@ func (o *windowBase) encodeSections(parts autoMap[windowSection], mark int64) ma
 	})
 }
 
-// addGroup adds the group in a cell to the last window. keys is its encoded group key (scope) without the key of PARTITION WITH.
+// addGroup adds the group in a cell (a value of the state table) to the last window. keys is its encoded group key (scope)
+// without the key of PARTITION WITH.
 func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
 	keys, _ = cutJSON(keys)
 	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(cell))
@@ -48,7 +49,7 @@ func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
 }
 
 func (o *windowBase) exportGroup(b []byte, g *group) []byte {
-	b = append(b, g.depth)
+	b = append(b, g.depth) // the greatest number of pipelines that any of its rows has passed through
 	for i := range g.aggregates {
 		b = g.aggregates[i].exportTo(b, &o.operatorBase)
 	}
@@ -79,7 +80,7 @@ func (t *aggregateState) exportTo(b []byte, o *operatorBase) []byte {
 			sum.AddFloat(-first)
 			second = sum.Float64()
 		}
-	case !t.kind.Invertible():
+	case !t.kind.Invertible(): // min, max, first or last
 		storedValue = t.accumulator.Result()
 	}
 	b = appendUints(binary.AppendVarint(binary.AppendVarint(b, count), integerSum), math.Float64bits(first), math.Float64bits(second))
@@ -160,7 +161,7 @@ func (o *tumblingWindow) exportSections() map[string][]byte {
 		}
 		s.addGroup(&o.windowBase, keys, cell)
 	})
-	if o.calendar == nil {
+	if o.calendar == nil { // the window bounds follow from the query; otherwise the calendar stores them
 		start, _ := o.q.period(o.watermark)
 		return o.encodeSections(parts, min(start, o.watermark))
 	}
@@ -246,7 +247,7 @@ func (o *batchWindow) importSection(dec *decoder, _ int64) {
 		b.start, b.last = dec.times()
 		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.batches.memberKey(b, o.scope), cell) })
 		if left > 1 {
-			o.batches.postpone(b, nil)
+			o.batches.postpone(b, nil) // all batches but the last are full, and are queued to be emitted
 		} else if rows > 0 {
 			o.batches.store(b)
 		}
@@ -274,7 +275,7 @@ func (o *slidingWindow) importSection(dec *decoder, _ int64) {
 		m := dec.meta()
 		dec.row(o.args)
 		o.encoded = appendRow(o.encoded[:0], o.args)
-		if o.loadGroup(); o.oldest == 0 && !o.q.ignoresTime() {
+		if o.loadGroup(); o.oldest == 0 && !o.q.ignoresTime() { // the first row of a group sets its expiry timer
 			o.expiry.Insert(o.leavesAt(m.Time), o.scope, nil)
 		}
 		o.push(m)
@@ -291,7 +292,7 @@ func (o *sessionWindow) exportSections() map[string][]byte {
 		o.readSession(cell, s)
 		parts.entry(o.r.partitionKey).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
 	}
-	o.eachCell(earlierSpace, export)
+	o.eachCell(earlierSpace, export) // the open sessions before each group's latest
 	o.eachCell(groupSpace, export)
 	return o.encodeSections(parts, o.watermark)
 }
@@ -304,7 +305,7 @@ func (o *sessionWindow) importSection(dec *decoder, _ int64) {
 			var s session
 			s.start, s.last = dec.times()
 			s.group = *o.importGroup(dec)
-			o.schedule(&s, left == 1)
+			o.schedule(&s, left == 1) // stores the session and sets its timer; the last one is the group's latest
 		}
 	}
 }

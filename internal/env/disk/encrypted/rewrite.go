@@ -159,12 +159,14 @@ func (f *FS) IsAllPlaintext(dir string) (bool, error) {
 	return plain, err
 }
 
-// DropUnusedKeys deletes the data keys that no file of the folder needs: rotated keys, and those of removed groups.
+// DropUnusedKeys deletes from the key ring the data keys that no file of the folder needs: rotated keys, and those of removed
+// groups. A group is a set of files that share a key, such as the tables of one fabric.
 func (f *FS) DropUnusedKeys() error {
 	needed, err := f.keysInUse()
 	if err != nil || !f.ring.markUnusedAsOld(needed) {
 		return err
 	}
+	// A new file may have chosen a key without having written it to its header yet. Wait for such files, and scan again.
 	f.ring.waitForHeaders()
 	if needed, err = f.keysInUse(); err != nil {
 		return err
