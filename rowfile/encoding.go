@@ -13,7 +13,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// openEncoded returns a window, a read buffer that tracks line numbers, over a text without its byte order mark, and converts
+// openEncoded returns a window (a read buffer that tracks line numbers) over a text without its byte order mark, and converts
 // UTF-16. The encoding is empty if neither the option nor the first bytes determine it: the text is then UTF-8 or Windows-1252,
 // which agree on ASCII.
 func openEncoded(in io.Reader, option string) (w *window, encoding string, err error) {

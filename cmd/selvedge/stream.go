@@ -397,7 +397,7 @@ func (a *app) readStream(ctx context.Context, s client.Stream, after string, lim
 	return nil
 }
 
-// printMessage prints one message. plain and a.data strip control characters, so that a message cannot control the terminal.
+// printMessage prints one message. plain and a.data keep its control characters from reaching a terminal.
 func (a *app) printMessage(m *client.StreamMessage) error {
 	if a.flags.output == outputTable {
 		content := string(m.Value)

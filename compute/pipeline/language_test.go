@@ -122,7 +122,7 @@ func TestQueryResultsInBothLanguageVersions(t *testing.T) {
 			}
 			p := mustRead(t, language+input+c.text)
 			warnings := strings.Join(p.Warnings([]string{"s", "o"}), "\n")
-			// A program that names its language version is unreadable for older releases, which NeedsCells reports.
+			// Older releases cannot read a program that names its language version, and NeedsCells reports that.
 			if warns := language == "" && c.warning != ""; warns != (warnings != "") || warns && !strings.Contains(warnings, c.warning) || p.NeedsCells() != (language != "") {
 				t.Errorf("%s%s warns %q and needs cells: %v", language, c.text, warnings, p.NeedsCells())
 			}

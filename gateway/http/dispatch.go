@@ -69,7 +69,7 @@ type dispatch struct {
 // run answers the request here or forwards it, and retries while its fabric moves. It reports whether it forwarded the request.
 func (d *dispatch) run() (forwarded bool) {
 	s := d.server
-	// Unwrap a request of another location that the owner has passed on. It is then served with a *relay as its writer.
+	// Unwrap another location's request, which the owner has passed on. It is then served with a *relay as its writer.
 	if _, relayed := d.w.(*relay); !relayed && d.hr.Header.Get(relayHeader) != "" {
 		d.acceptRelayed()
 		return false

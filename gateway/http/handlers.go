@@ -134,7 +134,7 @@ var handlers = map[string]func(*request) error{
 	"getProvenance":            (*request).getProvenance,
 	"getWhy":                   (*request).getWhy, // the writes that produced a document, and those that lost a conflict
 	"getCosts":                 (*request).getCosts,
-	"restoreLost":              (*request).restoreLost, // writes a value again that lost a conflict
+	"restoreLost":              (*request).restoreLost, // restores a value that lost a conflict
 	"getHome":                  (*request).getHome,
 	"moveHome":                 (*request).moveHome,
 	"getRights":                (*request).getRights, // the escrow shares of bounded counters

@@ -121,8 +121,8 @@ func (q *request) newImportRun() (*importRun, error) {
 }
 
 // writeAll writes the rows in batches. Their boundaries depend only on the body, so a retry has the same batches. A body within
-// the limits of an ordinary request is one batch if it is JSON or has an idempotency key. An all-or-nothing import (Complete)
-// must fit into one batch.
+// the limits of an ordinary request is one batch if it is plain JSON without stopOnError, or has an idempotency key outside a
+// transaction; neither applies to a dry run. An all-or-nothing import (Complete) must fit into one batch.
 func (r *importRun) writeAll() error {
 	limits := r.q.server.service.Limits()
 	repeatable := r.q.call.Idempotency != "" && r.q.transaction() == "" && !r.dryRun

@@ -158,7 +158,7 @@ func (s *sender) step() error {
 		return err
 	}
 	s.applyAcks()
-	// It is time to retry postponed shared subscriptions. Forgetting the version of the set of streams forces the refresh below.
+	// If postponed shared subscriptions are due for a retry, forget the version of the set of streams to force the refresh below.
 	if s.sources.retryDue.Swap(false) {
 		s.sources.retryScheduled, s.sources.version = false, nil
 	}
@@ -249,7 +249,7 @@ func (s *sender) nextDue() time.Duration {
 		}
 		due = min(due, s.saveAt)
 	}
-	// firstDue is the due time of the earliest delayed message.
+	// firstDue returns the due time of the earliest delayed message.
 	if at, found := s.sources.firstDue(&s.flights); found && len(s.flights.unsent) == 0 {
 		wait := min(max(at-clock.WallMs(), 1), checkpointInterval.Milliseconds())
 		due = min(due, clock.Monotonic()+time.Duration(wait)*time.Millisecond)

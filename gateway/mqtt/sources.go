@@ -154,7 +154,7 @@ func (s *sources) attach(ctx context.Context, sub *subscription, isNew bool) err
 	for _, stream := range covered {
 		sub.streams[stream.ID] = before[stream.ID]
 	}
-	postponed := false // a group that all locations share could not be declared; each further attempt would wait for the same locations
+	postponed := false // set if a group that all locations share cannot be declared; each further attempt would wait for the same locations
 	for _, stream := range covered {
 		if sub.streams[stream.ID] || postponed && !slices.Contains(sub.Joined, stream.ID) {
 			continue

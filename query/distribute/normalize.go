@@ -161,7 +161,7 @@ func (n normalizer) inline(loop *ast.For) []ast.Operation {
 	}
 	last := len(s.Body.Ops) - 1
 	r, ok := s.Body.Ops[last].(*ast.Return)
-	// Only operations that treat each row by itself are inlined, and LIMIT unless the caller wants the row count before the query's
+	// Operations that treat each row by itself can be inlined. So can LIMIT, unless the caller wants the row count before the query's
 	// last LIMIT (FullCount).
 	if !ok || r.Distinct || slices.ContainsFunc(s.Body.Ops[:last], func(o ast.Operation) bool { return !rowwise(o) && (n.FullCount || !is[*ast.Limit](o)) }) {
 		return []ast.Operation{loop}

@@ -60,7 +60,7 @@ func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bo
 		if !ok {
 			continue
 		}
-		following := rowwisePrefix(ops[i+1:])                       // stops at the first operation that combines rows, such as COLLECT or LIMIT
+		following := rowwisePrefix(ops[i+1:])                       // stops at the first operation that does not treat each row by itself, such as COLLECT or LIMIT
 		feedsDriver := i < p.driver && p.driver <= i+len(following) // an item may be the start vertex of the driving traversal
 		filters := slices.DeleteFunc(slices.Clone(following), func(o ast.Operation) bool {
 			filter, ok := o.(*ast.Filter)

@@ -102,7 +102,7 @@ func (s *batches) drain(b batch, from []byte, stop func() bool) (next []byte, do
 	return next, done
 }
 
-// advance releases the postponed batches in order. It returns false if the step reaches its size limits first.
+// advance releases the postponed batches in order. It returns false if the step must end first.
 func (s *batches) advance() bool {
 	return s.full.Fire(never, func(number int64, part, cell []byte) bool { // never is the largest time, so all timers are due
 		s.restorePartitionKey(part)

@@ -197,7 +197,7 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 
 func (o *expiringWindow) advance() bool {
 	return o.timeline.Fire(o.watermark, func(at int64, _, cell []byte) bool {
-		if o.r.stepFull() { // the current transaction has reached its size limits
+		if o.r.stepFull() { // the current transaction is full, overdue or broken
 			return false
 		}
 		dec := o.decode(cell)

@@ -38,7 +38,7 @@ func (o *streamJoin) trackPartners(side int, number uint64, m eventMeta) {
 	}
 	// The current row has no partner yet, so store it until it leaves its window.
 	if o.cell = appendRow(append(o.cell[:0], m.Depth), o.fieldsOf(side)); number == 0 {
-		if number = o.r.nextSequence(); !o.r.hasRoom(len(o.cell)) { // hasRoom fails the row if the state is over its limit
+		if number = o.r.nextSequence(); !o.r.hasRoom(len(o.cell)) { // hasRoom fails the row if it does not fit into the state
 			return
 		}
 	}
@@ -71,7 +71,7 @@ func (o *streamJoin) emitUnmatched(side int, cell []byte, at int64) {
 // last millisecond as their time, so downstream queries need not wait for them.
 func (o *streamJoin) advance() bool {
 	return o.unmatched.Fire(o.watermark, func(due int64, key, cell []byte) bool {
-		if o.r.stepFull() { // the transaction is full; a later one continues
+		if o.r.stepFull() { // this transaction must end; a later one continues
 			return false
 		}
 		dec := o.decode(o.restorePartitionKey(key))

@@ -123,7 +123,7 @@ func (o *tumblingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 }
 
 func (o *streamJoin) firstKey(port int, row []value.Value, _ int64) []byte {
-	o.evaluateScope(asLeft-port, row) // the side: 0 for left, 1 for right
+	o.evaluateScope(asLeft-port, row) // asLeft-port is the side: 0 for left, 1 for right
 	return o.headKey(o.scope)
 }
 

@@ -180,7 +180,7 @@ func (o *timeRate) latestKey(group []byte) []byte {
 	return append(o.appendPartitionKey(o.key(groupSpace)), group...)
 }
 
-// mustPause reports whether the current transaction has reached its size limits. It is always false for SNAPSHOT in the
+// mustPause reports whether the current transaction is full, overdue or broken. It is always false for SNAPSHOT in the
 // single-record state format (version 1), which cannot represent a partly emitted snapshot.
 func (o *timeRate) mustPause() bool {
 	return o.r.stepFull() && (o.r.version1State == nil || o.q.Rate.Kind != pipeline.RateSnapshot)

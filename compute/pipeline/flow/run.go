@@ -179,7 +179,7 @@ func (r *Run) Do(s *Step) Result {
 // process does the work of a step, and returns false if it leaves some for the next one.
 func (r *Run) process(s *Step) (done bool) {
 	// Sources with unread messages hold back the watermark. advance closes the windows that are due, and returns false if the step
-	// reaches its size limits first.
+	// must end first.
 	if r.clocks.holdForUnread(s.Unread, s.Events); !r.advance() {
 		return false
 	}

@@ -16,7 +16,7 @@ type tumblingWindow struct {
 	previews previews // tracks the provisional (early) results of open windows
 	groups   state.Timers
 	cron     cronPeriods
-	calendar *calendar // records the bounds of open windows of months and years; nil if all bounds follow from the query
+	calendar *calendar // records the bounds of open windows of months and years; nil unless the size is 30 or more whole days
 }
 
 func newTumblingWindow(g windowBase) *tumblingWindow {
@@ -42,7 +42,7 @@ func (o *tumblingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	}
 	before, found := o.table.Get(o.windowKey(end))
 	switch cell := o.update(before, m); {
-	case cell == nil: // the state is over its size limit
+	case cell == nil: // the row would exceed the state's size limit
 	case found:
 		o.table.Put(o.windowKey(end), cell)
 	default:

@@ -76,7 +76,7 @@ func openInMemory(stored []byte, open func(*state.Table, []byte) (*Run, error)) 
 	if err != nil {
 		return nil, err
 	}
-	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells() // releases without state tables cannot read a program that NeedsCells
+	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells() // releases without state tables cannot read a program for which NeedsCells is true
 	return r, nil
 }
 
