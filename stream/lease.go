@@ -105,7 +105,7 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 	holder := Holder{subscriptions, key, k.Number()}
 	for bytes := 0; len(out.Messages) < r.Max && bytes < r.MaxBytes && (k.HasNext(ctx) || len(out.Messages) == 0 && r.Wait > 0); {
 		d, err := k.Next(waitCtx)
-		if errors.Is(err, context.DeadlineExceeded) {
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) && ctx.Err() == nil && len(out.Messages) > 0 {
 			break
 		}
 		if err != nil {
@@ -113,6 +113,7 @@ func (c *Cursor) Pull(ctx context.Context, subscriptions *delivery.Subscriptions
 			return PullResult{}, errcode.From(Translate(err))
 		}
 		out.Messages, bytes = append(out.Messages, LeasedMessage{d, Receipt{holder, d.ID}}), bytes+len(d.Payload)
+		cancel() // only the first message is waited for, even if a truncation removes those that HasNext saw
 	}
 	if len(out.Messages) == 0 {
 		k.Leave(false)
