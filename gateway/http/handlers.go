@@ -245,7 +245,7 @@ var handlers = map[string]func(*request) error{
 	"forgetJobs":               (*request).forgetJobs,
 	"forgetExpiredJobs":        (*request).forgetExpiredJobs,
 	"forgetJob":                (*request).forgetJob,
-	"useLaterParts":            (*request).comesLater, // routes of the compatible API that are not implemented
+	"useLaterParts":            (*request).comesLater,
 	"createStreamPassword":     (*request).createStreamPassword,
 	"listStreams":              (*request).listStreams,
 	"createStream":             (*request).createStream,
