@@ -32,6 +32,10 @@ const (
 // also gives other locations time to learn of the new program.
 const retireInterval = time.Minute
 
+// maxRetireLag is how far the commits of other locations may lag when a location retires former sinks. That write overrides any
+// earlier deployment or drop that the location has not received. An idle fabric reports its progress only every few seconds.
+const maxRetireLag = 20 * time.Second
+
 // outboxSinks lists the hosts that a program sends requests to, the secrets that sign them, and the saved queries that it runs.
 func outboxSinks(plan *flow.Plan) (sinks []string) {
 	for _, s := range plan.Program.Streams {
@@ -148,6 +152,9 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
 		// reportExpired first publishes a dead letter if rows have expired unsent.
 		if err != nil || backlog > 0 || completeUntil < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
+			continue
+		}
+		if completeUntil < r.Clock.WallMs()-maxRetireLag.Milliseconds() && !r.Fabric.IdleAlone() { // alone and idle, completeUntil stands still
 			continue
 		}
 		stored, revision, err := FindRevision(r.Fabric, d.Name)

@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/functions"
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
+	"github.com/selvedge-db/selvedge/fabric/member"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // TestWindowsCloseWithoutMessages lets only time pass after the last message of a window.
@@ -157,6 +159,45 @@ func TestFormerSinksAreRetired(t *testing.T) {
 		}
 		l.advance(3 * time.Minute)
 		if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() || l.outboxSubscriptions() != 0 {
+			l.t.Errorf("the pipeline still has an outbox: %+v, %v", d, err)
+		}
+	})
+}
+
+// A location that is cut off must not retire former sinks. Its write would override a drop or a deployment that it has not received.
+func TestFormerSinksAreNotRetiredDuringACut(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		wantOutbox := func(want bool, when string) {
+			l.t.Helper()
+			if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() != want {
+				l.t.Errorf("%s the definition is %+v, %v; want former sinks: %t", when, d, err, want)
+			}
+		}
+		l.deploy(querySink)
+		l.stop()
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		l.check(l.fabric.AppendMember(l.t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "syd", Address: "syd:1"}))
+		l.advance(2 * time.Minute) // all locations have the deployment
+		l.start()
+		l.check(env.Sleep(l.t.Context(), env.RealClock(), 5*time.Minute)) // the watermark stands still, as in a cut
+		wantOutbox(true, "during the cut")
+		l.advance(2 * time.Minute)
+		wantOutbox(false, "after the cut")
+	})
+}
+
+// The watermark of an idle fabric with one location stands still too, but no other location can have changed the definition.
+func TestFormerSinksAreRetiredInAnIdleFabric(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(querySink)
+		l.stop()
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		l.advance(2 * time.Minute)
+		l.start()
+		l.check(env.Sleep(l.t.Context(), env.RealClock(), 5*time.Minute))
+		if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() {
 			l.t.Errorf("the pipeline still has an outbox: %+v, %v", d, err)
 		}
 	})
