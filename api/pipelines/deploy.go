@@ -66,6 +66,9 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	}
 	defer unlock()
 	previous, err := replacedPipeline(c, r.Name)
+	if previous != nil {
+		err = pipelinerunner.SkipDroppedOutbox(c.Fabric, previous, p.service.Now())
+	}
 	if err != nil {
 		return Info{}, err
 	}

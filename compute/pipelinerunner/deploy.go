@@ -2,6 +2,7 @@ package pipelinerunner
 
 import (
 	"encoding/base64"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/delivery"
 	"github.com/selvedge-db/selvedge/stream/partition"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -180,6 +182,24 @@ func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 		d.outboxSince = ""
 	}
 	return err
+}
+
+// SkipDroppedOutbox moves the start of the outbox to now, in Unix milliseconds, if a stored pipeline has lost the subscription
+// of its input. A drop removes both subscriptions, and a concurrent change at another location can bring the definition back.
+// A new outbox subscription from the old start would then send all rows again. An existing one keeps its position.
+func SkipDroppedOutbox(f *fabric.Fabric, d *Definition, now int64) error {
+	plan, err := Compile(d.Text)
+	if err != nil || d.SubscribedStream(plan) == "" || d.Scope.Regional() || !d.HasOutbox() {
+		return nil // a newer release wrote a program that does not compile
+	}
+	subscription, err := partition.Lookup(stream.NewLog(f, d.SubscribedStream(plan), ""), d.Scope.Subscription(d.Name))
+	if err != nil && !errors.Is(err, delivery.ErrGone) {
+		return errcode.From(stream.Translate(err))
+	}
+	if subscription == nil {
+		d.outboxSince = strconv.FormatInt(now, 10)
+	}
+	return nil
 }
 
 func startPosition(v *fabric.View, name, from string) (fabric.InputPosition, error) {

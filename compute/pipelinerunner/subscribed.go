@@ -41,7 +41,8 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 		return nil, err
 	}
 	if subscription == nil {
-		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s has not arrived yet", errcode.Quote(name), errcode.Quote(log.Name))
+		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume the pipeline to run it again, or drop it",
+			errcode.Quote(name), errcode.Quote(log.Name))
 	}
 	s := &subscriptionRun{pipelineRun: r, subscription: subscription, set: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
 	for _, in := range r.program.plan.Inputs {
