@@ -55,7 +55,8 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 	if label == "" || len(label) > 100 || until <= now/1000 {
 		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
 	}
-	if _, err := a.alive(tenant, user); err != nil {
+	u, err := a.alive(tenant, user)
+	if err != nil {
 		return AccessToken{}, fmt.Errorf("%w: %s", ErrUserNotFound, user)
 	}
 	all, err := a.AccessTokens(tenant, user)
@@ -67,7 +68,7 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 	}
 	t := AccessToken{Number: int64(a.random.Uint64() % maxAccessTokenNumber)}
 	w, keyText := a.keyWrite(fabric.Insert, tenant, user, accessTokenIDPrefix+strconv.FormatInt(t.Number, 10), "")
-	w.Document = w.Document.With("label", value.String(label)).With("until", value.Int(until))
+	w.Document = u.bindKey(w.Document).With("label", value.String(label)).With("until", value.Int(until))
 	if _, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}}); err != nil {
 		return AccessToken{}, err
 	}

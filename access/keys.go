@@ -51,6 +51,9 @@ type apiKey struct {
 	held privileges
 
 	monitor bool // it has RoleMonitor
+
+	bound        bool   // its document has userCreationMember
+	userCreation string // the value of that member
 }
 
 // SplitKey takes "TENANT.KEYID.SECRET" apart; the tenant may have dots.
@@ -83,8 +86,12 @@ func (a *Access) byKey(text string) (Identity, error) {
 	if !k.validAt(a.clock.WallMs()) {
 		return Identity{}, fmt.Errorf("%w: the API key is not active, or not any more", ErrUnauthorized)
 	}
-	if _, err := a.alive(tenant, k.User); err != nil {
+	u, err := a.alive(tenant, k.User)
+	if err != nil {
 		return Identity{}, err
+	}
+	if !u.ownsKey(k) {
+		return Identity{}, fmt.Errorf("%w: the API key belongs to a removed user of the same name; create a new key", ErrUnauthorized)
 	}
 	return Identity{Tenant: k.Tenant, User: k.User, KeyID: k.ID, Less: k.held.limited(), Monitor: k.monitor}, nil
 }
@@ -92,6 +99,8 @@ func (a *Access) byKey(text string) (Identity, error) {
 func keyOf(doc value.Value) *apiKey {
 	k := &apiKey{Key: Key{Tenant: text(doc, "tenant"), ID: text(doc, "keyid"), User: text(doc, "user"), Active: flag(doc, "active")}, held: privilegesOf(doc)}
 	k.CreatedAt, k.Label, k.Until = number(doc, "createdAt"), text(doc, "label"), number(doc, "until")
+	creation, bound := doc.Get(userCreationMember)
+	k.userCreation, k.bound = creation.Str(), bound
 	hash := text(doc, "hash")
 	if h := text(doc, monitorHashMember); h != "" { // an older location may have stored other rights, which do not count
 		hash, k.monitor, k.held.roles, k.held.grants = h, true, monitorRoles(), nil
@@ -124,17 +133,19 @@ func createKey(ctx context.Context, a *Access, tenant, user, id, secret string, 
 	if err := CheckKeyID(id); err != nil {
 		return "", err
 	}
-	if _, err := a.alive(tenant, user); err != nil {
+	u, err := a.alive(tenant, user)
+	if err != nil {
 		return "", fmt.Errorf("%w: %s", ErrUserNotFound, user)
 	}
 	w, whole := a.keyWrite(fabric.Insert, tenant, user, id, secret)
+	w.Document = u.bindKey(w.Document)
 	for _, m := range more {
 		w.Document = w.Document.With(m.Name, m.Value)
 	}
 	if isMonitor(privilegesOf(w.Document).roles) {
 		w.Document = monitorDocument(w.Document)
 	}
-	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return "", fmt.Errorf("%w: %s", ErrKeyExists, id)
 	}
@@ -167,14 +178,24 @@ func (a *Access) Key(tenant, id string) (Key, error) {
 	if k == nil {
 		return Key{}, fmt.Errorf("%w: %s", ErrKeyNotFound, id)
 	}
-	return k.Key, nil
+	return a.describeKey(k)
 }
 
 // Keys lists the keys of a tenant by id.
 func (a *Access) Keys(tenant string) ([]Key, error) {
+	var stored []*apiKey
+	if err := a.scan(keysCollection, tenant, func(doc value.Value) { stored = append(stored, keyOf(doc)) }); err != nil {
+		return nil, err
+	}
 	var out []Key
-	err := a.scan(keysCollection, tenant, func(doc value.Value) { out = append(out, keyOf(doc).Key) })
-	return out, err
+	for _, k := range stored {
+		described, err := a.describeKey(k)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, described)
+	}
+	return out, nil
 }
 
 // DropKey removes a key.

@@ -102,7 +102,7 @@ func (r *records) findUser(tenant, name string) (*user, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	u = &user{User: userOf(doc), hash: text(doc, "hash"), held: privilegesOf(doc)}
+	u = &user{User: userOf(doc), hash: text(doc, "hash"), held: privilegesOf(doc), creations: creationsOf(doc)}
 	r.cache.keep(generation, func() { r.cache.users[key] = u })
 	return u, nil
 }

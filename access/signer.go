@@ -127,7 +127,7 @@ func (s signer) epochOf(id Identity) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if k == nil || !k.validAt(s.access.clock.WallMs()) || k.User != id.User {
+	if k == nil || !k.validAt(s.access.clock.WallMs()) || k.User != id.User || !u.ownsKey(k) {
 		return "", fmt.Errorf("%w: the API key does not exist or is not active", ErrUnauthorized)
 	}
 	return epoch(s.secret, string(k.sum[:])), nil

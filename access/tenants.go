@@ -228,7 +228,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 	// resources without a tenant.
 	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: append(reservation,
 		fabric.NewWrite(fabric.Insert, tenantsCollection, t.Name, t.document()),
-		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash)))})
+		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash).With(creationsMember, a.random.newCreations())))})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrTenantExists, t.Name)
 	}

@@ -34,6 +34,8 @@ type user struct {
 	User
 	hash string
 	held privileges
+	// creations are the ids to which its API keys are bound; see creationsMember. There is at least one.
+	creations []string
 	// checked remembers the last password that was right, under the key of
 	// this start, so that Basic credentials are not hashed for every request.
 	checked atomic.Pointer[[sha256.Size]byte]
@@ -251,8 +253,8 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	if err != nil {
 		return err
 	}
-	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{
-		fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, value.Object(append(u.document(hash).Members(), more...)...))}})
+	doc := value.Object(append(u.document(hash).Members(), more...)...).With(creationsMember, a.random.newCreations())
+	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, doc)}})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrUserExists, u.Name)
 	}
