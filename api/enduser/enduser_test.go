@@ -274,3 +274,24 @@ func TestDropIssuerDuringAFetchLeavesNoKeys(t *testing.T) {
 		}
 	})
 }
+
+// Another location can store the keys of an issuer concurrently with its removal.
+func TestChangeOfIssuersRemovesStrayKeys(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(l *location) {
+		ctx := l.t.Context()
+		issuers, err := Issuers(l.fabric)
+		l.must(err)
+		for name, change := range map[string]func(){
+			"set":           func() { _, _ = l.SetIssuer(ctx, l.fabric, "a", issuers["a"]) },
+			"repeated drop": func() { _ = DropIssuer(ctx, l.fabric, "gone") },
+		} {
+			l.store(reserved.EndUsers, keysPrefix+"gone", versionedDocument("cache", value.String(jsonText(storedKeys{}))))
+			change()
+			stored, err := readAll[storedKeys](l.fabric, keysPrefix, "cache")
+			if _, kept := stored["a"]; err != nil || !kept || len(stored) != 1 {
+				l.t.Errorf("%s: %d sets of keys are stored, %v; want only that of a", name, len(stored), err)
+			}
+		}
+	})
+}

@@ -131,6 +131,9 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if err := reserved.Ensure(ctx, f, reserved.EndUsers); err != nil {
 		return "", err
 	}
+	if err := removeStrayKeys(ctx, f); err != nil {
+		return "", err
+	}
 	write := fabric.NewWrite(fabric.Upsert, reserved.EndUsers, issuerPrefix+name, versionedDocument("definition", value.String(jsonText(d))))
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		return "", err
@@ -151,10 +154,36 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 
 // DropIssuer removes an issuer with its keys.
 func DropIssuer(ctx context.Context, f *fabric.Fabric, name string) error {
+	if err := removeStrayKeys(ctx, f); err != nil {
+		return err
+	}
 	writes := []fabric.Write{fabric.NewWrite(fabric.Remove, reserved.EndUsers, issuerPrefix+name, value.Null()), keysRemoval(name)}
 	_, err := f.Commit(ctx, fabric.Transaction{Writes: writes})
 	if code := fabric.CodeOf(err); code == fabric.NotFound || code == fabric.CollectionNotFound || code == fabric.BadKey {
 		return errcode.Fail(errcode.IssuerNotFound, "%.80q", name)
+	}
+	return err
+}
+
+// removeStrayKeys removes the stored keys that have no issuer. Another location can store keys concurrently with DropIssuer.
+func removeStrayKeys(ctx context.Context, f *fabric.Fabric) error {
+	if _, exists := f.Collection(reserved.EndUsers); !exists {
+		return nil
+	}
+	var writes []fabric.Write
+	issuers := map[string]bool{}
+	view := f.View()
+	err := view.Each(reserved.EndUsers, issuerPrefix, false, func(doc fabric.Document) bool { // issuerPrefix sorts before keysPrefix
+		if name, ok := strings.CutPrefix(doc.Key, issuerPrefix); ok {
+			issuers[strings.Clone(name)] = true
+		} else if name, ok := strings.CutPrefix(doc.Key, keysPrefix); ok && !issuers[name] {
+			writes = append(writes, keysRemoval(name))
+		}
+		return true
+	})
+	_ = view.Close()
+	if err == nil && len(writes) > 0 {
+		_, err = f.Commit(ctx, fabric.Transaction{Writes: writes})
 	}
 	return err
 }
