@@ -186,6 +186,12 @@ func (b *rolebook) eachHolder(tenant string, visit func(Holder, *privileges)) er
 // that name does not inherit them. A holder that had roles only there is left with none. A
 // holder that had grants only there stays restricted.
 func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) error {
+	return b.ForgetFabricWhile(ctx, tenant, fabricName, func() bool { return true })
+}
+
+// ForgetFabricWhile is ForgetFabric for a name that another location may be reusing. It calls dropped after it has read the roles
+// and grants, and stops if that returns false: they may then belong to the new fabric.
+func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName string, dropped func() bool) error {
 	var writes []fabric.Write
 	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
 		w := fabric.NewWrite(fabric.Remove, rolesCollection, roleKey(tenant, fabricName, text(doc, "role")), value.Null())
@@ -217,5 +223,13 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 	if err != nil {
 		return err
 	}
-	return b.commitExisting(ctx, writes) // a holder may have been removed since the scan
+	for batch := range slices.Chunk(writes, 1000) {
+		if !dropped() {
+			break
+		}
+		if err := b.commitExisting(ctx, batch); err != nil { // a holder may have been removed since the scan
+			return err
+		}
+	}
+	return nil
 }

@@ -38,3 +38,13 @@ func TestForgetFabricSkipsRemovedHolders(t *testing.T) {
 		t.Error("the removed user exists")
 	}
 }
+
+func TestForgetFabricSparesAReusedName(t *testing.T) {
+	t.Parallel()
+	a := openWithUsers(t, "ann")
+	ann := grant(t, a, "shop=ro")
+	noError(t, a.ForgetFabricWhile(t.Context(), "t", "shop", func() bool { return false }))
+	if got, err := a.Level(ann, Subject{Fabric: "shop"}); got != ReadOnly {
+		t.Errorf("level %q, %v, want ro", got, err)
+	}
+}

@@ -146,7 +146,7 @@ func (s *Service) DropFabric(ctx context.Context, c *Call, name string) error {
 	}
 	defer Regions{s, c}.forget(append(scopes, name)...)
 	if err := s.access.ForgetFabric(ctx, c.Tenant, name); err != nil {
-		return AsError(err).WithHelp("The fabric is dropped, but its roles and grants remain. To remove them, create the fabric and drop it again.")
+		return AsError(err).WithHelp("The fabric is dropped, but its roles and grants remain. Creating a fabric of that name removes them.")
 	}
 	return nil
 }

@@ -1,0 +1,42 @@
+package node_test
+
+import (
+	"testing"
+
+	"github.com/selvedge-db/selvedge/access"
+	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// Node.DropFabric leaves the roles and grants to its caller, so alone it stands for a location that fails before it removes them.
+func TestRecreatedFabricInheritsNoRights(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra", t.TempDir())
+	defer closeDev(t, d)
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fra, ctx, shop := d.Node("fra"), within(t), api.FabricSpec{Name: "shop"}
+	a, ann := fra.Access(), access.Holder{Tenant: "demo", Name: "ann"}
+	expectLevel := func(when string, want access.Level) {
+		if got, err := a.Level(ann, access.Subject{Fabric: "shop"}); got != want {
+			t.Errorf("%s: level %q, %v, want %q", when, got, err, want)
+		}
+	}
+	must(a.CreateUser(ctx, access.User{Tenant: "demo", Name: "ann", Active: true, Extra: value.Object()}, "pw"))
+	must(a.SetRoles(ctx, ann, "shop", []string{access.RoleRead})) // as a sign-in can before the fabric exists
+	must(fra.CreateFabric(ctx, "demo", shop))
+	expectLevel("first fabric", access.ReadOnly)
+
+	must(a.SetGrant(ctx, ann, access.Subject{Fabric: "shop"}, access.ReadWrite))
+	if err := fra.CreateFabric(ctx, "demo", shop); err == nil {
+		t.Error("the fabric was created twice")
+	}
+	expectLevel("refused creation", access.ReadWrite)
+
+	must(fra.DropFabric(ctx, "demo", "shop"))
+	must(fra.CreateFabric(ctx, "demo", shop))
+	expectLevel("second fabric", access.NoAccess)
+}
