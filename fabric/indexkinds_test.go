@@ -117,6 +117,7 @@ func TestIndexesOfOlderStores(t *testing.T) {
 	}{
 		{1, fabric.IndexSpec{Name: "old", Type: "ttl", Fields: []string{"at"}, ExpireAfter: 1000 * 31_557_600}},
 		{2, fabric.IndexSpec{Name: "old", Type: "geo", Fields: []string{"at"}}},
+		{4, fabric.IndexSpec{Name: "old", Type: "geo", Fields: []string{"at"}, GeoJSON: true}},
 		{3, fabric.IndexSpec{Name: "old", Type: "fulltext", Fields: []string{"text"}}},
 	} {
 		t.Run(c.spec.Type, func(t *testing.T) {

@@ -16,11 +16,17 @@ func spansHalfMap(ring []Point) bool {
 	return east-west >= 180
 }
 
+// areaTolerance is by how many steradians the area of a hemisphere may differ from half of the globe: about 0.04 square
+// kilometres of the Earth.
+const areaTolerance = 1e-9
+
+// coversHalfGlobe reports whether a hole, which has one loop, encloses half of the globe or more.
+func coversHalfGlobe(hole ring) bool { return hole.loops[0].Area() > 2*math.Pi-areaTolerance }
+
 // isAmbiguous reports whether a loop has no smaller side: it encloses nothing, or half of the globe.
 func isAmbiguous(loop *s2.Loop) bool {
-	const tolerance = 1e-9 // steradians; about 0.04 square kilometres of the Earth
 	area := loop.Area()
-	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < tolerance
+	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < areaTolerance
 }
 
 // planarLoops interprets a ring on a flat map from longitude -180 to 180, where edges are straight lines. This is the
@@ -129,11 +135,18 @@ func (r *reader) densify(ring []Point, where string) ([]s2.Point, error) {
 
 // orientedPolygons builds polygons from rings of which some come from planarLoops. The rings after the first are holes.
 func orientedPolygons(rings []ring) []*s2.Polygon {
+	// Validation has queried the loops, so inverting them loses their edge index (see reindex). With a large hole, S2 then
+	// nests them wrongly. Other polygons keep their loops: with new ones, validation would refuse overlapping MultiPolygons
+	// that stored documents may hold.
+	renew := slices.ContainsFunc(rings[1:], coversHalfGlobe)
 	var loops []*s2.Loop
 	for i, ring := range rings {
 		for _, loop := range ring.loops {
 			if loop.IsFull() {
 				continue // a full loop has no boundary
+			}
+			if renew {
+				loop = s2.LoopFromPoints(loop.Vertices())
 			}
 			if i > 0 {
 				loop.Invert()
@@ -153,7 +166,8 @@ func orientedPolygons(rings []ring) []*s2.Polygon {
 // reindex rebuilds the polygons from new loops. S2 leaves the edge index of a loop empty if the loop is inverted after a
 // query, which both orientedPolygons and S2's PolygonFromOrientedLoops do. Comparisons of polygons then miss that loop.
 //
-// It runs after the shape is validated and has its centroid: both decide stored index entries, which must not change.
+// It runs after the shape is validated and has its centroid: both decide stored index entries, which change only with the
+// version of the index.
 func (s *Shape) reindex() {
 	for i, p := range s.polygons {
 		loops := make([]*s2.Loop, p.NumLoops())

@@ -3,6 +3,8 @@ package geo
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -49,6 +51,61 @@ func TestBandsAroundTheGlobe(t *testing.T) {
 	}
 }
 
+// hasEntryIn reports whether a search of an index in these intervals finds one of the entries.
+func hasEntryIn(entries []uint64, search []Interval) bool {
+	return slices.ContainsFunc(entries, func(cell uint64) bool {
+		return slices.ContainsFunc(search, func(i Interval) bool { return i.Lo <= cell && cell <= i.Hi })
+	})
+}
+
+func TestHolesOfHalfTheGlobeOrMore(t *testing.T) {
+	t.Parallel()
+	band := func(south, north int) string { return boxRing(-180, south, 180, north) }
+	polygon := func(rings ...string) *Shape { return shape(t, geojson("Polygon", "["+strings.Join(rings, ",")+"]")) }
+	globe, small := band(-90, 90), boxRing(95, -50, 105, -40)
+	for _, rings := range [][]string{
+		{globe, band(-30, 90)},
+		{globe, band(0, 90)},
+		{globe, band(-90, 0)},
+		{globe, boxRing(-180, -90, 0, 90)},
+		{globe, band(-30, 90), small},
+		{globe, small, band(0, 90)},
+		{globe, band(-30, 90), band(-90, -60)},
+		{globe, band(30, 90), band(-90, -60)},
+		{band(-60, 90), band(-30, 90)},
+		{band(-60, 90), band(0, 90)},
+		{band(-60, 90), band(30, 90)},
+		{band(-60, 90), band(-30, 90), small},
+		{band(-90, 60), band(-90, 30)},
+		{band(-90, 60), band(-90, 0)},
+		{band(0, 90), band(30, 90)},
+	} {
+		s, parts := polygon(rings...), []*Shape{polygon(rings[0])}
+		area := parts[0].Area()
+		for _, ring := range rings[1:] {
+			hole := polygon(ring)
+			parts, area = append(parts, hole), area-hole.Area()
+		}
+		if math.Abs(s.Area()/area-1) > 1e-9 {
+			t.Errorf("%s: area %g, want %g", rings, s.Area(), area)
+		}
+		entries, holding := Entries(s), Holding(s)
+		for _, latitude := range []int{-75, -45, -15, 15, 45, 75} {
+			for _, longitude := range []int{-100, 20, 100} {
+				point := shape(t, fmt.Sprintf("[%d,%d]", longitude, latitude))
+				want := parts[0].Contains(point) && !slices.ContainsFunc(parts[1:], func(hole *Shape) bool { return hole.Contains(point) })
+				box := polygon(boxRing(longitude, latitude, longitude+1, latitude+1))
+				if s.Contains(point) != want || s.Contains(box) != want {
+					t.Errorf("%s at %d, %d: contains the point %v and a box %v, want %v", rings, longitude, latitude, s.Contains(point), s.Contains(box), want)
+				}
+				if want && !(hasEntryIn(entries, Around(point)) && hasEntryIn(Entries(point), holding)) {
+					t.Errorf("%s at %d, %d: an index misses the polygon or the point", rings, longitude, latitude)
+				}
+			}
+		}
+	}
+}
+
 // Validation misses this overlap. Refusing it would orphan the index entries of stored documents.
 func TestBandWithAnOverlapKeepsItsEntries(t *testing.T) {
 	t.Parallel()
@@ -56,4 +113,6 @@ func TestBandWithAnOverlapKeepsItsEntries(t *testing.T) {
 	if got := len(Entries(s)); got != 473 {
 		t.Errorf("got %d entries, want 473", got)
 	}
+	// The same holds for a band with a small hole: shape fails the test if the overlap is refused.
+	shape(t, geojson("MultiPolygon", "[["+boxRing(-180, -60, 180, 90)+","+boxRing(-50, 20, -40, 25)+"],["+boxRing(10, 10, 20, 20)+"]]"))
 }

@@ -19,7 +19,7 @@
 // not filled: writers keep it up, queries do not use it, and the upkeep deletes its entries and rebuilds them in the
 // background. Where an entry shows by itself whether it is outdated, the upkeep replaces those alone (Convertible). Only the end
 // of that changes the version in the store, so a crash in between starts the work over. FULLTEXT,
-// NEAR and WITHIN, which cannot do without their index, fail until then as if it had just been created.
+// NEAR and WITHIN scan the collection until then.
 //
 // Not guaranteed: uniqueness (the sequencer checks it) and that a definition makes sense (schema does).
 package index

@@ -18,7 +18,7 @@ func Version(typ string) byte {
 	case schema.Fulltext:
 		return 4 // version 4 normalizes words, and indexes fragments of texts without spaces
 	case schema.Geo:
-		return 4 // version 3 adds entries for documents without a position, and 4 for polygons around the globe
+		return 5 // version 3 adds entries for documents without a position, 4 for polygons around the globe, and 5 corrects those with a large hole
 	}
 	if HasValues(typ) {
 		return exactIntegersVersion
