@@ -71,7 +71,7 @@ func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) 
 	if err := checkCountLimit(s, c, "collections", func() int64 { return collectionsOf(c.Fabric) }); err != nil {
 		return CollectionInfo{}, err
 	}
-	return defineView(ctx, s, c, r.Name, r.Materialized)
+	return defineView(ctx, s, c, r.Name, r.Materialized, matview.Define)
 }
 
 // checkViewOptions refuses the options that only apply to collections of documents.
@@ -89,8 +89,9 @@ func (r *CollectionRequest) checkViewOptions() error {
 	return nil
 }
 
-// defineView checks and stores a query, and waits up to viewBuildTimeout for its rows.
-func defineView(ctx context.Context, s *Service, c *Call, name, text string) (CollectionInfo, error) {
+// defineView checks a query, stores it with define, and waits up to viewBuildTimeout for its rows.
+func defineView(ctx context.Context, s *Service, c *Call, name, text string,
+	define func(context.Context, *fabric.Fabric, string, matview.Definition) error) (CollectionInfo, error) {
 	views := viewsOf(s, c)
 	if views == nil {
 		return CollectionInfo{}, Fail(NotAvailable, "materialized queries at this location")
@@ -102,7 +103,7 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string) (Co
 	if err != nil {
 		return CollectionInfo{}, Fail(BadParameter, "materialized: %v", err)
 	}
-	if err := matview.Define(ctx, c.Fabric, name, matview.Definition{Query: text, User: c.Identity.User, Placement: placement}); err != nil {
+	if err := define(ctx, c.Fabric, name, matview.Definition{Query: text, User: c.Identity.User, Placement: placement}); err != nil {
 		return CollectionInfo{}, AsError(err)
 	}
 	views.Notify()
@@ -228,7 +229,7 @@ func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collect
 	if p.Materialized == nil {
 		return CollectionInfo{}, Fail(BadParameter, "%s is a materialized query, of which only the query can change: send materialized", quote(coll.Name))
 	}
-	return defineView(ctx, s, c, coll.Name, *p.Materialized)
+	return defineView(ctx, s, c, coll.Name, *p.Materialized, matview.Redefine)
 }
 
 // addViewState fills in the maintenance state (info.Upkeep) of a materialized query, and redacts its diagnostics if the caller may not see the query. It ignores other collections.

@@ -89,6 +89,21 @@ func Define(ctx context.Context, f *fabric.Fabric, name string, d Definition) er
 	return setOptions(ctx, f, map[string]string{queryOption + name: string(text)})
 }
 
+// Redefine changes a materialized query. It fails with CollectionNotFound if the query is not defined when the change commits, so
+// that it cannot undo a drop that this location has applied.
+func Redefine(ctx context.Context, f *fabric.Fabric, name string, d Definition) error {
+	text, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return f.SchemaUpdate(ctx, func(s *schema.Schema) ([]fabric.Write, error) {
+		if catalogue, ok := s.Collection(Catalogue); !ok || catalogue.Extra[queryOption+name] == "" {
+			return nil, &fabric.Error{Code: fabric.CollectionNotFound, Collection: name, Index: -1, Message: "the materialized query was dropped: create it again"}
+		}
+		return fabric.SetProperties(Catalogue, fabric.Properties{Extra: map[string]string{queryOption + name: string(text)}})(s)
+	})
+}
+
 // Drop drops a materialized query with its indexes.
 func Drop(ctx context.Context, f *fabric.Fabric, name string) error {
 	options := map[string]string{queryOption + name: ""}
