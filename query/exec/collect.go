@@ -166,8 +166,9 @@ func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes
 			g.totals[i].Add(value.Bool(true))
 			continue
 		}
+		mark := t.grown
 		v := of.arg(&t.env, row)
-		if !of.grows {
+		if !of.grows && t.grown == mark { // MIN and MAX may keep what a function made, whose charge the caller releases
 			g.totals[i].Add(v)
 			continue
 		}
@@ -309,9 +310,11 @@ func (b *table) all(below source) error {
 			continue
 		}
 		for i := range rows.n {
+			mark := b.t.grown
 			if err := b.row(rows.row(i)); err != nil {
 				return err
 			}
+			b.t.releaseTransient(mark)
 			if err := b.t.step(); err != nil {
 				return err
 			}
@@ -445,9 +448,11 @@ func (g *grouping) next() (*block, error) {
 			g.flush()
 			break
 		}
+		mark := g.t.grown
 		if err := g.row(row); err != nil {
 			return nil, err
 		}
+		g.t.releaseTransient(mark)
 		if err := g.t.step(); err != nil {
 			return nil, err
 		}

@@ -288,7 +288,9 @@ func (r *running) array(row []value.Value, stop int) (v value.Value, held int64,
 			if r.p.result == nil {
 				continue
 			}
+			mark := r.t.grown
 			v := r.p.result(&r.t.env, b.row(i))
+			r.t.releaseTransient(mark)
 			items = append(items, v)
 			bytes := int64(slotBytes + v.Memory())
 			held += bytes

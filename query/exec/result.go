@@ -150,7 +150,9 @@ func (r *Run) Next(ctx context.Context, to *Text, most, room int) (more bool, er
 		if len(to.Ends) > 0 {
 			to.JSON = append(to.JSON, ',')
 		}
+		mark := r.t.grown
 		to.JSON = emit(&r.t.env, r.block.row(r.at), to.JSON)
+		r.t.releaseTransient(mark)
 		to.Ends = append(to.Ends, len(to.JSON))
 		r.at++
 		if r.t.failed != nil {

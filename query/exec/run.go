@@ -350,6 +350,13 @@ func (t *task) growTransient(bytes int) error {
 	return t.grow(int64(bytes))
 }
 
+// releaseTransient releases what functions have asked for since t.grown had the value mark. The caller has dropped their
+// results, or charges what it keeps of them itself.
+func (t *task) releaseTransient(mark int64) {
+	t.shrink(t.grown - mark)
+	t.grown = mark
+}
+
 // hold counts what is held until the run ends, or is given back.
 func (t *task) hold(bytes int) error {
 	if bytes < 0 {

@@ -163,8 +163,9 @@ func (s *sorting) take(row []value.Value) (next bool, err error) {
 			s.group = append(s.group[:0], key...)
 			key = key[:0]
 		}
-		at := len(key)
+		at, mark := len(key), s.t.grown
 		key = value.AppendKey(key, eval(&s.t.env, row))
+		s.t.releaseTransient(mark)
 		if s.s.desc[i] {
 			for j := at; j < len(key); j++ {
 				key[j] ^= 0xFF
@@ -400,8 +401,9 @@ func (d *distinguishing) next() (*block, error) {
 		}
 		kept := 0
 		for i := range b.n {
-			row := b.row(i)
+			row, mark := b.row(i), d.t.grown
 			v := d.s.eval(&d.t.env, row)
+			d.t.releaseTransient(mark)
 			if err := d.t.step(); err != nil {
 				return nil, err
 			}
