@@ -8,6 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
+// sharedArrays defines a, which takes 10 KB of memory and has 2.5 MB of JSON, because its arrays share their elements.
+const sharedArrays = `LET s = NOOPT(REPEAT("x", 10000)) LET x = [s,s,s,s] LET y = [x,x,x,x] LET z = [y,y,y,y] LET a = [z,z,z,z] `
+
 // startWithin runs a query with a memory limit in bytes.
 func (b *bed) startWithin(limit int64, text string) error {
 	r := b.request(text)
@@ -22,6 +25,37 @@ func (b *bed) startWithin(limit int64, text string) error {
 func isMemoryLimit(err error) bool {
 	var e *query.Error
 	return errors.As(err, &e) && e.Number == query.NumberResource
+}
+
+func TestTextOfValuesIsCharged(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	nested := func(call string, depth int) string {
+		return strings.Repeat(call+"(", depth) + `NOOPT("%")` + strings.Repeat(")", depth)
+	}
+	for _, expression := range []string{
+		`TO_STRING(a)`, `TO_STRING({a})`, `JSON_STRINGIFY(a)`, `CONCAT(a)`, `CONCAT("", a)`, `CONCAT_SEPARATOR(",", a)`, `CONCAT_SEPARATOR(",", {a})`,
+		`CONCAT_SEPARATOR(a, "")`, `CHAR_LENGTH(a)`, `LOWER(a)`, `MD5(a)`, `HASH(a)`, `LEFT(a, 1)`, `TRIM(a)`, `CONTAINS("", a)`, `FIND_FIRST(a, "")`,
+		`SPLIT("", [a])`, `SUBSTITUTE("", "x", a)`, `REGEX_TEST(a, "")`, `a LIKE ""`, `HAS({}, a)`, `ZIP([a], [1])`, `{[a]: 1}`,
+		nested("TO_HEX", 21), nested("JSON_STRINGIFY", 20),
+	} {
+		if err := b.startWithin(1<<20, sharedArrays+`RETURN IS_NULL(`+expression+`)`); !isMemoryLimit(err) {
+			t.Errorf("%.40s: %v, want the memory limit", expression, err)
+		}
+	}
+}
+
+// The JSON of the last array has 2^60 elements, so even measuring it must stop at the limit.
+func TestEndlessTextIsRefused(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	text, name := `LET a = NOOPT([]) `, "a"
+	for range 60 {
+		text, name = text+`LET `+name+`a = NOOPT([`+name+`, `+name+`]) `, name+"a"
+	}
+	if err := b.startWithin(1<<20, text+`RETURN TO_STRING(`+name+`)`); !isMemoryLimit(err) {
+		t.Errorf("%v, want the memory limit", err)
+	}
 }
 
 // Each row makes 100 KB of text that nothing keeps, 4 MB in all.

@@ -60,11 +60,11 @@ var typeFunctions = []Function{
 		Params:   unary("value", Anything),
 		Doc:      "Converts to a string: null is empty, numbers are as they are written, arrays and objects are JSON.",
 		Examples: []Example{{`RETURN [TO_STRING(null), TO_STRING(1.25), TO_STRING([1, "a"])]`, `[["", "1.25", "[1,\"a\"]"]]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
+		Eval: func(c *Context, a []value.Value) value.Value {
 			if a[0].Kind() == value.KindString {
 				return a[0]
 			}
-			return value.String(ToString(a[0]))
+			return value.String(ToText(a[0], c.grow))
 		},
 	},
 	{

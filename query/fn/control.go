@@ -71,7 +71,7 @@ var controlFunctions = []Function{
 		Examples: []Example{{`FOR i IN 1..3 FILTER ASSERT(i > 0, "i is not above 0") RETURN i`, `[1, 2, 3]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
 			if !ToBool(a[0]) {
-				return c.fail(&Error{Number: WarnAssertion, Text: ToString(a[1])})
+				return c.fail(&Error{Number: WarnAssertion, Text: ToText(a[1], c.grow)})
 			}
 			return value.Bool(true)
 		},
@@ -84,7 +84,7 @@ var controlFunctions = []Function{
 		Eval: func(c *Context, a []value.Value) value.Value {
 			text := "FAIL() was called"
 			if len(a) > 0 {
-				text = ToString(a[0])
+				text = ToText(a[0], c.grow)
 			}
 			return c.fail(&Error{Number: WarnAssertion, Text: text})
 		},
@@ -104,7 +104,7 @@ var controlFunctions = []Function{
 		Eval: func(c *Context, a []value.Value) value.Value {
 			ok := ToBool(a[0])
 			if !ok {
-				c.warn(WarnUser, "%s", ToString(a[1]))
+				c.warn(WarnUser, "%s", ToText(a[1], c.grow))
 			}
 			return value.Bool(ok)
 		},

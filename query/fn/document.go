@@ -43,8 +43,8 @@ var documentFunctions = []Function{
 		Params:   []Param{one("document", Object), one("attributeName", Text)},
 		Doc:      "Tells whether the document has the attribute, be it null. What is no document has none.",
 		Examples: []Example{{`RETURN [HAS({name: null}, "name"), HAS({}, "name")]`, `[[true, false]]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
-			_, found := a[0].Get(ToString(a[1]))
+		Eval: func(c *Context, a []value.Value) value.Value {
+			_, found := a[0].Get(ToText(a[1], c.grow))
 			return value.Bool(found)
 		},
 	},
@@ -104,7 +104,7 @@ var documentFunctions = []Function{
 				if at.Kind() == value.KindArray && step.Kind() == value.KindNumber {
 					at = element(at.Items(), toCount(step))
 				} else {
-					at, _ = at.Get(ToString(step))
+					at, _ = at.Get(ToText(step, c.grow))
 				}
 			}
 			return at
@@ -140,7 +140,7 @@ var documentFunctions = []Function{
 			if a[1].Kind() != value.KindObject {
 				return c.badType("TRANSLATE")
 			}
-			if found, ok := a[1].Get(ToString(a[0])); ok {
+			if found, ok := a[1].Get(ToText(a[0], c.grow)); ok {
 				return found
 			}
 			if len(a) > 2 {
@@ -348,7 +348,7 @@ func evalZip(c *Context, a []value.Value) value.Value {
 		return c.badType("ZIP")
 	}
 	keys, values := a[0].Items(), a[1].Items()
-	if !c.items(2 * len(keys)) {
+	if !c.items(2*len(keys)) || slices.ContainsFunc(keys, isContainer) && !chargeJSON(c.grow, a[0]) {
 		return value.Null()
 	}
 	members := make([]value.Member, len(keys))

@@ -27,7 +27,10 @@ var hashFunctions = []Function{
 		Doc: "Gives a number from 0 to 2^51 that is the same for values that are equal, and in every version and place. " +
 			"The number 1 and the string \"1\" differ; the order of attributes does not matter.",
 		Examples: []Example{{`RETURN [HASH(1) == HASH(1.0), HASH(1) == HASH("1"), HASH({a: 1, b: 2}) == HASH({b: 2, a: 1})]`, `[[true, false, true]]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
+		Eval: func(c *Context, a []value.Value) value.Value {
+			if isContainer(a[0]) && !chargeJSON(c.grow, a[0]) { // the key that is hashed has about that size
+				return value.Null()
+			}
 			var room [256]byte
 			return value.Int(int64(fnv1a(string(value.AppendStableKey(room[:0], a[0]))) >> 13))
 		},

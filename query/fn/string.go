@@ -18,7 +18,7 @@ func texts(name, doc, query, result string, cost float64, f func(string) string)
 	return Function{
 		Name: name, Family: "string", Deterministic: true, Cost: cost, Returns: Text,
 		Params: unary("value", Text), Doc: doc, Examples: []Example{{query, result}},
-		Eval: func(_ *Context, a []value.Value) value.Value { return value.String(f(ToString(a[0]))) },
+		Eval: func(c *Context, a []value.Value) value.Value { return mapText(a[0], f, c.grow) },
 	}
 }
 
@@ -28,7 +28,7 @@ var stringFunctions = []Function{
 		Params:   unary("value", Anything),
 		Doc:      "Counts the characters (code points) of the value as text.",
 		Examples: []Example{{`RETURN [CHAR_LENGTH("电脑"), CHAR_LENGTH(true), CHAR_LENGTH(null)]`, `[[2, 4, 0]]`}},
-		Eval:     func(_ *Context, a []value.Value) value.Value { return value.Int(int64(runes(ToString(a[0])))) },
+		Eval:     func(c *Context, a []value.Value) value.Value { return value.Int(int64(runes(ToText(a[0], c.grow)))) },
 	},
 	{
 		Name: "CONCAT", Family: "string", Deterministic: true, Cost: 5, Returns: Text,
@@ -55,8 +55,8 @@ var stringFunctions = []Function{
 		Params:   []Param{one("text", Text), one("search", Text), opt("returnIndex", Bool)},
 		Doc:      "Tells whether search is a part of the text; with returnIndex at which character it begins, -1 when it is none. An empty search is never found.",
 		Examples: []Example{{`RETURN [CONTAINS("foobarbaz", "bar"), CONTAINS("foobarbaz", "ba", true)]`, `[[true, 3]]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
-			text, search := ToString(a[0]), ToString(a[1])
+		Eval: func(c *Context, a []value.Value) value.Value {
+			text, search := ToText(a[0], c.grow), ToText(a[1], c.grow)
 			at := -1
 			if search != "" {
 				at = strings.Index(text, search)
@@ -86,7 +86,7 @@ var stringFunctions = []Function{
 		Examples: []Example{
 			{`RETURN [FIND_FIRST("foobarbaz", "ba"), FIND_FIRST("foobarbaz", "ba", 4), FIND_FIRST("foobarbaz", "ba", 0, 3)]`, `[[3, 6, -1]]`},
 		},
-		Eval: func(_ *Context, a []value.Value) value.Value { return find(a, strings.Index) },
+		Eval: func(c *Context, a []value.Value) value.Value { return find(c.grow, a, strings.Index) },
 	},
 	{
 		Name: "FIND_LAST", Family: "string", Deterministic: true, Cost: 5, Returns: Number,
@@ -96,7 +96,7 @@ var stringFunctions = []Function{
 		Examples: []Example{
 			{`RETURN [FIND_LAST("foobarbaz", "ba"), FIND_LAST("foobarbaz", "ba", 7), FIND_LAST("foobarbaz", "ba", 0, 4)]`, `[[6, -1, 3]]`},
 		},
-		Eval: func(_ *Context, a []value.Value) value.Value { return find(a, strings.LastIndex) },
+		Eval: func(c *Context, a []value.Value) value.Value { return find(c.grow, a, strings.LastIndex) },
 	},
 	texts("ENCODE_URI_COMPONENT", "Encodes a text as a part of a URI.", `RETURN ENCODE_URI_COMPONENT("fünf & 6")`, `["f%C3%BCnf%20%26%206"]`, 8, encodeURI),
 	{
@@ -105,7 +105,7 @@ var stringFunctions = []Function{
 		Doc:      "Decodes what ENCODE_URI_COMPONENT encoded; null with a warning when it cannot be.",
 		Examples: []Example{{`RETURN DECODE_URI_COMPONENT("f%C3%BCnf%20%26%206")`, `["fünf & 6"]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			text, err := url.PathUnescape(ToString(a[0]))
+			text, err := url.PathUnescape(ToText(a[0], c.grow))
 			if err != nil {
 				return c.badType("DECODE_URI_COMPONENT")
 			}
@@ -133,15 +133,20 @@ var stringFunctions = []Function{
 		Params:   unary("value", Anything),
 		Doc:      "Writes a value as text of JSON, attributes in the order of their names.",
 		Examples: []Example{{`RETURN JSON_STRINGIFY({b: 1, a: "x"})`, `["{\"a\":\"x\",\"b\":1}"]`}},
-		Eval:     func(_ *Context, a []value.Value) value.Value { return value.String(a[0].String()) },
+		Eval: func(c *Context, a []value.Value) value.Value {
+			if !chargeJSON(c.grow, a[0]) {
+				return value.Null()
+			}
+			return value.String(a[0].String())
+		},
 	},
 	{
 		Name: "LEFT", Family: "string", Deterministic: true, Cost: 3, Returns: Text,
 		Params:   []Param{one("value", Text), one("n", Number)},
 		Doc:      "Gives the first n characters.",
 		Examples: []Example{{`RETURN LEFT("foobar", 3)`, `["foo"]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
-			return value.String(substring(ToString(a[0]), 0, max(toCount(a[1]), 0)))
+		Eval: func(c *Context, a []value.Value) value.Value {
+			return value.String(substring(ToText(a[0], c.grow), 0, max(toCount(a[1]), 0)))
 		},
 	},
 	{
@@ -149,8 +154,8 @@ var stringFunctions = []Function{
 		Params:   []Param{one("value", Text), one("n", Number)},
 		Doc:      "Gives the last n characters.",
 		Examples: []Example{{`RETURN RIGHT("foobar", 3)`, `["bar"]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
-			text, n := ToString(a[0]), toCount(a[1])
+		Eval: func(c *Context, a []value.Value) value.Value {
+			text, n := ToText(a[0], c.grow), toCount(a[1])
 			if n <= 0 {
 				return value.String("")
 			}
@@ -162,12 +167,12 @@ var stringFunctions = []Function{
 		Params:   []Param{one("value", Text), one("offset", Number), opt("length", Number)},
 		Doc:      "Gives the part that begins at an offset, counted in characters from 0, or from the end when it is negative, of at most length characters.",
 		Examples: []Example{{`RETURN [SUBSTRING("foobar", 3), SUBSTRING("foobar", 1, 2), SUBSTRING("foobar", -2)]`, `[["bar", "oo", "ar"]]`}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
+		Eval: func(c *Context, a []value.Value) value.Value {
 			length := int64(math.MaxInt64)
 			if len(a) > 2 && !a[2].IsNull() {
 				length = max(toCount(a[2]), 0)
 			}
-			return value.String(substring(ToString(a[0]), toCount(a[1]), length))
+			return value.String(substring(ToText(a[0], c.grow), toCount(a[1]), length))
 		},
 	},
 	texts("LOWER", "Makes all letters small.", `RETURN LOWER("ÄBC ΣΊΣΥΦΟΣ")`, `["äbc σίσυφος"]`, 4, text.Lower),
@@ -238,7 +243,7 @@ var stringFunctions = []Function{
 			{`RETURN [LIKE("carrot", "ca%t"), LIKE("cart", "ca_t"), LIKE("FoO bAz", "fOo%", true)]`, `[[true, true, true]]`},
 		},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			return value.Bool(like(c, ToString(a[0]), ToString(a[1]), flag(a, 2)))
+			return value.Bool(like(c, ToText(a[0], c.grow), ToText(a[1], c.grow), flag(a, 2)))
 		},
 	},
 	texts("SOUNDEX", "Gives a code of how an English word sounds.", `RETURN [SOUNDEX("example"), SOUNDEX("ekzampul"), SOUNDEX("soundex")]`, `[["E251", "E251", "S532"]]`, 5, soundex),
@@ -271,12 +276,12 @@ func trimming(name, where, query, result string, trim func(s, chars string) stri
 		Params:   []Param{one("value", Text), opt("chars", Text)},
 		Doc:      "Takes blanks, tabs and line ends off " + where + ", or the characters of a text instead of them.",
 		Examples: []Example{{query, result}},
-		Eval: func(_ *Context, a []value.Value) value.Value {
+		Eval: func(c *Context, a []value.Value) value.Value {
 			chars := blanks
 			if len(a) > 1 && !a[1].IsNull() {
-				chars = ToString(a[1])
+				chars = ToText(a[1], c.grow)
 			}
-			return value.String(trim(ToString(a[0]), chars))
+			return value.String(trim(ToText(a[0], c.grow), chars))
 		},
 	}
 }

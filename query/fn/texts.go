@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -13,17 +14,22 @@ const blanks = "\r\n \t"
 
 // joined puts texts behind each other; nulls are left out.
 func joined(c *Context, parts []value.Value, separator string) value.Value {
-	total, count := 0, 0
+	m := textMeter{grow: c.grow}
 	for _, v := range parts {
-		if !v.IsNull() {
-			total += v.TextLen()
-			count++
+		if v.IsNull() {
+			continue
+		}
+		m.size += len(separator)
+		if !isContainer(v) {
+			m.size += v.TextLen()
+		} else if !m.addJSON(v) {
+			return value.Null()
 		}
 	}
-	if !c.grow(total + count*len(separator)) {
+	if !m.charge() {
 		return value.Null()
 	}
-	out := make([]byte, 0, total+count*len(separator))
+	out := make([]byte, 0, m.size)
 	first := true
 	for _, v := range parts {
 		if v.IsNull() {
@@ -58,12 +64,14 @@ func evalConcatSeparator(c *Context, a []value.Value) value.Value {
 		}
 		for _, item := range v.Items() {
 			if item.Kind() == value.KindArray {
-				item = joined(c, item.Items(), ",")
+				if item = joined(c, item.Items(), ","); item.IsNull() { // the memory limit
+					return item
+				}
 			}
 			parts = append(parts, item)
 		}
 	}
-	return joined(c, parts, ToString(a[0]))
+	return joined(c, parts, ToText(a[0], c.grow))
 }
 
 func evalStartsWith(c *Context, a []value.Value) value.Value {
@@ -124,8 +132,8 @@ func substring(s string, offset, length int64) string {
 }
 
 // find is FIND_FIRST and FIND_LAST.
-func find(a []value.Value, index func(s, search string) int) value.Value {
-	text, search := ToString(a[0]), ToString(a[1])
+func find(grow Budget, a []value.Value, index func(s, search string) int) value.Value {
+	text, search := ToText(a[0], grow), ToText(a[1], grow)
 	from, to := 0, len(text)
 	if len(a) > 2 {
 		start := toCount(a[2])
@@ -167,13 +175,13 @@ func encodeURI(s string) string {
 	return string(out)
 }
 
-func evalTrim(_ *Context, a []value.Value) value.Value {
-	text := ToString(a[0])
+func evalTrim(c *Context, a []value.Value) value.Value {
+	text := ToText(a[0], c.grow)
 	if len(a) < 2 || a[1].IsNull() {
 		return value.String(strings.Trim(text, blanks))
 	}
 	if a[1].Kind() != value.KindNumber {
-		return value.String(strings.Trim(text, ToString(a[1])))
+		return value.String(strings.Trim(text, ToText(a[1], c.grow)))
 	}
 	switch toCount(a[1]) {
 	case 1:
@@ -185,9 +193,9 @@ func evalTrim(_ *Context, a []value.Value) value.Value {
 }
 
 func evalRepeat(c *Context, a []value.Value) value.Value {
-	text, separator := ToString(a[0]), ""
+	text, separator := ToText(a[0], c.grow), ""
 	if len(a) > 2 {
-		separator = ToString(a[2])
+		separator = ToText(a[2], c.grow)
 	}
 	count := toCount(a[1])
 	if count < 0 {
@@ -213,7 +221,7 @@ const longestText = 256 << 20
 const itemsPerCharge = 1024
 
 func evalSplit(c *Context, a []value.Value) value.Value {
-	text := ToString(a[0])
+	text := ToText(a[0], c.grow)
 	limit := int64(-1)
 	if len(a) > 2 && !a[2].IsNull() {
 		if limit = toCount(a[2]); limit < 0 {
@@ -225,6 +233,9 @@ func evalSplit(c *Context, a []value.Value) value.Value {
 	}
 	if len(a) < 2 {
 		return value.Array(value.String(text))
+	}
+	if isContainer(a[1]) && !chargeJSON(c.grow, a[1]) {
+		return value.Null()
 	}
 	separators, empty := separatorsOf(a[1])
 	if empty || len(separators) == 0 {
@@ -322,7 +333,10 @@ func (s *searcher) next(c *Context, rest string) (at, which int) {
 }
 
 func evalSubstitute(c *Context, a []value.Value) value.Value {
-	text := ToString(a[0])
+	text := ToText(a[0], c.grow)
+	if slices.ContainsFunc(a[1:], isContainer) && !chargeJSON(c.grow, a[1:]...) {
+		return value.Null()
+	}
 	search, replace, limitAt := substitutions(a)
 	limit := int64(-1)
 	if limitAt < len(a) && !a[limitAt].IsNull() {
@@ -434,7 +448,7 @@ func soundex(s string) string {
 }
 
 func evalLevenshtein(c *Context, a []value.Value) value.Value {
-	x, y := ToString(a[0]), ToString(a[1])
+	x, y := ToText(a[0], c.grow), ToText(a[1], c.grow)
 	if !c.grow(4*len(x) + 12*len(y)) {
 		return value.Null()
 	}
@@ -508,7 +522,7 @@ func evalUUID(c *Context, _ []value.Value) value.Value {
 
 // Like applies the operator LIKE.
 func Like(c *Context, text, pattern value.Value) bool {
-	return like(c, ToString(text), ToString(pattern), false)
+	return like(c, ToText(text, c.grow), ToText(pattern, c.grow), false)
 }
 
 // like matches a pattern of % and _ against a whole text. On a mismatch it goes back to the last %, one character on,
