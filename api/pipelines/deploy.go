@@ -65,10 +65,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, api.AsError(err)
 	}
 	defer unlock()
-	previous, err := replacedPipeline(c, r.Name)
-	if previous != nil {
-		err = pipelinerunner.SkipDroppedOutbox(c.Fabric, previous, p.service.Now())
-	}
+	previous, movedStarts, err := p.replacedPipeline(c, r.Name)
 	if err != nil {
 		return Info{}, err
 	}
@@ -98,6 +95,9 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	warnings, err := p.checkStateLoss(c, &r, previous, plan, abandonedStream != "")
 	if err != nil {
 		return Info{}, err
+	}
+	if _, err := storeMovedStarts(ctx, c, r.Name, "", movedStarts); err != nil && fabric.CodeOf(err) != fabric.NotFound { // a deployment overrides a concurrent drop
+		return Info{}, api.AsError(err)
 	}
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
 	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // links are the pipeline's Kafka sources and sinks
@@ -183,19 +183,37 @@ func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	return plan, nil
 }
 
-// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks the limit.
-func replacedPipeline(c *api.Call, name string) (*pipelinerunner.Definition, error) {
+// replacedPipeline returns the definition that a deployment replaces, after MoveLostStarts, and the patch for
+// storeMovedStarts. For a new pipeline it returns nil, and checks the limit.
+func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerunner.Definition, movedStarts value.Value, err error) {
 	all, err := pipelinerunner.List(c.Fabric)
 	if err != nil {
-		return nil, api.AsError(err)
+		return nil, value.Null(), api.AsError(err)
 	}
 	if i := slices.IndexFunc(all, func(d pipelinerunner.Definition) bool { return d.Name == name }); i >= 0 {
-		return &all[i], nil
+		movedStarts, err = pipelinerunner.MoveLostStarts(c.Fabric, &all[i], p.service.Now())
+		return &all[i], movedStarts, err
 	}
 	if len(all) >= maxPipelines {
-		return nil, api.Fail(api.ResourceLimit, "a fabric has at most %d pipelines: drop one first", maxPipelines)
+		return nil, value.Null(), api.Fail(api.ResourceLimit, "a fabric has at most %d pipelines: drop one first", maxPipelines)
 	}
-	return nil, nil
+	return nil, value.Null(), nil
+}
+
+// storeMovedStarts commits the patch of MoveLostStarts if the definition has the revision rev, or if rev is empty. It
+// returns the new revision, or rev if it has written nothing. It has to precede provision, because the stored pipeline runs as
+// soon as it has its subscription again, even if the request then fails.
+func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch value.Value) (string, error) {
+	if patch.IsNull() {
+		return rev, nil
+	}
+	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, patch)
+	change.IfRev = rev
+	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}})
+	if err != nil {
+		return rev, err
+	}
+	return receipt.Results[0].Rev, nil
 }
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller

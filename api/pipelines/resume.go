@@ -40,7 +40,14 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			return Info{}, err
 		}
 		created, advice := missingTargets(c.Fabric, name, plan.Program), programWarnings(c, plan.Program)
-		failure := p.activate(ctx, c, d, rev, plan)
+		movedStarts, err := pipelinerunner.MoveLostStarts(c.Fabric, d, p.service.Now())
+		if err != nil {
+			return Info{}, err
+		}
+		rev, failure := storeMovedStarts(ctx, c, name, rev, movedStarts)
+		if failure == nil {
+			failure = p.activate(ctx, c, d, rev, plan)
+		}
 		if failure == nil {
 			info, err := p.Get(ctx, c, name)
 			info.Created, info.Warnings = created, slices.Concat(advice, localInputWarnings(c.Fabric, d))
@@ -67,9 +74,6 @@ func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.D
 // activate provisions a pipeline and marks it as running, if its definition still has the revision rev. Certain makes the
 // commit wait for its outcome even if ctx ends.
 func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner.Definition, rev string, plan *flow.Plan) error {
-	if err := pipelinerunner.SkipDroppedOutbox(c.Fabric, stored, p.service.Now()); err != nil {
-		return err
-	}
 	env, next := functions.CallEnv(p.service, c), *stored
 	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, stored) // links are the pipeline's Kafka sources and sinks
 	if err := p.provision(ctx, c, &next, stored, plan); err != nil {
@@ -81,9 +85,6 @@ func (p Verbs) activate(ctx context.Context, c *api.Call, stored *pipelinerunner
 	patch := value.Object(value.Member{Name: "stopped", Value: value.Null()})
 	if starts, found := next.Document().Get("starts"); found { // it differs, and so replicates, only if an input was recreated
 		patch = patch.With("starts", starts)
-	}
-	if since, found := stored.Document().Get("outbox"); found { // it differs only if SkipDroppedOutbox has moved it
-		patch = patch.With("outbox", since)
 	}
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, stored.Name, patch)
 	change.IfRev, change.KeepNull = rev, false

@@ -166,7 +166,7 @@ func (d *Definition) SetStarts(v *fabric.View, previous *Definition, plan *flow.
 		}
 		starts = append(starts, start)
 	}
-	d.starts = base64.StdEncoding.EncodeToString(fabric.JoinInputPositions(starts, nil))
+	d.starts = encodeStarts(starts)
 	return nil
 }
 
@@ -184,22 +184,61 @@ func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 	return err
 }
 
-// SkipDroppedOutbox moves the start of the outbox to now, in Unix milliseconds, if a stored pipeline has lost the subscription
-// of its input. A drop removes both subscriptions, and a concurrent change at another location can bring the definition back.
-// A new outbox subscription from the old start would then send all rows again. An existing one keeps its position.
-func SkipDroppedOutbox(f *fabric.Fabric, d *Definition, now int64) error {
+// MoveLostStarts moves the starts of a stored pipeline to now, in Unix milliseconds, if the pipeline has lost the subscription of
+// its input. From the old starts it would repeat the output of its other inputs, and the calls of its sinks. An outbox that
+// still has its subscription keeps its position. The result is a patch of the stored definition, or null if nothing has moved.
+//
+// Dropping the input removes that subscription. So does dropping the pipeline, after which a concurrent change at another
+// location can bring the definition back.
+func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Value, err error) {
 	plan, err := Compile(d.Text)
-	if err != nil || d.SubscribedStream(plan) == "" || d.Scope.Regional() || !d.HasOutbox() {
-		return nil // a newer release wrote a program that does not compile
+	if err != nil {
+		return value.Null(), nil // a newer release wrote the program
 	}
-	subscription, err := partition.Lookup(stream.NewLog(f, d.SubscribedStream(plan), ""), d.Scope.Subscription(d.Name))
-	if err != nil && !errors.Is(err, delivery.ErrGone) {
-		return errcode.From(stream.Translate(err))
+	if lost, err := lostSubscription(f, d, plan); err != nil || !lost {
+		return value.Null(), errcode.OrNil(stream.Translate(err))
 	}
-	if subscription == nil {
-		d.outboxSince = strconv.FormatInt(now, 10)
+	v := f.View()
+	defer closeView(v)
+	var starts []fabric.InputPosition
+	for _, s := range plan.Inputs {
+		if _, err := inputStream(v, s.Target); err != nil || s.Target == d.SubscribedStream(plan) {
+			continue // SetStarts adds a missing input once it is created
+		}
+		start, err := startPosition(v, s.Target, stream.FromLatest)
+		if err != nil {
+			return value.Null(), stream.Translate(err)
+		}
+		starts = append(starts, start)
 	}
-	return nil
+	var moved []value.Member
+	if encoded := encodeStarts(starts); len(starts) > 0 && encoded != d.starts {
+		d.starts, moved = encoded, append(moved, value.Member{Name: "starts", Value: value.String(encoded)})
+	}
+	if since := strconv.FormatInt(now, 10); d.HasOutbox() && since != d.outboxSince {
+		d.outboxSince, moved = since, append(moved, value.Member{Name: "outbox", Value: value.String(since)})
+	}
+	if len(moved) == 0 {
+		return value.Null(), nil
+	}
+	return value.Object(moved...), nil
+}
+
+// lostSubscription reports whether a stored pipeline should have a subscription of its input in this fabric, and has none.
+func lostSubscription(f *fabric.Fabric, d *Definition, plan *flow.Plan) (bool, error) {
+	subscribed := d.SubscribedStream(plan)
+	if subscribed == "" || d.Scope.Regional() {
+		return false, nil // the positions are in each location's own state, or in the regions
+	}
+	subscription, err := partition.Lookup(stream.NewLog(f, subscribed, ""), d.Scope.Subscription(d.Name))
+	if errors.Is(err, delivery.ErrGone) {
+		return true, nil
+	}
+	return subscription == nil, err
+}
+
+func encodeStarts(starts []fabric.InputPosition) string {
+	return base64.StdEncoding.EncodeToString(fabric.JoinInputPositions(starts, nil))
 }
 
 func startPosition(v *fabric.View, name, from string) (fabric.InputPosition, error) {

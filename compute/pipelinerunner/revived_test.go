@@ -1,7 +1,9 @@
 package pipelinerunner_test
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/api/pipelines"
 	"github.com/selvedge-db/selvedge/compute/pipelinerunner"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
 // dropAndRevive drops the pipeline p and stores its definition again. A merge gives that result if another location changes the
@@ -84,4 +89,74 @@ func TestResumeAfterDropOfInputSendsQueuedCalls(t *testing.T) {
 		l.advance(10 * time.Second)
 		l.wantMessages("done", `{"v":"a"}`)
 	})
+}
+
+// pauseAfterSubscribing is a context that holds up its request once, as soon as the pipeline p has a subscription of the stream s.
+type pauseAfterSubscribing struct {
+	context.Context
+	fabric *fabric.Fabric
+	paused atomic.Bool
+}
+
+func (c *pauseAfterSubscribing) Done() <-chan struct{} {
+	s, _ := partition.Lookup(stream.NewLog(c.fabric, "s", ""), pipelinerunner.SubscriptionPrefix+"p")
+	if s != nil && !c.paused.Swap(true) {
+		_ = env.Sleep(c.Context, env.RealClock(), 20*time.Second)
+	}
+	return c.Context.Done()
+}
+
+// The pipeline runs as soon as its input has a subscription, even if the last commit of the request comes late or never.
+func TestSlowRestartRepeatsNoSinkCall(t *testing.T) {
+	t.Parallel()
+	for _, verb := range []string{"resume", "deploy"} {
+		t.Run(verb, func(t *testing.T) {
+			t.Parallel()
+			atLocation(t, func(l *location) {
+				l.createStream("done")
+				l.saveQuery("add", `INSERT {v: @v} INTO done`)
+				l.deploy(querySink)
+				l.publish("s", `{"v":"a"}`)
+				l.advance(10 * time.Second)
+				l.dropAndRevive()
+				ctx, verbs := &pauseAfterSubscribing{Context: l.t.Context(), fabric: l.fabric}, pipelines.Of(l.service)
+				var err error
+				if verb == "resume" {
+					_, err = verbs.Resume(ctx, l.rootCall(), "p")
+				} else {
+					_, err = verbs.Deploy(ctx, l.rootCall(), pipelines.DeployRequest{Name: "p", Text: querySink, Active: true})
+				}
+				if err != nil || !ctx.paused.Load() {
+					l.t.Fatalf("the request gives %v; it has paused: %t", err, ctx.paused.Load())
+				}
+				l.publish("s", `{"v":"b"}`)
+				l.advance(20 * time.Second)
+				l.wantMessages("done", `{"v":"a"} {"v":"b"}`)
+			})
+		})
+	}
+}
+
+// The subscription of the first input holds the positions in all inputs.
+func TestRestartRepeatsNoOutputOfOtherInputs(t *testing.T) {
+	t.Parallel()
+	const program = `CREATE STREAM s (v STRING); CREATE STREAM second (v STRING); INSERT INTO out SELECT v FROM s; INSERT INTO out SELECT v FROM second;`
+	dropInput := func(l *location) { l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "s")) }
+	for loss, lose := range map[string]func(*location){"revived": (*location).dropAndRevive, "input dropped": dropInput} {
+		for verb, start := range map[string]func(*location){"resume": (*location).resume, "deploy": func(l *location) { l.deploy(program) }} {
+			t.Run(loss+"/"+verb, func(t *testing.T) {
+				t.Parallel()
+				atLocation(t, func(l *location) {
+					l.deploy(program)
+					l.publish("second", `{"v":"a"}`)
+					l.advance(10 * time.Second)
+					lose(l)
+					start(l)
+					l.publish("second", `{"v":"b"}`)
+					l.advance(20 * time.Second)
+					l.wantMessages("out", `{"v":"a"} {"v":"b"}`)
+				})
+			})
+		}
+	}
 }

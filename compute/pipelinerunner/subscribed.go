@@ -1,11 +1,13 @@
 package pipelinerunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/selvedge-db/selvedge/compute"
 	"github.com/selvedge-db/selvedge/errcode"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/stream"
@@ -43,6 +45,10 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	if subscription == nil {
 		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume the pipeline to run it again, or drop it",
 			errcode.Quote(name), errcode.Quote(log.Name))
+	}
+	// A new subscription follows the commit of MoveLostStarts, but the supervisor may not have seen that commit yet.
+	if stored, err := Find(r.Fabric, r.program.def.Name); err != nil || stored == nil || *stored != r.program.def {
+		return nil, cmp.Or(err, compute.ErrRestart)
 	}
 	s := &subscriptionRun{pipelineRun: r, subscription: subscription, set: r.Streams.Set(subscription), owned: map[string]*partitionRun{}, watches: map[string]*partition.Watch{}}
 	for _, in := range r.program.plan.Inputs {
