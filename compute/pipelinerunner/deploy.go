@@ -215,7 +215,8 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 	if encoded := encodeStarts(starts); len(starts) > 0 && encoded != d.starts {
 		d.starts, moved = encoded, append(moved, value.Member{Name: "starts", Value: value.String(encoded)})
 	}
-	if since := strconv.FormatInt(now, 10); d.HasOutbox() && since != d.outboxSince {
+	hasSinks := d.HasOutbox() || slices.ContainsFunc(slices.Concat(d.kafkaLinks()), func(s *pipeline.Stream) bool { return s.Output })
+	if since := strconv.FormatInt(now, 10); hasSinks && since != d.outboxSince {
 		d.outboxSince, moved = since, append(moved, value.Member{Name: "outbox", Value: value.String(since)})
 	}
 	if len(moved) == 0 {

@@ -88,6 +88,24 @@ func TestKafkaLateSubscriptionSkipsNoRow(t *testing.T) {
 	b.wantKeys("1", "2")
 }
 
+// A drop removes the position of a sink, whose stream still holds the rows that were sent.
+func TestKafkaRevivedPipelineRepeatsNoRow(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.deploy(l.stalledSinkProgram())
+		l.publish("s", `{"v":1}`)
+		l.advance(time.Second)
+		l.dropAndRevive()
+		l.resume()
+		l.publish("s", `{"v":2}`)
+		l.advance(10 * time.Second)
+		db := functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams).DB
+		if n, err := db.Backlog(l.t.Context(), "p-k-outbox", l.linkSubscription("p-k-outbox").Name); err != nil || n != 1 {
+			l.t.Errorf("%d rows wait for the sink, want 1: %v", n, err)
+		}
+	})
+}
+
 // The stored definition of a pipeline keeps at most 32 of its earlier programs. A deployment is refused if it would discard the
 // one that declares a sink with unsent rows.
 func TestKafkaDeployRefusesToForgetSinkWithUnsentRows(t *testing.T) {
