@@ -148,13 +148,14 @@ func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
 		return // the pipeline runs in several regions (child fabrics), and others may still have unsent rows
 	}
 	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
-		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis() // the commits of all locations have arrived up to this time
-		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
-		// reportExpired first publishes a dead letter if rows have expired unsent.
-		if err != nil || backlog > 0 || completeUntil < d.DeployedAt+retireInterval.Milliseconds() || r.reportExpired(ctx) != nil {
+		// The commits of all locations have arrived up to completeUntil. It stands still in an idle fabric with one location, where none can be missing.
+		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis()
+		if completeUntil < max(d.DeployedAt+retireInterval.Milliseconds(), r.Clock.WallMs()-maxRetireLag.Milliseconds()) && !r.Fabric.IdleAlone() {
 			continue
 		}
-		if completeUntil < r.Clock.WallMs()-maxRetireLag.Milliseconds() && !r.Fabric.IdleAlone() { // alone and idle, completeUntil stands still
+		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
+		// reportExpired first publishes a dead letter if rows have expired unsent.
+		if err != nil || backlog > 0 || r.reportExpired(ctx) != nil {
 			continue
 		}
 		stored, revision, err := FindRevision(r.Fabric, d.Name)

@@ -194,9 +194,14 @@ func TestFormerSinksAreRetiredInAnIdleFabric(t *testing.T) {
 		l.deploy(querySink)
 		l.stop()
 		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
-		l.advance(2 * time.Minute)
 		l.start()
-		l.check(env.Sleep(l.t.Context(), env.RealClock(), 5*time.Minute))
+		for range 5 * 60 {
+			if l.fabric.IdleAlone() { // replication then leaves the watermark where it is
+				l.check(env.Sleep(l.t.Context(), env.RealClock(), time.Second))
+			} else {
+				l.advance(time.Second)
+			}
+		}
 		if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() {
 			l.t.Errorf("the pipeline still has an outbox: %+v, %v", d, err)
 		}
