@@ -3,7 +3,6 @@ package pipelinerunner
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"slices"
 	"strings"
 
@@ -59,12 +58,31 @@ func (d *Definition) localStateWrite(state []byte) fabric.Write {
 	return fabric.NewWrite(fabric.Upsert, reserved.PipelineStates, d.id, doc)
 }
 
-// dropLocalStates removes this location's records and cells for pipelines that no longer exist. It first retracts their
-// provisional rows (early window results). A non-empty id limits it to one pipeline, because another dropped pipeline may still
-// be committing its last transaction.
-func dropLocalStates(ctx context.Context, f *fabric.Fabric, id string) error {
+// localStateKeys lists the keys of reserved.PipelineStates.
+func localStateKeys(f *fabric.Fabric) (keys []string, err error) {
+	v := f.View()
+	defer closeView(v)
+	if _, exists := v.Collection(reserved.PipelineStates); !exists {
+		return nil, nil
+	}
+	err = v.Each(reserved.PipelineStates, "", false, func(stored fabric.Document) bool {
+		keys = append(keys, strings.Clone(stored.Key))
+		return true
+	})
+	return keys, err
+}
+
+// ownsState reports whether a key of reserved.PipelineStates belongs to one of the pipelines.
+func ownsState(all []Definition, key string) bool {
+	id := strings.TrimSuffix(key, expiredSuffix)
+	return slices.ContainsFunc(all, func(d Definition) bool { return d.id == id })
+}
+
+// cleanLocalState retracts the provisional rows (early window results) of the state with a key, unless its pipeline exists. If
+// remove is set, it then removes the record and the cells. The run of the pipeline must have ended.
+func cleanLocalState(ctx context.Context, f *fabric.Fabric, key string, remove bool) error {
 	for {
-		t, err := nextLocalDrop(f, id)
+		t, err := nextLocalCleanup(f, key, remove)
 		if err != nil || len(t.Writes) == 0 {
 			return err
 		}
@@ -74,26 +92,22 @@ func dropLocalStates(ctx context.Context, f *fabric.Fabric, id string) error {
 	}
 }
 
-// nextLocalDrop returns the next transaction of dropLocalStates, which is empty when nothing is left.
-func nextLocalDrop(f *fabric.Fabric, onlyID string) (t fabric.Transaction, err error) {
+// nextLocalCleanup returns the next transaction of cleanLocalState, which is empty when nothing is left.
+func nextLocalCleanup(f *fabric.Fabric, key string, remove bool) (t fabric.Transaction, err error) {
 	v := f.View()
 	defer closeView(v)
 	all, err := list(v)
-	if _, exists := v.Collection(reserved.PipelineStates); !exists || err != nil {
+	if _, exists := v.Collection(reserved.PipelineStates); !exists || err != nil || ownsState(all, key) {
 		return t, err
 	}
-	var failed error
-	err = v.Each(reserved.PipelineStates, "", false, func(stored fabric.Document) bool {
-		id := strings.TrimSuffix(stored.Key, expiredSuffix)
-		if onlyID != "" && id != onlyID || slices.ContainsFunc(all, func(d Definition) bool { return d.id == id }) {
-			return true
-		}
-		if t, failed = retractLocalRows(f, v, &stored); len(t.Writes) == 0 {
-			w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, stored.Key, value.Null())
-			w.IgnoreAbsent = true
-			t.Writes, t.Cells = []fabric.Write{w}, []fabric.CellsWrite{{Table: localTable(stored.Key), Drop: true}}
-		}
-		return false
-	})
-	return t, errors.Join(err, failed)
+	stored, found, err := v.Get(reserved.PipelineStates, key)
+	if err != nil || !found {
+		return t, err
+	}
+	if t, err = retractLocalRows(f, v, &stored); err != nil || len(t.Writes) > 0 || !remove {
+		return t, err
+	}
+	w := fabric.NewWrite(fabric.Remove, reserved.PipelineStates, key, value.Null())
+	w.IgnoreAbsent = true
+	return fabric.Transaction{Writes: []fabric.Write{w}, Cells: []fabric.CellsWrite{{Table: localTable(key), Drop: true}}}, nil
 }

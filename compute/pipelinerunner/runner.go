@@ -84,7 +84,8 @@ func (r *Runner) tasks(context.Context) (tasks []compute.Task, err error) {
 		tasks = append(tasks, r.linkTasks(d)...)
 	}
 	if _, used := r.cfg.Fabric.Collection(Collection); used {
-		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsolete}) // cannot collide: pipeline names contain no spaces
+		tasks = append(tasks, compute.Task{Name: "obsolete subscriptions", Version: r.cfg.Fabric.Core(), Run: r.removeObsoleteLinks}) // cannot collide: pipeline names contain no spaces
+		tasks = append(tasks, r.droppedTask(all))
 	}
 	return tasks, err
 }
@@ -129,31 +130,29 @@ func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error)
 	return all, err == nil && f.Here() && f.Core() == core, err // the data is present, and was not replaced during the read
 }
 
-// cleanUp removes the local state and the outbox subscription of a definition that was replaced or dropped, unless its successor needs them.
+// cleanUp runs after a definition was replaced or dropped. It retracts the local provisional rows of a dropped pipeline, and leaves
+// the rest to removeDropped. If the pipeline continues without an outbox, it removes the outbox subscription.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	if old.id == "" { // a pipeline without an id stores nothing outside the subscription of its input
 		return nil
 	}
 	all, complete, err := listComplete(r.cfg.Fabric)
 	if !complete {
-		return err // removeObsolete runs after each snapshot
+		return err // removeDropped runs after each snapshot
 	}
-	successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id })
-	if successor < 0 {
-		err = dropLocalStates(ctx, r.cfg.Fabric, old.id)
-	}
-	if successor < 0 || old.HasOutbox() && !all[successor].HasOutbox() {
+	switch successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id }); {
+	case successor < 0:
+		return cleanLocalState(ctx, r.cfg.Fabric, old.id, false)
+	case old.HasOutbox() && !all[successor].HasOutbox():
 		// forgetExpired deletes the stored count of rows that expired in the outbox.
-		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()), forgetExpired(ctx, r.cfg.Fabric, old.id))
+		return errors.Join(r.cfg.DB.Unsubscribe(ctx, old.Name+OutboxSuffix, old.outboxSubscription()), forgetExpired(ctx, r.cfg.Fabric, old.id))
 	}
-	return err
+	return nil
 }
 
-// removeObsolete removes the local states and subscriptions that became obsolete while no runner was active, because they would
-// retain their state and messages forever. While the runner is active, cleanUp removes them.
-func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
-	// A definition is stored before its outbox subscription. Read them in the opposite order, so that a new subscription is never
-	// mistaken for an obsolete one.
+// removeObsoleteLinks removes the subscriptions of links that a failed deployment or drop has left behind, because they would
+// retain their messages forever.
+func (r *Runner) removeObsoleteLinks(ctx context.Context, _ func()) error {
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 	if err != nil {
 		return err
@@ -163,13 +162,8 @@ func (r *Runner) removeObsolete(ctx context.Context, _ func()) error {
 	if !complete {
 		return cmp.Or(err, compute.ErrRestart)
 	}
-	if err = dropLocalStates(ctx, r.cfg.Fabric, ""); err != nil && r.cfg.Fabric.WritesRefused() != nil {
-		return compute.ErrRestart
-	}
 	for _, s := range stored {
-		name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)
-		obsolete := isOutbox && strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") && !slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) })
-		if !obsolete && !r.isObsoleteLink(s, all, upto) {
+		if !r.isObsoleteLink(s, all, upto) {
 			continue
 		}
 		if r.cfg.Fabric.WritesRefused() != nil {

@@ -1,0 +1,102 @@
+package pipelinerunner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/selvedge-db/selvedge/compute"
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+)
+
+// A change at a location that has not received a drop brings the definition back. Without its local state and its outbox
+// subscription, the pipeline would start again from its first positions and repeat its output. So both stay until the drop is
+// stable: all locations have it, and no concurrent change can arrive any more.
+
+// stabilityCheckInterval is how often a location checks whether a drop is stable.
+const stabilityCheckInterval = time.Second
+
+// droppedTask runs removeDropped at the start, after each snapshot, and whenever a pipeline with an id appears or disappears.
+func (r *Runner) droppedTask(listed []Definition) compute.Task {
+	version := struct {
+		core *fabric.Core
+		ids  string
+	}{core: r.cfg.Fabric.Core()}
+	for _, d := range listed {
+		version.ids += d.id
+	}
+	return compute.Task{Name: "dropped pipelines", Version: version, Run: func(ctx context.Context, _ func()) error {
+		err := r.removeDropped(ctx, listed)
+		if err != nil && r.cfg.Fabric.WritesRefused() != nil {
+			return compute.ErrRestart
+		}
+		return err
+	}}
+}
+
+// removeDropped removes the local states and outbox subscriptions that no pipeline needs. It spares those of the listed
+// pipelines, which may still be running even if they were just dropped.
+func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
+	f := r.cfg.Fabric
+	// A definition is stored before its state and its outbox subscription. Read them in the opposite order, so that new ones are
+	// never mistaken for obsolete ones.
+	subscriptions, subscriptionsErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
+	keys, keysErr := localStateKeys(f)
+	spareNeeded := func() error {
+		all, complete, err := listComplete(f)
+		if !complete {
+			return cmp.Or(err, compute.ErrRestart)
+		}
+		all = slices.Concat(all, listed)
+		keys = slices.DeleteFunc(keys, func(key string) bool { return ownsState(all, key) })
+		subscriptions = slices.DeleteFunc(subscriptions, func(s compute.SubscriptionID) bool { return !isObsoleteOutbox(s, all) })
+		return nil
+	}
+	if err := cmp.Or(subscriptionsErr, keysErr, spareNeeded()); err != nil || len(keys)+len(subscriptions) == 0 {
+		return err
+	}
+	var err error
+	for _, key := range keys { // retractions do not wait; cleanUp has missed a drop that came while no runner was active
+		err = errors.Join(err, cleanLocalState(ctx, f, key, false))
+	}
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(r.awaitStable(ctx), spareNeeded()); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		err = errors.Join(err, cleanLocalState(ctx, f, key, true))
+	}
+	for _, s := range subscriptions {
+		if f.WritesRefused() != nil {
+			return compute.ErrRestart
+		}
+		err = errors.Join(err, r.cfg.DB.Unsubscribe(ctx, s.Stream, s.Name))
+	}
+	return err
+}
+
+// isObsoleteOutbox reports whether a subscription is that of an outbox, and none of the pipelines needs it.
+func isObsoleteOutbox(s compute.SubscriptionID, all []Definition) bool {
+	name, isOutbox := strings.CutSuffix(s.Stream, OutboxSuffix)
+	return isOutbox && strings.HasPrefix(s.Name, SubscriptionPrefix+name+":") && !slices.ContainsFunc(all, func(d Definition) bool { return d.needsOutbox(s.Name) })
+}
+
+// awaitStable waits until all other locations have the commits that this one has now.
+func (r *Runner) awaitStable(ctx context.Context) error {
+	f := r.cfg.Fabric
+	for seen := f.Seen(); !f.Core().Stable().Dominates(seen); {
+		if _, members := f.Membership(); len(members.Remaining())+len(members.Leaving()) == 1 {
+			break // there is no other location
+		}
+		if err := env.Sleep(ctx, r.cfg.Clock, stabilityCheckInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
