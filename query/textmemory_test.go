@@ -27,7 +27,7 @@ func isMemoryLimit(err error) bool {
 	return errors.As(err, &e) && e.Number == query.NumberResource
 }
 
-func TestTextOfValuesIsCharged(t *testing.T) {
+func TestTextOfValuesMustFit(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, query.Limits{})
 	nested := func(call string, depth int) string {
@@ -94,6 +94,26 @@ func TestRetainedTextStaysCharged(t *testing.T) {
 	} {
 		if err := b.startWithin(2<<20, `LET s = NOOPT(REPEAT("x", 100000)) FOR i IN 1..40 `+rest); !isMemoryLimit(err) {
 			t.Errorf("%s: %v, want the memory limit", rest, err)
+		}
+	}
+}
+
+// Each query converts 20 values of 70 KB or more, and keeps none of the texts.
+func TestConversionsDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{}).fill(20, 70_000)
+	for _, text := range []string{
+		`FOR d IN c FILTER CONTAINS(d, "y") RETURN d._key`,
+		`FOR d IN c FILTER d.a >= 0 AND TO_HEX(d.text) == "" RETURN d._key`,
+		`FOR d IN c FILTER CONCAT("", [d]) == "" RETURN d._key`,
+		`FOR d IN c FILTER HAS({[d]: 1}, "y") RETURN d._key`,
+		`FOR i IN 1..20 LET n = CHAR_LENGTH([s, i]) RETURN [n, n]`,
+		`FOR i IN 1..20 WINDOW {preceding: 0} AGGREGATE n = SUM(CHAR_LENGTH([i, "` + strings.Repeat("x", 70_000) + `"])) RETURN n`,
+		`FOR i IN 1..20 FOR d IN c FILTER d.n == LENGTH(LEFT([s, i], 1)) RETURN 1`,
+		`FOR i IN 1..20 INSERT {n: CHAR_LENGTH([s, i])} INTO c`,
+	} {
+		if err := b.startWithin(1<<20, `LET s = NOOPT(REPEAT("x", 100000)) `+text); err != nil {
+			t.Errorf("%.80s: %v", text, err)
 		}
 	}
 }

@@ -169,7 +169,7 @@ func (t *task) functions() *fn.Context {
 	c := &fn.Context{
 		NowMs: t.NowMs, Random: t.Random, User: t.User,
 		UserAttributes: t.UserAttributes, KeyAttributes: t.KeyAttributes,
-		Warn: t.warn, Fail: t.fail, Grow: t.growTransient, Check: t.check,
+		Warn: t.warn, Fail: t.fail, Grow: t.growTransient, Fits: t.fits, Check: t.check,
 	}
 	if t.Snapshot != nil {
 		c.Data = &data{t: t}
@@ -355,6 +355,13 @@ func (t *task) growTransient(bytes int) error {
 func (t *task) releaseTransient(mark int64) {
 	t.shrink(t.grown - mark)
 	t.grown = mark
+}
+
+// fits checks that the run may hold so many more bytes for a moment. They count towards its peak.
+func (t *task) fits(bytes int) error {
+	err := t.grow(int64(bytes))
+	t.shrink(int64(bytes))
+	return err
 }
 
 // hold counts what is held until the run ends, or is given back.

@@ -64,7 +64,7 @@ var typeFunctions = []Function{
 			if a[0].Kind() == value.KindString {
 				return a[0]
 			}
-			return value.String(ToText(a[0], c.grow))
+			return value.String(toText(a[0], c))
 		},
 	},
 	{

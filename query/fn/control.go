@@ -71,7 +71,7 @@ var controlFunctions = []Function{
 		Examples: []Example{{`FOR i IN 1..3 FILTER ASSERT(i > 0, "i is not above 0") RETURN i`, `[1, 2, 3]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
 			if !ToBool(a[0]) {
-				return c.fail(&Error{Number: WarnAssertion, Text: ToText(a[1], c.grow)})
+				return c.fail(&Error{Number: WarnAssertion, Text: toText(a[1], c)})
 			}
 			return value.Bool(true)
 		},
@@ -84,7 +84,7 @@ var controlFunctions = []Function{
 		Eval: func(c *Context, a []value.Value) value.Value {
 			text := "FAIL() was called"
 			if len(a) > 0 {
-				text = ToText(a[0], c.grow)
+				text = toText(a[0], c)
 			}
 			return c.fail(&Error{Number: WarnAssertion, Text: text})
 		},
@@ -104,7 +104,7 @@ var controlFunctions = []Function{
 		Eval: func(c *Context, a []value.Value) value.Value {
 			ok := ToBool(a[0])
 			if !ok {
-				c.warn(WarnUser, "%s", ToText(a[1], c.grow))
+				c.warn(WarnUser, "%s", toText(a[1], c))
 			}
 			return value.Bool(ok)
 		},

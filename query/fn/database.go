@@ -36,13 +36,13 @@ var databaseFunctions = []Function{
 		Name: "CURRENT_USER_ATTRIBUTE", Family: "database", Stable: true, Cost: 2, Returns: Anything,
 		Params: []Param{opt("name", Text)},
 		Doc:    "Gives an attribute of the user who asks, null when there is none; without a name all of them as an object.",
-		Eval:   func(c *Context, a []value.Value) value.Value { return attribute(c.grow, c.UserAttributes, a) },
+		Eval:   func(c *Context, a []value.Value) value.Value { return attribute(c.UserAttributes, a, c) },
 	},
 	{
 		Name: "CURRENT_APIKEY_ATTRIBUTE", Family: "database", Stable: true, Cost: 2, Returns: Anything,
 		Params: []Param{opt("name", Text)},
 		Doc:    "Gives an attribute of the API key that is used, null when there is none; without a name all of them as an object.",
-		Eval:   func(c *Context, a []value.Value) value.Value { return attribute(c.grow, c.KeyAttributes, a) },
+		Eval:   func(c *Context, a []value.Value) value.Value { return attribute(c.KeyAttributes, a, c) },
 	},
 	{
 		Name: "DECODE_REV", Family: "database", Deterministic: true, Cost: 5, Returns: Object | Null,
@@ -133,11 +133,11 @@ func evalCollections(c *Context, _ []value.Value) value.Value {
 	return value.OwnItems(out)
 }
 
-func attribute(grow Budget, attributes value.Value, a []value.Value) value.Value {
+func attribute(attributes value.Value, a []value.Value, c *Context) value.Value {
 	if len(a) == 0 {
 		return attributes
 	}
-	found, _ := attributes.Get(ToText(a[0], grow))
+	found, _ := attributes.Get(toText(a[0], c))
 	return found
 }
 

@@ -44,7 +44,7 @@ var documentFunctions = []Function{
 		Doc:      "Tells whether the document has the attribute, be it null. What is no document has none.",
 		Examples: []Example{{`RETURN [HAS({name: null}, "name"), HAS({}, "name")]`, `[[true, false]]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			_, found := a[0].Get(ToText(a[1], c.grow))
+			_, found := a[0].Get(toText(a[1], c))
 			return value.Bool(found)
 		},
 	},
@@ -104,7 +104,7 @@ var documentFunctions = []Function{
 				if at.Kind() == value.KindArray && step.Kind() == value.KindNumber {
 					at = element(at.Items(), toCount(step))
 				} else {
-					at, _ = at.Get(ToText(step, c.grow))
+					at, _ = at.Get(toText(step, c))
 				}
 			}
 			return at
@@ -140,7 +140,7 @@ var documentFunctions = []Function{
 			if a[1].Kind() != value.KindObject {
 				return c.badType("TRANSLATE")
 			}
-			if found, ok := a[1].Get(ToText(a[0], c.grow)); ok {
+			if found, ok := a[1].Get(toText(a[0], c)); ok {
 				return found
 			}
 			if len(a) > 2 {
@@ -348,7 +348,7 @@ func evalZip(c *Context, a []value.Value) value.Value {
 		return c.badType("ZIP")
 	}
 	keys, values := a[0].Items(), a[1].Items()
-	if !c.items(2*len(keys)) || slices.ContainsFunc(keys, isContainer) && !chargeJSON(c.grow, a[0]) {
+	if !c.items(2*len(keys)) || slices.ContainsFunc(keys, isContainer) && !(textMeter{c: c}).jsonFits(a[0]) {
 		return value.Null()
 	}
 	members := make([]value.Member, len(keys))

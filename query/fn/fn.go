@@ -111,7 +111,7 @@ type Data interface {
 }
 
 // Context is what a function knows besides its arguments. It belongs to one execution, and to one goroutine at a time.
-// The zero Context has no data, no randomness and no limits, and drops warnings.
+// The zero Context has no data, no randomness and no memory limit, and drops warnings.
 type Context struct {
 	Data  Data
 	NowMs int64 // of the beginning of the query
@@ -125,6 +125,9 @@ type Context struct {
 	Warn func(number int, text string)
 	// Grow asks for memory before a value larger than its arguments is made; an error ends the query.
 	Grow func(bytes int) error
+	// Fits checks that there is memory for a text that a value is converted to, and charges nothing: most such texts are
+	// temporary, and a caller that keeps one counts it. An error ends the query. Nil allows 256 MiB for each text.
+	Fits func(bytes int) error
 	// Check is asked now and then by work that is longer than its arguments; an error ends the query.
 	Check func() error
 	// Call evaluates a function by name, for APPLY and CALL. Nil calls those of this package.

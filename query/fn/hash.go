@@ -28,7 +28,7 @@ var hashFunctions = []Function{
 			"The number 1 and the string \"1\" differ; the order of attributes does not matter.",
 		Examples: []Example{{`RETURN [HASH(1) == HASH(1.0), HASH(1) == HASH("1"), HASH({a: 1, b: 2}) == HASH({b: 2, a: 1})]`, `[[true, false, true]]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			if isContainer(a[0]) && !chargeJSON(c.grow, a[0]) { // the key that is hashed has about that size
+			if isContainer(a[0]) && !(textMeter{c: c}).jsonFits(a[0]) { // the key that is hashed has about that size
 				return value.Null()
 			}
 			var room [256]byte

@@ -20,7 +20,7 @@ var regexFunctions = []Function{
 			if re == nil {
 				return value.Null()
 			}
-			return value.Bool(re.MatchString(ToText(a[0], c.grow)))
+			return value.Bool(re.MatchString(toText(a[0], c)))
 		},
 	},
 	{
@@ -107,7 +107,7 @@ func compile(text string, ignoreCase bool) *regexp.Regexp {
 
 // pattern gives the expression in a[1]; ignore is where the flag for upper and lower case is.
 func (c *Context) pattern(name string, a []value.Value, ignore int) *regexp.Regexp {
-	re := c.Pattern(ToText(a[1], c.grow), flag(a, ignore))
+	re := c.Pattern(toText(a[1], c), flag(a, ignore))
 	if re == nil {
 		c.warn(WarnRegex, "invalid regular expression in call to function '%s()'", name)
 	}
@@ -119,7 +119,7 @@ func evalRegexMatches(c *Context, a []value.Value) value.Value {
 	if re == nil {
 		return value.Null()
 	}
-	found := re.FindStringSubmatch(ToText(a[0], c.grow))
+	found := re.FindStringSubmatch(toText(a[0], c))
 	if found == nil {
 		return value.Null()
 	}
@@ -148,7 +148,7 @@ func evalRegexSplit(c *Context, a []value.Value) value.Value {
 		limit = int(min(n, 1<<30))
 		matches = limit + 1 // an empty match at the start does not count
 	}
-	text := ToText(a[0], c.grow)
+	text := toText(a[0], c)
 	var out []value.Value
 	from, charged := 0, 0
 	found := newMatcher(re, text, matches)
@@ -188,7 +188,7 @@ func evalRegexReplace(c *Context, a []value.Value) value.Value {
 	if re == nil {
 		return value.Null()
 	}
-	text, replacement := ToText(a[0], c.grow), ToText(a[2], c.grow)
+	text, replacement := toText(a[0], c), toText(a[2], c)
 	groups := re.NumSubexp()
 	var out []byte
 	from, asked := 0, len(text)

@@ -18,7 +18,7 @@ func texts(name, doc, query, result string, cost float64, f func(string) string)
 	return Function{
 		Name: name, Family: "string", Deterministic: true, Cost: cost, Returns: Text,
 		Params: unary("value", Text), Doc: doc, Examples: []Example{{query, result}},
-		Eval: func(c *Context, a []value.Value) value.Value { return mapText(a[0], f, c.grow) },
+		Eval: func(c *Context, a []value.Value) value.Value { return mapText(a[0], f, c) },
 	}
 }
 
@@ -28,7 +28,7 @@ var stringFunctions = []Function{
 		Params:   unary("value", Anything),
 		Doc:      "Counts the characters (code points) of the value as text.",
 		Examples: []Example{{`RETURN [CHAR_LENGTH("电脑"), CHAR_LENGTH(true), CHAR_LENGTH(null)]`, `[[2, 4, 0]]`}},
-		Eval:     func(c *Context, a []value.Value) value.Value { return value.Int(int64(runes(ToText(a[0], c.grow)))) },
+		Eval:     func(c *Context, a []value.Value) value.Value { return value.Int(int64(runes(toText(a[0], c)))) },
 	},
 	{
 		Name: "CONCAT", Family: "string", Deterministic: true, Cost: 5, Returns: Text,
@@ -56,7 +56,7 @@ var stringFunctions = []Function{
 		Doc:      "Tells whether search is a part of the text; with returnIndex at which character it begins, -1 when it is none. An empty search is never found.",
 		Examples: []Example{{`RETURN [CONTAINS("foobarbaz", "bar"), CONTAINS("foobarbaz", "ba", true)]`, `[[true, 3]]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			text, search := ToText(a[0], c.grow), ToText(a[1], c.grow)
+			text, search := toText(a[0], c), toText(a[1], c)
 			at := -1
 			if search != "" {
 				at = strings.Index(text, search)
@@ -86,7 +86,7 @@ var stringFunctions = []Function{
 		Examples: []Example{
 			{`RETURN [FIND_FIRST("foobarbaz", "ba"), FIND_FIRST("foobarbaz", "ba", 4), FIND_FIRST("foobarbaz", "ba", 0, 3)]`, `[[3, 6, -1]]`},
 		},
-		Eval: func(c *Context, a []value.Value) value.Value { return find(c.grow, a, strings.Index) },
+		Eval: func(c *Context, a []value.Value) value.Value { return find(a, strings.Index, c) },
 	},
 	{
 		Name: "FIND_LAST", Family: "string", Deterministic: true, Cost: 5, Returns: Number,
@@ -96,7 +96,7 @@ var stringFunctions = []Function{
 		Examples: []Example{
 			{`RETURN [FIND_LAST("foobarbaz", "ba"), FIND_LAST("foobarbaz", "ba", 7), FIND_LAST("foobarbaz", "ba", 0, 4)]`, `[[6, -1, 3]]`},
 		},
-		Eval: func(c *Context, a []value.Value) value.Value { return find(c.grow, a, strings.LastIndex) },
+		Eval: func(c *Context, a []value.Value) value.Value { return find(a, strings.LastIndex, c) },
 	},
 	texts("ENCODE_URI_COMPONENT", "Encodes a text as a part of a URI.", `RETURN ENCODE_URI_COMPONENT("fünf & 6")`, `["f%C3%BCnf%20%26%206"]`, 8, encodeURI),
 	{
@@ -105,7 +105,7 @@ var stringFunctions = []Function{
 		Doc:      "Decodes what ENCODE_URI_COMPONENT encoded; null with a warning when it cannot be.",
 		Examples: []Example{{`RETURN DECODE_URI_COMPONENT("f%C3%BCnf%20%26%206")`, `["fünf & 6"]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			text, err := url.PathUnescape(ToText(a[0], c.grow))
+			text, err := url.PathUnescape(toText(a[0], c))
 			if err != nil {
 				return c.badType("DECODE_URI_COMPONENT")
 			}
@@ -134,7 +134,7 @@ var stringFunctions = []Function{
 		Doc:      "Writes a value as text of JSON, attributes in the order of their names.",
 		Examples: []Example{{`RETURN JSON_STRINGIFY({b: 1, a: "x"})`, `["{\"a\":\"x\",\"b\":1}"]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			if !chargeJSON(c.grow, a[0]) {
+			if !(textMeter{c: c}).jsonFits(a[0]) {
 				return value.Null()
 			}
 			return value.String(a[0].String())
@@ -146,7 +146,7 @@ var stringFunctions = []Function{
 		Doc:      "Gives the first n characters.",
 		Examples: []Example{{`RETURN LEFT("foobar", 3)`, `["foo"]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			return value.String(substring(ToText(a[0], c.grow), 0, max(toCount(a[1]), 0)))
+			return value.String(substring(toText(a[0], c), 0, max(toCount(a[1]), 0)))
 		},
 	},
 	{
@@ -155,7 +155,7 @@ var stringFunctions = []Function{
 		Doc:      "Gives the last n characters.",
 		Examples: []Example{{`RETURN RIGHT("foobar", 3)`, `["bar"]`}},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			text, n := ToText(a[0], c.grow), toCount(a[1])
+			text, n := toText(a[0], c), toCount(a[1])
 			if n <= 0 {
 				return value.String("")
 			}
@@ -172,7 +172,7 @@ var stringFunctions = []Function{
 			if len(a) > 2 && !a[2].IsNull() {
 				length = max(toCount(a[2]), 0)
 			}
-			return value.String(substring(ToText(a[0], c.grow), toCount(a[1]), length))
+			return value.String(substring(toText(a[0], c), toCount(a[1]), length))
 		},
 	},
 	texts("LOWER", "Makes all letters small.", `RETURN LOWER("ÄBC ΣΊΣΥΦΟΣ")`, `["äbc σίσυφος"]`, 4, text.Lower),
@@ -243,7 +243,7 @@ var stringFunctions = []Function{
 			{`RETURN [LIKE("carrot", "ca%t"), LIKE("cart", "ca_t"), LIKE("FoO bAz", "fOo%", true)]`, `[[true, true, true]]`},
 		},
 		Eval: func(c *Context, a []value.Value) value.Value {
-			return value.Bool(like(c, ToText(a[0], c.grow), ToText(a[1], c.grow), flag(a, 2)))
+			return value.Bool(like(c, toText(a[0], c), toText(a[1], c), flag(a, 2)))
 		},
 	},
 	texts("SOUNDEX", "Gives a code of how an English word sounds.", `RETURN [SOUNDEX("example"), SOUNDEX("ekzampul"), SOUNDEX("soundex")]`, `[["E251", "E251", "S532"]]`, 5, soundex),
@@ -279,9 +279,9 @@ func trimming(name, where, query, result string, trim func(s, chars string) stri
 		Eval: func(c *Context, a []value.Value) value.Value {
 			chars := blanks
 			if len(a) > 1 && !a[1].IsNull() {
-				chars = ToText(a[1], c.grow)
+				chars = toText(a[1], c)
 			}
-			return value.String(trim(ToText(a[0], c.grow), chars))
+			return value.String(trim(toText(a[0], c), chars))
 		},
 	}
 }

@@ -14,11 +14,13 @@ const blanks = "\r\n \t"
 
 // joined puts texts behind each other; nulls are left out.
 func joined(c *Context, parts []value.Value, separator string) value.Value {
-	m := textMeter{grow: c.grow}
+	m := textMeter{c: c}
+	copied := 0 // the bytes that are text already; the JSON of the other parts only has to fit
 	for _, v := range parts {
 		if v.IsNull() {
 			continue
 		}
+		copied += v.TextLen() + len(separator)
 		m.size += len(separator)
 		if !isContainer(v) {
 			m.size += v.TextLen()
@@ -26,7 +28,7 @@ func joined(c *Context, parts []value.Value, separator string) value.Value {
 			return value.Null()
 		}
 	}
-	if !m.charge() {
+	if m.size > copied && !m.check() || !c.grow(copied) {
 		return value.Null()
 	}
 	out := make([]byte, 0, m.size)
@@ -71,7 +73,7 @@ func evalConcatSeparator(c *Context, a []value.Value) value.Value {
 			parts = append(parts, item)
 		}
 	}
-	return joined(c, parts, ToText(a[0], c.grow))
+	return joined(c, parts, toText(a[0], c))
 }
 
 func evalStartsWith(c *Context, a []value.Value) value.Value {
@@ -132,8 +134,8 @@ func substring(s string, offset, length int64) string {
 }
 
 // find is FIND_FIRST and FIND_LAST.
-func find(grow Budget, a []value.Value, index func(s, search string) int) value.Value {
-	text, search := ToText(a[0], grow), ToText(a[1], grow)
+func find(a []value.Value, index func(s, search string) int, c *Context) value.Value {
+	text, search := toText(a[0], c), toText(a[1], c)
 	from, to := 0, len(text)
 	if len(a) > 2 {
 		start := toCount(a[2])
@@ -176,12 +178,12 @@ func encodeURI(s string) string {
 }
 
 func evalTrim(c *Context, a []value.Value) value.Value {
-	text := ToText(a[0], c.grow)
+	text := toText(a[0], c)
 	if len(a) < 2 || a[1].IsNull() {
 		return value.String(strings.Trim(text, blanks))
 	}
 	if a[1].Kind() != value.KindNumber {
-		return value.String(strings.Trim(text, ToText(a[1], c.grow)))
+		return value.String(strings.Trim(text, toText(a[1], c)))
 	}
 	switch toCount(a[1]) {
 	case 1:
@@ -193,9 +195,9 @@ func evalTrim(c *Context, a []value.Value) value.Value {
 }
 
 func evalRepeat(c *Context, a []value.Value) value.Value {
-	text, separator := ToText(a[0], c.grow), ""
+	text, separator := toText(a[0], c), ""
 	if len(a) > 2 {
-		separator = ToText(a[2], c.grow)
+		separator = toText(a[2], c)
 	}
 	count := toCount(a[1])
 	if count < 0 {
@@ -221,7 +223,7 @@ const longestText = 256 << 20
 const itemsPerCharge = 1024
 
 func evalSplit(c *Context, a []value.Value) value.Value {
-	text := ToText(a[0], c.grow)
+	text := toText(a[0], c)
 	limit := int64(-1)
 	if len(a) > 2 && !a[2].IsNull() {
 		if limit = toCount(a[2]); limit < 0 {
@@ -234,7 +236,7 @@ func evalSplit(c *Context, a []value.Value) value.Value {
 	if len(a) < 2 {
 		return value.Array(value.String(text))
 	}
-	if isContainer(a[1]) && !chargeJSON(c.grow, a[1]) {
+	if isContainer(a[1]) && !(textMeter{c: c}).jsonFits(a[1]) {
 		return value.Null()
 	}
 	separators, empty := separatorsOf(a[1])
@@ -333,8 +335,8 @@ func (s *searcher) next(c *Context, rest string) (at, which int) {
 }
 
 func evalSubstitute(c *Context, a []value.Value) value.Value {
-	text := ToText(a[0], c.grow)
-	if slices.ContainsFunc(a[1:], isContainer) && !chargeJSON(c.grow, a[1:]...) {
+	text := toText(a[0], c)
+	if slices.ContainsFunc(a[1:], isContainer) && !(textMeter{c: c}).jsonFits(a[1:]...) {
 		return value.Null()
 	}
 	search, replace, limitAt := substitutions(a)
@@ -448,7 +450,7 @@ func soundex(s string) string {
 }
 
 func evalLevenshtein(c *Context, a []value.Value) value.Value {
-	x, y := ToText(a[0], c.grow), ToText(a[1], c.grow)
+	x, y := toText(a[0], c), toText(a[1], c)
 	if !c.grow(4*len(x) + 12*len(y)) {
 		return value.Null()
 	}
@@ -522,7 +524,7 @@ func evalUUID(c *Context, _ []value.Value) value.Value {
 
 // Like applies the operator LIKE.
 func Like(c *Context, text, pattern value.Value) bool {
-	return like(c, ToText(text, c.grow), ToText(pattern, c.grow), false)
+	return like(c, toText(text, c), toText(pattern, c), false)
 }
 
 // like matches a pattern of % and _ against a whole text. On a mismatch it goes back to the last %, one character on,

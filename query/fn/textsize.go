@@ -2,26 +2,32 @@ package fn
 
 import "github.com/selvedge-db/selvedge/value"
 
-// unchargedTextBytes is the longest converted text that is not charged to the memory limit. Most conversions are short and
-// temporary, and some callers of Context.Grow never release what they are asked for.
-const unchargedTextBytes = 64 << 10
+// uncheckedTextBytes is the longest converted text that is built without a check of the memory limit.
+const uncheckedTextBytes = 64 << 10
 
-// Budget charges bytes to a memory limit. Beyond the limit it ends the query and returns false.
-type Budget func(bytes int) bool
-
-// textMeter measures a text before it is built, and charges it to the memory limit. Arrays and objects can share their
-// elements, so their JSON can be exponentially larger than their memory. The meter therefore charges while it measures,
-// each time the size has doubled. Its methods return false once the limit has ended the query.
+// textMeter measures a text before it is built. Arrays and objects can share their elements, so their JSON can be
+// exponentially larger than their memory. The meter therefore checks the limit while it measures, each time the size has
+// doubled. Its methods return false once the limit has ended the query.
 type textMeter struct {
-	grow          Budget
-	size, charged int // in bytes
+	c             *Context
+	size, checked int // in bytes
 }
 
-// charge asks for the bytes that were measured since the last charge.
-func (m *textMeter) charge() bool {
-	due := m.size - m.charged
-	m.charged = m.size
-	return m.grow(due)
+// check reports whether the text that was measured so far fits in the memory limit. It charges nothing.
+func (m *textMeter) check() bool {
+	m.checked = m.size
+	var err error
+	switch {
+	case m.size <= uncheckedTextBytes:
+	case m.c != nil && m.c.Fits != nil:
+		err = m.c.Fits(m.size)
+	case m.size > longestText:
+		err = &Error{Number: ErrorLimit, Text: "a conversion would make a text of more than 256 MiB"}
+	}
+	if err != nil {
+		m.c.fail(err)
+	}
+	return err == nil
 }
 
 // addJSON measures the JSON of a value.
@@ -49,7 +55,7 @@ func (m *textMeter) addJSON(v value.Value) bool {
 	default:
 		m.size += len("false")
 	}
-	return m.size <= max(unchargedTextBytes, 2*m.charged) || m.charge()
+	return m.size <= 2*m.checked || m.check()
 }
 
 // quotedLen returns the length of a string in JSON.
@@ -71,32 +77,34 @@ func isContainer(v value.Value) bool {
 	return v.Kind() == value.KindArray || v.Kind() == value.KindObject
 }
 
-// chargeJSON asks for the memory that the JSON of the values takes, unless it is short. False ends the call.
-func chargeJSON(grow Budget, values ...value.Value) bool {
-	m := textMeter{grow: grow}
+// jsonFits reports whether the JSON of the values fits in the memory limit. False ends the call.
+func (m textMeter) jsonFits(values ...value.Value) bool {
 	for _, v := range values {
 		if !m.addJSON(v) {
 			return false
 		}
 	}
-	return m.size <= unchargedTextBytes || m.charge()
+	return m.check()
 }
 
-// ToText converts as TO_STRING, and charges the JSON of an array or object to the memory limit. Beyond the limit it ends the
-// query and returns the empty string.
-func ToText(v value.Value, grow Budget) string {
-	if isContainer(v) && !chargeJSON(grow, v) {
+// toText converts as TO_STRING. If the JSON of an array or object does not fit in the memory limit, it ends the query and
+// returns the empty string.
+func toText(v value.Value, c *Context) string {
+	if isContainer(v) && !(textMeter{c: c}).jsonFits(v) {
 		return ""
 	}
 	return ToString(v)
 }
 
-// mapText applies a function to the text of a value. It charges a result that is longer than that text, because nested
+// MemberName converts the computed name of a member as TO_STRING does, with the same check of the memory limit.
+func MemberName(v value.Value, c *Context) string { return toText(v, c) }
+
+// mapText applies a function to the text of a value. It checks a result that is longer than that text, because nested
 // calls of an encoding such as TO_HEX grow exponentially.
-func mapText(v value.Value, f func(string) string, grow Budget) value.Value {
-	in := ToText(v, grow)
+func mapText(v value.Value, f func(string) string, c *Context) value.Value {
+	in := toText(v, c)
 	out := f(in)
-	if len(out) > max(len(in), unchargedTextBytes) && !grow(len(out)) {
+	if len(out) > len(in) && !(&textMeter{c: c, size: len(out)}).check() {
 		return value.Null()
 	}
 	return value.String(out)

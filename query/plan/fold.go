@@ -50,6 +50,7 @@ func fold(e ast.Expr) ast.Expr {
 			return nil
 		},
 	}
+	c.Fits = c.Grow
 	v, ok := compute(c, e)
 	if !ok || !quiet || len(value.AppendJSON(nil, v)) > foldedBytes {
 		return e

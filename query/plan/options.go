@@ -42,7 +42,7 @@ func (l *lowering) compute(e ast.Expr) (value.Value, error) {
 		return err
 	}
 	env := &closure.Env{Failed: &err, Grow: grow, Context: &fn.Context{
-		Grow: grow, Check: l.b.Stop,
+		Grow: grow, Fits: grow, Check: l.b.Stop,
 		Warn: func(number int, text string) { l.warned(number, e.At(), text) },
 		Fail: func(cause error) { err = cmp.Or(err, cause) },
 	}}

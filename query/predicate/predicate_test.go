@@ -122,3 +122,14 @@ func TestCachedConstantsCountTowardsTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestConversionsToTextDoNotCountTowardsTheLimit(t *testing.T) {
+	t.Parallel()
+	p, err := predicate.Compile("IS_STRING(TO_STRING((1..17)[* RETURN [text]]))")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !p.Holds(parsed(t, fmt.Sprintf(`{"text":%q}`, strings.Repeat("x", 1<<20)))) {
+		t.Error("a text of 17 MiB was refused")
+	}
+}

@@ -92,12 +92,11 @@ func (c *Compiler) computedObject(x *ast.Object) (Eval, error) {
 			}
 		}
 	}
-	c.Shape.Expansions = true // for Env.Grow: a name may be the JSON of an array or object
+	c.Shape.Functions = true // for Context.Fits: a name may be the JSON of an array or object
 	return func(e *Env, row []value.Value) value.Value {
-		grow := func(bytes int) bool { return e.grow(bytes) == nil }
 		out := make([]value.Member, len(names))
 		for i := range names {
-			out[i] = value.Member{Name: fn.ToText(names[i](e, row), grow), Value: evals[i](e, row)}
+			out[i] = value.Member{Name: fn.MemberName(names[i](e, row), e.Context), Value: evals[i](e, row)}
 		}
 		return value.Object(out...)
 	}, nil
