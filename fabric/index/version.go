@@ -43,16 +43,29 @@ const (
 // older program keeps the mark and adds entries in its own format, so the index is rebuilt after its upgrade.
 const snapshotMark = 0x80
 
+// newerMark replaces snapshotMark for versions above exactIntegersVersion. Release 08d337b9 removes snapshotMark from them too, and
+// keeps the version in its store while it rebuilds the index. It keeps this mark, so the partial index is not current after
+// an upgrade. A snapshot that passes such an index on has both marks.
+const newerMark = 0x40
+
 // ToSnapshot encodes a version for a snapshot.
 func ToSnapshot(version byte) byte {
-	if version > lastSharedVersion {
-		version |= snapshotMark
+	switch {
+	case version <= lastSharedVersion:
+		return version
+	case version > exactIntegersVersion && version < newerMark:
+		return version | newerMark
 	}
-	return version
+	return version | snapshotMark
 }
 
 // FromSnapshot is the inverse of ToSnapshot.
-func FromSnapshot(version byte) byte { return version &^ snapshotMark }
+func FromSnapshot(version byte) byte {
+	if version&snapshotMark != 0 {
+		return version &^ snapshotMark
+	}
+	return version &^ newerMark
+}
 
 // Convertible reports whether an index written in an older version is complete, and can be upgraded by replacing only
 // its Outdated entries.

@@ -26,3 +26,19 @@ func TestCurrent(t *testing.T) {
 		}
 	}
 }
+
+// Release 08d337b9 removes snapshotMark from a version that it installs. It keeps the rest in its store until it has rebuilt the
+// index, and may meanwhile be upgraded or send a snapshot.
+func TestIndexThatAnOlderReleaseRebuildsIsNotCurrent(t *testing.T) {
+	t.Parallel()
+	stored := ToSnapshot(Version(schema.Geo)) &^ snapshotMark
+	if stored == Filling || stored == 4 {
+		t.Errorf("with version %d the release keeps the entries", stored)
+	}
+	if Current(schema.Geo, stored) {
+		t.Error("the index is current after an upgrade")
+	}
+	if Current(schema.Geo, FromSnapshot(stored|snapshotMark)) || Current(schema.Geo, FromSnapshot(ToSnapshot(stored))) {
+		t.Error("the index is current after another snapshot")
+	}
+}
