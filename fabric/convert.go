@@ -57,7 +57,7 @@ func (c *Core) convertSome(coll *schema.Collection, x *schema.Index) error {
 		return err
 	}
 	if more {
-		c.filling[x.Number] = filling{append(last, 0), progress.documents + int64(scanned)} // an estimate: a document may have several entries
+		c.filling[x.Number] = filling{next: append(last, 0), documents: progress.documents + int64(scanned)} // an estimate: a document may have several entries
 		return c.quietly(&work)
 	}
 	return c.filled(coll, x, &work) // commits the last entries and completes the index

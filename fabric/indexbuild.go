@@ -37,7 +37,7 @@ func (b indexBuild) scan(from filling, end []byte) (filling, error) {
 	defer func() { _ = it.Close() }()
 	// Rounds grow with the documents already indexed: only a long build gains enough to justify delaying commits longer.
 	limit := from.documents + min(max(from.documents/16, upkeepChunk), maxBuildRoundDocuments)
-	to := filling{documents: from.documents}
+	to := filling{documents: from.documents, rebuild: from.rebuild}
 	for size := 0; to.next == nil && it.Next(); {
 		record, changed := b.core.overlay[string(it.Key())] // the writes of the open group commit
 		if !changed {

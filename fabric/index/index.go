@@ -17,8 +17,8 @@
 // type of index: the next one is the highest number in that table plus one, and 4 at least. The store holds, with the number of each
 // index, the version in which its entries were written. When a fabric is opened, an index with an older version counts as
 // not filled: writers keep it up, queries do not use it, and the upkeep deletes its entries and rebuilds them in the
-// background. Where an entry shows by itself whether it is outdated, the upkeep replaces those alone (Convertible). Only the end
-// of that changes the version in the store, so a crash in between starts the work over. FULLTEXT,
+// background. Where an entry shows by itself whether it is outdated, the upkeep replaces those alone (Convertible). A rebuild stores
+// Filling together with the deletion, and only the end stores the new version, so a crash in between starts the work over. FULLTEXT,
 // NEAR and WITHIN scan the collection until then.
 //
 // Not guaranteed: uniqueness (the sequencer checks it) and that a definition makes sense (schema does).
