@@ -7,9 +7,9 @@ const applicationBody = `{definition: {...}, secrets?: {...}, allowDestructive?:
 var applicationOperations = []Operation{
 	{Method: "GET", Path: "/application", ID: "getApplication", Summary: "Shows the last apply, and the drift since: what applying its definition again would change. appliedAt is in Unix milliseconds.",
 		Replies: `200 {...Ok, result: {version: string, appliedAt: integer, user: string, state: string, drift: [ApplicationChange], unmanaged: [ApplicationObject], migrations: [{name: string, done: boolean, batches: integer}]}}`},
-	{Method: "GET", Path: "/application/definition", ID: "pullApplication", Summary: "Returns the definition of what the fabric holds, without data and the values of secrets.", Replies: `200 {...Ok, result: {...}}`},
+	{Method: "GET", Path: "/application/definition", ID: "pullApplication", Summary: "Returns the definition of the fabric's current contents, without data and the values of secrets.", Replies: `200 {...Ok, result: {...}}`},
 	{Method: "POST", Path: "/application/diff", ID: "diffApplication", Summary: "Checks a definition and lists what an apply would change. It changes nothing.", Body: applicationBody,
 		Replies: `200 {...Ok, result: {changes: [ApplicationChange], problems: [{path: [string], message: string}], unmanaged: [ApplicationObject], adopted?: [ApplicationObject], upToDate?: string}}`},
-	{Method: "POST", Path: "/application/apply", ID: "applyApplication", Summary: "Makes the fabric hold a definition. It works for about two seconds: repeat it with token until done is true. secrets has values for declared secrets that are missing.", Body: applicationBody,
+	{Method: "POST", Path: "/application/apply", ID: "applyApplication", Summary: "Makes the fabric match a definition. One request works for about two seconds: repeat it with token until done is true. secrets has values for declared secrets that are missing.", Body: applicationBody,
 		Replies: `200 {...Ok, result: {changes: [ApplicationChange], done: boolean, token: string, version: string, progress?: {migration: string, batches: integer, rows: integer}}}`},
 }

@@ -11,5 +11,5 @@ var regions = []Operation{
 	{Method: "GET", Path: "/regions/{region}", ID: "getRegion", Summary: "Shows a region.", Replies: `200 {...Ok, result: ` + regionResult + `}`},
 	{Method: "PATCH", Path: "/regions/{region}", ID: "updateRegion", Summary: "Changes the given settings of a region. Only root changes its locations.",
 		Body: `{name?: string, locations?: [string], outside?: string, public?: [string], force?: boolean}`, Replies: `200 {...Ok, result: ` + regionResult + `}`},
-	{Method: "DELETE", Path: "/regions/{region}", ID: "dropRegion", Summary: "Removes a region with all its rows; with force also one that the placement of a collection names.", Query: `force?: boolean`, Replies: `200 Done`},
+	{Method: "DELETE", Path: "/regions/{region}", ID: "dropRegion", Summary: "Removes a region with all its rows. If the placement of a collection names the region, this needs force.", Query: `force?: boolean`, Replies: `200 Done`},
 }
