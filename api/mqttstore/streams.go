@@ -29,31 +29,31 @@ func translate(err error) error {
 	return stream.Translate(err)
 }
 
-// Stream is a handle on a stream. A stream stores its messages in batches, which each location numbers itself. Installing a
-// snapshot from another location renumbers them, after which the handle's methods fail.
+// Stream is a handle on a stream. A stream stores its messages in batches, which each replica (location) numbers itself. In this
+// file a snapshot is a full state transfer from another replica. It renumbers the batches, after which the handle's methods fail.
 type Stream struct {
 	Name      string
 	ID        string // unique even among streams that reuse a name
 	log       stream.Log
 	local     bool
-	numbering uint32 // the generation of the batch numbers
+	numbering uint32 // the epoch of the batch numbers, which changes with each snapshot
 }
 
 // idSeparator is between the name and the identity in Stream.ID.
 const idSeparator = "\x00"
 
-func (s *Store) newStream(in *fabric.Collection) Stream {
-	l := stream.NewLog(s.fabric, in.Name, in.ID())
-	return Stream{Name: in.Name, ID: in.Name + idSeparator + in.Identity().Text(), log: l, local: in.Local, numbering: l.Core.Streams().Numbering(in)}
+func (s *Store) newStream(coll *fabric.Collection) Stream {
+	l := stream.NewLog(s.fabric, coll.Name, coll.ID())
+	return Stream{Name: coll.Name, ID: coll.Name + idSeparator + coll.Identity().Text(), log: l, local: coll.Local, numbering: l.Core.Streams().Numbering(coll)}
 }
 
 // Stream finds a stream by its name.
 func (s *Store) Stream(name string) (Stream, bool) {
-	in, ok := s.fabric.Collection(name)
-	if !ok || in.Stream == nil || reserved.Hidden(name) {
+	coll, ok := s.fabric.Collection(name)
+	if !ok || coll.Stream == nil || reserved.Hidden(name) {
 		return Stream{}, false
 	}
-	return s.newStream(in), true
+	return s.newStream(coll), true
 }
 
 // StreamByID finds a stream by its ID.
@@ -78,18 +78,19 @@ func (s *Store) StreamsForFilter(filter string) (out []Stream) {
 		}
 		return out
 	}
-	for _, in := range s.fabric.Schema().Streams(0, math.MaxInt) {
-		if in.Name == api.TopicsStream || in.Publisher.Name != "" || len(stream.Sources(in)) > 0 {
+	for _, coll := range s.fabric.Schema().Streams(0, math.MaxInt) {
+		isDerived := coll.Publisher.Name != "" || len(stream.Sources(coll)) > 0 // Publisher is the collection whose changes it carries
+		if coll.Name == api.TopicsStream || isDerived {
 			continue
 		}
-		if found, ok := s.Stream(in.Name); ok && found.ID == s.newStream(in).ID { // a local stream can hide another one
+		if found, ok := s.Stream(coll.Name); ok && found.ID == s.newStream(coll).ID { // an unreplicated stream can shadow a replicated one of the same name
 			out = append(out, found)
 		}
 	}
 	return out
 }
 
-// Version returns a comparable value that changes when a stream is created or dropped.
+// Version returns a comparable value that changes with the schema, and so whenever a stream is created or dropped.
 func (s *Store) Version() any { return s.fabric.Schema() }
 
 // WatchVersion signals a buffered channel after Version has changed, until stop is called.
@@ -97,7 +98,7 @@ func (s *Store) WatchVersion(changed chan<- struct{}) (stop func()) {
 	return s.fabric.Observers().Watch(reserved.Schema, changed)
 }
 
-// Position is a place between two messages of a stream.
+// Position is a point between two messages of a stream.
 type Position struct {
 	after     subscription.ID
 	numbering uint32
@@ -130,7 +131,7 @@ type Ref struct {
 // Batch returns the number of the message's batch. It is 0 for a retained message whose batch is deleted.
 func (r *Ref) Batch() uint64 { return r.id.Number }
 
-// CopyBytes returns the size of the content that the Ref carries, which is 0 while the stream has the message.
+// CopyBytes returns the size of the content that the Ref carries, which is 0 unless the message has outlived the stream's retention.
 func (r *Ref) CopyBytes() int { return len(r.copy) }
 
 // Message is a message of a stream. Key and Payload can share the memory of a whole batch.
@@ -182,12 +183,12 @@ func (s *Stream) Beginning() Position { return Position{numbering: s.numbering} 
 
 // End returns the place after the last message, once that message is durable.
 func (s *Stream) End(ctx context.Context) (Position, error) {
-	v, in, err := s.log.Open()
+	v, coll, err := s.log.Open()
 	if err != nil {
 		return Position{}, translate(err)
 	}
 	defer closeView(v)
-	_, next, err := v.Bounds(in)
+	_, next, err := v.Bounds(coll)
 	if err == nil {
 		err = s.log.Fabric.Settle(ctx, v.Number()) // waits until the view is durable
 	}
@@ -218,7 +219,7 @@ const (
 	messageOverhead = 256
 )
 
-// Read visits durable messages after a position, until visit returns false. visit must not keep its argument. Read returns the place after the
+// Read visits durable messages after a position, until visit returns false. visit must not keep its argument. Read returns the position after the
 // last visited message, and whether it has stopped before the end of the stream.
 func (s *Stream) Read(from Position, visit func(*Message) bool) (end Position, more bool, err error) {
 	if err := s.log.Fabric.WritesRefused(); fabric.CodeOf(err) == fabric.Closed {
@@ -284,19 +285,20 @@ func (l *Loader) load(s *Stream, r *Ref) (*Message, error) {
 		return &m, err
 	}
 	if l.batchRef.Stream != r.Stream || l.batchRef.stamp != r.stamp {
-		v, in, err := s.log.Open()
+		v, coll, err := s.log.Open()
 		if err != nil {
 			return nil, err
 		}
 		defer closeView(v)
-		l.batchRef, l.batch = *r, nil
-		number, found, err := v.BatchOf(in, r.stamp)
+		l.batchRef, l.batch = Ref{}, nil // a failed read must not be cached as a deleted batch
+		number, found, err := v.BatchOf(coll, r.stamp)
 		if err == nil && found {
-			err = stream.EachBatch(v, in, number, number+1, func(_ uint64, batch []delivery.Message) bool { l.batch = batch; return false })
+			err = stream.EachBatch(v, coll, number, number+1, func(_ uint64, batch []delivery.Message) bool { l.batch = batch; return false })
 		}
 		if err != nil {
 			return nil, err
 		}
+		l.batchRef = *r
 	}
 	for i := min(int(r.id.Index), len(l.batch)-1); i >= 0; i-- { // compaction leaves gaps
 		if l.batch[i].ID.Index == r.id.Index {
@@ -338,7 +340,7 @@ func (s *Stream) retainedMessage(stored *retained.Message) Message {
 // Retained returns a page of the retained messages whose keys begin with a prefix. Pass next as after for the following page; it is empty after the
 // last. A topic can have a retained message in its own stream and in api.TopicsStream; only the newer one is returned.
 func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Message, next string, err error) {
-	v, in, err := s.log.Open()
+	v, coll, err := s.log.Open()
 	if err != nil {
 		return nil, "", translate(err)
 	}
@@ -348,7 +350,7 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 		var replaced bool
 		if replaced, err = s.hasNewerInOtherStream(v, &page[i]); err == nil && !replaced {
 			m := s.retainedMessage(&page[i])
-			m.id.Number, _, err = v.BatchOf(in, m.stamp)
+			m.id.Number, _, err = v.BatchOf(coll, m.stamp)
 			out = append(out, m)
 		}
 	}
@@ -361,12 +363,13 @@ func (s *Stream) Retained(ctx context.Context, prefix, after string) (out []Mess
 func (s *Stream) hasNewerInOtherStream(v *fabric.View, m *retained.Message) (bool, error) {
 	other, key := api.TopicsStream, stream.TopicOf(s.Name, m.Key)
 	if s.Name == api.TopicsStream {
-		other, key = stream.SplitTopic(m.Key, func(name string) bool { in, ok := v.Collection(name); return ok && in.Stream != nil })
+		other, key = stream.SplitTopic(m.Key, func(name string) bool { coll, ok := v.Collection(name); return ok && coll.Stream != nil })
 	}
 	if other == s.Name {
 		return false, nil
 	}
 	twin, found, err := retained.Get(v, other, key)
-	trusted := other != api.TopicsStream || twin.Tag.MQTT && !twin.Tag.Shadowed // its publisher may have had no right to the topic's own stream
+	// A message in api.TopicsStream counts only if its publisher is known to have had access to the topic's own stream.
+	trusted := other != api.TopicsStream || twin.Tag.MQTT && !twin.Tag.Shadowed
 	return found && trusted && m.Stamp.Less(twin.Stamp), err
 }
