@@ -107,8 +107,8 @@ func afterLineEnd(text []byte, at int, final bool) int {
 	return at + 1
 }
 
-// nextLine consumes a line and returns it without the line end. A line of more
-// than MaxRow bytes is dropped.
+// nextLine consumes a line and returns it without the line end. For a line of more
+// than MaxRow bytes it sets tooLong, and the caller must ignore line.
 func (w *window) nextLine() (line []byte, tooLong bool, err error) {
 	for {
 		rest := w.rest()

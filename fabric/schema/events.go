@@ -5,16 +5,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A collection with the option "events" publishes its changes to a stream: a Collection without a schema document. The stream is derived from
-// the option, so a merge never leaves one without the other. Each time the option is turned on, the stream gets a new
-// generation, because some locations may have deleted the messages of the previous one.
+// A collection with the option "events" publishes its changes to a stream. That stream has no stored definition. It is derived from
+// the option, so merging concurrent schema changes never leaves one without the other.
+//
+// An epoch begins each time the option is turned on. Each epoch has a stream with a new identity (Collection.Generation), because
+// some locations may have deleted the messages of the previous one.
 
-// ExtraEvents is the key of the option in CollectionSpec.Extra: {"turn": NUMBER, "stream": "as ExtraStream"}, with "" for the
-// stream if changes are not published. "turn" is the epoch: it counts how often the option was turned on.
+// ExtraEvents is the key of the option in CollectionSpec.Extra. Its value is {"turn": EPOCH, "stream": SETTINGS}. SETTINGS is a string
+// in the format of ExtraStream, and is empty if changes are not published.
 const ExtraEvents = "events"
 
-// ExtraEventsKept holds changed settings of the stream, in the form of ExtraEvents, for the epoch that it names. It is a
-// separate register, so that changing the settings never turns events back on after another location has turned them off.
+// ExtraEventsKept holds changed settings of the stream, in the form of ExtraEvents, for the epoch that it names. It merges
+// separately from the option, so that changing the settings never turns events back on after another location has turned them off.
 const ExtraEventsKept = "eventsKept"
 
 // epochBits is how many low bits of a stream's generation hold the epoch. The other bits hold the generation of the collection.
@@ -42,7 +44,7 @@ func (c *Collection) eventsEpoch() int64 {
 	return epoch
 }
 
-// readEvents makes the stream of changes, if there is one.
+// readEvents derives EventStream from the collection's options, if it publishes its changes.
 func (c *Collection) readEvents(numbers Numbers) {
 	epoch, stream := readEventsText(c.Extra[ExtraEvents])
 	if stream == nil || !c.HoldsDocuments() || c.Derived {
@@ -64,7 +66,8 @@ func (c *Collection) Publishing(on bool, wallMs, maxClockOffsetMs int64) string 
 	if !on {
 		return eventsText(c.eventsEpoch(), nil)
 	}
-	// A location that learns of several epochs at once keeps messages that others have deleted.
+	// The stream counts as complete only from a time that no location has reached yet. Before that time locations can differ:
+	// one that learns of several epochs at once keeps messages that others have deleted.
 	return eventsText(c.eventsEpoch()+1, &StreamSpec{Whole: wallMs + maxClockOffsetMs})
 }
 

@@ -50,7 +50,7 @@ func Parse(text string) (Address, error) {
 type Config struct {
 	Endpoint, Region     string
 	AccessKey, SecretKey string
-	// Environment holds variables as NAME=VALUE. The AWS_ variables supply defaults for empty fields.
+	// Environment holds variables as NAME=VALUE. The AWS_ variables supply defaults for empty fields; the two keys count as a pair.
 	Environment []string
 }
 

@@ -5,7 +5,8 @@
 // it. Writes add their keys before they become visible, and the scan adds the older keys, so the filter has no false negatives.
 // It says nothing about snapshots, which may have keys that were deleted before the scan.
 //
-// Keys are never removed. When the filters outgrow their budget, all are dropped, and the spaces that still need one get a new one.
+// Keys are never removed. When the filters outgrow their budget or a scan fails, all are dropped, and the spaces that still need
+// one get a new one.
 package keyfilter
 
 import (
