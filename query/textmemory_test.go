@@ -91,6 +91,8 @@ func TestRetainedTextStaysCharged(t *testing.T) {
 		`COLLECT k = i AGGREGATE m = MAX(CONCAT(s, i)) SORT null RETURN LENGTH(m)`,
 		`COLLECT k = i INTO g = CONCAT(s, i) RETURN LENGTH(g[0])`,
 		`LIMIT 1 RETURN LENGTH(LAST(FOR j IN 1..40 RETURN CONCAT(s, j)))`,
+		`LIMIT 1 RETURN LENGTH(LAST((1..40)[* RETURN [TO_STRING([s, CURRENT])]]))`,
+		`LIMIT 1 RETURN LENGTH(LAST((1..40)[* RETURN {t: CONCAT("", [s, CURRENT])}]))`,
 	} {
 		if err := b.startWithin(2<<20, `LET s = NOOPT(REPEAT("x", 100000)) FOR i IN 1..40 `+rest); !isMemoryLimit(err) {
 			t.Errorf("%s: %v, want the memory limit", rest, err)
@@ -108,6 +110,7 @@ func TestConversionsDoNotAddUp(t *testing.T) {
 		`FOR d IN c FILTER CONCAT("", [d]) == "" RETURN d._key`,
 		`FOR d IN c FILTER HAS({[d]: 1}, "y") RETURN d._key`,
 		`FOR i IN 1..20 LET n = CHAR_LENGTH([s, i]) RETURN [n, n]`,
+		`RETURN (1..20)[* RETURN {hash: MD5([s, CURRENT])}]`,
 		`FOR i IN 1..20 WINDOW {preceding: 0} AGGREGATE n = SUM(CHAR_LENGTH([i, "` + strings.Repeat("x", 70_000) + `"])) RETURN n`,
 		`FOR i IN 1..20 FOR d IN c FILTER d.n == LENGTH(LEFT([s, i], 1)) RETURN 1`,
 		`FOR i IN 1..20 INSERT {n: CHAR_LENGTH([s, i])} INTO c`,

@@ -137,6 +137,8 @@ type Context struct {
 	// Fail ends the query: ASSERT, a failed read, the memory limit. The value of the call does not matter then.
 	Fail func(err error)
 
+	convertedBytes int // see ConvertedBytes
+
 	patterns patterns
 	zones    map[string]*calendar.Zone
 	rule     checkedRule

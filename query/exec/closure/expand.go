@@ -79,16 +79,26 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 			skip--
 			continue
 		}
+		converted := e.Context.ConvertedBytes()
 		item = s.become(e, row, item)
 		if item.Kind() < value.KindString {
 			e.Allocated = before // null, a boolean or a number refers to no temporary value
 		}
-		if e.grow(valueBytes+item.TextLen()) != nil {
+		if e.grow(valueBytes+keptBytes(item, e.Context.ConvertedBytes()-converted)) != nil {
 			break
 		}
 		out = append(out, item)
 	}
 	return value.OwnItems(out)
+}
+
+// keptBytes returns what to charge for an element of a result, for which conversions have made so many bytes of text. An array or
+// object that was built here has no text of its own, but can hold those texts.
+func keptBytes(item value.Value, converted int) int {
+	if n := item.TextLen(); n > 0 || converted == 0 {
+		return n
+	}
+	return min(converted, item.Memory())
 }
 
 // valueBytes is what an element takes in an array.
