@@ -117,7 +117,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, advice, localInputWarnings(c.Fabric, &d))
+	info.Created, info.Warnings = created, slices.Concat(warnings, movedStartsWarnings(movedStarts), advice, localInputWarnings(c.Fabric, &d))
 	return info, err
 }
 
@@ -214,6 +214,14 @@ func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch 
 		return rev, err
 	}
 	return receipt.Results[0].Rev, nil
+}
+
+// movedStartsWarnings tells the caller if the patch of MoveLostStarts skips messages of an input.
+func movedStartsWarnings(patch value.Value) []string {
+	if _, moved := patch.Get("starts"); !moved {
+		return nil
+	}
+	return []string{"the pipeline lost its position when it or one of its inputs was dropped; it starts like a new pipeline, and skips the messages that were waiting, unless an input starts at the earliest message"}
 }
 
 // checkStateLoss refuses a program that drops windows or aggregates if the caller

@@ -184,9 +184,9 @@ func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 	return err
 }
 
-// MoveLostStarts moves the starts of a stored pipeline to now, in Unix milliseconds, if the pipeline has lost the subscription of
-// its input. From the old starts it would repeat the output of its other inputs, and the calls of its sinks. An outbox that
-// still has its subscription keeps its position. The result is a patch of the stored definition, or null if nothing has moved.
+// MoveLostStarts gives a stored pipeline the starts of a new one, if it has lost the subscription of its input. From the old starts
+// it would repeat the output of its other inputs, and the calls of its sinks. An outbox that still has its subscription keeps its
+// position. now is in Unix milliseconds. The result is a patch of the stored definition, or null if nothing has moved.
 //
 // Dropping the input removes that subscription. So does dropping the pipeline, after which a concurrent change at another
 // location can bring the definition back.
@@ -201,13 +201,17 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 	v := f.View()
 	defer closeView(v)
 	var starts []fabric.InputPosition
+	old := d.startPositions()
 	for _, s := range plan.Inputs {
 		if _, err := inputStream(v, s.Target); err != nil || s.Target == d.SubscribedStream(plan) {
 			continue // SetStarts adds a missing input once it is created
 		}
-		start, err := startPosition(v, s.Target, stream.FromLatest)
+		start, err := startPosition(v, s.Target, StartFrom(plan, s.Target))
 		if err != nil {
 			return value.Null(), stream.Translate(err)
+		}
+		if i := slices.IndexFunc(old, func(p fabric.InputPosition) bool { return p.StreamID == start.StreamID }); i >= 0 && s.Connector != nil {
+			start = old[i] // the connector does not fetch the records again that it has put into its stream
 		}
 		starts = append(starts, start)
 	}

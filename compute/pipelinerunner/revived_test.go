@@ -160,3 +160,33 @@ func TestRestartRepeatsNoOutputOfOtherInputs(t *testing.T) {
 		}
 	}
 }
+
+// The message b waits in the second input while the pipeline has no position.
+func TestRestartSkipsNoMessageSilently(t *testing.T) {
+	t.Parallel()
+	for position, want := range map[string]struct {
+		output string
+		warned bool
+	}{"Earliest": {`{"v":"b"} {"v":"c"}`, false}, "Latest": {`{"v":"c"}`, true}} {
+		t.Run(position, func(t *testing.T) {
+			t.Parallel()
+			atLocation(t, func(l *location) {
+				l.deploy(`CREATE SOURCE s WITH (subscription.initial.position = 'Latest') (v STRING);
+					CREATE SOURCE second WITH (subscription.initial.position = '` + position + `') (v STRING);
+					INSERT INTO out SELECT v FROM s; INSERT INTO out SELECT v FROM second;`)
+				l.check(api.StreamsOf(l.service).Drop(l.t.Context(), l.rootCall(), "s"))
+				l.advance(10 * time.Second)
+				l.publish("second", `{"v":"b"}`)
+				l.advance(time.Second)
+				info, err := pipelines.Of(l.service).Resume(l.t.Context(), l.rootCall(), "p")
+				l.check(err)
+				if warned := strings.Contains(strings.Join(info.Warnings, " "), "skips the messages"); warned != want.warned {
+					t.Errorf("warnings %q; want one about skipped messages: %t", info.Warnings, want.warned)
+				}
+				l.publish("second", `{"v":"c"}`)
+				l.advance(20 * time.Second)
+				l.wantMessages("out", want.output)
+			})
+		})
+	}
+}
