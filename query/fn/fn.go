@@ -137,7 +137,9 @@ type Context struct {
 	// Fail ends the query: ASSERT, a failed read, the memory limit. The value of the call does not matter then.
 	Fail func(err error)
 
-	convertedBytes int // see ConvertedBytes
+	// ConvertedBytes is the total size of the long texts that conversions have made. They are not charged to the memory limit, so a
+	// caller that keeps a result charges the increase.
+	ConvertedBytes int
 
 	patterns patterns
 	zones    map[string]*calendar.Zone

@@ -11,22 +11,13 @@ const uncheckedTextBytes = 64 << 10
 type textMeter struct {
 	c             *Context
 	size, checked int // in bytes
-	counted       int // the part of size that is in Context.convertedBytes
-}
-
-// ConvertedBytes returns the total size of the long texts that conversions have made. They are not charged to the memory limit,
-// so a caller that keeps a result charges the increase. A nil context has made none.
-func (c *Context) ConvertedBytes() int {
-	if c == nil {
-		return 0
-	}
-	return c.convertedBytes
+	counted       int // the part of size that is in Context.ConvertedBytes
 }
 
 // check reports whether the text that was measured so far fits in the memory limit. It charges nothing.
 func (m *textMeter) check() bool {
 	if m.c != nil && m.size > uncheckedTextBytes {
-		m.c.convertedBytes += m.size - m.counted
+		m.c.ConvertedBytes += m.size - m.counted
 		m.counted = m.size
 	}
 	m.checked = m.size

@@ -79,12 +79,12 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 			skip--
 			continue
 		}
-		converted := e.Context.ConvertedBytes()
+		converted := e.convertedBytes()
 		item = s.become(e, row, item)
 		if item.Kind() < value.KindString {
 			e.Allocated = before // null, a boolean or a number refers to no temporary value
 		}
-		if e.grow(valueBytes+keptBytes(item, e.Context.ConvertedBytes()-converted)) != nil {
+		if e.grow(valueBytes+keptBytes(item, e.convertedBytes()-converted)) != nil {
 			break
 		}
 		out = append(out, item)
@@ -109,6 +109,14 @@ func (e *Env) grow(bytes int) error {
 		return nil
 	}
 	return e.Grow(bytes)
+}
+
+// convertedBytes returns Context.ConvertedBytes. An expression without functions has no Context.
+func (e *Env) convertedBytes() int {
+	if e.Context == nil {
+		return 0
+	}
+	return e.Context.ConvertedBytes
 }
 
 // become gives what one element becomes.
