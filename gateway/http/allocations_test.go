@@ -92,9 +92,10 @@ func TestHotRouteAllocations(t *testing.T) {
 	const minSamples, maxSamples = 20, 300
 	w := hotWorld(t)
 	for _, r := range hotRoutes {
-		send, lowest := r.sender(t, w), math.Inf(1)
+		lowest := math.Inf(1)
 		for i := 0; i < minSamples || lowest > r.maxAllocations && i < maxSamples; i++ {
-			lowest = min(lowest, testing.AllocsPerRun(1, send))
+			// Each sample gets a new session token. One that a background commit has outdated costs an allocation in every request.
+			lowest = min(lowest, testing.AllocsPerRun(1, r.sender(t, w)))
 		}
 		if t.Logf("%s: %v allocations", r.name, lowest); lowest > r.maxAllocations {
 			t.Errorf("%s exceeds its limit of %v allocations: find the new ones with -bench HotRoutes -memprofile, or raise the limit in hotRoutes", r.name, r.maxAllocations)
