@@ -51,7 +51,7 @@ func applyRemote(o Options) (r Result, err error) {
 type savedLog struct {
 	file    *os.File
 	sizes   []int      // of the batches in the file
-	past    codec.Past // the decoder's state before the next batch
+	past    codec.Past // the dependencies of the previous entry, against which the next batch is delta-encoded
 	inserts int64
 }
 

@@ -100,13 +100,13 @@ func (p *planet) buildBacklog(ctx context.Context, entries int) error {
 
 // restartReceiver starts the first location again, and waits until it takes writes and the backlog has begun to arrive.
 func (p *planet) restartReceiver(ctx context.Context, o Options) error {
-	n, err := startMember(o, cmp.Or(o.Dir, p.own), 0)
+	n, err := startMember(o, cmp.Or(o.Dir, p.own), 0) // p.own is the temporary data folder of the cluster
 	if err != nil {
 		return err
 	}
 	p.nodes[0], p.services[0], p.stop = n, n.Service(), append(p.stop, n.Close)
 	f, err := p.fabricOf(0)
-	for err == nil && (f.WritesRefused() != nil || f.Status().Counters.Entries == 0) {
+	for err == nil && (f.WritesRefused() != nil || f.Status().Counters.Entries == 0) { // Entries counts the applied remote entries
 		time.Sleep(time.Millisecond)
 		err = ctx.Err()
 	}

@@ -39,7 +39,7 @@ func targetRows() []row {
 	}
 }
 
-// bothSidesRows give the absolute figures behind the ratios of targetRows.
+// bothSidesRows give the absolute values behind the ratios of targetRows.
 func bothSidesRows() []row {
 	pair := func(what, ours, peer, theirs, name string) []row {
 		return []row{withProcessorTime(what, ours, name), withProcessorTime("the same: "+peer, theirs, name)}

@@ -13,17 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// idleAfter is how long a planet (a cluster of locations) is left alone before it counts as idle:
+// idleAfter is how long a cluster (the type planet) is left alone before it counts as idle:
 // its fabrics (databases) go idle 10 s after their last commit.
 const idleAfter = 20 * time.Second
 
-// maxIdleMeasurement is how long an idle planet is measured at most.
+// maxIdleMeasurement is how long an idle cluster is measured at most.
 const maxIdleMeasurement = 10 * time.Second
 
 // catchUpTimeout bounds the wait for the last writes.
 const catchUpTimeout = 2 * time.Minute
 
-// manyLocations starts a planet as `selvedge dev` does, lets it rest, and then writes at all of its locations in turn.
+// manyLocations starts a cluster as `selvedge dev` does, measures it while it is idle, and then writes at its locations round-robin.
 func manyLocations(o Options) (r Result, err error) {
 	r.Name = "many-locations"
 	if o.WAN == "none" {
@@ -72,8 +72,8 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 		writer := int(n) % len(p.services)
 		err := put(ctx, p.services[writer], api.OpInsert, fmt.Sprintf("n%09d", n), document(nil, n))
 		if acked.add(time.Since(planned)); err == nil && n%10 == 0 {
-			own := fabrics[writer].Progress()
-			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd}) // the end of the writer's own log
+			progress := fabrics[writer].Progress()
+			err = p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: progress.Self, Time: progress.OwnEnd}) // the end of the writer's log
 			visible.add(time.Since(planned))
 		}
 		if err != nil {
@@ -84,8 +84,8 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 		return *err
 	}
 	for _, f := range fabrics {
-		own := f.Progress()
-		if err := p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: own.Self, Time: own.OwnEnd}); err != nil {
+		progress := f.Progress()
+		if err := p.awaitEverywhere(ctx, fabrics, clock.Row{Origin: progress.Self, Time: progress.OwnEnd}); err != nil {
 			return err
 		}
 	}
@@ -97,10 +97,10 @@ func (p *planet) writeEverywhere(o Options, r *Result) error {
 	return nil
 }
 
-// awaitEverywhere returns when all locations have an entry on disk.
+// awaitEverywhere returns when all locations have a log entry on disk. The entry is given by its writer (Origin) and commit timestamp.
 func (p *planet) awaitEverywhere(ctx context.Context, fabrics []*fabric.Fabric, entry clock.Row) error {
 	for i := 0; i < len(fabrics); {
-		if known, _ := fabrics[i].Known(); known.At(entry.Origin) >= entry.Time {
+		if durable, _ := fabrics[i].Known(); durable.At(entry.Origin) >= entry.Time { // a version vector
 			i++
 			continue
 		}

@@ -55,7 +55,7 @@ func nexmarkPass(plan *flow.Plan, events []flow.Event) error {
 	}
 	for len(events) > 0 {
 		out := run.Do(&flow.Step{Events: events[:min(len(events), nexmarkBatchSize)], Now: events[0].At})
-		if len(out.Faults) > 0 {
+		if len(out.Faults) > 0 { // events that the pipeline failed to process
 			return out.Faults[0].Err
 		}
 		if len(out.Late) > 0 {

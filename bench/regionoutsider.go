@@ -109,7 +109,7 @@ func regionOutsider(ctx context.Context, r *regionRun) error {
 	if r.WAN != "none" {
 		return errors.New("delays to another process cannot be emulated: leave --wan out")
 	}
-	dir, port := filepath.Join(r.Dir, r.own), r.Port+r.Locations
+	dir, port := filepath.Join(r.Dir, r.own), r.Port+r.Locations // r.own is the temporary data folder, used if r.Dir is empty
 	file := filepath.Join(dir, "outsider.yaml")
 	text := fmt.Sprintf("location:\n  name: outsider\ndata: %q\nhttp:\n  listen: 127.0.0.1:%d\nmesh:\n  listen: 127.0.0.1:%d\n  key: %s\n  join: [\"127.0.0.1:%d\"]\n",
 		filepath.Join(dir, "outsider"), port+1, port, meshKey, r.Port)

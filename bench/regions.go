@@ -23,7 +23,7 @@ const (
 	regionsTimeout     = 30 * time.Minute // for a whole workload
 )
 
-// regionRun is the cluster and the result of one workload with regions. A region is a child fabric that only some locations store.
+// regionRun is the cluster (planet) and the result of one workload with regions. A region is a child fabric that only some locations store.
 type regionRun struct {
 	*planet
 	Options
@@ -89,6 +89,7 @@ type replica struct {
 	fabric, region, collection string
 }
 
+// members returns the replicas of placedOrders at the locations of a region.
 func (r *regionRun) members(spec client.Region) (list []replica) {
 	for _, name := range spec.Locations {
 		list = append(list, replica{r.services[slices.Index(r.names, name)], api.SystemFabric, spec.Name, placedOrders})

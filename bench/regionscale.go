@@ -69,10 +69,10 @@ func (s *replicatedScope) write(ctx context.Context, member int, i int64) error 
 	if err := s.replicas[member].insert(ctx, i); err != nil {
 		return err
 	}
-	own := s.fabrics[member].Progress()
-	entry := clock.VectorOf(clock.Row{Origin: own.Self, Time: own.OwnEnd})
+	progress := s.fabrics[member].Progress()
+	logEnd := clock.VectorOf(clock.Row{Origin: progress.Self, Time: progress.OwnEnd}) // a version vector with only this replica
 	for _, f := range s.fabrics {
-		if err := f.Await(ctx, entry); err != nil {
+		if err := f.Await(ctx, logEnd); err != nil {
 			return err
 		}
 	}
@@ -81,6 +81,7 @@ func (s *replicatedScope) write(ctx context.Context, member int, i int64) error 
 }
 
 // writeToScopes measures the idle cluster, and then writers that wait for all replicas. The time includes the last of those waits.
+// Each element of replicas is one replication group (scope): the whole fabric, or one region.
 func (r *regionRun) writeToScopes(ctx context.Context, name string, replicas [][]replica) error {
 	scopes := make([]replicatedScope, len(replicas))
 	for i, list := range replicas {

@@ -38,7 +38,7 @@ func regionMove(ctx context.Context, r *regionRun) error {
 }
 
 // regionReceipt erases one customer of a filled region without waiting for old log entries to expire.
-// It measures the time until every location has confirmed the erasure.
+// It measures the time until every location has confirmed the erasure. The receipt is the list of those confirmations.
 func regionReceipt(ctx context.Context, r *regionRun) error {
 	region := client.Region{Name: primaryRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, region)

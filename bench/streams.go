@@ -286,7 +286,7 @@ func subscribe(o Options) (r Result, err error) {
 	if o.Locations > 1 {
 		r.Name = "subscribe-wan"
 	}
-	p, err := startPlanet(o)
+	p, err := startPlanet(o) // a cluster of o.Locations locations in this process
 	if err != nil {
 		return r, err
 	}
@@ -421,7 +421,7 @@ func liveQueries(o Options) (r Result, err error) {
 	const queries = 10_000
 	write := func(op api.Op) func(i int64) error {
 		return func(i int64) error {
-			n := spread(i) % queries
+			n := spread(i) % queries // spread scatters consecutive numbers
 			text := strings.Replace(string(document(nil, i)), fmt.Sprintf("city-%03d", i%1000), fmt.Sprintf("city-%d", n), 1)
 			return put(context.Background(), l.service, op, fmt.Sprintf("k%d", n), []byte(text))
 		}

@@ -17,8 +17,8 @@ import (
 // tenantClient is a tenant of a location, with a fabric and documents of its own.
 type tenantClient struct {
 	service  *api.Service
-	envelope api.Envelope
-	metered  bool // its requests count as usage, and wait for the tenant's fair share of the processor
+	envelope api.Envelope // the credentials, tenant and fabric of each request
+	metered  bool         // its requests count as usage, and wait for the tenant's fair share of the processor
 }
 
 const tenantFabric = "work"
@@ -28,35 +28,36 @@ const operatorKey = "_mm.root.secret"
 
 // newTenantClient makes a tenant with documents.
 func newTenantClient(l *location, name string, documents int) (*tenantClient, error) {
-	g := &tenantClient{l.service, api.Envelope{Authorization: "apikey " + operatorKey, Tenant: name, Fabric: tenantFabric}, true}
+	t := &tenantClient{l.service, api.Envelope{Authorization: "apikey " + operatorKey, Tenant: name, Fabric: tenantFabric}, true}
 	if err := l.node.CreateFabric(context.Background(), name, api.FabricSpec{Name: tenantFabric}); err != nil {
 		return nil, err
 	}
-	err := g.call(operation.Calls, func(ctx context.Context, c *api.Call) error {
-		_, err := g.service.CreateCollection(ctx, c, api.CollectionRequest{Name: benchDocuments})
+	err := t.call(operation.Calls, func(ctx context.Context, c *api.Call) error {
+		_, err := t.service.CreateCollection(ctx, c, api.CollectionRequest{Name: benchDocuments})
 		return err
 	})
 	for at := 0; err == nil && at < documents; at += bulkSize {
-		err = g.write(at, bulkSize)
+		err = t.write(at, bulkSize)
 	}
-	return g, err
+	return t, err
 }
 
-// call runs verb through the request path of the gateways, which authenticates and meters it.
-func (g *tenantClient) call(class operation.Class, verb func(context.Context, *api.Call) error) error {
+// call runs handler through the request path of the gateways, which authenticates and meters it. The scope OfNothing skips
+// the permission check of that path.
+func (t *tenantClient) call(class operation.Class, handler func(context.Context, *api.Call) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	op := operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Class: class, Fabric: true, Unmetered: !g.metered}
-	envelope := g.envelope
-	return g.service.Do(ctx, &api.Request{Operation: &op, Envelope: &envelope, Call: new(api.Call)},
-		func(ctx context.Context, r *api.Request) error { return verb(ctx, r.Call) })
+	op := operation.Spec{Right: operation.Authenticated, Scope: operation.OfNothing, Class: class, Fabric: true, Unmetered: !t.metered}
+	envelope := t.envelope
+	return t.service.Do(ctx, &api.Request{Operation: &op, Envelope: &envelope, Call: new(api.Call)},
+		func(ctx context.Context, r *api.Request) error { return handler(ctx, r.Call) })
 }
 
 const bulkSize = 500 // documents of one bulk write
 
 // write replaces documents, many in one call.
-func (g *tenantClient) write(from, n int) error {
-	return g.call(operation.Writes, func(ctx context.Context, c *api.Call) error {
+func (t *tenantClient) write(from, n int) error {
+	return t.call(operation.Writes, func(ctx context.Context, c *api.Call) error {
 		docs := make([]value.Value, n)
 		for i := range docs {
 			text := document(nil, int64(from+i))
@@ -67,7 +68,7 @@ func (g *tenantClient) write(from, n int) error {
 		}
 		o := api.DefaultWriteOptions()
 		o.Overwrite = api.OverwriteReplace
-		items, err := g.service.WriteMany(ctx, c, api.OpInsert, benchDocuments, docs, &o)
+		items, err := t.service.WriteMany(ctx, c, api.OpInsert, benchDocuments, docs, &o)
 		for i := range items {
 			if items[i].Err != nil {
 				return items[i].Err
@@ -77,17 +78,17 @@ func (g *tenantClient) write(from, n int) error {
 	})
 }
 
-func (g *tenantClient) read(i int) error {
-	return g.call(operation.Reads, func(ctx context.Context, c *api.Call) error {
-		_, err := g.service.Read(ctx, c, benchDocuments, fmt.Sprintf("k%d", i))
+func (t *tenantClient) read(i int) error {
+	return t.call(operation.Reads, func(ctx context.Context, c *api.Call) error {
+		_, err := t.service.Read(ctx, c, benchDocuments, fmt.Sprintf("k%d", i))
 		return err
 	})
 }
 
 // search scans every document.
-func (g *tenantClient) search() error {
-	return g.call(operation.Queries, func(ctx context.Context, c *api.Call) error {
-		_, err := g.service.Query(ctx, c, &api.QueryRequest{Text: "FOR d IN " + benchDocuments + " FILTER CONTAINS(d.text, 'selvage') COLLECT WITH COUNT INTO n RETURN n"})
+func (t *tenantClient) search() error {
+	return t.call(operation.Queries, func(ctx context.Context, c *api.Call) error {
+		_, err := t.service.Query(ctx, c, &api.QueryRequest{Text: "FOR d IN " + benchDocuments + " FILTER CONTAINS(d.text, 'selvage') COLLECT WITH COUNT INTO n RETURN n"})
 		return err
 	})
 }
@@ -129,14 +130,14 @@ func tenants(o Options) (r Result, err error) {
 	return r, nil
 }
 
-// measure sends reads and writes in turn at a steady rate.
-func (g *tenantClient) measure(o Options, r *Result, phase string) error {
+// measure alternates reads and writes at a steady rate.
+func (t *tenantClient) measure(o Options, r *Result, phase string) error {
 	var reads, writes latencies
 	var failed atomic.Pointer[error]
 	call := func(i int64, planned time.Time) {
-		took, work := &reads, func() error { return g.read(int(i) % bulkSize) }
+		took, work := &reads, func() error { return t.read(int(i) % bulkSize) }
 		if i%2 == 1 {
-			took, work = &writes, func() error { return g.write(int(i)%bulkSize, 1) }
+			took, work = &writes, func() error { return t.write(int(i)%bulkSize, 1) }
 		}
 		if err := work(); err != nil {
 			failed.Store(&err)
@@ -158,7 +159,7 @@ func (g *tenantClient) measure(o Options, r *Result, phase string) error {
 }
 
 // startLoad keeps writers busy with searches, bulk writes and reads until stop is called.
-func (g *tenantClient) startLoad(o Options, r *Result, phase string) (stop func() error) {
+func (t *tenantClient) startLoad(o Options, r *Result, phase string) (stop func() error) {
 	var stopped atomic.Bool
 	var failed atomic.Pointer[error]
 	var group sync.WaitGroup
@@ -169,11 +170,11 @@ func (g *tenantClient) startLoad(o Options, r *Result, phase string) (stop func(
 				err := error(nil)
 				switch kind := writer % len(done); kind {
 				case 0:
-					err = g.search()
+					err = t.search()
 				case 1:
-					err = g.write(int(spread(int64(i)))%(o.Documents/bulkSize)*bulkSize, bulkSize)
+					err = t.write(int(spread(int64(i)))%(o.Documents/bulkSize)*bulkSize, bulkSize)
 				default:
-					err = g.read(int(spread(int64(i))) % o.Documents)
+					err = t.read(int(spread(int64(i))) % o.Documents)
 				}
 				done[writer%len(done)].Add(1)
 				if err != nil {

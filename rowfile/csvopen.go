@@ -47,6 +47,7 @@ func (r *Reader) openCSV(in *textInput, o Options) error {
 	if err != nil {
 		return err
 	}
+	// The header takes header.rows records, and header.above records precede it.
 	firstLine := in.line
 	if found.header.rows > 0 {
 		firstLine = found.records[found.header.above+found.header.rows-1].lastLine + 1
@@ -91,7 +92,7 @@ func (s *csvSource) parseOptions() (err error) {
 // headerNames returns the names of a header in UTF-8. A name keeps its blanks if an option spells it with them.
 func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 	names, rec := slices.Clone(found.header.names), found.records[found.header.above+found.header.rows-1]
-	legacy, err := c.isWindows1252([]byte(strings.Join(names, ",")), rec.line)
+	fromWindows1252, err := c.isWindows1252([]byte(strings.Join(names, ",")), rec.line)
 	if err != nil {
 		return nil, fmt.Errorf("line %d: the header %w", rec.line, err)
 	}
@@ -99,7 +100,7 @@ func (s *csvSource) headerNames(found *sample, c *charset) ([]string, error) {
 		if exact := string(f.text); exact != "" && (s.o.Types[exact] != "" || s.o.Key == exact) && found.header.rows == 1 {
 			names[i] = exact
 		}
-		if legacy {
+		if fromWindows1252 {
 			names[i] = string(appendWindows1252(nil, []byte(names[i])))
 		}
 		if strings.Contains(names[i], "\x00") {

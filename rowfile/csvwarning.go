@@ -13,7 +13,8 @@ const maxColumnWarnings = 20
 
 var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)
 
-// warnOfHeader reports what was assumed about the delimiter and the first lines.
+// warnOfHeader reports what was assumed about the delimiter and the first lines. The header takes h.rows records, and h.above
+// records, such as titles, precede it. alternative is another delimiter that fits equally well, or 0.
 func (s *csvSource) warnOfHeader(found *sample, alternative byte) {
 	h, r := found.header, s.r
 	if alternative != 0 {

@@ -16,9 +16,9 @@ type sample struct {
 	firstLine         int // the line in which the text begins
 	records           []record
 	cells             [][]string // the fields of the records, unquoted ones trimmed
-	header            header
-	err               error // why there is no header
-	wellFormedRecords int   // records from the header on that have its width
+	header            header     // begins at records[header.above], and takes header.rows records
+	err               error      // why there is no header
+	wellFormedRecords int        // records from the header on that have its width
 }
 
 // readSample reads the first records of a text that begins in the given line.

@@ -28,7 +28,7 @@ func findHeader(records [][]string) (header, error) {
 		return header{}, errNoHeader
 	}
 	if names := records[first]; len(names) == 2 && isBlank(names[0]) && len(records) > first+1 && countNonBlank(records[first+1]) > 0 {
-		return header{above: first, rows: 1, names: names}, nil // an index and one column
+		return header{above: first, rows: 1, names: names}, nil // an unnamed column of row labels, as pandas writes it, and one named column
 	}
 	width, maxFilled := shapeOf(records)
 	at, onlyTitles := first, true // onlyTitles: no skipped record could hold the names of several columns
@@ -173,8 +173,8 @@ func isTwoRowHeader(records [][]string) bool {
 		return false
 	}
 	upper, lower := records[0], records[1]
-	spans, closed := 0, false
-	for i := 1; i < len(upper); i++ { // a first column without a name is an index
+	spans, closed := 0, false         // spans counts the columns that continue a group; closed is set if another name follows a group
+	for i := 1; i < len(upper); i++ { // a first column without a name holds row labels
 		switch {
 		case !isBlank(lower[i]) && (isBlank(upper[i]) || upper[i] == upper[i-1]):
 			spans++

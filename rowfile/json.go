@@ -20,7 +20,7 @@ type jsonRows struct {
 }
 
 // openJSON decides from the first value whether the input has one object per line. lines is true if the file name or an option
-// asks for that.
+// asks for that. It installs the source for JSON Lines first, so each early return of nil selects that format.
 func (r *Reader) openJSON(in *textInput, lines bool, key string) error {
 	rows := &jsonRows{r: r, in: in, key: key}
 	r.source, r.detected.Format = &lineSource{rows}, JSONL
@@ -129,8 +129,8 @@ func (j *jsonRows) parseRow(text []byte, line int, valid bool) Row {
 	case text[0] != '{':
 		row.Err = errNoObject
 	default:
-		if oddity := describeInvisibleChars(text); oddity != "" { // an invisible feature, such as no-break spaces
-			j.warnOnce(oddity, invisibleCharsWarning, line, oddity)
+		if invisible := describeInvisibleChars(text); invisible != "" { // such as no-break spaces
+			j.warnOnce(invisible, invisibleCharsWarning, line, invisible)
 		}
 		if text, row.Err = j.fromMongo(text, line); row.Err == nil {
 			row.Document, row.Err = withKeyFrom(text, j.key)

@@ -103,11 +103,11 @@ func (r *recordReader) finish(text []byte) (*record, error) {
 	if rec.nonASCII = !isASCII(text); !rec.nonASCII || r.charset == nil || rec.err != nil {
 		return rec, nil
 	}
-	legacy, err := r.charset.isWindows1252(text, rec.line)
+	fromWindows1252, err := r.charset.isWindows1252(text, rec.line)
 	if err != nil {
 		rec.err = encodingError{err}
 	}
-	for i := 0; legacy && i < len(rec.fields); i++ {
+	for i := 0; fromWindows1252 && i < len(rec.fields); i++ {
 		f, from := &rec.fields[i], len(r.scratch)
 		r.scratch = appendWindows1252(r.scratch, f.text)
 		f.text = r.scratch[from:]

@@ -58,9 +58,9 @@ func (r *Review) Add(document []byte, line int) {
 
 // AddRaw is Add for a row that no Reader has seen. It also warns of invisible characters, as a Reader would.
 func (r *Review) AddRaw(row []byte, line int) {
-	if oddity := describeInvisibleChars(trimBlanks(row)); oddity != "" && !slices.Contains(r.warnedInvisible, oddity) {
-		r.warnedInvisible = append(r.warnedInvisible, oddity)
-		r.warnf(invisibleCharsWarning, line, oddity)
+	if invisible := describeInvisibleChars(trimBlanks(row)); invisible != "" && !slices.Contains(r.warnedInvisible, invisible) {
+		r.warnedInvisible = append(r.warnedInvisible, invisible)
+		r.warnf(invisibleCharsWarning, line, invisible)
 	}
 	r.Add(row, line)
 }

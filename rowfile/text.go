@@ -151,11 +151,11 @@ func skipSpace(text []byte) []byte {
 
 // utf8Row returns the text of a row of JSON as UTF-8 that the caller may keep.
 func (t *textInput) utf8Row(text []byte, line int) ([]byte, error) {
-	legacy, err := t.charset.isWindows1252(text, line)
+	fromWindows1252, err := t.charset.isWindows1252(text, line)
 	if err != nil {
 		return nil, encodingError{err}
 	}
-	if legacy {
+	if fromWindows1252 {
 		return appendWindows1252(make([]byte, 0, len(text)+len(text)/4), text), nil
 	}
 	return bytes.Clone(text), nil

@@ -35,7 +35,7 @@ type kindSet uint32
 func (s kindSet) has(kind valueKind) bool { return s&(1<<kind) != 0 }
 
 const (
-	numberKinds     kindSet = 1<<digitCode - 1
+	numberKinds     kindSet = 1<<digitCode - 1                                                  // all kinds before digitCode
 	jsonNumberKinds kindSet = 1<<integer | 1<<signedInteger | 1<<pointDecimal | 1<<pointOrGroup // valid JSON numbers
 	hasDecimalPoint kindSet = 1<<pointDecimal | 1<<pointGrouped
 	hasDecimalComma kindSet = 1<<commaDecimal | 1<<commaGrouped

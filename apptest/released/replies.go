@@ -19,7 +19,7 @@ type Request struct {
 	Headers            map[string]string
 }
 
-// Reply is what a location answered.
+// Reply is the server's answer to a Request.
 type Reply struct {
 	Status int
 	Header func(name string) string

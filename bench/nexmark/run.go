@@ -19,7 +19,8 @@ func (q *Query) Compile() (*flow.Plan, error) {
 	return nil, fmt.Errorf("%s: %w", q.Name, err)
 }
 
-// Inputs returns the events of the streams that a pipeline reads.
+// Inputs returns the events of the streams that a pipeline reads. All come from one replica (Origin), and their publication
+// time (At) equals their event time.
 func Inputs(plan *flow.Plan, events []Event) (out []flow.Event) {
 	number := map[Stream]int{}
 	for i, s := range plan.Inputs {

@@ -204,6 +204,8 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	if p.app.flags.output == outputTable {
 		report.writeDiff(p.app.data())
 	}
+	// The server sets UpToDate to the applied version if the fabric already matches and runs on a follower machine. The apply is
+	// then skipped, because it would move the fabric to the leader and end its connections.
 	result := client.ApplyResult{Version: report.UpToDate, Changes: report.Changes}
 	if report.UpToDate == "" || len(report.Changes) > 0 { // even without changes, an apply records which objects the project declares
 		result, err = deployment.Apply(ctx)

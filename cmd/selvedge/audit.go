@@ -49,8 +49,8 @@ func (a *app) auditCommand() *cobra.Command {
 	return c
 }
 
-// audit prints entries. With follow it opens the feed first, so that it misses none, and
-// repeats an entry whose count has grown.
+// audit prints entries. With follow it opens the change feed first, so that it misses none. The server folds repetitions of an
+// event into one entry with a count, so an entry is printed again when its count has grown.
 func (a *app) audit(ctx context.Context, c *client.Client, q client.AuditQuery, follow bool) error {
 	now := time.Now().UnixMilli()
 	since, _ := audit.ParseBound("since", q.Since, now) // the server reports an invalid bound
@@ -126,7 +126,8 @@ func (a *app) printAuditEntry(e *client.AuditEntry) error {
 	return err
 }
 
-// formatAuditEntry formats the actor, action, target and address of an entry.
+// formatAuditEntry formats the actor, action, target and address of an entry. Subject is the end user or device that a token or
+// certificate names. A ticket is a short-lived token with limited permissions.
 func formatAuditEntry(e *client.AuditEntry) string {
 	actor := e.User
 	if actor == "" {

@@ -87,6 +87,8 @@ func (d *definitionFile) check() error {
 	return nil
 }
 
+// invariantsOf decodes the constraints of a collection, which the API calls invariants: unique keys, checks, foreign keys
+// (references) and increase-only fields.
 func invariantsOf(d *client.Definition) (invariants client.Invariants, err error) {
 	if text := d.Properties["invariants"]; text != nil {
 		decoder := json.NewDecoder(bytes.NewReader(text))

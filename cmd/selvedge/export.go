@@ -140,7 +140,7 @@ func (o *exportFlags) chooseFormat() error {
 }
 
 func (a *app) export(ctx context.Context, c *client.Client, collection string, o *exportFlags) error {
-	if o.format == formatParquet && !o.isFileOutput() && a.screen != nil {
+	if o.format == formatParquet && !o.isFileOutput() && a.screen != nil { // screen is set if the standard output is a terminal
 		return usagef("Parquet is not text: give --out FILE, or redirect the output")
 	}
 	total, err := c.Count(ctx, collection)

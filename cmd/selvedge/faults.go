@@ -16,6 +16,7 @@ type faultCommands struct {
 	pipeline bool
 }
 
+// command builds the command group `faults`, whose only subcommand is retry.
 func (f faultCommands) command() *cobra.Command {
 	noun, argument, example := "function", "FUNCTION", "  selvedge fn faults retry greet"
 	effect := "The function gets each event again, and each request is queued again with its original URL and Idempotency-Key."

@@ -88,8 +88,8 @@ type functionFlags struct {
 	public, dropBacklog    bool
 	strict, action         bool // an action is a function that may wait for HTTP calls and run several transactions
 	runAs                  string
-	ticketRoles            []string // the roles for which the function may issue tickets (short-lived tokens)
-	limits                 client.FunctionLimits
+	ticketRoles            []string              // the roles for which the function may issue tickets (short-lived tokens)
+	limits                 client.FunctionLimits // its field Streams limits the concurrent calls
 }
 
 func (o *functionFlags) bind(c *cobra.Command) *cobra.Command {

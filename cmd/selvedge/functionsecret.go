@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 )
 
+// secretCommand builds the command group `selvedge fn secret`.
 func (a *app) secretCommand() *cobra.Command {
 	c := holding("secret", "Manage secrets, which only functions can read",
 		"  selvedge fn secret set mail-key < key.txt\n  selvedge fn deploy greet.js --secret mail-key",

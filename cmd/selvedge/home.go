@@ -22,7 +22,8 @@ func (a *app) homeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := a.connect(newHome == "") // a lookup needs no session token
+			sessionless := newHome == "" // a lookup needs no session token
+			c, err := a.connect(sessionless)
 			if err != nil {
 				return err
 			}

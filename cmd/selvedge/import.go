@@ -190,7 +190,8 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	// A placed collection stores each row in a region, a subset of the locations, so rows may go to other locations than the one at --url.
 	// Session consistency makes those locations wait until the new collection has replicated to them.
 	placed := o.definition.file != nil && o.definition.file.Collection.Properties["placement"] != nil
-	c, err := a.connect(!placed)
+	sessionless := !placed
+	c, err := a.connect(sessionless)
 	if err != nil {
 		return err
 	}

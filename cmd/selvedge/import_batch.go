@@ -50,7 +50,8 @@ func (r *importRun) isLargeBatch(first int64) bool {
 	return !r.flags.batchGiven && r.generatesKeys() && first >= largeBatchThreshold
 }
 
-// generatesKeys reports whether rows without a _key get one from rowKeys.
+// generatesKeys reports whether rows without a _key get one from rowKeys. keys.started is 0 if the import was begun by a release
+// that let the server generate the keys.
 func (r *importRun) generatesKeys() bool { return !r.rejectsUserKeys && r.keys.started > 0 }
 
 // readBatches sends the rows from index next onward in batches, until the input ends or ctx is done. It then closes the channel.

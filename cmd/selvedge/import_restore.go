@@ -30,6 +30,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 	if d.file == nil || d.rowsOnly {
 		return nil, nil
 	}
+	// A definition belongs to the whole database, so InRegion("") removes any restriction to one region (geo-partition).
 	r := &collectionRestore{client: c.InRegion(""), file: d.name, needsCreate: collectionMissing, needsExtend: collectionMissing}
 	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
@@ -117,7 +118,7 @@ func (r *collectionRestore) checkExisting(ctx context.Context, want *client.Defi
 	}
 	count, err := r.client.Count(ctx, name)
 	if regionUnavailable(err) {
-		count, err = 1, nil // an unavailable region (geo-partition) may have documents
+		count, err = 1, nil // an unavailable region may have documents
 	}
 	if err != nil {
 		return fmt.Errorf("collection %s: %w", name, err)

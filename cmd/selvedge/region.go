@@ -21,6 +21,7 @@ type regionCommands struct {
 	confirm confirmation
 }
 
+// command builds the command group `selvedge region`.
 func (r *regionCommands) command() *cobra.Command {
 	const createExample = "  selvedge region create eu --locations fra"
 	list := r.withAction(r.list, &cobra.Command{Use: "list", Short: "List the regions of a fabric", Example: "  selvedge region list", Args: cobra.NoArgs})

@@ -21,8 +21,8 @@ type restoreFlags struct {
 	restorer   node.Restorer
 	bucket     bucketFlags
 	at         string
-	erasures   []string // files that list the persons (data subjects) whose rows must stay erased; see erasureList
-	point      backup.Point
+	erasures   []string     // files that list the persons (data subjects) whose rows must stay erased; see erasureList
+	point      backup.Point // the time to restore and, if several log sequences cover it, which of them (the generation)
 	collection collectionRestoreFlags
 }
 
@@ -107,12 +107,12 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		if r.Plan, err = repository.Plan(ctx, o.point); err != nil {
 			return err
 		}
-		if o.point != (backup.Point{}) {
+		if o.point != (backup.Point{}) { // a restore to an earlier point must still apply the erasures of the newest state
 			r.Newest = func(ctx context.Context) (*backup.Plan, error) { return repository.Plan(ctx, backup.Point{}) }
 		}
 		result["location"], result["at"] = repository.Location, r.Plan.Time
 		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
-		if later := r.Plan.LaterLog; !later.IsZero() {
+		if later := r.Plan.LaterLog; !later.IsZero() { // the end time of a log that is newer than the restored state
 			result["laterLog"] = later
 			fmt.Fprintf(a.err, "warning: later writes are not restored: the backup also has a log dated up to %s, which lacks a complete snapshot "+
 				"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(later))

@@ -100,7 +100,7 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
 func (o *collectionRestoreFlags) checkTarget(ctx context.Context, cluster *client.Client) (exists bool, err error) {
-	existing, err := cluster.InRegion("").Collection(ctx, o.target)
+	existing, err := cluster.InRegion("").Collection(ctx, o.target) // the definition belongs to the whole fabric, not to one region
 	switch missing := client.NumOf(err) == client.NumCollectionNotFound; {
 	case o.region != "" && (missing && o.rowsOnly || err == nil && existing.Placement == nil):
 		return !missing, advise(fmt.Errorf("%s is not a placed collection, so its rows would not stay in region %s", o.target, o.region),
@@ -166,7 +166,8 @@ func callerTenant(ctx context.Context, a *app, cluster *client.Client) (string, 
 	return users[0].Tenant, nil
 }
 
-// extract writes the collection of the backup to a file, with its definition beside it.
+// extract writes the collection of the backup to a file, with its definition beside it. It starts a temporary server on the
+// backup that has no contact with the cluster (OpenIsolated), and exports from that.
 func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
 	bar := progress.OfBytes(a.err, "read")
 	r.Progress = bar.Set

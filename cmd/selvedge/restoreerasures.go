@@ -67,6 +67,7 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 }
 
 // reportErasures prints for each region whether its erasure list was applied, and returns the number of erased subjects by region.
+// Rejoins means that the region will copy its data from other replicas, and Listed that the erasures after the backup are known.
 func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
 	erased := map[string]int{}
 	for _, g := range regions {

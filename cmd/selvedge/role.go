@@ -196,7 +196,7 @@ func (a *app) roleListCommand() *cobra.Command {
 				t := &table{head: []string{"ROLE", "FABRIC", "COLLECTIONS"}}
 				for _, r := range list {
 					names := slices.Sorted(maps.Keys(r.Collections))
-					if r.Implied != nil {
+					if r.Implied != nil { // permissions that follow from those that the role lists
 						names = append(names, slices.Sorted(maps.Keys(r.Implied.Collections))...)
 					}
 					t.add(r.Name, strings.Join(r.Fabric, ", "), strings.Join(names, ", "))
@@ -229,7 +229,8 @@ func (a *app) roleRemoveCommand() *cobra.Command {
 	})
 }
 
-// roleCalls holds the client calls for the roles of users or of API keys.
+// roleCalls holds the client calls for the roles of users or of API keys. unrestrict removes the roles in all fabrics, after
+// which the user or key has all permissions (it is "unlimited").
 type roleCalls struct {
 	get, unrestrict func(*client.Client, context.Context, string) (client.HeldRoles, error)
 	set             func(*client.Client, context.Context, string, ...string) (client.HeldRoles, error)
@@ -273,26 +274,26 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 					return fmt.Errorf("attributes of %s: %w", args[0], err)
 				}
 			}
-			var held client.HeldRoles
+			var assigned client.HeldRoles
 			switch {
 			case unlimited:
-				held, err = calls.unrestrict(c, cmd.Context(), args[0])
+				assigned, err = calls.unrestrict(c, cmd.Context(), args[0])
 			case none || len(args) > 1:
-				held, err = calls.set(c, cmd.Context(), args[0], args[1:]...)
+				assigned, err = calls.set(c, cmd.Context(), args[0], args[1:]...)
 			default:
-				held, err = calls.get(c, cmd.Context(), args[0])
+				assigned, err = calls.get(c, cmd.Context(), args[0])
 			}
 			if err != nil {
 				return fmt.Errorf("roles of %s: %w", args[0], err)
 			}
-			return a.print(map[string]any{"roles": held.Roles, "unlimited": held.Unlimited}, func(w io.Writer) {
+			return a.print(map[string]any{"roles": assigned.Roles, "unlimited": assigned.Unlimited}, func(w io.Writer) {
 				switch {
-				case held.Unlimited:
+				case assigned.Unlimited:
 					fmt.Fprintf(w, "%s has no roles in any fabric, which leaves all rights\n", args[0])
-				case len(held.Roles) == 0:
+				case len(assigned.Roles) == 0:
 					fmt.Fprintf(w, "%s has no roles in %s\n", args[0], a.flags.fabric)
 				default:
-					fmt.Fprintln(w, strings.Join(held.Roles, "\n"))
+					fmt.Fprintln(w, strings.Join(assigned.Roles, "\n"))
 				}
 			})
 		},

@@ -25,7 +25,8 @@ func (a *app) sealCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := a.connect(show)
+			sessionless := show // a lookup needs no session token
+			c, err := a.connect(sessionless)
 			if err != nil {
 				return err
 			}

@@ -37,6 +37,7 @@ func (h *hostingCommands) withAction(c *cobra.Command, run func(*cobra.Command, 
 	return h.app.withClientFlags(c)
 }
 
+// siteCommand builds the command group `selvedge site`.
 func (h *hostingCommands) siteCommand() *cobra.Command {
 	deploy := h.withAction(&cobra.Command{
 		Use:   "deploy DIR",

@@ -25,7 +25,8 @@ func (a *app) whyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := a.connect(restore == "")
+			sessionless := restore == "" // a lookup needs no session token
+			c, err := a.connect(sessionless)
 			if err != nil {
 				return err
 			}
@@ -55,7 +56,7 @@ func writeWhy(w io.Writer, why *client.Why) {
 	for _, s := range why.Writes {
 		t.add(short(fieldList(s.Paths), 60), s.Location, s.At)
 	}
-	// A field is settled when its write is older than the retained history.
+	// Settled lists the fields whose writes are older than the retained log, so their location and time are no longer known.
 	if len(why.Settled) > 0 {
 		t.add(short(fieldList(why.Settled), 60), "(no longer known)", "")
 	}

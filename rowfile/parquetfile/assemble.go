@@ -9,7 +9,8 @@ import (
 )
 
 // The functions of this file build a document from the entries of the columns, as the Dremel paper describes.
-// Their parameter rep is the repetition level that the next entry of each column below the field must have.
+// An entry is a repetition level, a definition level and, unless it is null, a value. The parameter rep is the repetition level
+// that the next entry of each column below the field must have. f.rep and f.def are the levels of a value of f that is present.
 
 func (r *Reader) appendLabel(f *field, comma bool) {
 	if comma {
@@ -101,8 +102,8 @@ func (r *Reader) appendValue(f *field, rep byte) error {
 		return r.tooLongError()
 	}
 	if r.document, err = f.scalar.append(r.document, raw); err != nil {
-		// The value counts as written. Otherwise a dictionary with one long,
-		// invalid value could take unbounded time.
+		// The bytes of an invalid value count against the output limit too. Otherwise many rows that refer to one long,
+		// invalid value in a dictionary could take unbounded time.
 		r.document, r.outputBytes = append(r.document, "null"...), r.outputBytes+int64(len(raw))
 		if r.rowErr == nil {
 			r.rowErr = c.wrapError(err)

@@ -26,10 +26,10 @@ const (
 	rolloutWarnAfter = 10 * time.Second
 )
 
-// Location is one location of the development cluster (the "planet").
+// Location is one location of the development cluster.
 type Location struct{ Name, URL string }
 
-// Watcher applies a folder whenever it changes, and prints the logs of the functions at all locations.
+// Watcher deploys (applies) a project folder whenever it changes, and prints the logs of the functions at all locations.
 type Watcher struct {
 	Dir       string
 	Target    Target // the manifest chooses its fabric
@@ -66,8 +66,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.logs = logFollowers{out: w.out, locations: w.Locations}
 	fmt.Fprintf(w.out, "%s applying %s, and again on every save\n", timeOfDay(), w.Dir)
 	for ctx.Err() == nil {
-		// The snapshot precedes the load, so that a save during the apply is noticed.
-		snapshot := project.Scan(w.Dir, w.inputs)
+		// Scan records the sizes and modification times of the files. It precedes the load, so that a save during the apply is noticed.
+		scanned := project.Scan(w.Dir, w.inputs)
 		err := w.apply(ctx)
 		if err != nil && ctx.Err() == nil {
 			if err.Error() != w.retryError {
@@ -80,7 +80,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			w.retryError = err.Error()
 			sleep(ctx, retryInterval)
 		} else {
-			w.awaitChange(ctx, snapshot)
+			w.awaitChange(ctx, scanned)
 		}
 	}
 	w.stopRollout()
@@ -97,7 +97,7 @@ func isTransient(err error) bool {
 	return unreachable || isLocked(err) || isPeerVersionUnknown(err) || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }
 
-// awaitChange returns when the folder differs from a snapshot and has stopped changing.
+// awaitChange returns when the folder differs from the last scan and has stopped changing.
 func (w *Watcher) awaitChange(ctx context.Context, last project.Snapshot) {
 	for wait, changed := pollInterval, false; sleep(ctx, wait); {
 		began := time.Now()

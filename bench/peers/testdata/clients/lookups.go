@@ -8,14 +8,14 @@ import (
 	"strconv"
 )
 
-// placeFinder queries the documents of queries.sh, and returns one as JSON text.
+// placeFinder queries the test documents (named "Place N") that queries.sh loads, and returns one as JSON text.
 type placeFinder interface {
 	byKey(ctx context.Context, key string) ([]byte, error)
 	byName(ctx context.Context, name string) ([]byte, error)
 }
 
 // lookups finds uniformly random documents, and checks that each caller gets the one that it asked for.
-func lookups(ctx context.Context, o *options, db placeFinder, workload string) (figures, error) {
+func lookups(ctx context.Context, o *options, db placeFinder, workload string) (metrics, error) {
 	if workload != "point" && workload != "indexed" {
 		return nil, fmt.Errorf("unknown workload %q: want point or indexed", workload)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // closedLoop repeats call on each caller's goroutine. The first error fails the run.
-func closedLoop(o *options, call func() error) (figures, error) {
+func closedLoop(o *options, call func() error) (metrics, error) {
 	if o.profile != "" {
 		file, err := os.Create(o.profile)
 		if err != nil {
@@ -62,7 +62,7 @@ func closedLoop(o *options, call func() error) (figures, error) {
 	if calls == 0 {
 		return nil, errors.New("no call finished; raise -duration")
 	}
-	result := figures{
+	result := metrics{
 		"per_second":    calls / last.at.Sub(first.at).Seconds(),
 		"client_cpu_us": float64((last.client - first.client).Microseconds()) / calls,
 	}

@@ -1,5 +1,5 @@
 // Command clients loads Selvedge, PostgreSQL or MongoDB through its Go client, from concurrent callers in a closed loop, and prints the
-// figures as a line of JSON. It is a separate module, so that the product does not depend on the other drivers.
+// metrics as a line of JSON. It is a separate module, so that the product does not depend on the other drivers.
 //
 // usage: clients -url URL [flags] point|indexed|ycsb-load|ycsb-a|ycsb-b|ycsb-e|ycsb-count
 //
@@ -25,7 +25,7 @@ type options struct {
 	serverPID        int
 }
 
-type figures map[string]float64
+type metrics map[string]float64
 
 func main() {
 	var o options
@@ -51,7 +51,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o *options, system, workload string) (figures, error) {
+func run(ctx context.Context, o *options, system, workload string) (metrics, error) {
 	step, isYCSB := strings.CutPrefix(workload, "ycsb-")
 	switch {
 	case system == "selvedge":

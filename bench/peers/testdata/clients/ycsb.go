@@ -46,13 +46,13 @@ type recordStore interface {
 	scan(ctx context.Context, from string, limit int) ([]record, error)
 }
 
-func ycsb(ctx context.Context, o *options, db recordStore, step string) (figures, error) {
+func ycsb(ctx context.Context, o *options, db recordStore, step string) (metrics, error) {
 	switch step {
 	case "load":
-		return figures{"inserted": float64(o.records)}, load(ctx, db, o.records)
+		return metrics{"inserted": float64(o.records)}, load(ctx, db, o.records)
 	case "count":
 		n, err := db.count(ctx)
-		return figures{"counted": float64(n)}, err
+		return metrics{"counted": float64(n)}, err
 	case "a":
 		return readsAndUpdates(ctx, o, db, 0.5)
 	case "b":
@@ -82,7 +82,7 @@ func load(ctx context.Context, db recordStore, records int64) error {
 	return errors.Join(failures...)
 }
 
-func readsAndUpdates(ctx context.Context, o *options, db recordStore, updateShare float64) (figures, error) {
+func readsAndUpdates(ctx context.Context, o *options, db recordStore, updateShare float64) (metrics, error) {
 	return closedLoop(o, func() error {
 		key := popularKey(o.records)
 		if rand.Float64() < updateShare {
@@ -96,7 +96,7 @@ func readsAndUpdates(ctx context.Context, o *options, db recordStore, updateShar
 	})
 }
 
-func scansAndInserts(ctx context.Context, o *options, db recordStore, insertShare float64) (figures, error) {
+func scansAndInserts(ctx context.Context, o *options, db recordStore, insertShare float64) (metrics, error) {
 	stored, err := db.count(ctx) // earlier rounds have inserted too
 	if err != nil {
 		return nil, err

@@ -52,15 +52,15 @@ func main() {
 	if run == nil {
 		log.Fatal("usage: jetstream [flags] publish|replay")
 	}
-	figures := map[string]float64{}
-	if err := withServer(&o, func(ctx context.Context, js jetstream.JetStream) error { return run(ctx, &o, js, figures) }); err != nil {
+	metrics := map[string]float64{}
+	if err := withServer(&o, func(ctx context.Context, js jetstream.JetStream) error { return run(ctx, &o, js, metrics) }); err != nil {
 		log.Fatal(err)
 	}
 	name := "jetstream-" + flag.Arg(0)
 	if o.always {
 		name += "-always"
 	}
-	text, err := json.Marshal(map[string]any{"name": name, "figures": figures, "notes": map[string]string{
+	text, err := json.Marshal(map[string]any{"name": name, "figures": metrics, "notes": map[string]string{
 		"durability": map[bool]string{true: "file storage, sync_interval: always", false: "file storage, synced every 2 minutes (default)"}[o.always],
 		"version":    server.VERSION,
 	}})
@@ -127,7 +127,7 @@ func batch(js jetstream.JetStream, payload []byte) error {
 	return nil
 }
 
-func publish(ctx context.Context, o *options, js jetstream.JetStream, figures map[string]float64) error {
+func publish(ctx context.Context, o *options, js jetstream.JetStream, metrics map[string]float64) error {
 	var done atomic.Int64
 	var stop atomic.Bool
 	var group sync.WaitGroup
@@ -148,8 +148,8 @@ func publish(ctx context.Context, o *options, js jetstream.JetStream, figures ma
 	began, cpuBefore, before := time.Now(), cpu(), done.Load()
 	time.Sleep(o.duration)
 	n := float64(done.Load() - before)
-	figures["messages_per_second"] = n / time.Since(began).Seconds()
-	figures["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / n
+	metrics["messages_per_second"] = n / time.Since(began).Seconds()
+	metrics["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / n
 	stop.Store(true)
 	group.Wait()
 	select {
@@ -161,11 +161,11 @@ func publish(ctx context.Context, o *options, js jetstream.JetStream, figures ma
 	if err != nil {
 		return err
 	}
-	figures["acknowledged"], figures["counted"] = float64(done.Load()), float64(s.CachedInfo().State.Msgs)
+	metrics["acknowledged"], metrics["counted"] = float64(done.Load()), float64(s.CachedInfo().State.Msgs)
 	return nil
 }
 
-func replay(ctx context.Context, o *options, js jetstream.JetStream, figures map[string]float64) error {
+func replay(ctx context.Context, o *options, js jetstream.JetStream, metrics map[string]float64) error {
 	payload := make([]byte, messageBytes)
 	for range o.messages / batchSize {
 		if err := batch(js, payload); err != nil {
@@ -190,7 +190,7 @@ func replay(ctx context.Context, o *options, js jetstream.JetStream, figures map
 		messages.Stop()
 		read += o.messages
 	}
-	figures["messages_per_second"] = float64(read) / time.Since(began).Seconds()
-	figures["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / float64(read)
+	metrics["messages_per_second"] = float64(read) / time.Since(began).Seconds()
+	metrics["cpu_us_per_message"] = (cpu() - cpuBefore) * 1e6 / float64(read)
 	return nil
 }
