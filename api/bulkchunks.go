@@ -33,7 +33,7 @@ const maxTriesPerDecidedItem = 16
 
 func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
 	size := min(len(elements), fabric.ChunkItems)
-	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)}
+	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)} // Turn: the call's CPU slot
 	for first := 0; first < len(elements); first += size {
 		b.call.work.GiveWay(ctx) // let other tenants use the CPU
 		// A commit that ran into the deadline may still use the slices of its chunk.
@@ -85,7 +85,7 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		}
 		if remaining := len(b.pending.Writes); remaining == 0 || remaining == before || (before-remaining)*maxTriesPerDecidedItem < receipt.Tried {
 			if coll, ok := c.Fabric.Collection(b.collection); ok && !receipt.Remote && refersToItself(coll) {
-				return 1 // an item may refer to an earlier one
+				return 1 // no item needs another location (Remote), and an item may refer to an earlier one
 			}
 			return lanes
 		}
@@ -131,7 +131,7 @@ func (b *bulkWrite) submit(ctx context.Context, do func(context.Context, *fabric
 // fillItem fills in an item from the outcome of its write.
 func (b *bulkWrite) fillItem(ctx context.Context, w *fabric.Write, outcome *fabric.Outcome, item *Item) {
 	c, result, err := b.call, &outcome.Result, b.call.RedactError(outcome.Err)
-	if !outcome.Replayed.IsZero() {
+	if !outcome.Replayed.IsZero() { // an earlier attempt committed the write; Replayed is the timestamp of that commit
 		c.recordCommit(&fabric.Receipt{Stamp: outcome.Replayed, Replayed: true})
 		if c.isRestricted(b.collection) {
 			redactRevisions(ctx, c, b.collection, result)
@@ -199,7 +199,7 @@ func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 		part := &calls[i]
 		c.saw(part.seen)
 		c.replayed = c.replayed.Max(part.replayed)
-		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable // merge the lanes' consistency flags
+		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable // the flags of the consistency levels strong and stable
 	}
 }
 

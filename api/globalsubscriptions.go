@@ -69,7 +69,7 @@ func (s Streams) tryDeclareGlobal(ctx context.Context, c *Call, ref *subscriptio
 	if err := createSubscription(ctx, c, ref, func() error { return s.storeGlobal(ctx, c, g) }); err != nil {
 		return err
 	}
-	ref.coordinator.Set(g).ClaimAll(ctx)
+	ref.coordinator.Set(g).ClaimAll(ctx) // makes this location the first owner of the partitions
 	return nil
 }
 
@@ -152,6 +152,6 @@ func (s Streams) moveGlobal(ctx context.Context, c *Call, ref *subscriptionRef, 
 		return AsError(err)
 	}
 	ref.coordinator.Set(&moved).ClaimAll(ctx)
-	ref.coordinator.Purge(ref.global)
+	ref.coordinator.Purge(ref.global) // removes the old partitions in the background
 	return nil
 }

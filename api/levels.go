@@ -56,7 +56,7 @@ func (c *Call) parseCopies(text string) error {
 	if err != nil || n < 1 {
 		return Fail(BadParameter, "Selvedge-Durability: %s; want local, or the number of locations that have a write on disk before it is acknowledged, as in 2", quote(text))
 	}
-	if _, members := c.Fabric.Membership(); n > len(members.Counted()) {
+	if _, members := c.Fabric.Membership(); n > len(members.Counted()) { // the members, including those being evicted
 		return Fail(BadParameter, "Selvedge-Durability: %d; fabric %s lives at %d locations", n, quote(c.FabricName), len(members.Counted()))
 	}
 	c.copies = n
@@ -113,7 +113,7 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 		return err
 	}
 	var unmet *replication.Unmet
-	if c.stable {
+	if c.stable { // every location must have on disk (Want.Held) what the reply shows
 		err := awaitLocations(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere}) // c.seen is the version vector of the reply
 		if errors.As(err, &unmet) && wrote {
 			return writeTimeout(c, err, "this is not at every location yet: waited for %s. What the request wrote is committed and not undone", locationNames(unmet))
@@ -135,8 +135,8 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 	return err
 }
 
-// durabilityVector returns what other locations must have on disk before a write is acknowledged. A retry or a no-op write has no log entry of its own and may
-// depend on any earlier one. Remote entries already have two copies.
+// durabilityVector returns what other locations must have on disk before a write is acknowledged. A retry or a no-op write has no
+// log entry and may depend on any earlier one. Entries from other locations already have two copies, so they count only if c.copies is above 2.
 func durabilityVector(c *Call) clock.Vector {
 	all := c.seen.Max(c.Fabric.Seen())
 	if c.copies > 2 {
@@ -171,7 +171,7 @@ func locationNames(u *replication.Unmet) string {
 // recordCommit records a commit for the session token and for awaitDurability.
 func (c *Call) recordCommit(r *fabric.Receipt) {
 	c.saw(r.Vector)
-	if r.Replayed {
+	if r.Replayed { // an idempotent retry; Stamp is the location and time of the original commit
 		c.replayed = c.replayed.Max(clock.VectorOf(clock.Row{Origin: r.Stamp.Origin, Time: r.Stamp.Time}))
 	}
 }

@@ -154,8 +154,8 @@ func isLocalConsistency(consistency string) bool {
 	return consistency == "" || consistency == "session" || consistency == "eventual"
 }
 
-// readableWhenFollowed reports whether the store alone has all that a read of a collection needs. An asynchronous write may be
-// acknowledged before other machines have it.
+// readableWhenFollowed reports whether a read replica can serve a collection from its stored data alone. It cannot if the collection allows
+// asynchronous writes, because those may be acknowledged before other machines have them.
 func readableWhenFollowed(coll *fabric.Collection) bool {
 	return coll.HoldsDocuments() && !coll.Derived && !coll.AllowAsync && !coll.Promises.Strong() &&
 		!strings.HasPrefix(coll.Name, "_") && isLocalConsistency(coll.Extra[extraConsistency])

@@ -73,11 +73,11 @@ func (c *Call) may(collection string, right policy.Right) error {
 	if c.Rights == nil {
 		return nil
 	}
-	held := c.Rights.Collection(collection).Right()
+	granted := c.Rights.Collection(collection).Right()
 	switch {
-	case held == 0:
+	case granted == 0:
 		return Fail(CollectionNotFound, "%s", quote(collection))
-	case !held.Has(right):
+	case !granted.Has(right):
 		return AsError(policy.Missing(right, collection))
 	}
 	return nil
@@ -260,7 +260,7 @@ func filterDocument(rights *policy.Rights, doc *Document) bool {
 	return visible
 }
 
-// view returns the open transaction that the call has joined, filtered by the caller's rights.
+// view returns the interactive transaction that the call takes part in (j.state), filtered by the caller's rights.
 func (j *joined) view() rows.Transaction {
 	if j.limited == nil {
 		if j.limited = j.state; j.rights != nil {
@@ -301,7 +301,7 @@ func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transact
 func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.Receipt, error) {
 	began := c.work.Now()
 	if c.work.Tenant != nil {
-		t.Turn = c.work.Tenant
+		t.Turn = c.work.Tenant // the handle through which the commit releases the core
 	}
 	receipt, err := c.Fabric.Commit(ctx, t)
 	c.work.Exclude(c.work.Now() - began - time.Duration(len(t.Writes)+len(t.Points)+len(t.Messages))*writeCPUEstimate)
@@ -346,7 +346,7 @@ func (j *joined) redactError(err error) error {
 	return err
 }
 
-// writeRestricted does one write to a collection in which the caller is limited to some rows or fields.
+// writeRestricted does one write of an interactive transaction to a collection in which the caller is limited to some rows or fields.
 func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 	coll, ok := j.view().Collection(w.Collection)
 	if !ok {

@@ -90,7 +90,7 @@ func checkOutboxPublish(c *Call, name, stream string) error {
 	if err != nil {
 		return AsError(err)
 	}
-	if d != nil && d.Trusts(stream) {
+	if d != nil && d.Trusts(stream) { // the pipeline assumes that it is the stream's only publisher
 		return Fail(Forbidden, "the pipeline %s calls its sinks for the messages of %s: to publish one takes the right to admin the fabric %s",
 			quote(name), quote(stream), quote(c.FabricName))
 	}
@@ -113,7 +113,7 @@ func mayEditQuery(c *Call, name string) error {
 		return AsError(err)
 	}
 	for i := range all {
-		if slices.Contains(all[i].Grant().Queries, name) {
+		if slices.Contains(all[i].Grant().Queries, name) { // the saved queries that its sinks run
 			return Fail(Forbidden, "a pipeline runs the saved query %s with all rights: to change it takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// RunTx runs do in a new transaction, which is c.joined meanwhile and whose commit also applies acks. It runs do again after a write conflict, and when the
-// sandbox process was lost. revise puts the committed revisions into JSON that contains documents of the transaction.
+// RunTx runs do in a new transaction, which do finds in c.joined. The commit also acknowledges the messages in acks. RunTx retries after a write
+// conflict or the loss of the sandbox process. revise puts the committed revisions into JSON that contains documents of the transaction.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {

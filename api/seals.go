@@ -32,8 +32,8 @@ func (s *Service) Seal(ctx context.Context, c *Call, collection, key, field stri
 	return s.SealStatus(ctx, c, collection, key, field, final)
 }
 
-// SealStatus returns the state of an increasing field. With final, it waits until the result of a sealed field is
-// final.
+// SealStatus returns the state of an increasing field. With final, or at the consistency level stable (c.stable), it waits
+// until the result of a sealed field is final.
 func (s *Service) SealStatus(ctx context.Context, c *Call, collection, key, field string, final bool) (IncreasingField, error) {
 	if err := c.open(collection); err != nil {
 		return IncreasingField{}, err

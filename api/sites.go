@@ -60,7 +60,7 @@ func (s *Sites) Visit(ctx context.Context, r *Request, a site.Address) (*site.Si
 	if err := r.enterRoute(routing.NeedOwnerCopy); err != nil {                // runs on the machine that leads the location
 		return nil, err
 	}
-	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil {
+	if err := route(ctx, service, c, &Envelope{Data: true, Routing: r.Envelope.Routing}); err != nil { // fails if another location must answer
 		return nil, err
 	}
 	f, err := service.planet.Fabric(c.Tenant, c.FabricName)

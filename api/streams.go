@@ -165,7 +165,7 @@ func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo,
 	if r.Compact {
 		spec.Stream.Compact = fabric.CompactAll
 	}
-	if err := place(ctx, &spec, r.Placement, s.service, c); err != nil {
+	if err := place(ctx, &spec, r.Placement, s.service, c); err != nil { // adds the rule that assigns messages to regions
 		return r, err
 	}
 	if _, err := c.Fabric.CreateCollection(ctx, spec, nil); err != nil || implied {

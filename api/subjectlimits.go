@@ -42,7 +42,7 @@ func (l SubjectLimits) Put(ctx context.Context, c *Call, limits ratelimit.Limits
 // find returns the caller's limits, which are zero unless it is an end user. They always come from the ticket's fabric, even if the request names another one,
 // because every request counts for the tenant.
 func (l SubjectLimits) find(ctx context.Context, c *Call) (key ratelimit.Key, limits ratelimit.Limits, err error) {
-	if c.Identity.Scope == "" {
+	if c.Identity.Scope == "" { // only tickets, external tokens and device certificates have a scope
 		return key, limits, nil
 	}
 	f, name := l.ticketFabric(c)

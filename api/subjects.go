@@ -64,7 +64,7 @@ func (s Subjects) check(name string) error {
 	c := s.Regions.Call
 	for _, coll := range parentOf(c.Fabric).Schema().All() {
 		if coll.Placement == nil || coll.Derived || coll.Publisher.Name != "" || reserved.Hidden(coll.Name) {
-			continue
+			continue // it is global, a materialized query, a change stream or a system collection
 		}
 		if c.may(coll.Name, policy.Write) != nil || c.isRestricted(coll.Name) {
 			return Fail(Forbidden, "the right to write all rows and fields of every placed collection and stream is missing")

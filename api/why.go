@@ -39,7 +39,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 	out.Rev = provenance.Rev
 	for _, f := range provenance.Fields {
 		if len(f.Path) == 0 && len(provenance.Fields) > 1 {
-			continue // the document's own stamp is that of its newest field
+			continue // the document's own timestamp is that of its newest field
 		}
 		out.addSource(f.Stamped, f.Path)
 		for _, part := range f.Parts {

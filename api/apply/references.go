@@ -53,7 +53,7 @@ func danglingReferences(ctx context.Context, t *target, c *contents) (found prob
 		d := pipelinerunner.Definition{Name: name, Text: p.Program}
 		provided := func(target string) bool { return c.autoCreated[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
 		require(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
-		require(kindQuery, d.Grant().Queries, "pipelines", name)
+		require(kindQuery, d.Grant().Queries, "pipelines", name) // the saved queries that its sinks run
 		require(kindSecret, d.Secrets(), "pipelines", name)
 	}
 	for name, declared := range c.Issuers {

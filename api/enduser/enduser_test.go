@@ -260,7 +260,7 @@ func TestDropIssuerDuringAFetchLeavesNoKeys(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(l *location) {
 		ctx := l.t.Context()
-		current, err := l.snapshotOf(l.fabric)
+		current, err := l.currentIssuers(l.fabric)
 		l.must(err)
 		ring := current.find("a").ring
 		l.provider.Key.Add(1)

@@ -57,7 +57,7 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 
 // checkSubjectAvailable keeps a visitor who chooses a name at sign-up from impersonating a user or a provider's subject.
 func (r *Registry) checkSubjectAvailable(c FunctionCall, subject string) error {
-	current, err := r.snapshotOf(c.Fabric)
+	current, err := r.currentIssuers(c.Fabric)
 	if err != nil {
 		return err
 	}

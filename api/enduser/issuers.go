@@ -94,8 +94,8 @@ func Issuers(f *fabric.Fabric) (map[string]issuer.Definition, error) {
 	return readAll[issuer.Definition](f, issuerPrefix, "definition")
 }
 
-// loadIssuers reads the issuers. They keep the key rings that they had in the old snapshot.
-func (r *Registry) loadIssuers(f *fabric.Fabric, old *snapshot) (list []*trustedIssuer, err error) {
+// loadIssuers reads the issuers. An issuer that old also has keeps its cached signing keys, unless their source has changed.
+func (r *Registry) loadIssuers(f *fabric.Fabric, old *issuerSnapshot) (list []*trustedIssuer, err error) {
 	all, err := Issuers(f)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (r *Registry) SetIssuer(ctx context.Context, f *fabric.Fabric, name string,
 	if _, err := f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
 		return "", err
 	}
-	current, err := r.snapshotOf(f)
+	current, err := r.currentIssuers(f)
 	t := current.find(name)
 	if t == nil {
 		return "", err

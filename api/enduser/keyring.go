@@ -184,7 +184,7 @@ func (k *keyRing) save(ctx context.Context, f *fabric.Fabric, keys *issuer.Keys)
 	k.install(keys, max(cfg.Clock.WallMs(), k.fetchedMs+1))
 	record, changed := storedKeys{Source: k.definition.KeySource(), Fetched: k.fetchedMs, JWKS: keys.Text}, k.storedJWKS != keys.Text
 	k.mu.Unlock()
-	current, _ := k.registry.snapshotOf(f) // nil after an error
+	current, _ := k.registry.currentIssuers(f) // nil after an error
 	if t := current.find(k.name); !changed || t == nil || t.ring != k {
 		return
 	}

@@ -54,7 +54,7 @@ type Registry struct {
 	fabrics      sync.Map // *fabricState by weak.Pointer[fabric.Fabric], so that a closed fabric is freed
 	tokens       cache[tokenKey, *verifiedToken]
 	tickets      cache[ticketKey, *ticket]
-	lastSnapshot atomic.Uint64 // the number of the newest snapshot
+	lastSnapshot atomic.Uint64 // the number of the newest issuerSnapshot
 
 	mu      sync.Mutex      // for adding to fabrics and fetches
 	ctx     context.Context // for key fetches, which outlive the request that starts them
@@ -87,13 +87,13 @@ func unauthorized(format string, args ...any) error {
 // fabricState caches the issuers of one open fabric, and detects changes of issuers and revocations.
 type fabricState struct {
 	changes atomic.Uint64 // counts the groups of commits that have changed an issuer or a revocation
-	current atomic.Pointer[snapshot]
+	current atomic.Pointer[issuerSnapshot]
 	loadMu  sync.Mutex
 }
 
-// snapshot has the issuers of a fabric, and is valid until an issuer, a revocation or the schema changes.
+// issuerSnapshot caches the issuers of a fabric. It is valid until an issuer, a revocation or the schema changes.
 // A ticket that has passed its checks under a snapshot need not be checked under it again.
-type snapshot struct {
+type issuerSnapshot struct {
 	number  uint64 // unique among all fabrics
 	changes uint64
 	schema  weak.Pointer[schema.Schema] // a read replica calls observers before a new collection is visible
@@ -138,10 +138,10 @@ func concernsEndUsers(r *changelog.Record) bool {
 	return false
 }
 
-// snapshotOf returns a snapshot that has all commits which the fabric has applied.
-func (r *Registry) snapshotOf(f *fabric.Fabric) (*snapshot, error) {
+// currentIssuers returns an issuerSnapshot that reflects all commits that the fabric has applied.
+func (r *Registry) currentIssuers(f *fabric.Fabric) (*issuerSnapshot, error) {
 	s := r.stateOf(f)
-	isCurrent := func(old *snapshot) bool {
+	isCurrent := func(old *issuerSnapshot) bool {
 		return old != nil && old.changes == s.changes.Load() && old.schema.Value() == f.Schema()
 	}
 	if old := s.current.Load(); isCurrent(old) {
@@ -153,7 +153,7 @@ func (r *Registry) snapshotOf(f *fabric.Fabric) (*snapshot, error) {
 	if isCurrent(old) {
 		return old, nil
 	}
-	fresh := &snapshot{number: r.lastSnapshot.Add(1), changes: s.changes.Load(), schema: weak.Make(f.Schema())}
+	fresh := &issuerSnapshot{number: r.lastSnapshot.Add(1), changes: s.changes.Load(), schema: weak.Make(f.Schema())}
 	var err error
 	if fresh.issuers, err = r.loadIssuers(f, old); err != nil {
 		return nil, errcode.From(err)
@@ -163,7 +163,7 @@ func (r *Registry) snapshotOf(f *fabric.Fabric) (*snapshot, error) {
 }
 
 // find returns the named issuer, or nil. The snapshot may be nil.
-func (s *snapshot) find(name string) *trustedIssuer {
+func (s *issuerSnapshot) find(name string) *trustedIssuer {
 	if s == nil {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (s *snapshot) find(name string) *trustedIssuer {
 }
 
 // isProviderSubject reports whether a subject has the prefix of an issuer.
-func (s *snapshot) isProviderSubject(subject string) bool {
+func (s *issuerSnapshot) isProviderSubject(subject string) bool {
 	for _, t := range s.issuers {
 		if strings.HasPrefix(subject, t.SubjectPrefix) {
 			return true

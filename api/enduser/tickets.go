@@ -52,7 +52,7 @@ type ticketKey struct{ tenant, scope, provenance string }
 type ticket struct {
 	provenance       provenance
 	fabricName       string
-	acceptedSnapshot atomic.Uint64 // the number of the last snapshot that accepted the ticket; a pointer would keep old ones in memory
+	acceptedSnapshot atomic.Uint64 // the number of the last issuerSnapshot that accepted the ticket; a pointer would keep old ones in memory
 }
 
 func (r *Registry) decode(id *access.Identity) (*ticket, error) {
@@ -94,7 +94,7 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 	if err != nil || !f.Here() { // Here is false until this location has copied the fabric
 		return ErrFabricNotLocal
 	}
-	current, err := r.snapshotOf(f) // the fabric's issuers; replaced after each change of them, and after each revocation
+	current, err := r.currentIssuers(f) // its number changes with each change of an issuer, and with each revocation
 	if err != nil || t.acceptedSnapshot.Load() == current.number {
 		return err
 	}
@@ -104,7 +104,7 @@ func (r *Registry) Check(id *access.Identity, name string, f *fabric.Fabric) err
 	return err
 }
 
-func (o *provenance) check(f *fabric.Fabric, s *snapshot) error {
+func (o *provenance) check(f *fabric.Fabric, s *issuerSnapshot) error {
 	if o.Fabric != "" && o.Fabric != fabricID(f) {
 		return unauthorized("the ticket is for an earlier fabric of this name: sign in again")
 	}

@@ -45,14 +45,14 @@ type verifiedToken struct {
 // Identify verifies a provider token, and returns its identity and expiry. The caller must also call Check, which enforces revocations.
 func (r *Registry) Identify(ctx context.Context, c Credential) (id access.Identity, expires time.Time, err error) {
 	f, err := r.cfg.Fabric(c.Tenant, c.Fabric)
-	var current *snapshot
+	var current *issuerSnapshot
 	switch {
 	case err != nil && errcode.From(err).Code == errcode.FabricNotFound:
-		current, err = new(snapshot), nil // a stranger must not learn which fabrics exist
+		current, err = new(issuerSnapshot), nil // a stranger must not learn which fabrics exist
 	case err == nil && !f.Here(): // this location does not have the fabric's data yet
 		err = errcode.Fail(errcode.ReadOnly, "the fabric is being copied to this location, which cannot check its tokens yet: use another location")
 	case err == nil:
-		current, err = r.snapshotOf(f)
+		current, err = r.currentIssuers(f)
 	}
 	if err != nil {
 		return id, expires, err
@@ -77,14 +77,14 @@ func errExpired() error {
 	return unauthorized("the token has expired: get a new one from its provider")
 }
 
-func (v *verifiedToken) isCurrent(ctx context.Context, f *fabric.Fabric, s *snapshot) bool {
+func (v *verifiedToken) isCurrent(ctx context.Context, f *fabric.Fabric, s *issuerSnapshot) bool {
 	t := s.find(v.issuer)
 	return t != nil && t.revision == v.revision && t.conflict == nil && t.ring.current(ctx, f) == v.keys
 }
 
 // verify checks a token against s, the issuers that the fabric currently trusts, and maps its claims to an identity. The
 // identity's Origin records what Check needs to detect a later revocation.
-func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *snapshot, c Credential) (*verifiedToken, error) {
+func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *issuerSnapshot, c Credential) (*verifiedToken, error) {
 	token, err := issuer.ParseToken(c.Token, r.now())
 	if err != nil {
 		return nil, unauthorized("%v", err)

@@ -52,12 +52,12 @@ type Forwarder struct {
 
 	mu            sync.Mutex
 	began         time.Duration // monotonic, like all times here
-	installed     chan struct{} // closed when the snapshot is in place
+	installed     chan struct{} // closed when the initial copy of the fabric is installed here
 	switched      bool          // requests have switched to the local copy
 	replyVector   clock.Vector  // the version vector of all forwarded replies; nil once the local copy covers it
 	catchUpTarget clock.Vector  // replyVector as of targetSetAt; the local copy takes over if it gets there within maxSwitchLag
 	targetSetAt   time.Duration
-	pins          map[uint64]pin // by the hash of a lease or an idempotency key
+	pins          map[uint64]pin // by the hash of a cursor id, transaction id or idempotency key
 	sweptAt       time.Duration
 	holders       []mesh.Peer // a cache of Config.Holders, without those that have failed since
 	listedAt      time.Duration
@@ -101,7 +101,7 @@ func (f *Forwarder) Restart() {
 	f.idle.Store(false)
 }
 
-// Installed records that the snapshot is in place and the fabric accepts writes.
+// Installed records that the initial copy (a state transfer) is installed, and that the fabric accepts writes here.
 func (f *Forwarder) Installed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -175,7 +175,7 @@ func (f *Forwarder) trySwitch() bool {
 	return f.switched
 }
 
-// isInstalled reports whether the snapshot is in place. The caller holds the lock.
+// isInstalled reports whether the initial copy is installed. The caller holds the lock.
 func (f *Forwarder) isInstalled() bool {
 	select {
 	case <-f.installed:

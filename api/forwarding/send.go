@@ -22,7 +22,7 @@ var (
 	// ErrInDoubt means that a holder may have run a request that changes something.
 	ErrInDoubt = errors.New("its reply was lost")
 	// ErrLocal means that the request must run at this location after all. Requests are forwarded while the fabric is being copied
-	// here. Either they have since switched to the local copy, or the copy's snapshot is installed and no holder answers.
+	// here. Either they have since switched to the local copy, or that copy is installed and no holder answers.
 	ErrLocal = errors.New("the local copy serves from now on")
 )
 

@@ -17,7 +17,7 @@ import (
 // Trial is the outcome of a dry run of a function, which writes nothing and sends no request.
 type Trial struct {
 	Result  []byte       // JSON; nil when the function failed, or was only loaded
-	Failure string       // why it failed, with the place in the code; empty when it did not
+	Failure string       // why it failed, with the position in the code; empty when it did not
 	Logs    []LogLine    // only Level and Text are set
 	Writes  []TriedWrite // in call order
 	Omitted int          // writes beyond maxTrialBytes, which are not in Writes

@@ -31,7 +31,7 @@ type table struct {
 	cache    *Cache
 	entries  map[string]*entry
 	fields   map[string]map[string]*fieldIndex // by collection and field
-	observed atomic.Uint64                     // the Order of the last changelog record that observe has applied; 0 if unknown
+	observed atomic.Uint64                     // the sequence number of the last changelog record that observe has applied; 0 if unknown
 }
 
 // fieldIndex indexes entries by the first Where condition of their memberships, to find those that a changed document affects.

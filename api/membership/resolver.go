@@ -45,7 +45,7 @@ func (r *Resolver) isBehind(v *fabric.View) bool {
 	if v.Number() <= r.fabric.Core().DurableNumber() {
 		return false
 	}
-	observed, ground := r.table.observed.Load(), v.Ground()
+	observed, ground := r.table.observed.Load(), v.Ground()                   // Ground gives the view's store snapshot, key layout, schema and time
 	_, newer, err := ground.Reader.Get(ground.Keys.OrderRecord(observed + 1)) // the changelog record of the next commit group
 	return observed == 0 || newer || err != nil
 }

@@ -121,7 +121,7 @@ func (t *Tenant) checkLimits(class Class, now time.Duration, l *Limits) error {
 			return &LimitError{"streams", open - 1, l.Streams, "streams", 0}
 		}
 	}
-	unix := now + time.Duration(t.meter.epoch.Load())
+	unix := now + time.Duration(t.meter.unixOffset.Load())
 	if l.RequestsPerMinute > 0 {
 		if used, remaining := t.periods.requests.used(unix, time.Minute, int64(t.totalRequests())); used >= l.RequestsPerMinute {
 			return &LimitError{"requests-per-minute", used, l.RequestsPerMinute, "requests", remaining}
@@ -261,7 +261,7 @@ const (
 // syncWallClock recomputes the offset of Unix time from the monotonic clock, to pick up adjustments of the wall clock.
 func (m *Meter) syncWallClock() {
 	if m.UnixMs != nil {
-		m.epoch.Store(int64(time.Duration(m.UnixMs())*time.Millisecond - m.Now()))
+		m.unixOffset.Store(int64(time.Duration(m.UnixMs())*time.Millisecond - m.Now()))
 	}
 }
 

@@ -30,7 +30,7 @@ func (p *periods) inPeriod(unix time.Duration, c *Counters) (used rates) {
 	return used
 }
 
-func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.epoch.Load()) }
+func (m *Meter) unix() time.Duration { return m.Now() + time.Duration(m.unixOffset.Load()) }
 
 // Report is the tenants' usage on a follower since its last report. In a location with several machines, one (the owner) keeps
 // the totals, and the others (followers) report to it so that limits hold across machines.
@@ -187,7 +187,7 @@ func (m *Meter) Report() Report {
 func (m *Meter) Apply(totals Totals) {
 	m.exchangeMu.Lock()
 	defer m.exchangeMu.Unlock()
-	m.epoch.Store(int64(totals.Unix - m.Now()))
+	m.unixOffset.Store(int64(totals.Unix - m.Now()))
 	m.remove(totals.Removed, totals.Idle)
 	tenants := m.addAll(maps.Keys(totals.Tenants))
 	for name, total := range totals.Tenants {

@@ -30,7 +30,7 @@ func (l *location) addMachine() {
 	if l.machines = append(l.machines, m); len(l.machines) > 1 {
 		f := l.machines[0].AddFollower()
 		l.followers = append(l.followers, f)
-		m.epoch.Store(int64(day + 30*time.Second))
+		m.unixOffset.Store(int64(day + 30*time.Second))
 		m.Apply(throughJSON(l.t, f.Exchange(Report{})))
 	}
 }

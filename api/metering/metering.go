@@ -67,9 +67,9 @@ type Config struct {
 type Meter struct {
 	Config
 	scheduler
-	byName   atomic.Pointer[map[string]*Tenant]
-	epoch    atomic.Int64 // Unix time at the zero of Now, in nanoseconds
-	byNameMu sync.Mutex   // serialises the replacements of byName
+	byName     atomic.Pointer[map[string]*Tenant]
+	unixOffset atomic.Int64 // Unix time at the zero of Now, in nanoseconds
+	byNameMu   sync.Mutex   // serialises the replacements of byName
 
 	exchangeMu sync.Mutex         // keeps tenants from being forgotten during an exchange with another machine; taken before byNameMu
 	followers  map[*Follower]bool // guarded by exchangeMu

@@ -257,7 +257,7 @@ func (m *GroupMessage) Done() {
 	m.finish(nil)
 }
 
-// finish frees the message's place in the window. After a failure the message goes back to the group.
+// finish frees the message's slot in the window. After a failure the message goes back to the group.
 func (m *GroupMessage) finish(failure error) {
 	if failure != nil {
 		m.receipt.Release()

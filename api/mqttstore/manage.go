@@ -55,11 +55,11 @@ func (h *head) sharedOnlyStreams() (streams []string) {
 }
 
 // eachSession visits the names of the sessions of a stream until visit returns false. Those that hold the oldest messages come first.
-func (s *Store) eachSession(in *Stream, visit func(name string) bool) error {
+func (s *Store) eachSession(source *Stream, visit func(name string) bool) error {
 	v := s.fabric.View()
 	defer closeView(v)
-	first, members := holdScope{stream: in.ID}.key(0, ""), memberKey(in.Name, "")
-	const holdNumberBytes = 12 // the bytes of the numbering and the number in a fabric.HoldKey
+	first, members := holdScope{stream: source.ID}.key(0, ""), memberKey(source.Name, "")
+	const holdNumberBytes = 12 // a fabric.HoldKey has the epoch of the batch numbers and a batch number before the session's name
 	more := true
 	for _, space := range []struct {
 		prefix     string
@@ -79,22 +79,22 @@ func (s *Store) eachSession(in *Stream, visit func(name string) bool) error {
 
 // Count returns the number of sessions of a stream, up to maxCountedSessions.
 func (s *Store) Count(streamName string) (count int, err error) {
-	if in, ok := s.Stream(streamName); ok {
-		err = s.eachSession(&in, func(string) bool { count++; return count < maxCountedSessions })
+	if source, ok := s.Stream(streamName); ok {
+		err = s.eachSession(&source, func(string) bool { count++; return count < maxCountedSessions })
 	}
 	return count, err
 }
 
 // List describes up to limit sessions of a stream, or only sessionName if that is not empty.
 func (s *Store) List(ctx context.Context, streamName, sessionName string, limit int) (out []api.SubscriptionInfo, err error) {
-	in, ok := s.Stream(streamName)
+	source, ok := s.Stream(streamName)
 	if !ok {
 		return nil, nil
 	}
 	names := []string{sessionName}
 	if sessionName == "" {
 		names = nil
-		if err := s.eachSession(&in, func(name string) bool { names = append(names, name); return len(names) < limit }); err != nil {
+		if err := s.eachSession(&source, func(name string) bool { names = append(names, name); return len(names) < limit }); err != nil {
 			return nil, err
 		}
 		slices.Sort(names)
@@ -108,17 +108,17 @@ func (s *Store) List(ctx context.Context, streamName, sessionName string, limit 
 		if err != nil {
 			return nil, err
 		}
-		if !n.usesStream(&in) {
+		if !n.usesStream(&source) {
 			continue
 		}
-		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.countUndelivered(&in) + n.Parked.tables[in.ID].messages}
+		info := api.SubscriptionInfo{Name: name, SubscriptionSpec: api.SubscriptionSpec{Creator: n.head.Owner}, Backlog: n.Progress.countUndelivered(&source) + n.Parked.tables[source.ID].messages}
 		info.Normalize()
-		if after, found := n.Progress.positionIn(&in); found {
+		if after, found := n.Progress.positionIn(&source); found {
 			positions[len(out)] = after
 		}
 		out = append(out, info)
 	}
-	if err := addBacklogs(ctx, &in, out, positions); err != nil {
+	if err := addBacklogs(ctx, &source, out, positions); err != nil {
 		return nil, stream.Translate(err)
 	}
 	s.lock <- struct{}{}
@@ -132,18 +132,18 @@ func (s *Store) List(ctx context.Context, streamName, sessionName string, limit 
 }
 
 // usesStream reports whether the session holds messages of a stream, or has a filter that was made for it.
-func (n *Session) usesStream(in *Stream) bool {
+func (n *Session) usesStream(source *Stream) bool {
 	for scope := range n.holds {
-		if scope.stream == in.ID {
+		if scope.stream == source.ID {
 			return true
 		}
 	}
-	return slices.ContainsFunc(n.head.Subscriptions, func(s Subscription) bool { return s.Stream == in.Name })
+	return slices.ContainsFunc(n.head.Subscriptions, func(s Subscription) bool { return s.Stream == source.Name })
 }
 
 // addBacklogs adds the number of messages after positions[i] to out[i].Backlog.
-func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, positions map[int]subscription.ID) error {
-	v, coll, err := in.log.Open()
+func addBacklogs(ctx context.Context, source *Stream, out []api.SubscriptionInfo, positions map[int]subscription.ID) error {
+	v, coll, err := source.log.Open()
 	if err != nil {
 		return err
 	}
@@ -161,25 +161,25 @@ func addBacklogs(ctx context.Context, in *Stream, out []api.SubscriptionInfo, po
 	return nil
 }
 
-// positionIn returns the last message of a stream that the session has read. If a snapshot has since renumbered the stream's
-// batches, it returns the start of the stream.
-func (p *Progress) positionIn(in *Stream) (after subscription.ID, found bool) {
-	i := slices.IndexFunc(p.Cursors, func(c Cursor) bool { return c.Stream == in.ID })
-	if i >= 0 && p.Cursors[i].numbering == in.numbering {
+// positionIn returns the last message of a stream that the session has read. If a state transfer from another location has
+// since renumbered the stream's message batches, it returns the start of the stream.
+func (p *Progress) positionIn(source *Stream) (after subscription.ID, found bool) {
+	i := slices.IndexFunc(p.Cursors, func(c Cursor) bool { return c.Stream == source.ID })
+	if i >= 0 && p.Cursors[i].numbering == source.numbering {
 		after = p.Cursors[i].after
 	}
 	return after, i >= 0
 }
 
 // countUndelivered counts the messages of a stream that the session has read but its client has not acknowledged: those in flight or deferred.
-func (p *Progress) countUndelivered(in *Stream) (count int64) {
+func (p *Progress) countUndelivered(source *Stream) (count int64) {
 	for i := range p.Flights {
-		if f := &p.Flights[i]; f.Stream == in.ID && !f.Released && !f.Shared {
+		if f := &p.Flights[i]; f.Stream == source.ID && !f.Released && !f.Shared {
 			count++
 		}
 	}
 	for i := range p.Deferred {
-		if p.Deferred[i].Stream == in.ID {
+		if p.Deferred[i].Stream == source.ID {
 			count++
 		}
 	}
@@ -200,23 +200,23 @@ func (s *Store) whileDisconnected(ctx context.Context, streamName, name string, 
 	if err != nil {
 		return err
 	}
-	in, ok := s.Stream(streamName)
-	if !ok || !n.usesStream(&in) {
+	source, ok := s.Stream(streamName)
+	if !ok || !n.usesStream(&source) {
 		return stream.NoSubscription(streamName, name)
 	}
-	return change(n, &in)
+	return change(n, &source)
 }
 
 // Remove deletes a session's filters for a stream, and the session itself if no filter is left. The caller's permission covers
 // only this stream, so filters of other streams stay. The session does not keep retention from deleting this stream's messages
 // until its client reconnects.
 func (s *Store) Remove(ctx context.Context, streamName, name string) error {
-	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
+	return s.whileDisconnected(ctx, streamName, name, func(n *Session, source *Stream) error {
 		next, p := n.head, &n.Progress
 		next.Subscriptions = slices.DeleteFunc(slices.Clone(next.Subscriptions), func(sub Subscription) bool {
 			covered := s.StreamsForFilter(sub.Filter) // unless the first level is a wildcard, the last stream has the filter's topics
 			first, _, _ := strings.Cut(sub.Filter, "/")
-			moved := !sub.isShared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == in.ID
+			moved := !sub.isShared() && first != "#" && first != "+" && len(covered) > 0 && covered[len(covered)-1].ID == source.ID
 			return sub.Stream == streamName || moved
 		})
 		var w writeBatch
@@ -233,10 +233,10 @@ func (s *Store) Remove(ctx context.Context, streamName, name string) error {
 		p.Scans = slices.DeleteFunc(p.Scans, func(scan Scan) bool {
 			return !slices.ContainsFunc(next.Subscriptions, func(sub Subscription) bool { return sub.Filter == scan.Filter })
 		})
-		p.dropDeliveries(in.ID)
-		n.Parked.pendingChange(in).drop = true
+		p.dropDeliveries(source.ID)
+		n.Parked.pendingChange(source).drop = true
 		for i := range p.Cursors {
-			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == in.ID // a dormant cursor has no hold
+			p.Cursors[i].Dormant = p.Cursors[i].Dormant || p.Cursors[i].Stream == source.ID // a dormant cursor has no hold
 		}
 		return n.save(&w, &next, p, true)
 	})
@@ -256,25 +256,25 @@ func (p *Progress) dropDeliveries(streamID string) {
 
 // Move sets the position of a session in a stream. to is a position as for api.Streams.Read.
 func (s *Store) Move(ctx context.Context, streamName, name, to string) error {
-	return s.whileDisconnected(ctx, streamName, name, func(n *Session, in *Stream) error {
-		v, coll, err := in.log.Open()
+	return s.whileDisconnected(ctx, streamName, name, func(n *Session, source *Stream) error {
+		v, coll, err := source.log.Open()
 		if err != nil {
 			return stream.Translate(err)
 		}
 		defer closeView(v)
-		target := in.log.Cursor(name)
-		if err = in.log.Fabric.Settle(ctx, v.Number()); err == nil { // waits until the view is durable
+		target := source.log.Cursor(name)
+		if err = source.log.Fabric.Settle(ctx, v.Number()); err == nil { // waits until the view is durable
 			err = target.Seek(v, coll, to)
 		}
 		if err != nil {
 			return stream.Translate(err)
 		}
 		p := &n.Progress
-		p.dropDeliveries(in.ID)
-		n.Parked.pendingChange(in).drop = true
+		p.dropDeliveries(source.ID)
+		n.Parked.pendingChange(source).drop = true
 		for i := range p.Cursors {
-			if c := &p.Cursors[i]; c.Stream == in.ID {
-				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: in.numbering, seen: target.Done}, nil
+			if c := &p.Cursors[i]; c.Stream == source.ID {
+				c.Position, c.Starts = Position{after: target.Position.Upto, numbering: source.numbering, seen: target.Done}, nil
 			}
 		}
 		return n.save(&writeBatch{}, nil, p, true)

@@ -76,14 +76,14 @@ func (s *Store) legacySessions() (map[string]*legacySession, error) {
 	v := s.fabric.View()
 	defer closeView(v)
 	sessions := map[string]*legacySession{}
-	for _, in := range v.Ground().Schema.Streams(0, math.MaxInt) {
-		if visible, _ := v.Collection(in.Name); visible != in { // another collection of the same name shadows the stream
+	for _, coll := range v.Ground().Schema.Streams(0, math.MaxInt) {
+		if visible, _ := v.Collection(coll.Name); visible != coll { // another collection of the same name shadows the stream
 			continue
 		}
 		var failed error
-		err := v.Positions(in, func(p fabric.Position) bool {
+		err := v.Positions(coll, func(p fabric.Position) bool {
 			if api.IsSessionSubscription(p.Name) {
-				failed = s.addLegacy(sessions, v, in, &p)
+				failed = s.addLegacy(sessions, v, coll, &p)
 			}
 			return failed == nil
 		})
@@ -96,11 +96,11 @@ func (s *Store) legacySessions() (map[string]*legacySession, error) {
 
 // addLegacy adds the stored subscription p to the session of the same name: its topic filters, its read position and its
 // unacknowledged messages (Position.Left).
-func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in *fabric.Collection, p *fabric.Position) error {
+func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, coll *fabric.Collection, p *fabric.Position) error {
 	var filter legacyFilter
 	record, err := stream.DecodeRecord(p.Data)
 	if err != nil {
-		s.config.Log.Warn("an MQTT session of an earlier version is unreadable, and was not converted", "stream", in.Name, "session", p.Name, "error", err)
+		s.config.Log.Warn("an MQTT session of an earlier version is unreadable, and was not converted", "stream", coll.Name, "session", p.Name, "error", err)
 		return nil
 	}
 	if json.Unmarshal([]byte(record.Spec.Filter), &filter) != nil {
@@ -112,19 +112,19 @@ func (s *Store) addLegacy(sessions map[string]*legacySession, v *fabric.View, in
 		sessions[p.Name] = old
 	}
 	old.head.Owner = cmp.Or(old.head.Owner, record.Spec.Creator)
-	old.positions = append(old.positions, fabric.PositionWrite{Stream: in.Name, Name: p.Name})
-	old.addFilters(in.Name, filter.Filters, 0)
-	old.addFilters(in.Name, filter.Shared, s.clock.WallMs())
+	old.positions = append(old.positions, fabric.PositionWrite{Stream: coll.Name, Name: p.Name})
+	old.addFilters(coll.Name, filter.Filters, 0)
+	old.addFilters(coll.Name, filter.Shared, s.clock.WallMs())
 	if len(filter.Filters) == 0 { // only shared subscriptions, which need no cursor in the session
 		return nil
 	}
-	h := s.newStream(in)
-	cursor := Cursor{Stream: h.ID, Position: Position{after: record.Position.Upto, numbering: h.numbering, seen: record.Done}}
-	if p.Passed == 0 { // a snapshot has renumbered the stream's message batches, so mark the cursor's numbers as outdated
-		cursor.numbering, record.Position.Left = h.numbering+1, nil
+	handle := s.newStream(coll)
+	cursor := Cursor{Stream: handle.ID, Position: Position{after: record.Position.Upto, numbering: handle.numbering, seen: record.Done}}
+	if p.Passed == 0 { // a state transfer has renumbered the stream's message batches, so mark the cursor's numbers as outdated
+		cursor.numbering, record.Position.Left = handle.numbering+1, nil
 	}
 	old.progress.Cursors = append(old.progress.Cursors, cursor)
-	return old.addUnacknowledged(v, in, &h, record.Position.Left)
+	return old.addUnacknowledged(v, coll, &handle, record.Position.Left)
 }
 
 func (old *legacySession) addFilters(streamName string, filters map[string]byte, since int64) {
@@ -136,11 +136,11 @@ func (old *legacySession) addFilters(streamName string, filters map[string]byte,
 }
 
 // addUnacknowledged queues the unacknowledged messages for redelivery, except those that the stream has deleted.
-func (old *legacySession) addUnacknowledged(v *fabric.View, in *fabric.Collection, h *Stream, list []subscription.Unacked) error {
-	for _, left := range list {
-		err := v.Batches(in, left.ID.Number, func(b fabric.Batch) bool {
-			if b.Number == left.ID.Number {
-				old.progress.Deferred = append(old.progress.Deferred, Deferral{Ref: Ref{Stream: h.ID, stamp: b.Stamp, id: left.ID, numbering: h.numbering}})
+func (old *legacySession) addUnacknowledged(v *fabric.View, coll *fabric.Collection, handle *Stream, list []subscription.Unacked) error {
+	for _, unacked := range list {
+		err := v.Batches(coll, unacked.ID.Number, func(b fabric.Batch) bool {
+			if b.Number == unacked.ID.Number {
+				old.progress.Deferred = append(old.progress.Deferred, Deferral{Ref: Ref{Stream: handle.ID, stamp: b.Stamp, id: unacked.ID, numbering: handle.numbering}})
 			}
 			return false
 		})

@@ -16,7 +16,8 @@ import (
 )
 
 // A session has a state table for each stream of which it has parked (delayed) messages, and one record that lists these tables.
-// A state table is an ordered key-value table, and a cell is one of its entries.
+// A state table is an ordered key-value table, and a cell is one of its entries. stamp is the commit timestamp of the
+// transaction that published the message, and index is the message's position in that transaction.
 //
 //	cell   = due u64 | stamp | index u32 -> the copy of a message
 //	record = version | (stream | messages | bytes | key of the first cell)...
@@ -198,7 +199,7 @@ func (n *Session) stageParked(w *writeBatch, cursors []Cursor) (Parked, error) {
 // apply changes the cells of a table and its summary. first becomes empty if no cell is left.
 func (s *tableSummary) apply(table *state.Table, cells []state.Cell) {
 	for _, cell := range cells {
-		if _, found := table.Get(cell.Key); found { // a snapshot can make a cursor read a batch twice
+		if _, found := table.Get(cell.Key); found { // after a state transfer, the session may read and park a message twice
 			s.messages--
 		}
 		if cell.Value == nil {

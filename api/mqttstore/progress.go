@@ -53,7 +53,8 @@ type Scan struct{ Filter, Stream, After string }
 // retentionHolds maps each stream to the first batch of messages that a session still needs. Retention keeps that batch and all later ones.
 type retentionHolds map[holdScope]uint64
 
-// holdScope is a stream with one numbering of its batches. Installing a snapshot begins a new numbering.
+// holdScope is a stream in one epoch (numbering) of its batch numbers. A state transfer from another location renumbers the
+// batches and begins a new epoch.
 type holdScope struct {
 	stream    string
 	numbering uint32
@@ -113,6 +114,7 @@ func (s holdScope) key(number uint64, session string) string {
 }
 
 // The record of a Progress has a count before each list. Numbers are uvarints, and texts have their length in front.
+// number is a batch number, index a message's position in its batch, and stamp the commit timestamp of the batch.
 //
 //	progress = version | last id | holds | cursors | flights | deferrals | scans
 //	hold     = stream | numbering | number
@@ -124,7 +126,7 @@ func (s holdScope) key(number uint64, session string) string {
 //	         | 1 | stream | stamp | numbering | number | index
 //	         | 2 | stream | stamp | key                    a retained message
 //	         | 3 | stream | stamp | index | copy           a message that has outlived its stream's retention
-//	stream   = 0 | ID, or its place from 1 among the IDs that came before
+//	stream   = 0 | ID, or its ordinal, from 1, among the IDs that came before
 const progressVersion = 1
 
 const (

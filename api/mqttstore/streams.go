@@ -117,7 +117,8 @@ func (p *Position) NextBatch() uint64 {
 	return p.after.Number
 }
 
-// Ref identifies a message across restarts and snapshots. It is comparable.
+// Ref identifies a message across restarts and snapshots, because stamp, the commit timestamp of its batch, never changes.
+// It is comparable.
 type Ref struct {
 	Stream    string // Stream.ID
 	stamp     clock.Stamp
@@ -168,7 +169,7 @@ func (m *Message) Clone() Message {
 	return out
 }
 
-// Position returns the place after a message that Read has visited.
+// Position returns the position after a message that Read has visited.
 func (m *Message) Position() Position {
 	return Position{after: m.id, numbering: m.numbering, seen: m.seen, replayEnd: m.replayEnd}
 }
@@ -178,10 +179,10 @@ func (s *Stream) message(m *delivery.Message) Message {
 		properties: m.Properties}
 }
 
-// Beginning returns the place before all messages.
+// Beginning returns the position before all messages.
 func (s *Stream) Beginning() Position { return Position{numbering: s.numbering} }
 
-// End returns the place after the last message, once that message is durable.
+// End returns the position after the last message, once that message is durable.
 func (s *Stream) End(ctx context.Context) (Position, error) {
 	v, coll, err := s.log.Open()
 	if err != nil {

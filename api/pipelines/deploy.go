@@ -183,8 +183,9 @@ func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	return plan, nil
 }
 
-// replacedPipeline returns the definition that a deployment replaces, after MoveLostStarts, and the patch for
-// storeMovedStarts. For a new pipeline it returns nil, and checks the limit.
+// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks the limit.
+// If the stored pipeline has lost the subscription to its input, its start positions are reset to those of a new pipeline, so
+// that it repeats no output. movedStarts is that reset as a patch of the stored definition, or null if there is none.
 func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerunner.Definition, movedStarts value.Value, err error) {
 	all, err := pipelinerunner.List(c.Fabric)
 	if err != nil {
@@ -200,7 +201,7 @@ func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerun
 	return nil, value.Null(), nil
 }
 
-// storeMovedStarts commits the patch of MoveLostStarts if the definition has the revision rev, or if rev is empty. It
+// storeMovedStarts commits a reset of start positions if the definition has the revision rev, or if rev is empty. It
 // returns the new revision, or rev if it has written nothing. It has to precede provision, because the stored pipeline runs as
 // soon as it has its subscription again, even if the request then fails.
 func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch value.Value) (string, error) {
@@ -216,7 +217,7 @@ func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch 
 	return receipt.Results[0].Rev, nil
 }
 
-// movedStartsWarnings tells the caller if the patch of MoveLostStarts skips messages of an input.
+// movedStartsWarnings returns a warning if a reset of start positions skips messages of an input.
 func movedStartsWarnings(patch value.Value) []string {
 	if _, moved := patch.Get("starts"); !moved {
 		return nil
@@ -298,7 +299,7 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 			return err
 		}
 	}
-	// Record whose data the pipeline's own streams can contain, because their readers need permission to read that too.
+	// Record the sources of the data in the pipeline's own streams, because their readers need permission to read those too.
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
 		return errcode.OrNil(err)
 	}
@@ -372,7 +373,7 @@ func (p Verbs) checkSinkQueries(ctx context.Context, c *api.Call, program string
 	if err := functions.CheckSecrets(ctx, c, d.Secrets()); err != nil {
 		return err
 	}
-	for _, name := range d.Grant().Queries {
+	for _, name := range d.Grant().Queries { // the saved queries that its sinks run
 		if _, err := p.service.SinkQuery(ctx, c, name); err != nil && api.AsError(err).Code != api.QueryWorkerNotFound {
 			return err
 		}

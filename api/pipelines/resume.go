@@ -40,6 +40,7 @@ func (p Verbs) Resume(ctx context.Context, c *api.Call, name string) (Info, erro
 			return Info{}, err
 		}
 		created, advice := missingTargets(c.Fabric, name, plan.Program), programWarnings(c, plan.Program)
+		// If the pipeline has lost the subscription to its input, reset its start positions, so that it repeats no output.
 		movedStarts, err := pipelinerunner.MoveLostStarts(c.Fabric, d, p.service.Now())
 		if err != nil {
 			return Info{}, err

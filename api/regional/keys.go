@@ -19,11 +19,11 @@ func completeKey(p *region.Placement, localRegion, key string, doc value.Value) 
 	if key == "" {
 		return "" // the fabric generates it, or takes that of the document
 	}
-	whole, err := p.Key(localRegion, key, doc)
-	if _, bad := p.RegionOfKey(whole); err != nil || bad != nil {
+	stored, err := p.Key(localRegion, key, doc)
+	if _, bad := p.RegionOfKey(stored); err != nil || bad != nil {
 		return key
 	}
-	return whole
+	return stored
 }
 
 // Keys converts client keys to stored keys for one collection in a region (a child fabric that holds a partition of its rows).
@@ -51,11 +51,11 @@ func (k Keys) AllStored(keys []string) []string {
 	if k.placement == nil {
 		return keys
 	}
-	whole := make([]string, len(keys))
+	stored := make([]string, len(keys))
 	for i, key := range keys {
-		whole[i] = k.Stored(key)
+		stored[i] = k.Stored(key)
 	}
-	return whole
+	return stored
 }
 
 // Written adds the region prefix to the key of a write and to the _key of its document, so that all later steps name the same
@@ -65,8 +65,8 @@ func (k Keys) Written(key string, doc value.Value, creates bool) (string, value.
 		return key, doc
 	}
 	if docKey, _ := doc.Get(region.KeyField); docKey.Kind() == value.KindString {
-		if whole := completeKey(k.placement, k.region, docKey.Str(), doc); whole != docKey.Str() {
-			doc = doc.With(region.KeyField, value.String(whole))
+		if stored := completeKey(k.placement, k.region, docKey.Str(), doc); stored != docKey.Str() {
+			doc = doc.With(region.KeyField, value.String(stored))
 		}
 	}
 	return completeKey(k.placement, k.region, key, doc), doc

@@ -118,11 +118,11 @@ func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.T
 	var sectionsBuf [maxFabrics + 1]section
 	rows := appendUnstable(nil, core.Stable(), r.Seen)
 	if len(rows) > maxShortRows {
-		frontier := core.Frontier(r.Seen)
+		frontier := core.Frontier(r.Seen) // the heads of the causal history, which imply all other rows
 		rows = appendUnstable(rows[:0], core.Stable(), frontier)
 	}
 	// The members are read last, so that they include every eviction that let the stable vector advance.
-	if members := membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 {
+	if members := membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 { // Closed lists the former members
 		rows = rows.Max(EvictionRows(members))
 	}
 	all := append(sectionsBuf[:0], r.Others.sections...)
