@@ -42,8 +42,8 @@ type Database interface {
 	// CheckStorage fails while the tenant has used up its storage.
 	CheckStorage(ctx context.Context) error
 	// AcquireCPU waits for a CPU slot of the tenant, for work outside of Transact. end releases the slot; its argument is the CPU time
-	// that the caller has already charged through turn.
-	AcquireCPU(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	// that the caller has already charged through cpuSlot.
+	AcquireCPU(ctx context.Context) (cpuSlot rows.Turn, end func(charged time.Duration))
 }
 
 // TxOptions configure a transaction.

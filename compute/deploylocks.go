@@ -10,7 +10,7 @@ import (
 // DeployLocks serializes the requests that change one pipeline or function, or create one materialized query, at a location. Each
 // reads the definition and then commits in several steps, which must not interleave with those of another. The zero value is ready.
 type DeployLocks struct {
-	held sync.Map // from deployLockKey to a channel that is closed on unlock
+	locks sync.Map // from deployLockKey to a channel that is closed on unlock
 }
 
 type deployLockKey struct {
@@ -27,10 +27,10 @@ type Waiter interface {
 func (l *DeployLocks) Lock(ctx context.Context, w Waiter, f *fabric.Fabric, kind, name string) (unlock func(), err error) {
 	key, released := deployLockKey{f, kind, name}, make(chan struct{})
 	for ctx.Err() == nil {
-		other, held := l.held.LoadOrStore(key, released)
-		if !held {
+		other, locked := l.locks.LoadOrStore(key, released)
+		if !locked {
 			return func() {
-				l.held.Delete(key)
+				l.locks.Delete(key)
 				close(released)
 			}, nil
 		}

@@ -65,7 +65,7 @@ type Call struct {
 // Context ends when the code of the action must stop.
 func (c *Call) Context() context.Context { return c.ctx }
 
-// Close rolls back an open transaction, cancels pending requests, and frees the call's place in its registry.
+// Close rolls back an open transaction, cancels pending requests, and removes the call from its Registry.
 func (c *Call) Close() {
 	c.cancel(nil)
 	c.rollback()

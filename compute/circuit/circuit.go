@@ -6,7 +6,7 @@
 //
 // Operators keep their state in cells: the entries of an ordered key-value table that the caller provides.
 //
-// Each row has an ID that is unique at its place in the chain and sorts as the query orders its rows. Where the query leaves the
+// Each row has an ID that is unique among the rows of its stage of the chain and sorts as the query orders its rows. Where the query leaves the
 // order open, the keys of the documents decide.
 //
 // # Guarantees

@@ -49,7 +49,7 @@ type Env struct {
 	// nil, everything is visible.
 	FilterDocument func(collection string, document value.Value) (value.Value, bool)
 	// AcquireCPU waits for a CPU slot, whose time is charged to the tenant.
-	AcquireCPU func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	AcquireCPU func(ctx context.Context) (cpuSlot rows.Turn, end func(charged time.Duration))
 	// Engine runs subqueries over arrays. FabricKey identifies the fabric to the engine.
 	Engine    *query.Engine
 	FabricKey string
@@ -167,7 +167,7 @@ func (r *Runner) Step(ctx context.Context) (idle bool, err error) {
 }
 
 func (r *Runner) compute() (drained bool, err error) {
-	defer func() { // as in the query engine, a bug in an expression ends the query and not the location
+	defer func() { // as in the query engine, a bug in an expression fails the query instead of crashing the server
 		if p := recover(); p != nil {
 			err = fmt.Errorf("internal error: %v", p)
 		}

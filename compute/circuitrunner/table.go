@@ -8,7 +8,7 @@ import (
 )
 
 // Table is the key-value store for the state of an incremental query (a circuit); its entries are called cells. It opens a read
-// snapshot (fabric.View) when it has to read, and keeps it until Release or Commit.
+// view (fabric.View) when it has to read, and keeps it until Release or Commit.
 type Table struct {
 	*state.Table
 	stored *storedCells
@@ -34,7 +34,8 @@ func DropTable(ctx context.Context, f *fabric.Fabric, id fabric.TableID) error {
 	return err
 }
 
-// Core returns the fabric's state machine at the time when the table was opened. Installing a snapshot replaces it.
+// Core returns the fabric's state machine at the time when the table was opened. Installing a snapshot (a full state transfer from
+// another location) replaces it.
 func (t *Table) Core() *fabric.Core { return t.stored.core }
 
 // Err returns an error that invalidates earlier reads of the table, or nil. It is ErrRebuild if the fabric has installed a snapshot.

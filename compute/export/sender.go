@@ -140,7 +140,7 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	}
 	s.lastOwner, b.Rev = ownerOf(head.Key), previous.Rev
 	readVector, err := s.fillBatch(b, s.lastOwner)
-	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a snapshot may have undone the removal
+	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a state transfer replaces the Core, and may undo removeSent
 		return err == nil, err
 	}
 	if err := cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector)); err != nil {

@@ -14,7 +14,7 @@
 // reads and writes:
 //
 //	_functions/NAME              {use: "VERSION SINCE CREATED"}
-//	                             the active version, Function.Since and Created; one string, because fields merge separately
+//	                             the active version, Function.Since and Created; one string, because concurrent writes merge field by field
 //	_functions/NAME:VERSION      {deployed, user, ...}      what calls need to know
 //	_functioncode/NAME:VERSION   {source, written, map}     what only a new instance needs; the last two for TypeScript
 //	_functioncode/NAME:VERSION:map {map}                    the source map of a bundle, in version 3 of that format

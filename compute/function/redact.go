@@ -59,7 +59,8 @@ var encodings = []func(string) string{
 	percentEncoder("\"<>`", "%20"),            // URL.hash
 }
 
-// A location below feature.SecretEncodings resolves only the first legacyEncodings encodings, and fails a request that refers to another.
+// legacyEncodings is how many of the encodings a server version without feature.SecretEncodings knows. Such a server fails a request
+// that refers to any other.
 const legacyEncodings = 3
 
 // The percent-encode sets of the URL Standard, without the bytes that percentEncoder always escapes.

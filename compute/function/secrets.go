@@ -29,8 +29,8 @@ var (
 	ErrTooManySecrets = fmt.Errorf("a fabric has at most %d secrets", MaxSecrets)
 )
 
-// secretKey returns a secret's key in the code collection, which every release hides from
-// clients. It cannot collide, because no function has an empty name.
+// secretKey returns a secret's key in the collection of function code. Secrets are stored there because all server versions
+// hide that collection from clients. The key cannot collide with that of any code, because no function has an empty name.
 func secretKey(name string) string { return ":" + name }
 
 // SetSecret creates or replaces a secret.

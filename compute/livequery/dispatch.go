@@ -179,7 +179,7 @@ func (d *dispatcher) run(ctx context.Context, feed *fabric.Feed) {
 		if ctx.Err() != nil {
 			return
 		}
-		if fabric.CodeOf(err) == fabric.HistoryGone { // a snapshot replaced the fabric, so all queries must run again
+		if fabric.CodeOf(err) == fabric.HistoryGone { // a state transfer has replaced the data, so all queries must run again
 			if feed, err = d.openFeed(); err == nil {
 				d.restart(feed.LastOrder())
 				continue

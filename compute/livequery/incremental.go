@@ -195,7 +195,7 @@ func (c *liveCircuit) advance(ctx context.Context, runner *circuitrunner.Runner)
 	wanted := c.fabric.NewestOrder() // the sequence number of the latest group commit
 	for i := 0; i < maxSteps && !current && err == nil; i++ {
 		_, err = runner.Step(ctx)
-		current = err == nil && runner.IsExact() && runner.Feed.LastOrder() >= wanted
+		current = err == nil && runner.IsExact() && runner.Feed.LastOrder() >= wanted // an exact result matches one point in the log
 	}
 	return current, err
 }

@@ -8,7 +8,7 @@ import (
 
 // Message is an update for the client of a live query. The first has the whole result in Rows, and later ones have Changes.
 type Message struct {
-	Whole   bool
+	Whole   bool // the message has the complete result, not changes
 	Rows    []string
 	Changes []live.Splice
 }

@@ -119,7 +119,7 @@ func Drop(ctx context.Context, f *fabric.Fabric, name string) error {
 
 // CreateIndex builds an index of a collection. An index of a materialized query is then defined for all locations.
 func CreateIndex(ctx context.Context, f *fabric.Fabric, collection string, spec fabric.IndexSpec) (x fabric.Index, created bool, err error) {
-	if in, ok := f.Collection(collection); !ok || !in.Derived {
+	if coll, ok := f.Collection(collection); !ok || !coll.Derived { // Derived marks the rows of a materialized query
 		return f.CreateIndex(ctx, collection, spec)
 	}
 	// A view that is catching up with an earlier change of the definitions drops an index that is not defined yet.

@@ -27,7 +27,7 @@ type status struct {
 	mu         sync.Mutex
 	state      State
 	order      uint64           // the rows include all commit groups up to this one
-	core       *fabric.Core     // the Core that order refers to; installing a snapshot replaces it and restarts the orders
+	core       *fabric.Core     // the Core that order refers to; a state transfer replaces it and restarts the orders
 	rebuilding bool             // the rows were complete and are being rebuilt or changed in several commits; readers wait for the end
 	watch      *livequery.Watch // signals the changes that can affect the view; nil at first
 	changed    chan struct{}    // closed when state or order changes
@@ -62,7 +62,7 @@ func (s *status) setWatch(watch *livequery.Watch) {
 	s.watch = watch
 }
 
-// markIncomplete records that the rows match no snapshot for now. If they were complete before, readers wait until they are again.
+// markIncomplete records that the rows are temporarily not a consistent result. If they were complete before, readers wait until they are again.
 func (s *status) markIncomplete() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,7 @@ func (s *status) isBehindLocked(order uint64) bool {
 func (s *status) awaitOrder(ctx context.Context, core *fabric.Core, order uint64) error {
 	caughtUp := func() bool {
 		if s.fabric.Core() != core {
-			order = 0 // a snapshot has restarted the numbers, and the rebuild covers all earlier writes
+			order = 0 // a state transfer has restarted the numbers, and the rebuild covers all earlier writes
 		}
 		return !s.isBehindLocked(order)
 	}

@@ -65,7 +65,7 @@ func (v *view) run() {
 			return v.runInParent(ctx)
 		}
 		err = v.checkSourcesInRegion()
-		// The view starts over when a snapshot has replaced the fabric, or its mode has changed.
+		// The view starts over when a state transfer has replaced the fabric's data, or when its mode has changed.
 		for ctx.Err() == nil && (err == nil || fabric.CodeOf(err) == fabric.HistoryGone) {
 			incremental, reason := v.mode()
 			v.status.update(func(s *State) { s.Incremental, s.Because = incremental, reason })

@@ -5,7 +5,7 @@
 // rows.
 //
 // Here a view is one materialized query. An incremental view runs a circuit (package circuit), whose state is in cells: the entries of a
-// key-value table. An order is the sequence number of a group commit. Orders restart when an installed snapshot replaces the fabric.Core.
+// key-value table. An order is the sequence number of a group commit. Orders restart when a state transfer replaces the fabric.Core.
 // A full refresh reruns the whole query instead. A part is one of the commits into which a build or a large change is split.
 // A region is a child fabric that only some locations hold, and the rows of a placed collection are stored in regions (regions.go).
 //
@@ -53,8 +53,8 @@ type Config struct {
 	Queries *query.Engine                // its limits apply to each maintenance step
 	Hidden  func(collection string) bool // names collections that no query reads; nil for none
 	// Turn waits for a CPU slot, whose time is charged to the tenant. end releases the slot; its argument is the time that was
-	// already charged through turn. Nil means no waiting.
-	Turn         func(ctx context.Context) (turn rows.Turn, end func(charged time.Duration))
+	// already charged through cpuSlot. Nil means no waiting.
+	Turn         func(ctx context.Context) (cpuSlot rows.Turn, end func(charged time.Duration))
 	CheckGrowth  func() error  // fails while the tenant stores so much that views must not grow; nil for no limit
 	RefreshSlots chan struct{} // limits the full refreshes of the location; nil allows MaxRefreshes for this fabric
 	Clock        env.Clock

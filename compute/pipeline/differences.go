@@ -41,7 +41,7 @@ func (p *Program) languageWarnings() []string {
 	c := read(p.src, 2, p.Placement)
 	for _, q := range c.Queries {
 		q.findDifferences(c.recordDifference)
-		if q.Window != nil && q.Window.Kind == Running && q.Into.read { // later windows can make it wait
+		if q.Window != nil && q.Window.Kind == Running && q.Into.read { // in language 2, a downstream window can make this query sort its input
 			c.recordDifference(sortsEvents)
 		}
 	}

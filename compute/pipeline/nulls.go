@@ -75,7 +75,7 @@ func unlessNull(eval evalFunc, nullResult value.Value) evalFunc {
 // Text returns an expression of a Program as C8QL. Stored state is identified by it, so it must not change between versions.
 func Text(e ast.Expr) string { return ast.String(withoutGuards(e)) }
 
-// sameText reports whether two expressions have the same Text, and so share their place in stored state.
+// sameText reports whether two expressions have the same Text, and so share one entry in the stored state.
 func sameText(a, b ast.Expr) bool { return ast.Same(withoutGuards(a), withoutGuards(b)) }
 
 func withoutGuards(e ast.Expr) ast.Expr {

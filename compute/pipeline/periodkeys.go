@@ -10,7 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The key of an aggregation's document lets a join find periods and groups without an index:
+// CREATE AGGREGATION stores one document per time bucket (period) and GROUP BY group. Its key lets a join find them without an index:
 //
 //	the start of the period | a short hash of each value of GROUP BY | a long hash of all
 const (

@@ -69,7 +69,7 @@ func (d *Definition) assignment(parts []partition.Partition, members member.Tabl
 		if from, known := members.ByOrigin(part.Origin); known {
 			owner = slices.MinFunc(listed, func(x, y member.Member) int { return cmp.Compare(roundTrip(&from, &x), roundTrip(&from, &y)) })
 		}
-		a.Homes[part.Name] = owner.Origin
+		a.Homes[part.Name] = owner.Origin // the preferred owner; the others in Allowed take over while it is unreachable
 	}
 	return a
 }

@@ -138,7 +138,7 @@ func (c *stateTable) size() int64 {
 func (c *stateTable) dirty() bool { return c.table != nil && c.table.DirtyBytes() > 0 }
 
 // checkpoint returns the table writes for a step (one transaction) to commit. A step that has only read cells also gets a
-// write, which fails if the table was dropped meanwhile.
+// write, which fails if the table was dropped during the step.
 func (c *stateTable) checkpoint() (next tableInfo, writes []fabric.CellsWrite) {
 	next = c.tableInfo
 	if next.bytes, next.steps = c.table.Bytes(), c.steps+1; next.bytes > 0 || c.dirty() || c.stale {

@@ -13,14 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// A change at a location that has not received a drop brings the definition back. Without its local state and its outbox
-// subscription, the pipeline would start again from its first positions and repeat its output. So both stay until the drop is
-// stable: all locations have it, and no concurrent change can arrive any more.
+// A dropped pipeline can come back: if a location changes its definition before it has received the drop, that write recreates
+// the definition. Without its local state and the subscription of its outbox (the stream of pending sink calls), the pipeline would
+// then start again from its first positions and repeat its output. So both are kept until the drop is stable: all locations have
+// it, and no concurrent change can arrive any more.
 
 // stabilityCheckInterval is how often a location checks whether a drop is stable.
 const stabilityCheckInterval = time.Second
 
-// droppedTask runs removeDropped at the start, after each snapshot, and whenever a pipeline with an id appears or disappears.
+// droppedTask runs removeDropped at the start, after each state transfer (which replaces the fabric.Core), and whenever a pipeline
+// with an id appears or disappears. A pipeline without an id stores nothing outside the subscription of its input.
 func (r *Runner) droppedTask(listed []Definition) compute.Task {
 	version := struct {
 		core *fabric.Core
@@ -46,7 +48,7 @@ func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
 	// never mistaken for obsolete ones.
 	subscriptions, subscriptionsErr := r.cfg.StoredSubscriptions(SubscriptionPrefix)
 	keys, keysErr := localStateKeys(f)
-	spareNeeded := func() error {
+	excludeNeeded := func() error {
 		all, complete, err := listComplete(f)
 		if !complete {
 			return cmp.Or(err, compute.ErrRestart)
@@ -56,17 +58,19 @@ func (r *Runner) removeDropped(ctx context.Context, listed []Definition) error {
 		subscriptions = slices.DeleteFunc(subscriptions, func(s compute.SubscriptionID) bool { return !isObsoleteOutbox(s, all) })
 		return nil
 	}
-	if err := cmp.Or(subscriptionsErr, keysErr, spareNeeded()); err != nil || len(keys)+len(subscriptions) == 0 {
+	if err := cmp.Or(subscriptionsErr, keysErr, excludeNeeded()); err != nil || len(keys)+len(subscriptions) == 0 {
 		return err
 	}
 	var err error
-	for _, key := range keys { // retractions do not wait; cleanUp has missed a drop that came while no runner was active
+	// Retract the early window results of dropped pipelines now, without waiting for a stable drop. Runner.cleanUp usually does that,
+	// but it misses a drop that arrived while no runner was active.
+	for _, key := range keys {
 		err = errors.Join(err, cleanLocalState(ctx, f, key, false))
 	}
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.awaitStable(ctx), spareNeeded()); err != nil {
+	if err := cmp.Or(r.awaitStable(ctx), excludeNeeded()); err != nil {
 		return err
 	}
 	for _, key := range keys {

@@ -145,7 +145,7 @@ const (
 )
 
 // withRevision adds a revision to the properties of a message. The id includes the name of the state table,
-// so it stays the same when the partition of a later incarnation inherits that table.
+// so it stays the same when a location rejoins under a new origin, and the partition of that origin inherits the table.
 func withRevision(properties []byte, pipelineName, table string, r *flow.Revision) []byte {
 	if r == nil {
 		return properties

@@ -32,7 +32,7 @@ func needsWebhooks(program *pipeline.Program) bool {
 	return slices.ContainsFunc(program.Streams, func(s *pipeline.Stream) bool { return s.Sink.Secret != "" || s.Sink.KeyField != "" })
 }
 
-// RequireWebhooks fails if a sink has sign.secret or idempotency.key, and a member of the fabric does not know these options.
+// RequireWebhooks fails if a sink has sign.secret or idempotency.key, and a location of the fabric runs a release without these options.
 func RequireWebhooks(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
 	if !needsWebhooks(program) {
 		return nil

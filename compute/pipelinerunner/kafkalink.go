@@ -41,7 +41,7 @@ type linkState struct {
 }
 
 // link copies records between Kafka and the stream that buffers one source or sink of a pipeline. Every location starts a link, but only one
-// copies: the stream has a subscription with a single partition, whose ownership serves as leader election and fences commits.
+// copies: the stream has a subscription with one partition (partition.Whole), whose ownership serves as leader election and fences commits.
 // A link stops at its first error. The supervisor then starts a new one, which resumes from the stored linkState.
 type link struct {
 	*Config
@@ -192,8 +192,8 @@ func (l *link) newOutput() *Output {
 }
 
 // commit stores messages, the position in the link's stream and the state in one transaction.
-// turn is the caller's CPU slot in the scheduler of tenants, or nil.
-func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto subscription.ID, state linkState) error {
+// cpuSlot is nil if the caller holds no CPU slot of the tenant.
+func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto subscription.ID, state linkState) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil { // a recreated stream has lost its read restrictions
@@ -211,7 +211,7 @@ func (l *link) commit(ctx context.Context, turn rows.Turn, out *Output, upto sub
 		return err
 	}
 	// A restarted link keeps the term, so nothing would fence a commit that is still in flight. Certain waits for the outcome even after ctx ends.
-	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: turn, Messages: out.Messages(), Positions: positions, Certain: true}); err != nil {
+	if _, err := l.Fabric.Commit(ctx, fabric.Transaction{Turn: cpuSlot, Messages: out.Messages(), Positions: positions, Certain: true}); err != nil {
 		return stream.CommitError(err)
 	}
 	onCommitted()

@@ -102,7 +102,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	if err := l.checkCanCommit(); err != nil {
 		return err
 	}
-	turn, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
+	cpuSlot, releaseCPU := l.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
 	out := l.newOutput()
 	for _, loss := range l.source.TakeLosses() {
@@ -129,7 +129,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 		return err
 	}
 	l.reported = false
-	return l.commit(ctx, turn, out, subscription.Before(nextBatch), next)
+	return l.commit(ctx, cpuSlot, out, subscription.Before(nextBatch), next)
 }
 
 // add publishes the events of a record, or a fault (dead letter) if that fails. A tombstone (a record without a value) has no event.

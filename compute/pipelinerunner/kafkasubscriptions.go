@@ -70,7 +70,7 @@ func DeclareLinks(ctx context.Context, db compute.Database, d, previous *Definit
 	for _, s := range slices.Concat(d.kafkaLinks()) {
 		from := stream.FromLatest
 		if !hasTarget(added, s.Target) { // if the subscription has to be recreated, include the rows that the previous program wrote
-			since := max(previous.DeployedAt, previous.outboxStart()) // the latter is later only after MoveLostStarts
+			since := max(previous.DeployedAt, previous.outboxStart()) // outboxStart is later only if MoveLostStarts has reset the start positions
 			from = time.UnixMilli(since).UTC().Format(time.RFC3339Nano)
 		}
 		if err := subscribe(s.Target, d.linkSubscription(), from); err != nil && (hasTarget(current, s.Target) || !isDropped(err)) {

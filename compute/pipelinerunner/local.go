@@ -12,8 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// With the placement "everywhere", each location processes all messages as one partition. It stores the checkpoint (record) in
-// the unreplicated collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline. The
+// With the placement "everywhere", each location processes all messages as one partition, partition.Whole. It stores the checkpoint
+// (record) in the unreplicated collection reserved.PipelineStates, as {"name": NAME, "state": BASE64} under the id of the pipeline. The
 // entries (cells) of the state are in an unreplicated table.
 
 // openLocal resumes a pipeline with the placement "everywhere".

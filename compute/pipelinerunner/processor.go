@@ -70,7 +70,7 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 	if err != nil {
 		return nil, err
 	}
-	program.backlogs = map[string]*lastBatchCache{} // a snapshot may have renumbered the batches
+	program.backlogs = map[string]*lastBatchCache{} // a state transfer from another location may have renumbered the batches
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err

@@ -60,7 +60,8 @@ func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *par
 	return sum, nil
 }
 
-// LocalProgress is Progress at this location for a pipeline with the placement "everywhere".
+// LocalProgress is Progress at this location for a pipeline with the placement "everywhere", in which each location processes all
+// messages as one partition, partition.Whole.
 func (d *Definition) LocalProgress(f *fabric.Fabric, plan *flow.Plan) (Progress, error) {
 	v := f.View()
 	defer closeView(v)

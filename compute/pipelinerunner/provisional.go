@@ -19,7 +19,7 @@ import (
 
 // CheckDrop refuses to discard the subscription of a pipeline that has provisional rows (early results of open windows), or may still
 // emit some. Only the owner of a partition can retract them, and it may be unreachable.
-// With the placement "everywhere", each location retracts its own after the drop.
+// With the placement "everywhere", each location runs the pipeline by itself, and retracts its own rows after the drop.
 func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	plan, err := Compile(d.Text)
 	if err != nil || d.SubscribedStream(plan) == "" {

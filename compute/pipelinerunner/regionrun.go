@@ -128,12 +128,12 @@ func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 		return nil, nil
 	}
 	for _, s := range r.program.plan.Program.Streams {
-		in := r.Fabric
+		f := r.Fabric
 		if _, global := r.globalTargets[s]; global {
-			in = parent
+			f = parent
 		}
 		// An output with an empty Sink.Kind is a stream or collection, not an external sink.
-		if _, exists := in.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
+		if _, exists := f.Collection(s.Target); !exists && (s.Table || s.Output && s.Sink.Kind == "") {
 			return nil, errcode.Fail(errcode.CollectionNotFound, "%s, which the pipeline uses, is not at this location", errcode.Quote(s.Target))
 		}
 	}

@@ -25,7 +25,7 @@ const idleInterval = 10 * time.Second
 type pipelineRun struct {
 	*Config
 	program *Program
-	core    *fabric.Core  // the fabric's core at the start; installing a snapshot replaces it and renumbers the batches
+	core    *fabric.Core  // the fabric's core at the start; a state transfer replaces it and renumbers the batches
 	wake    chan struct{} // holds one element when the next step should not wait
 
 	checkedSchema *schema.Schema                      // the schema for which globalTargets was computed
@@ -108,7 +108,7 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 	return ctx.Err()
 }
 
-// inputView opens a read snapshot in which the processors' positions are valid. It fails once installing a snapshot from
+// inputView opens a read snapshot in which the processors' positions are valid. It fails once a state transfer from
 // another location has renumbered the batches. The next run then starts from the stored checkpoints.
 func (r *pipelineRun) inputView() (*fabric.View, error) {
 	v := r.Fabric.View()

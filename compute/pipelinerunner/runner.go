@@ -123,7 +123,7 @@ func (r *Runner) sourcesTask(d Definition) compute.Task {
 }
 
 // listComplete is List for callers that treat a missing definition as dropped. complete is false if the list cannot be trusted,
-// because a fabric is empty while it receives a snapshot.
+// because a fabric is empty while it receives its data from another location (a state transfer).
 func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error) {
 	core := f.Core()
 	all, err = List(f)
@@ -138,7 +138,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	}
 	all, complete, err := listComplete(r.cfg.Fabric)
 	if !complete {
-		return err // removeDropped runs after each snapshot
+		return err // removeDropped runs after each state transfer
 	}
 	switch successor := slices.IndexFunc(all, func(d Definition) bool { return d.id == old.id }); {
 	case successor < 0:

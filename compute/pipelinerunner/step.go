@@ -47,9 +47,9 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	}
 	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()                // the watermark of an idle single-location fabric advances only with a commit
 	r.processor.needsCheckpoint = r.processor.needsCheckpoint || forceCommit // forces that commit
-	turn, releaseCPU := r.DB.AcquireCPU(ctx)                                 // wait for the tenant's CPU slot
+	cpuSlot, releaseCPU := r.DB.AcquireCPU(ctx)                              // wait for the tenant's CPU slot
 	defer releaseCPU(0)
-	more, err := r.process(ctx, turn)
+	more, err := r.process(ctx, cpuSlot)
 	if err != nil || more {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (r *partitionRun) publishedUpto() int64 {
 // Rows for collections without constraints are committed as one batch. If that batch is refused, or if constraints apply, each
 // row is written in an interactive transaction as soon as it is produced, so that only the refused rows become faults (dead
 // letters). A failed attempt is rolled back and repeated.
-func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, err error) {
+func (r *partitionRun) process(ctx context.Context, cpuSlot rows.Turn) (more bool, err error) {
 	var writer *rowWriter
 	defer func() { writer.close() }()
 	if constrained := constrainedTables(r.Fabric, r.program.plan); len(constrained) > 0 {
@@ -118,7 +118,7 @@ func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, 
 	}
 	for attempt, limit := 1, r.processor.Pending(); ; attempt++ {
 		rollback := r.processor.savepoint()
-		more, err = r.attempt(ctx, turn, limit, writer)
+		more, err = r.attempt(ctx, cpuSlot, limit, writer)
 		if err == nil || ctx.Err() != nil || attempt == maxStepAttempts || !causedByRow(err) {
 			return more, err
 		}
@@ -141,7 +141,7 @@ func (r *partitionRun) process(ctx context.Context, turn rows.Turn) (more bool, 
 }
 
 // attempt runs up to limit events through the program and commits the output. writer is nil when the rows are committed as one batch.
-func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, writer *rowWriter) (more bool, err error) {
+func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int, writer *rowWriter) (more bool, err error) {
 	v, err := r.stateView()
 	if err != nil {
 		return false, err
@@ -170,7 +170,7 @@ func (r *partitionRun) attempt(ctx context.Context, turn rows.Turn, limit int, w
 			return false, err
 		}
 	}
-	return more, r.commit(ctx, turn, out, writer)
+	return more, r.commit(ctx, cpuSlot, out, writer)
 }
 
 // stateView is like inputView, but also fails if the stored checkpoint has changed since the last step, because the cached
@@ -194,13 +194,13 @@ func (r *partitionRun) stateView() (*fabric.View, error) {
 }
 
 // commit stores the output of a step together with its checkpoint.
-func (r *partitionRun) commit(ctx context.Context, turn rows.Turn, out *Output, writer *rowWriter) error {
+func (r *partitionRun) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, writer *rowWriter) error {
 	if r.owned == nil {
 		ctx = context.WithoutCancel(ctx) // no partition ownership fences this commit, so it must finish before the next run reads the state
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	t := fabric.Transaction{Turn: turn, Writes: out.exports, Messages: out.Messages()}
+	t := fabric.Transaction{Turn: cpuSlot, Writes: out.exports, Messages: out.Messages()}
 	if len(t.Messages) > 0 { // a recreated stream has lost its read restrictions
 		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
 			return stream.CommitError(err)

@@ -46,7 +46,8 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume the pipeline to run it again, or drop it",
 			errcode.Quote(name), errcode.Quote(log.Name))
 	}
-	// A new subscription follows the commit of MoveLostStarts, but the supervisor may not have seen that commit yet.
+	// Restart if this run's definition is outdated. Before a lost subscription is created again, the definition gets new start positions
+	// (MoveLostStarts), and the supervisor may not have seen that commit yet.
 	if stored, err := Find(r.Fabric, r.program.def.Name); err != nil || stored == nil || *stored != r.program.def {
 		return nil, cmp.Or(err, compute.ErrRestart)
 	}
@@ -71,6 +72,7 @@ func (s *subscriptionRun) close() {
 	s.set.NotifyIdle()
 }
 
+// busy reports whether this location still uses its partitions. While it does, only a partition's preferred owner can take one away.
 func (s *subscriptionRun) busy() bool { return !s.closed.Load() }
 
 // step processes one batch in each partition that this location owns, and returns how long to wait before the next call.
@@ -144,7 +146,7 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if owns {
 		delay, err = s.stepOwned(ctx, part)
 	}
-	// A stale position means lost ownership, unless a snapshot has replaced the local copy of the stream (IsStale).
+	// A stale position means lost ownership, unless a state transfer has replaced the local copy of the stream (IsStale).
 	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location owns the partition
 		delete(s.owned, part.Name)
 		return idleInterval, nil

@@ -68,7 +68,7 @@ func (p *callSlots) grant() {
 	for p.total < maxCalls {
 		best := -1
 		for i, w := range p.waiting {
-			if held := p.taken[w.owner]; held < MaxCallsPerOwner && (best < 0 || held < p.taken[p.waiting[best].owner]) {
+			if taken := p.taken[w.owner]; taken < MaxCallsPerOwner && (best < 0 || taken < p.taken[p.waiting[best].owner]) {
 				best = i
 			}
 		}

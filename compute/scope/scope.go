@@ -49,7 +49,7 @@ func RunsConsumers(f *fabric.Fabric, stream string) bool {
 	return f.Scope.Region == ""
 }
 
-// Regions lists the regions of a placement: those named in Here, and its hash shards. It returns nil if the placement includes every region.
+// Regions lists the regions of a placement: those that it names (p.Here), and its hash shards. It returns nil if the placement includes every region.
 func Regions(p *region.Placement) []string {
 	names := slices.Clone(p.Here)
 	for i := range p.Shards {
@@ -58,7 +58,8 @@ func Regions(p *region.Placement) []string {
 	return names
 }
 
-// Covers reports whether outer includes every region that inner can ever have. A placement with By includes all regions.
+// Covers reports whether outer includes every region that inner can ever have. A placement that reads the region from a field (By)
+// includes all regions.
 func Covers(outer, inner *region.Placement) bool {
 	return outer.By != "" || inner.By == "" && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A function's schedule and its timers each have a strong document: one that only its owning location (its home) may write. The
+// A function's schedule and its timers each have a strong document: one that only its owning location (Promises.Home) may write. The
 // transaction that publishes a due time also writes that document, so only the owner can publish, and each time is published
 // once across all locations.
 
@@ -54,7 +54,8 @@ func (t *trigger) fireWhenDue(ctx context.Context, key string, due int64, fire f
 	return 0, t.env.DB.Transact(ctx, compute.TxOptions{}, fire)
 }
 
-// fireSchedule publishes the latest scheduled time that has passed, and returns how long the caller may sleep.
+// fireSchedule publishes the latest scheduled time that has passed, and returns how long the caller may sleep. Times before the start
+// of the function's subscription (t.consumer.Since) do not count.
 func (t *trigger) fireSchedule(ctx context.Context) (time.Duration, error) {
 	fn, err := function.Find(ctx, t.env.Fabric, t.function)
 	if err != nil || fn.Schedule == "" {

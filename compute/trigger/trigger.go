@@ -120,6 +120,7 @@ func (t *trigger) isNeededBy(fn *function.Function) bool {
 }
 
 // consume runs the function for each message, until the context ends or an error occurs that is not caused by a message.
+// A message that needs an unreachable location is deferred, with the later ones of its key, so that it does not block the others.
 func (t *trigger) consume(ctx context.Context, clearFailure func()) error {
 	return t.consumer.ConsumeDeferring(ctx, handler{t, clearFailure}, maxBatchSize, t.env.Log.With("function", t.function, "stream", t.consumer.Stream))
 }

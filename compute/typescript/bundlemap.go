@@ -90,13 +90,13 @@ func (m *BundleMap) RewritePositions(name, text string) (rewritten string, first
 		parts := position.FindStringSubmatch(found)
 		line, _ := strconv.Atoi(parts[1])
 		column, _ := strconv.Atoi(parts[2])
-		place, ok := m.Find(line, column)
+		mapped, ok := m.Find(line, column)
 		if count++; !ok || count > maxPositions {
-			place = SourcePosition{"<bundle>", line, column}
-		} else if firstInUserCode.Line == 0 && !strings.Contains(place.File, "node_modules/") {
-			firstInUserCode = place
+			mapped = SourcePosition{"<bundle>", line, column}
+		} else if firstInUserCode.Line == 0 && !strings.Contains(mapped.File, "node_modules/") {
+			firstInUserCode = mapped
 		}
-		return fmt.Sprintf("%s:%d:%d", place.File, place.Line, place.Column)
+		return fmt.Sprintf("%s:%d:%d", mapped.File, mapped.Line, mapped.Column)
 	})
 	return rewritten, firstInUserCode
 }

@@ -12,7 +12,7 @@ import (
 // older releases stored. New windows are shortened to fit between existing ones. The state table holds these keys, where part
 // is the key of PARTITION WITH:
 //
-//	boundsSpace | part | end -> start, last
+//	boundsSpace | part | end -> the first and the last millisecond of the window
 //	expirySpace: a timer (end, part) for each of them
 //	closedSpace -> the time before which no window opens
 type calendar struct {

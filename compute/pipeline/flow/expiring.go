@@ -56,7 +56,7 @@ func tracksDepartures(w *pipeline.Window) bool {
 
 func newExpiringWindow(g windowBase) *expiringWindow {
 	if !g.q.ignoresTime() {
-		g.interval = 1
+		g.interval = 1 // the watermark is not rounded, so each row leaves at its exact time
 	}
 	return &expiringWindow{frames{windowBase: g}, g.timers(expirySpace)}
 }

@@ -84,12 +84,12 @@ func (s *items) push(o *operatorBase, v value.Value) {
 }
 
 // forEach visits the values until visit returns false.
-func (s *items) forEach(o *operatorBase, in storageKind, visit func(value.Value) bool) {
+func (s *items) forEach(o *operatorBase, storage storageKind, visit func(value.Value) bool) {
 	if s.count == 0 {
 		return
 	}
 	o.scan(s.prefix(o), nil, func(key, cell []byte) bool {
-		if in == inSet {
+		if storage == inSet {
 			return visit(value.Lazy(string(key)))
 		}
 		return visit(value.Lazy(cell))
@@ -97,9 +97,9 @@ func (s *items) forEach(o *operatorBase, in storageKind, visit func(value.Value)
 }
 
 // copyFrom adds the values of other to s. In a list, they go to the end.
-func (s *items) copyFrom(o *operatorBase, in storageKind, other items) {
-	other.forEach(o, in, func(v value.Value) bool {
-		if in == inSet {
+func (s *items) copyFrom(o *operatorBase, storage storageKind, other items) {
+	other.forEach(o, storage, func(v value.Value) bool {
+		if storage == inSet {
 			s.insert(o, v)
 		} else {
 			s.push(o, v)
@@ -109,17 +109,17 @@ func (s *items) copyFrom(o *operatorBase, in storageKind, other items) {
 }
 
 // merge absorbs the items of later rows. It moves the smaller of the two, so that a value moves at most log n times.
-func (s *items) merge(o *operatorBase, in storageKind, later items) {
+func (s *items) merge(o *operatorBase, storage storageKind, later items) {
 	moved := later
 	switch {
 	case s.count >= later.count:
-		s.copyFrom(o, in, moved)
-	case in == inSet:
+		s.copyFrom(o, storage, moved)
+	case storage == inSet:
 		moved, *s = *s, later
-		s.copyFrom(o, in, moved)
+		s.copyFrom(o, storage, moved)
 	default:
 		moved, *s = *s, items{id: later.id, first: later.first - s.count}
-		s.copyFrom(o, in, moved)
+		s.copyFrom(o, storage, moved)
 		s.count += later.count
 	}
 	moved.clear(o)

@@ -147,7 +147,7 @@ func (o *matches) put(p *partialMatch, queue int, due int64) {
 	o.cell = appendRow(appendUints(o.cell, uint64(p.gap), uint64(p.stage), uint64(p.queue), uint64(p.taken), p.lastSequence), p.row[:len(p.row)-1])
 	if key := o.matchKey(p.list, p.number); p.size == 0 {
 		o.table.Insert(key, o.cell)
-	} else { // the table does not remember all cells of a long scan
+	} else { // Insert skips reading the old value, which may not be cached after a long scan
 		o.table.Put(key, o.cell)
 	}
 }

@@ -62,7 +62,7 @@ func (s *Step) preview(r *Run) (done bool) {
 	return true
 }
 
-// groupPosition is a place in the order in which a tumbling or hopping query emits its groups.
+// groupPosition identifies a group of a tumbling or hopping window. A query emits its groups in the order of these positions.
 type groupPosition struct {
 	window int64  // the end of a tumbling window, or the number of a hopping one
 	scope  []byte // the encoded group key

@@ -120,7 +120,8 @@ func (o *rowRate) processRow(_ int, row []value.Value, m eventMeta) {
 func (o *rowRate) advance() bool   { return o.batches.advance() }
 func (o *rowRate) deadline() int64 { return o.batches.deadline() }
 
-// timeRate is an output rate whose periods are spans of time.
+// timeRate is an output rate whose periods are spans of time. A snapshot is what OUTPUT SNAPSHOT emits at the end of a period: the
+// latest row of each group.
 //
 //	rowSpace: a timer (end of the period, part | number) for each row -> the row
 //	          a timer (end, part | snapshotNumber) for a snapshot     -> whether it is required | the group with which it continues

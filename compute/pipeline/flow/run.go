@@ -18,7 +18,7 @@ type Event struct {
 	Origin  clock.Origin // the replica id of the location that published it
 	At      int64        // when it was published
 	Count   uint16       // the logical counter of its hybrid timestamp; At, Count, Origin and Index identify the message
-	Index   uint32       // its place in its batch
+	Index   uint32       // its index among the messages of its commit
 	Time    int64        // the event time; 0 for At
 	Depth   uint8        // how many pipelines it has passed through
 	Topic   string       // needed only if the stream has a Topic
