@@ -26,7 +26,7 @@ type export struct {
 }
 
 func (e *export) run() error {
-	placed := placedCollections(e.view)
+	placed := placedCollections(e.view) // the collections that are partitioned by region
 	for _, c := range placed {
 		if err := eachStored(e.view, c, e.from, func(key string) error { return e.add(c, key) }); err != nil {
 			return err
@@ -52,6 +52,7 @@ func (e *export) add(c *fabric.Collection, key string) error {
 	if err := e.checkReferences(c, key, doc); err != nil {
 		return err
 	}
+	// Placement.By is the field that selects a document's region. If it names the old region, it must now name the new one.
 	if placing, _ := doc.Get(c.Placement.By); c.Placement.By != "" && placing.Str() == source {
 		doc = doc.With(c.Placement.By, value.String(target))
 	}

@@ -235,7 +235,7 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 		}
 		err = errors.Join(err, r.commit(ctx, func(s *State) (*fabric.Transaction, error) {
 			if s.core != core {
-				return nil, nil // a snapshot has replaced what was purged
+				return nil, nil // the replica was replaced by a copy from another member, which the purge has not covered
 			}
 			return s.Confirm(done), nil
 		}))

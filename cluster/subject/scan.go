@@ -14,8 +14,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These scans read the store, because an erasure must also find what a fabric.View hides: expired documents, and orphans (documents
-// whose foreign key refers to a missing one).
+// These scans read the raw store, through View.Ground, because an erasure must also find what a fabric.View hides: expired documents,
+// and orphans (documents whose foreign key refers to a missing one).
 
 // errStopScan ends a scan early.
 var errStopScan = errors.New("the scan has found enough")
@@ -52,7 +52,7 @@ func eachStored(v *fabric.View, c *fabric.Collection, name string, visit func(ke
 	storeKey := func(key string) []byte { return v.Ground().Keys.Document(nil, c.Number, key) }
 	start := len(storeKey(""))
 	stored := func(key, record []byte) error {
-		if codec.RecordHidden(record) && !codec.RecordOrphaned(record) {
+		if codec.RecordHidden(record) && !codec.RecordOrphaned(record) { // a tombstone
 			return nil
 		}
 		return visit(string(key[start:]))

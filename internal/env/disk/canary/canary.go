@@ -23,7 +23,7 @@ import (
 // Match is an occurrence of a canary (a marker string that the test has written) in a file.
 type Match struct{ File, Canary string }
 
-// Search returns the matches in a folder and its subfolders. The store may be running; if it deletes a file meanwhile, the search restarts.
+// Search returns the matches in a folder and its subfolders. The store may be running; the search restarts if a file is deleted under it.
 func Search(folder string, canaries ...string) ([]Match, error) {
 	return SearchIn(disk.Real(), folder, canaries...)
 }
