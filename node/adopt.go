@@ -167,7 +167,8 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 	if !registered {
 		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last} // last is the replica id of an earlier membership, which the join ends
 	}
-	// Until the data arrives, only the locations that created the fabric tell whether it was dropped and created again meanwhile.
+	// Remember the locations that created the fabric (its founders). Until the data arrives, comparing them with the directory is the only
+	// way to detect that the fabric was dropped and created again under the same id.
 	reg.Founders = l.LiveFounders()
 	if reg.Number == 0 { // the registration is new: register assigns the fabric's number in the store, and saves the record
 		regs, err := n.register(nil, reg)

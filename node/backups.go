@@ -59,7 +59,8 @@ func openBackups(cfg *Config, db *store, e env.Env, log *slog.Logger) (_ *backup
 	return b, nil
 }
 
-// checkSnapshotHasFabrics refuses a snapshot that has lost a fabric: the destruction of a data key removes its data even from open snapshots.
+// checkSnapshotHasFabrics refuses a snapshot that has lost a fabric. Dropping a fabric destroys its encryption key, which removes its
+// data even from snapshots that are already open.
 func checkSnapshotHasFabrics(snapshot, current kv.Reader) error {
 	before, err := readRegistrations(snapshot)
 	if err != nil {
@@ -130,7 +131,7 @@ func (b *backups) close(ctx context.Context, db *store) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	var handoff *backup.Handoff
+	var handoff *backup.Handoff // where the shipped log ends, so that the next start can continue it
 	// A requested snapshot that was cancelled may still be reading the store.
 	err := b.shipper.Exclusive(ctx, func() (err error) {
 		handoff, err = b.shipper.Close(ctx)

@@ -257,7 +257,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 // only at a location.
 func (h *hosted) describeUnsent(location string) string {
 	for _, p := range h.runner().Status().Peers {
-		if p.Name == location && p.Silent >= 0 {
+		if p.Name == location && p.Silent >= 0 { // Silent is the time since it was last heard, or -1
 			return fmt.Sprintf("What it has acknowledged since it was last heard, %s ago,", time.Duration(p.Silent)*time.Millisecond)
 		}
 	}
@@ -275,7 +275,7 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 	if location == n.cfg.Location.Name {
 		return h.leave(ctx, method == methodLeaveForced)
 	}
-	address := n.address(location, n.places()[location].Address)
+	address := n.address(location, n.places()[location].Address) // places is the directory's list of locations
 	if m, ok := h.fabric.Status().Members.ByName(location); ok {
 		address = n.addressOf(m)
 	}

@@ -183,7 +183,7 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		unpin := n.delegator.pinID(id) // keeps the fabric on the location's leading machine
 		h, err := n.requestedFabric(id)
 		if err == nil {
-			err = h.orGone(o.evictFrom(ctx, h)) // orGone turns a failure into CodeNoFabric if the fabric was closed here meanwhile
+			err = h.orGone(o.evictFrom(ctx, h)) // orGone turns a failure into CodeNoFabric if the fabric has been closed here
 		}
 		unpin()
 		// A target that is off the fabric's list of locations may have left by itself, and then no longer has the fabric.

@@ -97,8 +97,8 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		d.routes.Set(f, "")
 		return moveRefusedError(reason)
 	}
-	n.copied.Delete(fabricName{f.Tenant, f.Name})
-	h.Demote() // stops its background services
+	n.copied.Delete(fabricName{f.Tenant, f.Name}) // drops the request forwarder left from when the fabric was copied here
+	h.Demote()                                    // stops its background services
 	return d.restartOnError(h.fabric.Close())
 }
 
@@ -145,7 +145,7 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		}
 		return errors.Join(err, d.reopen(h))
 	}
-	h.introduce() // records in h.told the peers that replication was told are up
+	h.introduce() // reports the connected peers to replication, and adds them to h.told
 	h.mu.Lock()
 	for peer := range h.told { // the delegate has missed the peers that connected before it had opened the fabric
 		remote.PeerUp(peer)

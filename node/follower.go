@@ -36,7 +36,7 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	f := &follower{FollowerConfig: following, events: make(chan meshEvent, 2*maxRelayedFrames)}
 	f.dismissed, f.dismiss = context.WithCancel(f.Owner.Context())
 	f.readIndex = rpc.NewBatcher(f.Owner.Context(), f.catchUp)
-	s.follower, s.notables = f, newNotables(s.env.Clock)
+	s.follower, s.notables = f, newNotables(s.env.Clock) // notables buffers the events for operators
 	cfg.Mesh.Create = false
 	n := newNode(cfg, s)
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
@@ -67,7 +67,8 @@ func (f *follower) start(ctx context.Context) error {
 	if err := f.fabrics.followSystem(reply.System); err != nil {
 		return err
 	}
-	n.guard.release() // writes need not wait for a clock check here: adopt compares the clock with the owner's
+	// Writes need not wait for the clock check at startup, because followerFabrics.adopt compares the clock with the owner's.
+	n.guard.release()
 	if err := n.openAccess(ctx); err != nil {
 		return err
 	}

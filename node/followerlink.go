@@ -99,7 +99,8 @@ func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
 	return commit.Encode(), err
 }
 
-// send passes a frame on to another location, if its fabric still runs on this follower.
+// send passes a frame on to another location, if its fabric still runs on this follower. It fails if more than maxWaiting bytes are
+// already queued for that location.
 func (l *followerLink) send(body []byte, maxWaiting int) error {
 	e := decodeMeshEvent(body)
 	if !l.isDelegateOf(l.node.fabricByID(e.fabric)) || l.conn.Context().Err() != nil {

@@ -74,7 +74,7 @@ func (h *hosted) nearestHolders(system *fabric.Fabric) (out []mesh.Peer) {
 
 // forwardedHandler returns the handler of requests that other locations forward here.
 func forwardedHandler(n *Node) forwarding.Holder {
-	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (held, system *fabric.Fabric) {
+	return forwarding.Holder{Serve: n.web.server.ServeForwarded, Find: func(id string) (replica, system *fabric.Fabric) {
 		h := n.fabricByID(id)
 		if h == nil || !n.started.Load() || h.isCopying() {
 			return nil, nil

@@ -124,7 +124,7 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 			return nil // no member can know a port that was just chosen
 		}
 		delay := localCreationDelay
-		if !isLocalAddress(n.cfg.Mesh.Advertise) && n.shared.node == nil {
+		if !isLocalAddress(n.cfg.Mesh.Advertise) && n.shared.node == nil { // shared.node is set if all locations run in one process
 			delay = creationDelay
 			n.log.Info("the data folder is empty: listening for an existing planet before creating one", "for", delay)
 		}
@@ -184,8 +184,8 @@ func (c *founderCheck) fence(peer string) {
 		"stop it, run `selvedge location replace` at another location, and start it with an empty data folder and mesh.join"
 	n.log.Error(text, "peer", peer)
 	c.fenced.Store(true)
-	n.guard.refuse("join", text) // refuses writes
-	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked))
+	n.guard.refuse("join", text)                                         // refuses writes
+	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked)) // marks this replica as diverged from the other members
 }
 
 // wake tells probe that a link has gone down.

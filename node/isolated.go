@@ -64,7 +64,8 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	return &IsolatedCopy{n, &http.Client{Transport: &http.Transport{DialContext: listener.dial, DisableKeepAlives: true, DisableCompression: true}}}, nil
 }
 
-// neededBy reports whether requests to the named fabric need g: g is that fabric, its parent, or a system fabric with its users.
+// neededBy reports whether requests to the named fabric need g, the store's record of a local fabric. They do if g is that fabric, its
+// parent, or a system fabric with its users.
 func (g registration) neededBy(name fabricName) bool {
 	return g.ID == systemID || g.Tenant == name.tenant && (g.Name == name.name || g.Name == refOf(name.tenant, name.name).Fabric || g.Name == systemID)
 }
@@ -79,7 +80,7 @@ func fabricFilter(ctx context.Context, p *backup.Plan, name fabricName) (backup.
 func prefixesOf(ctx context.Context, p *backup.Plan, selects func(registration) bool) (fabricPrefixes, error) {
 	db := memory.New(memory.Options{})
 	defer func() { _ = db.Close() }()
-	registrations := func(first, last []byte) bool {
+	registrations := func(first, last []byte) bool { // selects the key range that lists the fabrics
 		return bytes.Compare(first, fabricEnd) < 0 && bytes.Compare(last, fabricSpace) >= 0
 	}
 	if err := p.WithoutLog().Restore(ctx, db, registrations, func(int64, int64) {}); err != nil {

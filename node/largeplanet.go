@@ -15,19 +15,20 @@ import (
 // memory and the cores of one process.
 const (
 	largePingInterval      = 5 * time.Second // replication's heartbeats already prove liveness
-	largeReconcileInterval = 5 * time.Second // applies while the system fabric changes constantly
+	largeReconcileInterval = 5 * time.Second // between reconciliations while the system fabric changes constantly
 	largeMemtableBytes     = 2 << 20
-	largeMemtables         = 2 // flushes wait long for a processor, so every store would fill all its memtables
-	largeRecentKeys        = 4096
-	largeTailBytes         = 512 << 10
-	largeHeapBytes         = 35 << 19 // 17.5 MiB: the heap per location under steady writes
-	largeMinLocations      = 200      // the memory limit fits at least this many locations, which leaves room for demos and functions
+	largeMemtables         = 2         // flushes wait long for a processor, so every store would fill all its memtables
+	largeRecentKeys        = 4096      // recently written keys that each fabric remembers to detect stale commits
+	largeTailBytes         = 512 << 10 // of each fabric's changelog that stay in memory
+	largeHeapBytes         = 35 << 19  // 17.5 MiB: the heap per location under steady writes
+	largeMinLocations      = 200       // the memory limit fits at least this many locations, which leaves room for demos and functions
 )
 
 // tuneForLargePlanet applies the settings above.
 func (d *Dev) tuneForLargePlanet() {
 	d.shared.ping, d.shared.tailBytes, d.shared.compares = largePingInterval, largeTailBytes, largeReconcileInterval
 	d.shared.memtables, d.shared.recentKeys = largeMemtables, largeRecentKeys
+	// The locations exchange frames in memory, share decoded log entries, and pace replication by the load of the whole process.
 	d.shared.exchange, d.shared.decoded = mesh.NewExchange(d.shared.env.Clock), &replication.DecodeCache{}
 	d.shared.load = &replication.ProcessLoad{}
 	if d.cfg.OwnsProcess {

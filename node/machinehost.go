@@ -152,7 +152,7 @@ func (h *machineHost) Intercept(batch iter.Seq[kv.Operation], apply func() error
 	if h.cfg.Backup.To != "" {
 		h.handoff.observe(batch)
 	}
-	return h.shared.followed.Apply(batch, apply)
+	return h.shared.followed.Apply(batch, apply) // also updates the fabrics that are open read-only on this machine
 }
 
 // Restartable implements machine.Host.

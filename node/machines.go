@@ -53,7 +53,7 @@ func startMachineOn(ctx context.Context, cfg Config, e env.Env, fs disk.FS) (*Ma
 // startMachine calls cleanup when the machine has stopped, or has failed to start.
 func startMachine(ctx context.Context, cfg Config, s shared, cleanup func()) (_ *Machine, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("machine", cfg.Machine.Name)
-	s.followed = new(fabric.Followers)
+	s.followed = new(fabric.Followers) // the read-only replicas of fabrics that other machines run
 	host := &machineHost{cfg: cfg, shared: s, log: cfg.Logger.With("location", cfg.Location.Name)}
 	certificates := renewal.New(renewal.Config{Clock: s.env.Clock, Log: host.log, Read: readPEM, Note: func(string) {}})
 	renewing, stop := context.WithCancel(context.Background())

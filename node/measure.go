@@ -135,13 +135,13 @@ func (m *meter) read() *counterSample {
 	n := m.node
 	r := &counterSample{at: n.env.Clock.Monotonic(), web: n.web.server.Counters(), queries: n.web.server.Tally().Queries, store: n.db.Metrics(), cpu: env.ProcessorTime()}
 	for _, h := range n.all() {
-		commits, applied := h.counted()
+		commits, applied := h.counted() // local commits, and entries applied from other locations
 		r.commits, r.applied = r.commits+commits, r.applied+applied
 		r.conflicts += h.fabric.Status().Counters.Conflicts
 		status := h.runner().Status()
 		r.bytesSent, r.bytesReceived = r.bytesSent+status.Counters.BytesSent, r.bytesReceived+status.Counters.BytesReceived
 		if applied := slices.Collect(maps.Values(status.Applied())); len(applied) > 0 {
-			r.lagMs = max(r.lagMs, h.age(slices.Min(applied)))
+			r.lagMs = max(r.lagMs, h.age(slices.Min(applied))) // the age of the oldest local entry that the slowest peer lacks
 		}
 	}
 	return r

@@ -24,14 +24,14 @@ type meshStreams interface {
 	Start() uint64 // the random number that identifies this start of the location
 	Peers() []mesh.PeerStatus
 	Send(peer string, f mesh.Frame) error
-	SendBehind(peer string, f mesh.Frame, waiting int) error
+	SendBehind(peer string, f mesh.Frame, waiting int) error // like Send, but fails if more than waiting bytes are queued
 }
 
 // replicator is the location's interface to the replication of a fabric, which may run on another machine.
 type replicator interface {
 	Status() replication.Status
 	Await(context.Context, replication.Want) error
-	Durable()
+	Durable() // signals that more entries have become durable
 	PeerUp(peer string)
 	PeerDown(peer string)
 	Frame(peer string, payload []byte)
@@ -42,7 +42,7 @@ type meshEventKind byte
 
 const (
 	replicationFrame meshEventKind = iota
-	roomFrame
+	roomFrame                      // a frame of the presence channels (rooms)
 	peerUp
 	peerDown
 )
@@ -118,7 +118,7 @@ func (s relayedStreams) SendBehind(peer string, f mesh.Frame, _ int) error {
 type remoteRunner struct {
 	fabric   string
 	delegate *followerLink
-	grant    *replicated.Grant
+	grant    *replicated.Grant // the delegate's revocable permission to write the fabric
 	status   atomic.Pointer[replication.Status]
 	recalled atomic.Bool // the owner has begun to take the fabric back; see followerLink.poll
 }

@@ -13,8 +13,7 @@ import (
 
 // In an installation that is too large for a full mesh, each location links to only a few others; see package replication/plan.
 // It dials the locations that the replication of any of its fabrics requests. Their addresses come from the directory, the
-// catalogue of locations that the system fabric replicates everywhere. "Link" and "stream" both mean the mesh connection to
-// another location.
+// catalogue of locations that the system fabric replicates everywhere. A link is the mesh connection to another location.
 
 // maxCopySources bounds the locations from which a new member copies a large fabric.
 const maxCopySources = 8
@@ -87,9 +86,9 @@ func (l *linkGrace) setDialled(peers []mesh.Peer) {
 	l.asked = peers
 }
 
-// shouldKeep reports whether a stream stays during the grace period. Only streams that this
+// shouldKeep reports whether a link stays during the grace period. Only links that this
 // location requested do. If it took over one that only the peer requested, it would close that
-// stream after the period, while the peer still wants it.
+// link after the period, while the peer still wants it.
 func (l *linkGrace) shouldKeep(p mesh.PeerStatus) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,7 +125,7 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 	return out
 }
 
-// wantedLinks returns the locations to keep a stream to, or nil for all known ones. A new
+// wantedLinks returns the locations to keep a link to, or nil for all known ones. A new
 // location is dialled until it appears in the directory.
 func wantedLinks(n *Node) map[string]bool {
 	system := n.fabricByID(systemID)
@@ -183,7 +182,7 @@ func (d *peerUpdates) nextPending() bool {
 	return d.busy
 }
 
-// introducePeers gives the transport the locations that this one wants streams to, or leaves
+// introducePeers gives the transport the locations that this one wants links to, or leaves
 // that to a goroutine that is already doing so.
 func (n *Node) introducePeers() {
 	for pending := n.peerUpdates.begin(); pending; pending = n.peerUpdates.nextPending() {
@@ -215,7 +214,7 @@ func updateTransportPeers(n *Node) {
 	}
 }
 
-// peerNames returns the locations that n has or wants a stream to. n is nil for a location
+// peerNames returns the locations that n has or wants a link to. n is nil for a location
 // in another process.
 func peerNames(n *Node) map[string]bool {
 	if n == nil {

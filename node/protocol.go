@@ -114,7 +114,7 @@ func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, id *
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	defer n.delegator.pinID(*id)() // keeps the fabric on this location's leading machine meanwhile
+	defer n.delegator.pinID(*id)() // keeps the fabric on this location's leading machine while the protocol runs
 	h, err := n.requestedFabric(*id)
 	if err != nil {
 		return nil, err

@@ -75,7 +75,7 @@ func (h *hosted) commitAgain() {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
-			if h.fabric.Scope.Region != "" {
+			if h.fabric.Scope.Region != "" { // a region must also purge the personal data that was erased while this location was away
 				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
 			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {

@@ -202,7 +202,7 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
 			return err
 		}
-		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true}
+		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true} // drops the query's state table
 		if _, err := f.Commit(ctx, fabric.Transaction{Cells: []fabric.CellsWrite{drop}}); err != nil {
 			return err
 		}

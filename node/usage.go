@@ -14,7 +14,8 @@ import (
 // usagePrefix is the store's key prefix for tenants' usage. The tenant's name and a zero byte follow it.
 const usagePrefix = "nu"
 
-// tenantMetrics defines each usage metric of a tenant as a function of its current and previous counters.
+// tenantMetrics defines each usage metric of a tenant as a function of its current and previous counters. Package figures stores
+// their history, and a Figure is the name of a metric with the way in which it is aggregated.
 var tenantMetrics = []struct {
 	figures.Figure
 	compute func(now, before *api.UsageCounters) float64

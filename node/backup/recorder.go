@@ -280,7 +280,7 @@ func (r *recorder) abandonGeneration() {
 	}
 }
 
-// position is a state of the store with its place in the log.
+// position is a snapshot of the store, with the point in the backup's log from which replay continues.
 type position struct {
 	state      kv.Snapshot
 	generation *generation

@@ -23,7 +23,8 @@ func (r *Repository) Verify(ctx context.Context, progress func(done, total int64
 	report := Report{Ranges: c.ranges(), Damage: []string{}}
 	var objects []Object
 	listed := map[string]bool{}
-	first := map[uint64]int64{} // by generation, the first segment that a snapshot needs
+	first := map[uint64]int64{} // by generation (an unbroken sequence of log segments), the first segment that a restore needs
+	// A restore starts from a snapshot, or from a link to the end of an earlier generation. A link has a parent, and no chunks.
 	for _, s := range slices.Backward(c.starts) {
 		first[s.next.generation] = s.next.number
 		if objects = append(objects, s.Object); s.parent != nil {

@@ -31,7 +31,7 @@ type fatalError struct{ error }
 func (e fatalError) Unwrap() error { return e.error }
 
 // run returns nil when the context ends, or an error that only an operator can fix. It recovers from other errors, and the
-// machine keeps proxying its clients meanwhile.
+// machine keeps proxying its clients during the recovery.
 func (l *lifecycle) run(ctx context.Context) error {
 	for failures := 0; ; failures++ {
 		began := l.cfg.Env.Clock.Monotonic()
