@@ -7,7 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// Append appends the encoded message, which lists the logs that a neighbour should forward.
+// Append appends the encoded message, which lists the logs that a neighbour should forward. For each log, After is where to start, and
+// Since is the version of the list in which that start was set.
 func (m Follow) Append(dst []byte) []byte {
 	dst = codec.AppendUvarint(append(dst, messageVersion, kindFollow), uint64(m.Version))
 	dst = codec.AppendUvarint(dst, uint64(len(m.Logs)))
@@ -28,7 +29,8 @@ func decodeFollow(r *codec.Reader) Message {
 	return m
 }
 
-// Append appends the encoded heartbeat. sendBeat explains its fields.
+// Append appends the encoded heartbeat. Whole says that it includes the full version vector. Echo and Held let the receiver compute the
+// round trip; sendBeat explains them and the other fields.
 func (m Beat) Append(dst []byte) []byte {
 	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, 1)|flag(m.Ask, 2)|flag(m.Whole, 4))
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)

@@ -12,8 +12,8 @@ import (
 // as deaf to a member after a silence of deafAfter, and says so in its heartbeats. An origin is the local state about one
 // member, and its field said records when that member's progress reports last arrived.
 const (
-	connectTimeout = 3000                  // after the start, for the first stream to a member
-	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member
+	connectTimeout = 3000                  // after the start, for the first connection to a member
+	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member; a relay resends one after passAgain
 	claimTimeout   = 2 * claimIdleInterval // between two claims of a member, in a fabric without a full mesh
 )
 

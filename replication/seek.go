@@ -60,8 +60,8 @@ func tryNextFeeder(m *Machine, o *origin) {
 	}
 	for range len(alive) + 1 {
 		p := livePeer(m, o.id)
-		if turn := s.tries % (len(alive) + 1); turn > 0 {
-			p = alive[turn-1].peer
+		if i := s.tries % (len(alive) + 1); i > 0 {
+			p = alive[i-1].peer
 		}
 		if s.tries++; p != nil && p.ready && !o.fedBy(p) {
 			follow(m, o, p) // requests the log of o from p

@@ -8,7 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// chooseLinks decides which members of a sparse fabric replicate directly to each other, and returns each member's neighbours
+// chooseLinks decides which members replicate directly to each other when there is no full mesh. It returns each member's neighbours
 // as indexes into p.members. A link exists if either end picks it. Links to the nearest member in each compass direction keep
 // detours short. Far links are picked by a hash of both names, so that most of them stay the same when a member joins.
 func (p *Plan) chooseLinks(s Shape) [][]uint16 {
