@@ -19,7 +19,7 @@ func (w *world) tamperClaims(s, from *site, msg replication.Message) replication
 	}
 	var change func(c *replication.Claim)
 	switch w.mutant {
-	case "merged-claims": // the sender speaks for the members behind it, and only its own log is awaited
+	case "merged-claims": // the sender merges the claims that it relays, and the receiver waits only for the sender's log
 		lowest := clock.MaxTime
 		for _, c := range b.Claims {
 			lowest = min(lowest, c.Floor)
@@ -81,7 +81,7 @@ func (w *world) trustClaims(s *site, claims []replication.Claim) {
 			}
 			t = min(t, claimed)
 		}
-		stable.Raise(row.Origin, check.Last(w.ledger, row.Origin, t))
+		stable.Raise(row.Origin, check.Last(w.ledger, row.Origin, t)) // rounds t down to an entry of that log
 	}
 	s.core.SetStable(stable)
 }

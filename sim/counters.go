@@ -116,6 +116,7 @@ func (s *site) checkShop(v *fabric.View) {
 	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) { // every key that was ever written
 		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		got, _ := r.Value.Int64()
+		// The ledger is the simulator's record of all commits. Holding adds the logs of former members, which a version vector omits.
 		want, _ := check.CounterState(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
 		if err != nil || got != want {
 			s.w.fail(check.Bounds, s, "the stock of %s is %d, all changes add up to %d, %v", key, got, want, err)

@@ -152,7 +152,7 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	}
 	const dayMs = 86_400_000
 	mono := rng.between(1, dayMs)
-	if rng.chance(50) { // the clock repeats the times whose echoes are still under way
+	if rng.chance(50) { // the new clock repeats recent times of the old one, which peers' heartbeats in flight still echo
 		mono = max(1, s.mono()+s.host.monoShift-pause/1000-rng.between(0, 300))
 	}
 	s.host.monoShift = mono - s.mono()

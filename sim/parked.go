@@ -21,6 +21,7 @@ import (
 // In this workload, all locations share a key-shared subscription with a tiny window. Some messages are delayed, a few of them beyond
 // the end of the run, and deliveries fail at random. Each message that comes due must get one result, not early, and in the order of its key.
 // Delayed and failed messages are parked: stored in a table outside the window, so that the subscription can advance.
+// The subscription has a single partition, partition.Whole.
 
 const (
 	remindersName       = "reminders" // the stream and its subscription

@@ -17,7 +17,7 @@ import (
 // move blocks the old name with a fence, copies the documents to a new name in another region, and leaves a redirect. The
 // client sends each request to a random member, and carries only its session token between them.
 type regionClient struct {
-	p          *planet
+	p          *planet // the simulation run
 	token      string
 	seenWrites map[*personWrite]bool
 }

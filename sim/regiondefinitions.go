@@ -40,7 +40,7 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 // schemas converge, that no setting reverts to an older value, and that every constraint holds wherever it is reported as
 // active.
 type schemaDriver struct {
-	p             *planet
+	p             *planet                     // the simulation run
 	lastNote      int                         // the last value of noteOption
 	versions      map[string]string           // by value of noteOption: the version of the change that set it
 	newestVersion map[*fabric.Core]string     // the highest of those versions that each core has had

@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// regionalFaults lists the faults of a run with regions. "repeat" duplicates messages, "cut" is a network partition, and
-// "anchor" moves the role of membership coordinator to another location.
+// regionalFaults lists the faults of a run with regions (the type planet). "repeat" duplicates messages, "cut" is a network partition,
+// "slow" delays one direction of a link, and "anchor" moves the role of membership coordinator to another location.
 func regionalFaults() []string {
 	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "evict", "anchor"}
 }

@@ -18,8 +18,8 @@ const stepRetryInterval = 500_000
 // them. Deleted documents leave traces in the store and log, so after a move or an erasure each replica purges those and
 // confirms it.
 type regionMember struct {
-	p        *planet
-	s        *site
+	p        *planet          // the simulation run
+	s        *site            // the simulated replica
 	retryAt  map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
 	salvage  salvager         // recovers this replica's unreplicated writes after an eviction
 	purging  bool             // the open batch belongs to a purge; read by mutants (injected bugs)
@@ -221,7 +221,7 @@ func (m *regionMember) runPurgePass(purge subject.Purge) (done bool) {
 		s.core.Begin()
 		more, err = pass.Step(s.core, s.wall())
 		m.p.ok(s, err)
-		s.seal()
+		s.seal() // write the batch to the store
 	}
 	if pass.WaitsFor != "" {
 		s.w.trace("%s: the purge of %s waits for %s", s, purge.Hash, pass.WaitsFor)

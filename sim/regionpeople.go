@@ -36,7 +36,7 @@ type person struct {
 // personWrite sets a field that no other write sets.
 type personWrite struct {
 	field string
-	scope *world
+	scope *world      // the simulated region that took the write
 	stamp clock.Stamp // zero unless it was acknowledged
 }
 
@@ -51,7 +51,7 @@ func (w *personWrite) hasSurvived() bool {
 // remaining replica, even in regions that the person has left. To check that, all data of a person contains a unique string,
 // the canary, for which the raw stores are searched.
 type population struct {
-	p   *planet
+	p   *planet // the simulation run
 	all []*person
 }
 

@@ -50,7 +50,7 @@ type subscriber struct {
 	subscriptionSpec
 	s               *site
 	rng             random
-	core            *fabric.Core // the location's open replica; a restart or a snapshot replaces it
+	core            *fabric.Core // the location's open replica; a restart or a state transfer replaces it
 	connected       bool         // it has a consumer
 	declaring       bool         // the commit of declare is in flight
 	scheduler       partition.Scheduler
@@ -244,8 +244,8 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 }
 
 // lastStep injects a fault: it disconnects an owner of partitions from all locations but one, the witness, and evicts the owner
-// once the witness has the owner's last checkpoint. The partitions must continue from that checkpoint. w.lone is set meanwhile,
-// so that these faults do not overlap.
+// once the witness has the owner's last checkpoint. The partitions must continue from that checkpoint. w.lone is set during the
+// fault, so that two of them do not overlap.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {

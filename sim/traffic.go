@@ -127,7 +127,7 @@ func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 	for i, s := range w.sites {
 		total += m.sent[i]
 		t.Copies = max(t.Copies, len(m.children[i]))
-		rows := s.core.Frontier((store{s}).Progress().Vector)
+		rows := s.core.Frontier((store{s}).Progress().Vector) // the entries that a session token has to name
 		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(rows)), max(t.TokenBytes, len(sessiontoken.Token("", fabricName, rows)))
 		t.Beats = max(t.Beats, float64(m.heartbeatBytes[i])/d.Seconds()+fullVectorRate(s))
 	}
@@ -186,7 +186,7 @@ func (m *meter) converge(lost []*site) float64 {
 func (m *meter) message(from, to *site, msg replication.Message) {
 	switch msg := msg.(type) {
 	case replication.Beat:
-		msg.Whole = false // see fullVectorRate
+		msg.Whole = false // leaves out the full version vector, which fullVectorRate accounts for
 		m.encoded = msg.Append(m.encoded[:0])
 		m.heartbeatBytes[from.index] += len(m.encoded)
 	case replication.Entries:

@@ -19,7 +19,7 @@ import (
 type worker struct {
 	s          *site
 	rng        random
-	core       *fabric.Core // changes after a restart or a snapshot
+	core       *fabric.Core // replaced after a restart, or when a snapshot from another location is installed
 	round      int          // counts the restarts of the subscription, each after an installed snapshot has renumbered the messages
 	machine    *subscription.Machine
 	committing bool // a commit is in flight

@@ -48,6 +48,7 @@ func recordSuccession(l *Ledger, e *Entry, c *codec.Change) {
 // those made while the document was removed.
 func CounterState(l *Ledger, name string, generation uint32, key, field string, v clock.Vector) (sum int64, escrow map[clock.Origin]int64) {
 	direct := map[clock.Origin]int64{}
+	// l.docs holds the recorded operations of each document. The empty site selects a replicated collection.
 	for _, e := range l.docs[place{collection{"", name, generation}, key}] {
 		o := e.entry.Stamp.Origin
 		switch {
