@@ -45,7 +45,7 @@ func (w *documentWriter) counters(all []crdt.BoundedCounter) {
 }
 
 func (d *documentReader) counters() []crdt.BoundedCounter {
-	n := d.Count(4)
+	n := d.Count(4) // reads the length of a list whose items take at least 4 bytes each
 	if n == 0 {
 		d.Fail("the counters flag is set, but the list is empty")
 	}

@@ -55,7 +55,8 @@ func DecodePayload(data []byte) (Payload, error) {
 	return p, r.Done()
 }
 
-// AppendStripped appends a body without the payloads of one collection, or without any payloads if collection is empty.
+// AppendStripped appends a body without the payloads of one collection, or without any payloads if collection is empty. The
+// generation distinguishes the collection from earlier, dropped ones of the same name.
 func AppendStripped(dst, body []byte, collection string, generation uint32) ([]byte, error) {
 	return appendStrippedIf(dst, body, func(kind ChangeKind, name []byte, changeGeneration uint32) bool {
 		if collection == "" {

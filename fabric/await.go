@@ -27,8 +27,8 @@ type RecallResult struct {
 //   - Its log entry is in transit. The session waits.
 //   - Its location has left or was evicted (member.Closed), and that log ends before the entry. The entry is reported as lost.
 //   - The row predates the fabric, which was dropped and created again. The row is ignored.
-//   - Fabric.Watermark has passed the row, so the entry cannot arrive. It belongs to an earlier fabric, or to a member that is
-//     missing from a restored backup.
+//   - The entries of all locations are applied beyond the row's time (Fabric.Watermark), so the entry cannot arrive. It belongs
+//     to an earlier fabric, or to a member that is missing from a restored backup.
 func (c *Core) Recall(v clock.Vector) RecallResult {
 	watermark := c.state.Load().watermark // read first, so that the vector below covers it
 	durable := c.durable.Load()
@@ -49,7 +49,8 @@ func (c *Core) Recall(v clock.Vector) RecallResult {
 		case known && row.Time < m.Incarnation, !known && row.Time <= watermark: // it predates its member's join, or its unknown origin can no longer appear
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
 		case m.State == member.Closed && !canReportLoss(durable.members, row, watermark):
-			// The entry is lost, but in a large fabric the row may also stand for its dependencies, which can still arrive.
+			// The entry is lost, but the session must still wait. In a large fabric a token omits the dependencies of the entries that
+			// it lists (see Frontier), and those can still arrive.
 			out.Seen, out.missing = append(out.Seen, row), row
 		case m.State == member.Closed:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))

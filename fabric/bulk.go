@@ -256,6 +256,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	}
 	all.appendExtent(p, extent{}, extentOf(p))
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
+	// linked and events say that a written collection has foreign keys, or publishes its changes to a stream.
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow
 	s.size += len(p.Body) + len(p.Local) + len(d.old) + len(d.text)
 	s.mayFreeValues = s.mayFreeValues || d.old != nil

@@ -21,7 +21,7 @@ import (
 // Guarantees:
 //   - Order: one group is open at a time, and groups become durable in the order in which they were sequenced.
 //   - Durability: a caller gets its answer when the group of its transaction is on disk. Exceptions are early
-//     acknowledgements, which the transaction must ask for, and ErrStale, which promises nothing.
+//     acknowledgements, which the transaction must ask for, and ErrStale, which reports a conflict with a concurrent commit.
 //   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
 //   - Bounds: at most cfg.QueueLimit requests queue, and at most maxGroupsInFlight groups are between sequencing and disk.
 //   - Priority: remote entries, background maintenance and bulk work yield to other commits, and do not starve (package priority).

@@ -71,7 +71,8 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 		patch = current.AddScoped(patch, next, p.seen.members.Anchor(), now)
 		promises := next.Promises()
 		s.needsOwners = s.needsOwners || !promises.Empty()
-		// As in stampNew, now must be later than every commit before a new reference. Setting alone makes every concurrent commit a conflict.
+		// A new foreign key takes effect at the time now, which must be later than every earlier commit (as in stampNew). So p.alone is
+		// set, which makes this commit conflict with every concurrent one.
 		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
 		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
 		if coll, ok := p.schema.Identified(next.Identity); ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
@@ -101,9 +102,9 @@ func checkReferenceScope(from, to *Collection, field string) error {
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
 }
 
-// recreatePlaced repeats the creation of a placed collection, or of its copy, for a location whose membership ended before that
-// commit was replicated; see Recommit. It fails if another collection has taken the name in the parent, which the generation
-// shows: it counts how often the name has been created.
+// recreatePlaced repeats the creation of a placed collection, or of its copy in a region, for a location whose membership ended
+// before that commit was replicated; see Recommit. It fails if another collection has taken the name in the parent. It detects
+// that by the generation, which counts how often the name has been created.
 func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		parent := s

@@ -130,7 +130,7 @@ func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
 		if d.write.Op == Insert {
 			continue // a new collection has no earlier references
 		}
-		// No concurrent commit is allowed, so that Since is later than everything that the declaration has seen.
+		// Make this commit conflict with every concurrent one, so that Since is later than all commits before the declaration.
 		d.p.alone = true
 		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
 		if r.HideChild {

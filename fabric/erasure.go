@@ -17,8 +17,8 @@ import (
 // The system collections that can hold data of a data subject (a person).
 const (
 	timersCollection  = "_timers"
-	exportsCollection = "_system.exports"
-	repliesCollection = "_functionreplies"
+	exportsCollection = "_system.exports"  // output of a region that waits to be written to its parent fabric
+	repliesCollection = "_functionreplies" // the results of idempotent function calls
 )
 
 // Erasure deletes the data of some data subjects from a region, a child fabric that only some locations (its members) hold.
@@ -34,7 +34,7 @@ type Erasure struct {
 	Records  []RecordEraser
 }
 
-// RecordEraser lets a sweep rewrite records (RecordWrite) whose format only their writer knows.
+// RecordEraser lets an erasure rewrite the raw, unreplicated records of stream readers (RecordWrite), whose format only their writer knows.
 type RecordEraser struct {
 	Prefix string // the key prefix of the records
 	// Erase returns a record without the data of the subjects.
@@ -146,9 +146,9 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	case (coll.Name == timersCollection || coll.Name == exportsCollection) && !codec.RecordHidden(record):
 		subject, _ := value.Lazy(codec.RecordText(record)).Get("subject")
 		return s.OfCopy(subject.Str(), codec.RecordText(record))
-	case coll.Name == OwnersCollection: // a request for escrow names its document
+	case coll.Name == OwnersCollection: // a request for a share of a bounded counter contains the key of the counter's document
 		return s.NamedIn(record)
-	case coll.Derived || coll.System && coll.Placement == nil:
+	case coll.Derived || coll.System && coll.Placement == nil: // a materialized query, or a system collection that is not geo-partitioned
 		return ""
 	}
 	return s.OfDocumentKey(key)

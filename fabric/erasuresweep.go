@@ -95,7 +95,7 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	}
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
-		if id.parksMessages() {
+		if id.parksMessages() { // the state table holds copies of delayed or failed messages
 			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), s.eraseParkedCopy))
 		}
 		return true, nil
@@ -126,7 +126,7 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	for _, hash := range layouts {
 		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.erasePoints))
 	}
-	if s.final && !coll.Derived {
+	if s.final && !coll.Derived { // Derived: the rows of a materialized query
 		list = append(list, newSweepScan(keys.DocumentSpace(coll.Number), coll, s.eraseTombstones))
 	}
 	return list, err

@@ -50,7 +50,7 @@ func (f *Fabric) JoinLevel() uint32 {
 	case has(PartitionsCollection):
 		return feature.GlobalSubscriptions // subscriptions that all locations share
 	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // the flag stays set after all streams are dropped
-		return feature.Strippable
+		return feature.Strippable // the log may have entries from which expired messages can be removed
 	}
 	level := streamsLevel(streams)
 	if level > 0 && !feature.Lacks(f.FeatureLevel(), feature.Strippable) {

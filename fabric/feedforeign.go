@@ -78,7 +78,7 @@ func (f *Feed) checkAhead() (changed <-chan struct{}, err error) {
 	if err := checkNotLost(f.ahead.seen, r); err != nil {
 		return nil, err
 	}
-	if r.missing.Origin == 0 {
+	if r.missing.Origin == 0 { // this location now has everything that the reader has seen
 		f.ahead = nil
 	}
 	return changed, nil

@@ -21,7 +21,7 @@ func (f *Feed) Wait(ctx context.Context) error { return f.wait(ctx, nil) }
 
 // wait is like Wait, but also returns when changed is closed.
 func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
-	_, found, newest, wake := f.core.tail.After(f.order)
+	_, found, newest, wake := f.core.tail.After(f.order) // tail has the recent changelog records; order is the number of the last one read
 	if found || f.order < newest {
 		return nil
 	}
@@ -40,7 +40,9 @@ func (f *Feed) wait(ctx context.Context, changed <-chan struct{}) error {
 // Done returns a channel that is closed when the feed will get nothing more. Wait returns the reason once everything has been read.
 func (f *Feed) Done() <-chan struct{} { return f.core.retired.done }
 
-// ResumeToken returns the token after everything that was read. Call it after Poll has found nothing.
+// ResumeToken returns the token after everything that was read. Call it after Poll has found nothing. The token has the feed's
+// position in the local changelog (order), which is valid only for this copy of the fabric (self and line), and a version vector
+// for resuming at other locations.
 func (f *Feed) ResumeToken() Token {
 	return Token{kind: tokenAt, self: f.core.state.Load().self, line: f.core.line, order: f.order, vector: f.vector.Clone(), expired: f.expired}
 }

@@ -6,8 +6,8 @@ import (
 )
 
 // DestroyReplicated deletes what a fabric holds in a store, except for its local collections and the positions of its readers.
-// The fabric then opens empty, as after an interrupted snapshot, and the next snapshot is installed around what was kept.
-// The call can be repeated after a crash.
+// The fabric then opens empty and waits for a snapshot (a full copy from another location), as it does after an interrupted
+// transfer. Installing that snapshot preserves what was kept. The call can be repeated after a crash.
 func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
 	keys := layout.NewKeys(number)
 	t, interrupted, err := loadTaking(db, keys) // the progress of a snapshot that was being installed

@@ -13,7 +13,8 @@ import (
 
 // RecordWrite stores a record as part of a Transaction. A record is a raw key and value for the state of stream readers.
 // Records are for cases with too many readers for stored positions (PositionWrite), and with state that changes too often for
-// documents. Like positions, records are not logged, stay at this location, survive a snapshot and are part of backups.
+// documents. Like positions, records are not logged, stay at this location, and are part of backups. They also survive when a
+// snapshot from another location replaces this location's copy of the fabric.
 //
 // The caller chooses keys and formats, and is the only writer of its keys. Keys that begin with a zero byte are reserved for
 // HoldKey. If a transaction both removes and stores a key, the key is stored.
@@ -61,7 +62,7 @@ func (ss *Streams) Numbering(stream *Collection) uint32 {
 	if stream.Local {
 		return 0
 	}
-	return ss.core.line
+	return ss.core.line // line changes each time a snapshot is installed
 }
 
 // HoldKey returns the key of a hold: a record that keeps retention from deleting the batch with the given number and all later

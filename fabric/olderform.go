@@ -9,8 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// olderForm converts a snapshot to the storage formats of locations whose version is below feature.Forms: index entries lose
-// the part that makes large integers exact (index.OlderEntry), and conflict records get version 1.
+// olderForm converts a snapshot, the copy of a fabric that is sent to another location, to the storage formats of a receiver
+// whose feature level (cluster version) is below feature.Forms. Index entries lose the part that makes large integers exact
+// (index.OlderEntry), and conflict records get version 1.
 type olderForm struct {
 	records map[string]bool          // keys of the records of indexes whose entries change
 	entries map[string]*schema.Index // those indexes, by the key prefix of their entries
@@ -18,7 +19,7 @@ type olderForm struct {
 
 // ForLevel sets the feature level of the location that installs the snapshot. Call it before the first Chunk.
 func (s *Snapshot) ForLevel(level uint32) error {
-	if s.cells && level < feature.Cells {
+	if s.cells && level < feature.Cells { // cells are the key-value pairs of state tables
 		return failure(UpgradeNeeded, "the location that asks for a snapshot runs a version that cannot read state tables: upgrade it")
 	}
 	if level >= feature.Forms {

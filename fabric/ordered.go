@@ -24,7 +24,7 @@ import (
 //
 // It is not safe for concurrent use.
 type OrderedReader struct {
-	core       func() *Core // changes when a snapshot is installed
+	core       func() *Core // changes when a snapshot from another location replaces the local copy
 	collection string       // "" for all
 	position   clock.Stamp  // everything up to this stamp is delivered
 	startToken string
@@ -179,7 +179,7 @@ func (f *OrderedFeed) Next(ctx context.Context) (Message, error) {
 		}
 		select {
 		case <-wake:
-		case <-core.retired.done:
+		case <-core.retired.done: // the core was replaced, or the fabric was closed
 			if err := f.fabric.pipeline.gate.closed(); err != nil {
 				return m, err
 			}
@@ -290,7 +290,7 @@ func (c logMerger) feedChanges(e *orderedEntry, collection string) ([]FeedChange
 		ch := &all[i]
 		change := FeedChange{Collection: c.state.Load().schema.NameOf(ch.Collection, ch.Generation), Key: ch.Key, Origin: e.stamp.Origin}
 		switch {
-		case ch.Collection == schema.Replicated:
+		case ch.Collection == schema.Replicated: // a change of the schema, of which only drops are reported
 			if change.Collection, change.Key, change.Type = droppedCollection(ch), "", "drop"; change.Collection == "" {
 				continue
 			}

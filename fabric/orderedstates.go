@@ -31,7 +31,7 @@ const minTailPositions = 1024
 
 // find returns the transaction with a stamp, or nil if the tail does not have it.
 func (x *tailIndex) find(tail *changelog.Tail, stamp clock.Stamp) *changelog.Transaction {
-	if x.tail != tail { // the first call, or a snapshot was installed
+	if x.tail != tail { // the first call, or a snapshot from another location has replaced the changelog
 		*x = tailIndex{tail: tail, positions: map[clock.Stamp]tailPosition{}}
 	}
 	if len(x.positions) > x.pruneAt {

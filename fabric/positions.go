@@ -11,9 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// A reader's position in a stream is stored as a local record, keyed by the identity of the stream. Installing a snapshot
-// renumbers collections and batches but leaves positions unchanged. So a record holds the snapshot epoch in which it was
-// written (Core.line, 4 bytes), the first batch that is still needed (Passed, 8 bytes), and the reader's data.
+// A reader's position in a stream is stored as a local record, keyed by the identity of the stream. Installing a snapshot, a
+// copy of the fabric from another location, renumbers collections and batches of messages but leaves positions unchanged. So a
+// record holds the value of Core.line (4 bytes), which changes with each installed snapshot. The number of the first batch that
+// is still needed (Passed, 8 bytes) and the reader's data follow.
 
 // positionsPrefix returns the key prefix of a stream's positions, or of their counts of skipped messages.
 func positionsPrefix(keys layout.Keys, stateKind byte, stream schema.Identity) []byte {

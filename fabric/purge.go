@@ -61,7 +61,7 @@ func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 		s.core, s.reader, s.blocked = c, c.db, map[string]string{}
 		err = p.begin(wallMs)
 		more = len(p.due) > 0
-	case s.core != c:
+	case s.core != c: // a copy from another location (a snapshot) has replaced the local data
 		p.WaitsFor = "another pass, because a snapshot has replaced the region"
 	case len(p.scans) > 0:
 		more, err = true, p.runScanRound()
@@ -146,7 +146,7 @@ func (p *Purge) runScanRound() error {
 		p.scans = p.scans[1:]
 	}
 	if len(s.work.Counts) > 0 { // the round has erased messages
-		c.streams.cleaned = true
+		c.streams.cleaned = true // keeps stream retention from running in the same group commit
 		c.streams.erasedAt.Store(c.seq.Number() + 1)
 	}
 	if len(s.work.Changes) > 0 { // the round has erased time-series points
@@ -192,12 +192,13 @@ func (p *Purge) cutHistory() error {
 	return nil
 }
 
-// purgeMark is a local record of the log position up to which entries may hold a subject's data. It is taken twice: once all members
-// have reached the first vector, the entries that they wrote concurrently are here too.
+// purgeMark is a local record of the log position up to which entries may hold a subject's data. It is recorded twice, because
+// other members may have written such entries concurrently. The second time is when all members have applied the first vector,
+// so that those entries have arrived here.
 type purgeMark struct {
 	self          clock.Origin // the mark is void once the location has rejoined under another origin
 	snapshotEpoch uint32       // Core.line; the mark is also void after a snapshot is installed
-	final         bool         // the mark need not be taken again
+	final         bool         // the mark need not be recorded again
 	atMs          int64
 	order         uint64 // the number of the last changelog record to delete
 	vector        clock.Vector

@@ -54,7 +54,7 @@ const (
 // maxRecommitAttempts limits how often a transaction is planned again after conflicts with concurrent writers.
 const maxRecommitAttempts = 16
 
-// reasonSalvaged begins the reason of a conflict that holds a write of a refused transaction. The refusal follows.
+// reasonSalvaged begins the Reason of a conflict record that holds a write of a refused transaction. The cause of the refusal follows it.
 const reasonSalvaged = "salvaged"
 
 // Entry recommits one transaction. After an error the caller retries it later.

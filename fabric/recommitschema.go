@@ -25,7 +25,7 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 		case len(op.Path) == 0 && op.Kind == crdt.OpInsert && schema.IsCopy(op.Value): // creates a geo-partitioned collection
 			change = recreatePlaced(f.Scope, schema.ReadDefinition(op.Value))
 		case f.Scope.Region != "" && f.Schema().Definition(d.key) != nil:
-			continue // the region copies the definition from its parent again, and activates it again
+			continue // this region (geo-partition) will copy the definition from its parent fabric and activate its constraints again
 		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of a geo-partitioned collection
 			change = repeatSetting(d.key, op.Path[1], op.Value)
 		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:

@@ -16,7 +16,7 @@ func WritesSubjectRecord(changes []codec.Change) bool {
 }
 
 // subjectFilter keeps Recommit from bringing back personal data. A location that returns after an eviction commits its
-// unreplicated transactions again, but a data subject may meanwhile have been closed: erased, or moved to another region. The
+// unreplicated transactions again, but a data subject may since have been closed: erased, or moved to another region. The
 // filter takes the documents, messages and time-series points of such subjects out of a transaction.
 type subjectFilter struct {
 	fabric  *Fabric

@@ -14,7 +14,7 @@ type Report struct {
 	// Self, this location's replica id, and Line identify the copy of the fabric. Vector lists the entries that a replica must have
 	// before Stable and Watermark hold for it.
 	Self      clock.Origin
-	Line      uint32 // changes when a snapshot is installed
+	Line      uint32 // changes when a snapshot from another location replaces the copy
 	Vector    clock.Vector
 	Stable    clock.Vector // the entries that every member has
 	Watermark clock.Time   // the entries of all members are applied up to this time
@@ -22,7 +22,7 @@ type Report struct {
 	Counters        Counters
 	Arrivals        []Arrival        // counts of the log entries from each location
 	Filled          map[uint32]int64 // documents that each index build has processed, by index number
-	AwaitsWatermark bool             // expired messages keep the fabric from being idle
+	AwaitsWatermark bool             // expired messages cannot be deleted until Watermark advances, so the fabric is not idle
 	Refusal         string           // why writes are refused; empty if they are not
 	Unmarked        string           // the error of Fabric.Unmarked as text: why commits cannot record their dependency on the system fabric
 }
@@ -94,7 +94,7 @@ func (fl *follower) adoptReport(c *Core) {
 	c.show() // publishes c.pub to readers
 }
 
-// replace overwrites the counts with those of the running fabric.
+// replace overwrites the counts of log entries per location with those of the running fabric.
 func (a *arrivals) replace(list []Arrival, self clock.Origin) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -29,6 +29,7 @@ const (
 // mayBeEvicted reports whether a fabric that has just been opened must have its membership confirmed.
 func (ps *Promises) mayBeEvicted() bool {
 	state := ps.core.state.Load()
+	// Counted lists the members that have not left. WithUpkeep includes every collection with constraints.
 	return len(state.members.Counted()) > 1 && slices.ContainsFunc(state.schema.WithUpkeep(), func(coll *schema.Collection) bool { return coll.Promises.Strong() })
 }
 
@@ -62,7 +63,7 @@ func (ps *Promises) AwaitMembership(ctx context.Context, turn rows.Turn) error {
 		return fl.refusal()
 	}
 	if f.Core().promises.owners.unconfirmed.Load() {
-		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership)
+		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership) // releases turn, the caller's share of the processor, during the wait
 	}
 	return f.pipeline.checkNotRejected()
 }

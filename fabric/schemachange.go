@@ -107,11 +107,11 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		if before == nil {
 			before = &schema.Collection{}
 		}
-		if err := c.expireAnew(before, ch.now); err != nil {
+		if err := c.expireAnew(before, ch.now); err != nil { // recomputes the documents' expiry times if the rule has changed
 			return err
 		}
 	}
-	if err := c.writeNumbers(); err != nil {
+	if err := c.writeNumbers(); err != nil { // stores the new storage ids
 		return err
 	}
 	for _, ch := range changes {
@@ -125,7 +125,7 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		return err
 	}
 	for _, ch := range changes {
-		if err := ch.reportUncovered(c); err != nil { // tells changelog readers of a replicated collection that a dropped local one had shadowed
+		if err := ch.reportUncovered(c); err != nil { // dropping a local collection can reveal a replicated one of that name
 			return err
 		}
 	}
@@ -150,7 +150,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 		}
 		c.streams.dropEventStream(before, after, &ended)
 		if after != nil {
-			c.endIndexes(before, after, &ended)
+			c.endIndexes(before, after, &ended) // deletes the dropped indexes
 			continue
 		}
 		if dropped != nil {
@@ -158,7 +158,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 				return nil, err
 			}
 		}
-		c.endCollection(before, &ended)
+		c.endCollection(before, &ended) // deletes the collection's data
 	}
 	if err := c.quietly(&ended); err != nil { // commits without a log entry
 		return nil, err

@@ -35,7 +35,7 @@ func (s Scope) CheckSubject(v *View, key string) error {
 		return nil
 	}
 	reader := v.reader
-	if v.tx != nil { // a strong transaction must not acquire ownership of the record
+	if v.tx != nil { // read outside the transaction's read set, or its commit might have to acquire ownership of the record
 		reader = v.tx.reader.Base()
 	}
 	record, _, err := reader.Get(v.core.keys.Document(nil, records.Number, region.RecordKey(subject)))

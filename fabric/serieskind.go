@@ -16,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// seriesKind implements collectionKind for time series. A commit stores its points as one batch, under an arrival key. Background
+// seriesKind implements collectionKind for time series. A commit stores its points as one batch (points.ArrivalKey). Background
 // compaction later merges those batches into compressed chunks. Their keys contain a hash of the series' declaration, called its layout.
 type seriesKind struct{}
 
@@ -80,7 +80,7 @@ func (seriesKind) writeTx(t *Tx, collection *schema.Collection, w Write) (TxWrit
 		return TxWritten{}, failure(TooLarge, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
 	}
 	table := t.core.table(collection)
-	g := table.Gather()
+	g := table.Gather() // a new buffer of points
 	if bad := g.AddDocument(-1, w.Document); bad != nil {
 		return TxWritten{}, invalidPoint(collection, bad)
 	}

@@ -38,7 +38,8 @@ func isUnlisted(ch *changelog.Change) bool { return ch.Type == changelog.Drop &&
 // checkListed fails if a transaction has uncovered documents that the reader of the feed would miss.
 func (f *Feed) checkListed(t *changelog.Transaction) error {
 	for i := range t.Changes {
-		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) { // wants applies the feed's filter
+		// wants applies the feed's filter. A reader with rereads set misses nothing, because it reads a collection again after a drop.
+		if ch := &t.Changes[i]; isUnlisted(ch) && !f.rereads && f.wants(ch) {
 			return failure(HistoryGone, "a dropped local collection has uncovered a replicated one of its name, which is too large for a feed: "+
 				"read the collections again, then follow from now")
 		}
@@ -83,6 +84,6 @@ func (r redefinition) reportUncovered(c *Core) error {
 	if errors.Is(err, errUncoveredTooLarge) {
 		changes, err = []changelog.Change{{Type: changelog.Drop, Collection: coll.Number, Name: coll.Name, Key: unlistedKey}}, nil
 	}
-	c.seq.Amend(changes)
+	c.seq.Amend(changes) // adds them to the changelog of the transaction that dropped the local collection
 	return err
 }

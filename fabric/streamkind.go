@@ -260,8 +260,8 @@ func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.startedMs != 0 && wallMs-pass.startedMs < streamPassIntervalMs {
 		return false, nil
 	}
-	if c.cut {
-		return true, nil // an entry that was deleted in this group commit must not be written again
+	if c.cut { // the open group commit deletes log entries
+		return true, nil // retention rewrites log entries, and must not bring a deleted one back
 	}
 	if pass.next == 0 {
 		pass.startedMs, pass.next = max(wallMs, 1), schema.FirstNumber
@@ -480,8 +480,9 @@ func (k *retentionRound) deletable(b *Batch) bool {
 	return k.olderThan(b, 1) && (k.olderThan(b, 2) || b.Number < k.firstNeeded && !neededGlobally())
 }
 
-// countSkipped counts expired messages as skipped for each reader that has not passed them. After a snapshot is installed, a reader's
-// progress is unknown until it stores its position again, and nothing is counted, to avoid false alarms.
+// countSkipped counts expired messages as skipped for each reader that has not passed them. A snapshot from another location
+// renumbers the batches. A reader's progress is then unknown (Passed is 0) until it stores its position again, and nothing is
+// counted, to avoid false alarms.
 func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	for i := range k.readers {
 		if r := &k.readers[i]; r.Passed != 0 && r.Passed <= number {

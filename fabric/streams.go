@@ -20,11 +20,11 @@ import (
 )
 
 // Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams (events)
-// of collections. A batch is what one Transaction publishes to one stream. Messages are read through a View, a read snapshot.
+// of collections. A batch is what one Transaction publishes to one stream. Messages are read through a View.
 //
-// Streams belongs to one Core, the fabric's state machine. Installing a snapshot replaces both, so callers do not keep it.
-// Alter, DurableEnd and PublishedUpto need a running Fabric. The other methods also work on a Core that the caller drives
-// itself.
+// Streams belongs to one Core, the fabric's state machine. Installing a snapshot (a copy from another location) replaces both,
+// so callers do not keep it. Alter, DurableEnd and PublishedUpto need a running Fabric. The other methods also work on a Core
+// that the caller drives itself.
 type Streams struct {
 	core     *Core
 	fabric   *Fabric // nil for a Core that the caller drives itself
@@ -154,8 +154,8 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if err := c.tables.prepare(p, t); err != nil {
 		return err
 	}
-	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
-	if p.certain = t.Certain || unlogged; p.certain { // certain: the caller learns the outcome even after its deadline
+	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0 // Writers are the writes to state tables
+	if p.certain = t.Certain || unlogged; p.certain {              // certain: the caller learns the outcome even after its deadline
 		p.lasting = true // the reply waits for the sync, because a stored position must survive a crash
 	}
 	for i := range t.Positions {

@@ -37,7 +37,7 @@ const (
 // Every partition of the subscription may write the table, which lets a partition take over another's state. The caller must
 // ensure that there is only one writer at a time.
 //
-// The table is deleted after the subscription is removed or moved, or its stream is dropped.
+// The table is deleted after the subscription is removed or given a new start position, or its stream is dropped.
 func SubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.ReplicatedScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }

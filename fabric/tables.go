@@ -25,7 +25,7 @@ import (
 // A replicated table is written only together with the position of a subscription's partition, which one location owns at a time, with handovers
 // in causal order. So all locations apply its changes in one order, without reads or merge metadata.
 //
-// Like Streams it belongs to one Core, so callers do not keep it.
+// Like Streams it belongs to one Core, which is replaced when a snapshot from another location is installed. So callers do not keep it.
 type Tables struct {
 	core        *Core
 	cache       *state.Cache

@@ -24,8 +24,8 @@ type tableSweep struct {
 // upkeep does a bounded round of garbage collection in the open group commit, and reports whether more is waiting.
 func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	c := ts.core
-	// The round reads the store, so it waits while the open group has added or truncated log entries. A fabric that awaits a
-	// snapshot (Self is 0) has local tables, but not yet their owners.
+	// The round reads the store, so it waits while the open group has added (openLog) or truncated (cut) log entries. It also waits
+	// while the fabric's data is still being copied to this location (Self is 0), because local tables then lack their owners.
 	if len(c.openLog) > 0 || c.cut || c.Self() == 0 {
 		return false, nil
 	}

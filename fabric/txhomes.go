@@ -11,9 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// requireReadHomes makes a transaction with TxOptions.Strong require the homes of the strong documents that it has read. A home is
-// one location's exclusive right to write such a document. Without this, two locations could each write what the other has read (write
-// skew). A home arrives with all writes of its previous holder, so the reads are validated against them.
+// requireReadHomes makes the commit of a transaction with TxOptions.Strong require the homes of the strong (single-writer)
+// documents that it has read. A home is one location's exclusive right to write such a document. Without this, two locations
+// could each write what the other has read (write skew). A home arrives with all writes of its previous holder, so the reads are
+// validated against them.
 func (e *txEnding) requireReadHomes(c constraintCheck) error {
 	if !e.tx.options.Strong {
 		return nil
@@ -48,7 +49,7 @@ func (e *txEnding) keysRead(coll *schema.Collection) (keys []string, byKey bool)
 	}
 	space := e.tx.core.keys.DocumentSpace(coll.Number)
 	single := sequencer.Scanned{Ranges: make([]sequencer.Range, 1)}
-	for _, r := range e.scanned.Ranges {
+	for _, r := range e.scanned.Ranges { // the key ranges of the transaction's read set
 		if single.Ranges[0] = r; !single.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)}) {
 			continue
 		}

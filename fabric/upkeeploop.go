@@ -94,7 +94,7 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	case !isIdle(f):
 		return 0
 	case isAlone(f):
-		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // a short history is still trimmed on time
+		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // a log with a short retention is still trimmed on time
 	}
 	return idleInterval
 }

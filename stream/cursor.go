@@ -19,8 +19,8 @@ import (
 //
 //	version | declaration as JSON, with its length | vector | position
 //
-// A position consists of the numbers that batches have at this location. Installing a snapshot renumbers the batches, and the position is
-// then rebuilt from the vector.
+// A position consists of the numbers that batches (the messages of one transaction) have at this location. Installing a snapshot,
+// a copy of the fabric from another location, renumbers the batches, and the position is then rebuilt from the vector.
 type Record struct {
 	Spec     Spec
 	Done     clock.Vector // for each origin (incarnation of a location), the time up to which its batches are acknowledged

@@ -33,8 +33,8 @@ func TopicOf(stream, key string) string {
 // HasOwnStream reports whether a topic belongs to a stream other than TopicsStream, regardless of any caller's permissions.
 func HasOwnStream(f *fabric.Fabric, topic string) bool {
 	name, _ := SplitTopic(topic, func(name string) bool {
-		in, ok := f.Collection(name)
-		return ok && in.Stream != nil && !reserved.Hidden(name)
+		coll, ok := f.Collection(name)
+		return ok && coll.Stream != nil && !reserved.Hidden(name)
 	})
 	return name != TopicsStream
 }

@@ -39,13 +39,15 @@ const (
 	exactIntegersVersion = 4
 )
 
-// snapshotMark marks versions in snapshots. A program with per-type versions removes the mark and maintains the entries. An
-// older program keeps the mark and adds entries in its own format, so the index is rebuilt after its upgrade.
+// snapshotMark is a flag bit that is set in the version of an index in a snapshot, the copy of a fabric that one location sends to
+// another. A receiver whose release has a version for each type of index clears the flag and maintains the entries. An older
+// receiver stores the flag as part of the version, and adds entries in its own format. The flag then makes it rebuild the index
+// after its upgrade.
 const snapshotMark = 0x80
 
-// newerMark replaces snapshotMark for versions above exactIntegersVersion. Release 08d337b9 removes snapshotMark from them too, and
-// keeps the version in its store while it rebuilds the index. It keeps this mark, so the partial index is not current after
-// an upgrade. A snapshot that passes such an index on has both marks.
+// newerMark replaces snapshotMark for versions above exactIntegersVersion. Release 08d337b9 would clear snapshotMark from those
+// too, and keep the version in its store while it rebuilds the index, so a partly built index could look current after an
+// upgrade. That release does not clear newerMark. If it sends such an index on in a snapshot, the version has both flags.
 const newerMark = 0x40
 
 // ToSnapshot encodes a version for a snapshot.

@@ -15,8 +15,6 @@
 // number to the next. A batch is deleted together with its entry under s. Compaction splits a batch into records that can be deleted
 // separately; their keys have the index of their first message (u32) after the number.
 //
-// A digest is a checksum by which locations compare their data.
-//
 // The package is pure: it reads from a given reader, and returns the writes for the caller to commit.
 package messages
 

@@ -26,13 +26,13 @@ func (s Selector) has(name []byte) bool {
 }
 
 // Eraser builds a Round, a set of changes to the store, that deletes whole time series with their roll-ups. It does not need
-// the collection's declaration, so it works on points in any layout.
+// the collection's declaration, so it also works on points that were stored under a different one (another layout).
 type Eraser struct {
 	round   *Round
 	selects Selector
 }
 
-// NewEraser begins a round over records whose keys begin with a Space.
+// NewEraser begins a round over the records with the key prefix space, which is a result of Space.
 func NewEraser(r kv.Reader, space []byte, selects Selector) Eraser {
 	return Eraser{(&Table{space: space}).round(r, 0), selects}
 }

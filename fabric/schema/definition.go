@@ -18,8 +18,8 @@ import (
 )
 
 // The schema document of a placed collection, whose rows are stored in regions, exists in several scopes: the parent fabric and each
-// region. Locations copy it between them.
-// A last-writer-wins register would merge by the stamp of the copy, so a late copy of an old value would win. Its settings are a set instead:
+// region. Locations copy it between them. If a setting were a last-writer-wins register, it would merge by the time of the copy,
+// and a late copy of an old value would win. So the settings form a set, in which each carries its own version:
 //
 //	{"name": "orders", "generation": 1,
 //	 "settings": {"VERSION NAME": "the value's JSON as text"},

@@ -15,8 +15,9 @@ import (
 // in the format of ExtraStream, and is empty if changes are not published.
 const ExtraEvents = "events"
 
-// ExtraEventsKept holds changed settings of the stream, in the form of ExtraEvents, for the epoch that it names. It merges
-// separately from the option, so that changing the settings never turns events back on after another location has turned them off.
+// ExtraEventsKept is the key of a second option, which holds later changes to the stream's settings, such as its retention. Its
+// value has the form of ExtraEvents, and applies only to the epoch that it names. It merges separately from ExtraEvents, so that
+// changing the settings never turns events back on after another location has turned them off.
 const ExtraEventsKept = "eventsKept"
 
 // epochBits is how many low bits of a stream's generation hold the epoch. The other bits hold the generation of the collection.
@@ -51,7 +52,7 @@ func (c *Collection) readEvents(numbers Numbers) {
 		return
 	}
 	if settingsEpoch, settings := readEventsText(c.Extra[ExtraEventsKept]); settings != nil && settingsEpoch == epoch {
-		settings.Whole = max(settings.Whole, stream.Whole) // Whole is the time from which the stream is complete
+		settings.Whole = max(settings.Whole, stream.Whole) // Whole is the time from which all locations have the same messages
 		stream = settings
 	}
 	c.Events = true
@@ -66,8 +67,8 @@ func (c *Collection) Publishing(on bool, wallMs, maxClockOffsetMs int64) string 
 	if !on {
 		return eventsText(c.eventsEpoch(), nil)
 	}
-	// The stream counts as complete only from a time that no location has reached yet. Before that time locations can differ:
-	// one that learns of several epochs at once keeps messages that others have deleted.
+	// Whole is the time from which all locations have the same messages. It is set to a time that no clock has reached yet.
+	// Earlier messages can differ: a location that learns of several epochs at once keeps messages that others have deleted.
 	return eventsText(c.eventsEpoch()+1, &StreamSpec{Whole: wallMs + maxClockOffsetMs})
 }
 

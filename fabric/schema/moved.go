@@ -22,7 +22,7 @@ func (c *Collection) StoredName() string { return cmp.Or(c.MovedFrom, c.Name) }
 // Key is the key of the collection's schema document.
 func (c *Collection) Key() string { return Key(c.StoredName(), c.Generation) }
 
-// NameOf returns the name by which users know the collection that an entry names.
+// NameOf returns the name by which users know a collection, given the name and the generation under which log entries refer to it.
 func (s *Schema) NameOf(stored string, generation uint32) string {
 	if c, ok := s.Identified(Identity{Name: stored, Generation: generation}); ok {
 		return c.Name

@@ -42,7 +42,8 @@ func (c *Collection) readExtra() {
 	options, _ := value.Parse([]byte(c.Extra[ExtraKeyOptions]), value.DefaultLimits) // absent options give the defaults
 	c.Keys = ParseKeyOptions(options)
 	c.Placement = readPlacement(c.Extra[ExtraPlacement])
-	c.readEscrow()
+	c.readEscrow() // which locations hold the initial shares of bounded counters
+	// Promises are the declared constraints, Activation says which are in force, and Units are the fields that they tie together.
 	c.Promises, c.Activation = readPromises(c.Extra[ExtraPromises]), readActivation(c.Extra[ExtraActive])
 	c.Units = c.Promises.units()
 }

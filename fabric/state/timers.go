@@ -98,11 +98,11 @@ func (t Timers) Each(visit func(at int64, key, value []byte) bool) {
 }
 
 // Fire removes the timers up to and including a time, in order, and calls fire for each. If fire returns false, that timer stays and Fire returns false.
-// fire may set and cancel timers, and those that are due fire in their turn. It must not call Next, Each or Fire.
+// fire may set and cancel timers. New timers that are due also fire, in order. It must not call Next, Each or Fire.
 func (t Timers) Fire(upto int64, fire func(at int64, key, value []byte) (fired bool)) (done bool) {
 	done = true
 	for bound := t.bound(); done && bound != nil && Time(bound) <= upto; bound = t.bound() {
-		t.table.Delete(t.prefix) // during the scan, the bound is that of the timers that fire sets
+		t.table.Delete(t.prefix) // so that a bound found during the scan belongs to a timer that the callback has set
 		t.scan(bound, func(timer, value []byte) bool {
 			at, key := Time(timer), timer[TimeLen:]
 			if added := t.bound(); at > upto || added != nil && bytes.Compare(added, timer) <= 0 {

@@ -101,7 +101,8 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
 		case c.Clock.WallMs() < c.Since+declareTimeout.Milliseconds() && c.Fabric.Scope.Region == "":
-			// The deployment is about to declare the subscription. It never does so in a region, where the consumer declares it at once.
+			// The deployment is about to declare the subscription. It never does so in a region (a geo-partition of the fabric), so there
+			// the consumer declares it at once.
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
 			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))

@@ -54,7 +54,7 @@ func (r *deferralRound) run(ctx context.Context, maxBatch int) error {
 		return err
 	}
 	receipts := r.deferred
-	for i := range r.held {
+	for i := range r.held { // the messages of the last pull
 		receipts = append(receipts, r.held[i].Receipt)
 	}
 	for _, receipt := range receipts {

@@ -71,8 +71,8 @@ type Tag struct {
 	MQTT     bool
 	QoS      byte
 	Retain   bool
-	Shadowed bool   // the topic had a stream of its own, which the publisher could not see
-	Fault    bool   // the location has published the message, because a function or an outbox has failed
+	Shadowed bool   // it went to the default MQTT stream, because its publisher had no access to the topic's own stream
+	Fault    bool   // the server has published the message to record a failure of a function or an outbox
 	Client   uint64 // a hash of the publisher's credential and client id; 0 for a pipeline
 }
 

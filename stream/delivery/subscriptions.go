@@ -87,8 +87,9 @@ func (b *Subscriptions) JoinWith(ctx context.Context, ready chan struct{}, name 
 			if s.lot, err = parking.Open(s.parked, s.machine); err != nil { // the lot manages the stored delayed and failed messages
 				return err
 			}
-		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() { // the runner is about to end, and this consumer may bring a different Start
-			// The runner has no consumers and does not wait for new ones, or its partition has moved to another location.
+		} else if len(s.consumers) == 0 && !s.isLingering() || s.hasMoved() {
+			// The runner is about to end: it has no consumers and does not wait for new ones, or its partition has moved to another
+			// location. This consumer may bring a different Start, so it waits for a new runner.
 			return errEnding
 		}
 		if s.config.Mode != mode {

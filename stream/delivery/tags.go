@@ -20,7 +20,7 @@ const (
 	tagQoS      = 0b11
 	tagMQTT     = 1 << 2
 	tagRetain   = 1 << 3
-	tagShadowed = 1 << 4 // the topic had a stream of its own, which the publisher could not see
+	tagShadowed = 1 << 4 // the message went to the default MQTT stream, because its publisher had no access to the topic's own stream
 	tagFault    = 1 << 5 // the server published the message to record a failure of a function or an outbox
 )
 

@@ -11,7 +11,7 @@
 // # Guarantees
 //
 //   - A position passes a message only in the commit that parks it.
-//   - The cells mean the same at every location, and after a snapshot.
+//   - The cells mean the same at every location, also after a snapshot from another location has renumbered the stream's batches.
 //   - The cells hold a copy of the message, so it depends neither on the retention of its stream, which can be shortened, nor on compaction.
 //   - A queue holds the earliest messages of its key that are due and not done. Later ones are delivered only once the whole queue is in the window.
 //   - Memory and the work for a message do not depend on the number of parked messages.
@@ -154,7 +154,8 @@ func (l *Lot) Offer(messages []Message, nowMs int64) error {
 		for i := range messages {
 			m := &messages[i]
 			if !m.Done && !l.header.newest.Less(m.Ref.Stamp) {
-				_, m.Done = v.Table.Get(m.Ref.cellKey()) // a position goes back when a snapshot is installed
+				// Skip a message that is already parked. It is read again if the installation of a snapshot has moved the position back.
+				_, m.Done = v.Table.Get(m.Ref.cellKey())
 			}
 			l.loadQueue(v, m.Key, queues)
 		}

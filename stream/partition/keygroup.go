@@ -16,7 +16,7 @@ func KeyGroupOf(key []byte, groups uint32) uint32 {
 // KeyGroup returns the key group that the partition holds, and the number of groups. If keys do not matter, all are in one group.
 func (p *Partition) KeyGroup() (group, groups uint32) { return p.group, max(p.groups, 1) }
 
-// WantsBatch tells from a batch's commit stamp alone whether the partition has to deliver its messages, given the checkpoint at which this
+// WantsBatch decides from a batch's commit stamp alone whether the partition has to deliver its messages, given the checkpoint at which this
 // location took the partition over. If some is false, the batch can be skipped. If all is true, every message in the partition's key group is
 // needed. Otherwise the caller checks each message with Wanted.
 func (t *Tracker) WantsBatch(stamp clock.Stamp) (some, all bool) {

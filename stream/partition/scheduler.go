@@ -114,7 +114,7 @@ func (m *Scheduler) isMisplaced(s *Status, self clock.Origin) bool {
 
 // Watch detects partitions of one stream that other locations own and whose checkpoints stall although messages wait. The zero value is ready.
 type Watch struct {
-	core   *fabric.Core // a snapshot replaces the core and renumbers the batches, which invalidates next
+	core   *fabric.Core // a snapshot from another location replaces the core and renumbers the batches, which invalidates next
 	next   uint64       // the first batch that newest does not include
 	newest clock.Vector // the last message of each origin
 	remote map[string]*remotePartition

@@ -111,7 +111,7 @@ func decodeSubscription(l stream.Log, name string, d *fabric.Document) (*Subscri
 // IsStored reports whether the declaration was read from the store.
 func (s *Subscription) IsStored() bool { return s.rev != "" }
 
-// Seek gives the subscription a new ID and moves its start to a place that stream.Seek accepts. Write stores the change.
+// Seek gives the subscription a new ID and moves its start to from, a position that stream.Seek accepts. Write stores the change.
 func (s *Subscription) Seek(v *fabric.View, coll *fabric.Collection, from string, r env.Rand) (err error) {
 	if s.Start, err = StartAt(v, coll, from); err != nil {
 		return err
@@ -176,7 +176,7 @@ type Record struct {
 	Term       string     // empty if no location has claimed the partition
 	Checkpoint Checkpoint // the start of the subscription if none is stored
 	State      []byte     // what a pipeline stores along with the checkpoint
-	Final      bool       // the pipeline's next incarnation continues from State
+	Final      bool       // the partition has ended; when its location rejoins under a new origin, the pipeline continues from State
 }
 
 // Record reads the stored state of a partition.

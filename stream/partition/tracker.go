@@ -38,7 +38,9 @@ func Begin(v *fabric.View, coll *fabric.Collection, p Partition, start Checkpoin
 				t.next = number
 			}
 			visited, highest = visited+1, max(highest, number)
-			return t.next == next || first+visited <= highest // without a gap in the visited numbers, no lower one can follow
+			// The scan is in stamp order and looks for the lowest unhandled batch number. It can stop once it has found one and the
+			// visited numbers have no gap, because no lower number can follow.
+			return t.next == next || first+visited <= highest
 		})
 	}
 	if err != nil {

@@ -112,7 +112,8 @@ func DerivedFields(coll *fabric.Collection) map[string][]string {
 	return map[string][]string{"payload": {"value"}, fabric.RetainedCopy: {"key", "value", "payload", "properties", "tag"}}
 }
 
-// documentKey returns the key of the document for the key of a message. It keeps prefixes, and shortens a long key with a hash.
+// documentKey returns the key of the document for the key of a message. It escapes byte by byte, so that Page can scan by prefix,
+// and shortens a long key with a hash.
 func documentKey(key string) string {
 	const hex, maxBytes = "0123456789ABCDEF", 200
 	var out strings.Builder

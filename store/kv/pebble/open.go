@@ -111,7 +111,7 @@ func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
 func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved bool) *DB {
 	d := &DB{lock: lock, dir: dir, idle: make(chan struct{}, 1), disk: o.FS, keys: o.Keys, onWarning: o.OnWarning, shared: o.Shared}
 	d.backoff.ctx, d.backoff.stop = context.WithCancel(context.Background())
-	d.records = o.Records.NewStore()
+	d.records = o.Records.NewStore() // this store's part of the cache for point reads
 	d.damaged.missing, d.damaged.onDamage = map[string]bool{}, o.OnDamage
 	d.encryption.ring, d.encryption.saved, d.encryption.done = ring, saved, make(chan struct{})
 	if ring != nil {
@@ -125,7 +125,7 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	}
 	d.spaces = newBusySpaces(o.MemtableBytes) // tracks hot key prefixes, which get their own sstables
 	d.filters = keyfilter.New(d, o.MemtableBytes/4)
-	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal)
+	d.guard = newGuard(d.Files(), dir, env.RealClock(), o.OnFatal) // wraps the file system to intercept fatal disk errors
 	d.guard.plain = ring == nil
 	return d
 }

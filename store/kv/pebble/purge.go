@@ -48,7 +48,7 @@ func (p Purge) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(d.backoff.ctx, cancel)() // Close waits for this call
+	defer context.AfterFunc(d.backoff.ctx, cancel)() // Close ends that context, and then waits for this call
 	for _, step := range []func(context.Context) error{p.rewriteTables, p.replaceLogs, p.awaitObsoleteTables} {
 		if err := step(ctx); err != nil {
 			return mark(err)
@@ -181,7 +181,7 @@ func (p Purge) listFiles(wanted func(name string) bool) ([]string, error) {
 // replaceLogs flushes until Pebble has deleted the present write-ahead logs, with those that it keeps for reuse, and the
 // manifests, which have the first and last keys of former tables.
 func (p Purge) replaceLogs(ctx context.Context) error {
-	g := p.Store.guard
+	g := p.Store.guard // the store's wrapper of the file system
 	g.purges.Add(1)
 	defer g.purges.Add(-1)
 	if err := p.flush(ctx); err != nil { // lets Pebble finish recycling a log file, if it has begun to

@@ -18,7 +18,7 @@ func (r *reservations) add(fs disk.FS, name string, end int64) {
 	if runtime.GOOS != "linux" { // elsewhere the library's call does nothing
 		return
 	}
-	r.unwritten(fs) // forgets removed logs, in case nobody reads the metrics
+	r.unwritten(fs) // forgets removed logs, in case the metrics are never read
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ends == nil {

@@ -61,7 +61,7 @@ func (t *throttle) resume(now time.Duration) { t.burstEnd = now + burstLength }
 
 // giveWay sleeps or yields so that commits can run. It is called before each write to a table.
 func (f *file) giveWay() {
-	clock := f.g.clock
+	clock := f.g.clock // g is the store's wrapper of the file system, which all its files share
 	// Never sleep while the store purges deleted data from its files.
 	if !f.throttle.shouldSleep(&f.g.load, f.written.Load(), clock.Monotonic()) || f.g.purges.Load() > 0 {
 		f.pacer.pace(clock, env.Yield)
