@@ -55,7 +55,7 @@ func (a *Access) CreateAccessToken(ctx context.Context, tenant, user, label stri
 	if label == "" || len(label) > 100 || until <= now/1000 {
 		return AccessToken{}, fmt.Errorf("%w: an access token has a name of 1 to 100 bytes and an expiry in the future", ErrBadArgument)
 	}
-	u, err := a.alive(tenant, user)
+	u, err := a.alive(tenant, user) // fails unless the user exists and is active
 	if err != nil {
 		return AccessToken{}, fmt.Errorf("%w: %s", ErrUserNotFound, user)
 	}

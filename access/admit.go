@@ -73,7 +73,7 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	default:
 		// link binds the user to the provider's account at the first sign-in, and refuses any other account later.
 		if err = g.link(ctx, a); err == nil {
-			err = g.syncRoles(ctx, a, &u.held)
+			err = g.syncRoles(ctx, a, &u.held) // held has the user's stored roles and grants
 		}
 	}
 	if err != nil {

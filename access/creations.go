@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The members that bind an API key to one user among all that have had the same name. Removing the keys together with the user is
-// not enough, because another location can create a key concurrently.
+// A user can be removed and created again under the same name. Each creation gets a random id, and these JSON members bind an API
+// key to it, so that the new user does not inherit old keys. Removing the keys together with the user is not enough, because another
+// location can create a key concurrently.
 const (
 	// creationsMember is {ID: true} in a user's document, with a random id. It is a set so that the user keeps the keys of both
 	// locations if two of them create it concurrently. A user that an older version created lacks it.

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is a coarse permission on a Subject, as Macrometa and ArangoDB clients set it. A grant is a level given to a user or API key.
+// Level is a coarse permission on a fabric or a resource in it (a Subject), as Macrometa and ArangoDB clients set it. A grant is a
+// level given to a user or API key.
 type Level string
 
 // The levels. WriteOnly applies only to streams.
@@ -165,7 +166,7 @@ func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	if _, err := b.findPrivileges(h); err != nil {
 		return "", err
 	}
-	entitled, err := b.entitlementsOf(id, s.Fabric)
+	entitled, err := b.entitlementsOf(id, s.Fabric) // the holder's roles, levels and caps in this fabric
 	switch {
 	case err != nil:
 		return "", err
@@ -229,12 +230,12 @@ func checkLevel(l Level, stream bool) error {
 
 // Billing returns a holder's access level for billing data. The default is ReadWrite for the user root and NoAccess for others.
 func (b *rolebook) Billing(h Holder) (Level, error) {
-	held, err := b.findPrivileges(h)
+	stored, err := b.findPrivileges(h)
 	switch {
 	case err != nil:
 		return "", err
-	case held.billing != "":
-		return held.billing, nil
+	case stored.billing != "":
+		return stored.billing, nil
 	case !h.Key && h.Name == RootUser:
 		return ReadWrite, nil
 	}

@@ -117,8 +117,8 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 
 // Limited reports whether a user or key has roles or grants, and therefore less than all rights.
 func (b *rolebook) Limited(h Holder) (bool, error) {
-	held, err := b.findPrivileges(h)
-	return err == nil && held.limited(), err
+	stored, err := b.findPrivileges(h)
+	return err == nil && stored.limited(), err
 }
 
 // HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A version below
@@ -139,11 +139,11 @@ func HasLimitedHolders(system *fabric.Fabric) (found bool, err error) {
 
 // RolesOf returns a holder's roles in a fabric. set is false if its roles were never set.
 func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, err error) {
-	held, err := b.findPrivileges(h)
+	stored, err := b.findPrivileges(h)
 	if err != nil {
 		return nil, false, err
 	}
-	return slices.Clone(held.roles[fabric]), held.roles != nil, nil
+	return slices.Clone(stored.roles[fabric]), stored.roles != nil, nil
 }
 
 // SetRoles replaces a holder's roles in a fabric. From then on the holder has only its roles
@@ -185,11 +185,11 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 
 // Attributes returns the attributes of a holder as an object.
 func (b *rolebook) Attributes(h Holder) (value.Value, error) {
-	held, err := b.findPrivileges(h)
-	if err != nil || held.attributes.IsNull() {
+	stored, err := b.findPrivileges(h)
+	if err != nil || stored.attributes.IsNull() {
 		return value.Object(), err
 	}
-	return held.attributes, nil
+	return stored.attributes, nil
 }
 
 // SetAttributes sets the attributes that are given, and removes those that are null.

@@ -60,7 +60,7 @@ func (a *changeNotifier) run(ctx context.Context, clock env.Clock) {
 // change at this location. Get the context before checking a caller's rights, so that no
 // change is missed.
 func UntilChange(a *Access) context.Context {
-	a.alarm.mu.Lock()
+	a.alarm.mu.Lock() // alarm is the changeNotifier
 	defer a.alarm.mu.Unlock()
 	return a.alarm.next
 }

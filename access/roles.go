@@ -128,8 +128,8 @@ func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 // CheckRoleUnused fails with ErrRoleInUse if a user or key holds a role.
 func (b *rolebook) CheckRoleUnused(tenant, fabricName, name string) error {
 	var holders []string
-	err := b.eachHolder(tenant, func(h Holder, held *privileges) {
-		if slices.Contains(held.roles[fabricName], name) {
+	err := b.eachHolder(tenant, func(h Holder, stored *privileges) {
+		if slices.Contains(stored.roles[fabricName], name) {
 			holders = append(holders, h.String())
 		}
 	})
@@ -170,15 +170,15 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string
 // eachHolder visits the users and API keys of a tenant.
 func (b *rolebook) eachHolder(tenant string, visit func(Holder, *privileges)) error {
 	err := b.scan(usersCollection, tenant, func(doc value.Value) {
-		held := privilegesOf(doc)
-		visit(Holder{Tenant: tenant, Name: text(doc, "user")}, &held)
+		stored := privilegesOf(doc)
+		visit(Holder{Tenant: tenant, Name: text(doc, "user")}, &stored)
 	})
 	if err != nil {
 		return err
 	}
 	return b.scan(keysCollection, tenant, func(doc value.Value) {
-		held := privilegesOf(doc)
-		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), Key: true}, &held)
+		stored := privilegesOf(doc)
+		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), Key: true}, &stored)
 	})
 }
 
@@ -201,14 +201,14 @@ func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName str
 	if err != nil {
 		return err
 	}
-	err = b.eachHolder(tenant, func(h Holder, held *privileges) {
+	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
 		var patch []value.Member
-		if _, ok := held.roles[fabricName]; ok {
+		if _, ok := stored.roles[fabricName]; ok {
 			patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
 		}
-		if _, ok := held.grants[fabricName]; ok {
+		if _, ok := stored.grants[fabricName]; ok {
 			grantsPatch := []value.Member{field(fabricName, value.Null())}
-			if held.roles == nil && len(held.grants) == 1 { // a holder without any grant would become unrestricted
+			if stored.roles == nil && len(stored.grants) == 1 { // a holder without any grant would become unrestricted
 				grantsPatch = append(grantsPatch, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
 			}
 			patch = append(patch, field(grantsMember, value.Object(grantsPatch...)))

@@ -24,7 +24,9 @@ type Scope struct {
 	Fabric     string
 	Roles      []string    // nil means all the issuer's rights there
 	Attributes value.Value // an object, or null
-	Origin     string      // the revocations and token issuer that the ticket depends on; not encoded, so that renewal keeps Identity.Bearer
+	// Origin names the revocations and the token issuer that the ticket depends on. String omits it, so that a renewed ticket
+	// identifies the same caller (Identity.Bearer).
+	Origin string
 
 	omitted []string // roles that an end user has left out of a derived ticket; their denials still apply
 }
@@ -71,8 +73,8 @@ func parseScope(text string) (Scope, error) {
 }
 
 // Delegate signs a ticket for a fabric: a bearer token with a subset of its issuer's rights
-// there. The ticket expires after life, or with the credential that issued it. local is as
-// for Authenticate.
+// there. The ticket expires after life, or with the credential that issued it. local means that the client is on this machine
+// and is not a web page of another site; see Authenticate.
 func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scope, life time.Duration) (text string, expires time.Time, err error) {
 	id, err := a.Authenticate(ctx, header, local)
 	if err != nil {

@@ -17,7 +17,7 @@ type claims struct {
 	Username string `json:"username"`
 	KeyID    string `json:"keyid,omitempty"`  // set if the token was issued for an API key
 	Scope    string `json:"scope,omitempty"`  // set in a ticket for a fabric; see Scope
-	Origin   string `json:"origin,omitempty"` // see Identity
+	Origin   string `json:"origin,omitempty"` // the revocations and the token issuer that a ticket depends on
 	// Epoch binds the token to the current password or key; see epoch.
 	Epoch string `json:"epoch"`
 	jwt.RegisteredClaims
@@ -106,7 +106,7 @@ func (s signer) current(c *claims) (Identity, error) {
 	if err != nil || k == nil {
 		return Identity{}, cmp.Or(err, fmt.Errorf("%w: the API key was removed", ErrUnauthorized))
 	}
-	// A key can have restrictions of its own. A monitoring key may only read metrics.
+	// A key can have roles or grants of its own (k.held). A monitoring key may only read metrics.
 	id.Less, id.Monitor = id.Less || k.held.limited(), k.monitor
 	return id, nil
 }

@@ -33,7 +33,8 @@ type ticket struct {
 
 // Ticket exchanges an Authorization header for a text that can appear in a URL, where a
 // browser cannot send headers. The ticket names its purpose and can be redeemed at any
-// location for TicketLife. local is as for Authenticate.
+// location for TicketLife. local means that the client is on this machine and is not a web page of
+// another site; see Authenticate.
 func (a *Access) Ticket(ctx context.Context, header string, local bool, purpose string) (string, error) {
 	id, err := a.Authenticate(ctx, header, local)
 	if err != nil {

@@ -15,7 +15,8 @@ func (t *transaction) Target(c *rows.Collection, key string) {
 	}
 }
 
-// Confirm implements rows.Transaction. It runs before an error is reported, and fails if that error may stem from data that is stale or not yet durable.
-func (t *transaction) Confirm(ctx context.Context, turn rows.Turn) error {
-	return t.redactError(t.inner.Confirm(ctx, turn))
+// Confirm implements rows.Transaction. It runs before an error is reported, and fails if that error may stem from data that is
+// stale or not yet durable. cpuSlot is the caller's share of the processor, which is released while Confirm waits.
+func (t *transaction) Confirm(ctx context.Context, cpuSlot rows.Turn) error {
+	return t.redactError(t.inner.Confirm(ctx, cpuSlot))
 }

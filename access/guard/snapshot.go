@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// snapshot filters a snapshot by a caller's rights: it hides the collections, documents and fields that the caller may not read.
+// snapshot filters a read view by a caller's rights: it hides the collections, documents and fields that the caller may not read.
 type snapshot struct {
 	inner     rows.Snapshot
 	rights    *policy.Rights

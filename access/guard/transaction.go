@@ -199,8 +199,8 @@ func RedactError(err error) error {
 	if !errors.As(err, &e) {
 		return err
 	}
-	if e.Code == fabric.RightsUnreachable { // the copy keeps the cause, which tells whether a location is known to be unreachable
-		out := *e
+	if e.Code == fabric.RightsUnreachable { // these "rights" are a bounded counter's escrow share at another location
+		out := *e // the copy keeps the cause, which records whether that location is known to be unreachable
 		out.Message = "nothing was written: a location that decides about a counter did not answer"
 		return &out
 	}

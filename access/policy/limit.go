@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Limit withdraws rights for reasons that depend on the data, and so can change during a
-// request. Its functions must be safe for concurrent use.
+// Limit withdraws rights that roles have granted, for reasons that depend on the data and so can change during a request. Its
+// functions must be safe for concurrent use.
 type Limit struct {
 	// Withdrawn returns the rights to a collection that the caller loses regardless of its roles.
 	Withdrawn func(collection string) Right
@@ -43,7 +43,8 @@ func (l *Limit) apply(name string, c *Collection) *Collection {
 	return &out
 }
 
-// hideCopies makes each role that hides a field, or a part of it, hide its copies too.
+// hideCopies makes each role that hides a field, or a part of it, hide its copies too. c.reads has one entry for each role that
+// may read the collection, and c.everHidden is computed from those entries.
 func hideCopies(c *Collection, copies map[string][]string) *Collection {
 	if len(copies) == 0 || c.reads == nil {
 		return c

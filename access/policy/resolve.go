@@ -31,7 +31,7 @@ type Resolved struct {
 	rights  *Rights
 	streams *Resolved         // for Rights.streams, the separate rights to streams; nil if streams have the rights of collections
 	digests map[string]string // the hash of each membership's value, by ID
-	shape   string            // the IDs that have values
+	shape   string            // the IDs that have values; part of the key of cached query plans (Rights.Shape)
 	digest  string            // the concatenation of digests
 	topics  string            // a digest of the topic grants
 }
@@ -49,16 +49,16 @@ func newResolveInputs(roles []Role, attributes value.Value) *resolveInputs {
 	if len(byID) == 0 {
 		return nil
 	}
-	u := &resolveInputs{roles: roles, attributes: attributes.Clone()}
+	inputs := &resolveInputs{roles: roles, attributes: attributes.Clone()}
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		u.memberships = append(u.memberships, byID[id])
-		u.key += " " + id
+		inputs.memberships = append(inputs.memberships, byID[id])
+		inputs.key += " " + id
 		for _, t := range byID[id].Where {
-			u.key += " " + string(value.AppendJSON(nil, t.Value))
+			inputs.key += " " + string(value.AppendJSON(nil, t.Value))
 		}
 	}
-	u.key += topicAttributes(roles, attributes)
-	return u
+	inputs.key += topicAttributes(roles, attributes)
+	return inputs
 }
 
 // topicAttributes encodes the attributes used by roles that have both memberships and MQTT topic patterns. The fingerprint can
