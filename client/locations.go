@@ -263,7 +263,7 @@ func mayHaveHappened(err error) bool {
 
 // boundTo returns a client that calls only one location, for state that exists only there.
 func (c *Client) boundTo(address string) *Client {
-	if !slices.Contains(c.locations.list, address) { // a member of a region
+	if !slices.Contains(c.locations.list, address) { // the address comes from the routing table of a region (geo-partition)
 		other := *c
 		other.locations, other.bound = &locations{list: []string{address}, pinned: map[string]string{}}, ""
 		return &other
@@ -284,7 +284,8 @@ func (c *Client) single(what string) error {
 	return fmt.Errorf("%s changes the location that receives it, and the client has %d: give the URL of a single location", what, len(c.locations.list))
 }
 
-// answerTimeout is how long the call waits for its reply to begin, or zero for no limit.
+// answerTimeout is how long the call waits for its reply to begin, or zero for no limit. k.long marks a read that may take as
+// long as a query.
 func (k *call) answerTimeout(c *Client) time.Duration {
 	if len(c.locations.list) == 1 || c.bound != "" || !k.reads() || k.long {
 		return 0

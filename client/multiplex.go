@@ -69,6 +69,8 @@ func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 	return response, nil
 }
 
+// mayMultiplex reports whether the call can share a connection. It cannot if its path is outside the fabric's API (absolute), or
+// if it has no credentials, reports upload progress or has headers of its own.
 func (a attempt) mayMultiplex() bool {
 	return a.client.multiplexed != nil && !a.absolute && !a.anonymous && a.progress == nil && len(a.header) == 0 && multiplex.Eligible(a.method, a.path)
 }

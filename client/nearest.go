@@ -49,7 +49,7 @@ func (c *Client) Nearest(ctx context.Context, to *Position) ([]NearLocation, err
 		return nil, err
 	}
 	for i := range out.Result {
-		if l := &out.Result[i]; l.Local { // the address that has just worked
+		if l := &out.Result[i]; l.Local { // use the address at which the call has just succeeded
 			l.URL = k.at
 		}
 	}

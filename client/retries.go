@@ -14,7 +14,7 @@ const (
 	numRightsUnreachable = 30029 // a location with the escrow share that a bounded counter needs
 )
 
-// reportsOutage reports whether a refusal is due to a network partition. A partition usually outlasts all retries, so only
+// reportsOutage reports whether an error is due to a network partition. A partition usually outlasts all retries, so only
 // a caller that has set a deadline waits for its end.
 func reportsOutage(err error) bool {
 	var busy *busyError
@@ -41,8 +41,9 @@ func keepDoubt(earlier, last error) error {
 	return cmp.Or(earlier, last)
 }
 
-// pauseBeforeRetry waits between two tries of a call, and leaves the rest of Config.Deadline to the next one. It returns false, at once if
-// possible, when that try would begin after Config.Deadline or after the end of the context.
+// pauseBeforeRetry waits between two attempts of a call. It records in k.spent how much of Config.Deadline is used up, so that the
+// next attempt gets the rest. It returns false, at once if possible, when that attempt would begin after Config.Deadline or after
+// the end of the context.
 func (c *Client) pauseBeforeRetry(ctx context.Context, k *call, pause time.Duration) bool {
 	if end, ok := ctx.Deadline(); ok && end.UnixMilli()-c.machine.Clock.WallMs() <= pause.Milliseconds() {
 		return false

@@ -20,6 +20,7 @@ const (
 	timeCountBits      = 16 // a time is milliseconds followed by a logical counter
 )
 
+// tokenRow is one entry of a fabric's version vector. A token lists the rows of a fabric in one or more sections.
 type tokenRow struct{ fabric, origin, time uint64 }
 
 // mergeTokens returns fewer tokens with the same meaning. Those that it cannot read stay as they are.

@@ -12,7 +12,7 @@ import (
 // Subjects moves data subjects between regions, and erases them. A subject is a person together with their rows. Its name is
 // the REGION:ID prefix of those rows' keys, such as eu:ana, so a move renames it.
 type Subjects struct {
-	// Client must be set. Its calls go to a member of the subject's region.
+	// Client must be set. Its calls go to a member of the subject's region, that is, a location that stores the region.
 	Client *Client
 	// OnMove and OnReceipt, if set, receive progress updates while Move or AwaitErasure waits.
 	OnMove    func(MoveProgress)

@@ -9,7 +9,7 @@ import (
 // FunctionTrial is the result of a dry run of a function, which writes nothing and sends no request.
 type FunctionTrial struct {
 	Result  any           `json:"result,omitempty"`
-	Error   string        `json:"error"` // why the function failed, with the place in the code; empty when it did not
+	Error   string        `json:"error"` // why the function failed, with the position in the code; empty when it did not
 	Logs    []FunctionLog `json:"logs"`  // each has a level and a text
 	Writes  []TriedWrite  `json:"writes"`
 	Omitted int           `json:"omitted"` // the number of writes left out of Writes to limit its size

@@ -18,7 +18,7 @@ type Why struct {
 
 // SourceWrite is a write that produced fields of the current document.
 type SourceWrite struct {
-	Stamp    string     `json:"stamp"`
+	Stamp    string     `json:"stamp"` // the hybrid logical timestamp of the write
 	At       string     `json:"at"`
 	Location string     `json:"location"`
 	Paths    [][]string `json:"paths"` // an empty path stands for the whole document
