@@ -11,15 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// applicationVerb is a method of apply.Application, which manages the declarative definition of a fabric. Its result is the reply.
-type applicationVerb[T any] func(*apply.Application, context.Context) (T, error)
+// applicationMethod is a method of apply.Application, which manages the declarative definition of a fabric. Its result is the reply.
+type applicationMethod[T any] func(*apply.Application, context.Context) (T, error)
 
-func (verb applicationVerb[T]) serve(q *request) error {
+func (method applicationMethod[T]) serve(q *request) error {
 	a, err := apply.Of(q.server.service, &q.api)
 	if err != nil {
 		return err
 	}
-	result, err := verb(a, q.ctx)
+	result, err := method(a, q.ctx)
 	if err != nil {
 		return err
 	}
@@ -34,10 +34,10 @@ func (verb applicationVerb[T]) serve(q *request) error {
 	return q.result(http.StatusOK, v)
 }
 
-// definitionVerb is an applicationVerb that takes a definition from the body.
-type definitionVerb[T any] func(*apply.Application, context.Context, apply.Request) (T, error)
+// definitionMethod is an applicationMethod that takes a definition from the body.
+type definitionMethod[T any] func(*apply.Application, context.Context, apply.Request) (T, error)
 
-func (verb definitionVerb[T]) serve(q *request) error {
+func (method definitionMethod[T]) serve(q *request) error {
 	body, err := q.json()
 	if err != nil {
 		return err
@@ -60,12 +60,12 @@ func (verb definitionVerb[T]) serve(q *request) error {
 	if f.err != nil {
 		return f.err
 	}
-	return applicationVerb[T](func(a *apply.Application, ctx context.Context) (T, error) { return verb(a, ctx, r) }).serve(q)
+	return applicationMethod[T](func(a *apply.Application, ctx context.Context) (T, error) { return method(a, ctx, r) }).serve(q)
 }
 
 var (
-	getApplication   = applicationVerb[apply.Status]((*apply.Application).Status)
-	pullApplication  = applicationVerb[*definition.Definition]((*apply.Application).Pull)
-	diffApplication  = definitionVerb[apply.Difference]((*apply.Application).Diff)
-	applyApplication = definitionVerb[apply.Result]((*apply.Application).Apply)
+	getApplication   = applicationMethod[apply.Status]((*apply.Application).Status)
+	pullApplication  = applicationMethod[*definition.Definition]((*apply.Application).Pull)
+	diffApplication  = definitionMethod[apply.Difference]((*apply.Application).Diff)
+	applyApplication = definitionMethod[apply.Result]((*apply.Application).Apply)
 )

@@ -10,7 +10,8 @@ import (
 )
 
 // defaultDeadline returns the context of a request whose caller has set no deadline. Operations with long phases get a deadline
-// that can be suspended (package deadline); all others get a plain timeout.
+// that can be suspended (package deadline); all others get a plain timeout. FailFast makes the request fail early if it needs a
+// location that is known to be unreachable.
 func (q *request) defaultDeadline(d time.Duration) (ctx context.Context, cancel context.CancelFunc) {
 	if q.operation != nil && (scansCollection(q.operation.ID) || createsShards(q.operation.ID)) {
 		ctx, cancel = deadline.After(q.hr.Context(), q.server.clock, d)
@@ -28,7 +29,7 @@ func (q *request) detach() context.Context {
 	}
 	end, _ := q.ctx.Deadline() // request.context always sets one
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(q.ctx), end)
-	if q.dispatch != nil {
+	if q.dispatch != nil { // the location has several machines, so a move of the fabric must be able to cancel the new context
 		q.dispatch.cancelDetached.Store(&cancel)
 	}
 	if q.ctx.Err() != nil { // this also covers a dispatch.abort that ran before cancelDetached was set

@@ -26,7 +26,7 @@ func (s *Server) MayAnswer(hr *http.Request) bool {
 	viaOwner := routing.IsViaOwner(hr.Context())
 	q := request{hr: hr, query: query(hr.URL.RawQuery)}
 	switch {
-	case s.starting.Load() || s.streams.Err() != nil: // starting or shutting down
+	case s.starting.Load() || s.streams.Err() != nil: // starting, or shutting down, which cancels the context s.streams
 		return false
 	case q.header(relayHeader) != "": // the owner passes on a request that another location has forwarded
 		return viaOwner
@@ -135,13 +135,13 @@ func (d *dispatch) attempt() {
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil {
-		if q.whole && d.body == nil { // the attempt has read the body to find the region
+		if q.whole && d.body == nil { // the attempt has read the whole body to find the region (geo-partition) of its rows
 			d.saveBodyForReplay(q.body)
 		}
 		d.rewind()
 	}
 	if d.detour != nil && q.redeemed != "" && q.path.at(0) == "_ws" && q.query.get("otp") != "" {
-		d.replaceOneTimePassword(q.redeemed)
+		d.replaceOneTimePassword(q.redeemed) // redeemed is the Authorization header that the password was exchanged for
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // endUserRequest is a request about the credentials of end users, who have tokens but no user record: trusted token issuers, and revocations.
 type endUserRequest struct {
 	*request
-	verbs api.EndUsers
+	endUsers api.EndUsers
 }
 
 func forEndUsers(handler func(endUserRequest) error) func(*request) error {
@@ -30,7 +30,7 @@ func issuerValue(name string, d api.Issuer) value.Value {
 }
 
 func (q endUserRequest) listIssuers() error {
-	all, err := q.verbs.Issuers()
+	all, err := q.endUsers.Issuers()
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (q endUserRequest) listIssuers() error {
 }
 
 func (q endUserRequest) getIssuer() error {
-	d, err := q.verbs.Issuer(q.path.at(1))
+	d, err := q.endUsers.Issuer(q.path.at(1))
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (q endUserRequest) setIssuer() error {
 	if given.Name != "" && given.Name != name {
 		return api.Fail(api.BadParameter, "the body has another name than the path: leave it out")
 	}
-	stored, warning, err := q.verbs.SetIssuer(q.ctx, name, given.Issuer)
+	stored, warning, err := q.endUsers.SetIssuer(q.ctx, name, given.Issuer)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (q endUserRequest) setIssuer() error {
 }
 
 func (q endUserRequest) dropIssuer() error {
-	if err := q.verbs.DropIssuer(q.ctx, q.path.at(1)); err != nil {
+	if err := q.endUsers.DropIssuer(q.ctx, q.path.at(1)); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))
@@ -89,7 +89,7 @@ func (q endUserRequest) revokeTickets() error {
 	if f.err != nil {
 		return f.err
 	}
-	if err := q.verbs.Revoke(q.ctx, subject); err != nil {
+	if err := q.endUsers.Revoke(q.ctx, subject); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))

@@ -71,7 +71,7 @@ func (e *fileExport) send(rows spread.Rows) error {
 	if q.header("Selvedge-Deadline") == "" {
 		deadline = context.Background()
 	}
-	// The flow streams the reply. It calls inTime before the first byte, which disarms the deadline.
+	// A flow is a reply that is sent while it is produced. It calls inTime before the first byte, which disarms the deadline.
 	f := &flow{q: q, ctx: ctx, media: []string{e.contentType}, control: http.NewResponseController(q.w), inTime: context.AfterFunc(deadline, cancel)}
 	defer f.end()
 	q.out = q.out[:0]
@@ -90,7 +90,7 @@ func (e *fileExport) send(rows spread.Rows) error {
 	return err
 }
 
-// flowWriter writes a flow (a reply that is sent while it is produced) in chunks.
+// flowWriter buffers writes, and sends them to a flow in chunks.
 type flowWriter struct{ *flow }
 
 // Write implements io.Writer.

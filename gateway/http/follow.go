@@ -109,7 +109,7 @@ func (f *follower[M]) renewWait() {
 
 // sendEvents replies with server-sent events: first q.out, and then each result of appendNext.
 func (q *request) sendEvents(ctx context.Context, appendNext func(dst []byte) ([]byte, error)) error {
-	q.stream = true
+	q.stream = true // a long-lived request does not count in the latency metrics
 	control := http.NewResponseController(q.w)
 	_ = control.SetReadDeadline(time.Time{}) // a feed outlives the timeout for reading a request
 	defer func() { _ = control.SetWriteDeadline(time.Time{}) }()

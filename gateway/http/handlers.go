@@ -91,7 +91,7 @@ var handlers = map[string]func(*request) error{
 	"createRegion":             forRegionAdmin(regionAdminRequest.createRegion),
 	"updateRegion":             forRegionAdmin(regionAdminRequest.updateRegion),
 	"dropRegion":               forRegionAdmin(regionAdminRequest.dropRegion),
-	"moveSubject":              forSubjects(subjectRequest.moveSubject),
+	"moveSubject":              forSubjects(subjectRequest.moveSubject), // a data subject, as in the GDPR
 	"eraseSubject":             forSubjects(subjectRequest.eraseSubject),
 	"listErasures":             forSubjects(subjectRequest.listErasures),
 	"setFabricLocations":       (*request).setFabricLocations,
@@ -106,10 +106,10 @@ var handlers = map[string]func(*request) error{
 	"getCollectionProperties":  (*request).getCollection,
 	"setCollectionProperties":  (*request).setCollectionProperties,
 	"countDocuments":           (*request).countDocuments,
-	"getCollectionFigures":     (*request).getCollectionFigures,
+	"getCollectionFigures":     (*request).getCollectionFigures, // statistics
 	"getCollectionMetadata":    (*request).getCollectionMetadata,
 	"setCollectionMetadata":    (*request).setCollectionMetadata,
-	"listUnplacedRows":         forUnplaced(unplacedRequest.list),
+	"listUnplacedRows":         forUnplaced(unplacedRequest.list), // rows of a geo-partitioned collection that are in no region
 	"removeUnplacedRows":       forUnplaced(unplacedRequest.remove),
 	"getHomes":                 (*request).getHomes, // the owning locations of strongly consistent documents
 	"truncateCollection":       (*request).truncateCollection,
@@ -245,7 +245,7 @@ var handlers = map[string]func(*request) error{
 	"forgetJobs":               (*request).forgetJobs,
 	"forgetExpiredJobs":        (*request).forgetExpiredJobs,
 	"forgetJob":                (*request).forgetJob,
-	"useLaterParts":            (*request).comesLater,
+	"useLaterParts":            (*request).comesLater, // the error for features that this version lacks
 	"createStreamPassword":     (*request).createStreamPassword,
 	"listStreams":              (*request).listStreams,
 	"createStream":             (*request).createStream,
@@ -277,7 +277,7 @@ var handlers = map[string]func(*request) error{
 	"getSite":                  func(q *request) error { return q.server.sites.list(q) },
 	"putSite":                  func(q *request) error { return q.server.sites.put(q) },
 	"dropSite":                 func(q *request) error { return q.server.sites.drop(q) },
-	"getSubjectLimits":         func(q *request) error { return q.server.subjects.get(q) },
+	"getSubjectLimits":         func(q *request) error { return q.server.subjects.get(q) }, // the rate limits of end users
 	"setSubjectLimits":         func(q *request) error { return q.server.subjects.put(q) },
 	"startJob":                 (*request).startJob,
 	"listGraphs":               (*request).listGraphs,

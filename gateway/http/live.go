@@ -51,7 +51,8 @@ func (q *request) followQueryBySocket() error {
 	})
 }
 
-// openLiveQuery opens the query in the body, or else the one in the URL.
+// openLiveQuery opens the query in the body, or else the one in the URL. The returned follower reads its messages, and rechecks the
+// caller's access. Its method next reports false when a heartbeat is due.
 func (q *request) openLiveQuery() (*follower[api.LiveMessage], context.CancelFunc, error) {
 	var body value.Value
 	if q.hr.Method == "POST" {

@@ -8,10 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/api"
 )
 
-// longPoll runs verb, a service call that may block for the number of seconds in the query parameter "wait". The request's
+// longPoll runs poll, a service call that may block for the number of seconds in the query parameter "wait". The request's
 // deadline is extended by that time. The wait ends early at shutdown, if the credential is revoked, or if the caller's
 // permissions change. After an error the handler must not send the call's result.
-func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) error) error {
+func (q *request) longPoll(poll func(ctx context.Context, wait time.Duration) error) error {
 	seconds, err := q.query.number("wait", 0, 0, 60)
 	if err != nil {
 		return err
@@ -28,10 +28,10 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	// read at another location could miss them.
 	defer func() { q.call.Observe(q.call.Fabric.Seen()) }()
 	if wait == 0 {
-		return verb(ctx, 0)
+		return poll(ctx, 0)
 	}
 	if visit := q.api.Visit; visit != nil {
-		// The poll also ends when this machine drains its requests to the fabric.
+		// visit registers the request with this machine, so that the poll also ends when the fabric moves to another machine.
 		defer context.AfterFunc(visit.MarkLongLived(), cancel)()
 	}
 	var refusal error
@@ -44,13 +44,13 @@ func (q *request) longPoll(verb func(ctx context.Context, wait time.Duration) er
 	err = func() error {
 		defer watcher.Wait()
 		defer cancel()
-		return verb(ctx, wait)
+		return poll(ctx, wait)
 	}()
 	switch {
 	case refusal != nil:
 		return refusal
 	case err != nil && q.api.Visit.Drained() && api.AsError(err).Code == api.DeadlineExceeded:
-		// The fabric (database) is moving to another machine. The result is empty, as after a shorter wait.
+		// The fabric is moving. The result is empty, as after a shorter wait.
 	case err != nil:
 		return err
 	}

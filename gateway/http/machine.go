@@ -25,7 +25,7 @@ func (q *request) getVersion() error {
 	}
 	out := []value.Member{str("server", api.ServerName), str("version", q.server.service.Version()), str("license", "apache-2.0")}
 	if details {
-		out = append(out, member("details", value.Object(str("product", "selvedge"), str("location", q.server.region[0]))))
+		out = append(out, member("details", value.Object(str("product", "selvedge"), str("location", q.server.region[0])))) // region[0] is this location's name
 	}
 	return q.plain(http.StatusOK, value.Object(out...))
 }
@@ -85,6 +85,7 @@ func (q *request) getTenantDatacenters() error {
 	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacentersValue()))))
 }
 
+// setSpotDatacenter always fails with NotAvailable. Clients written for another service use it to choose a single writing location.
 func (q *request) setSpotDatacenter() error {
 	return later("there are no spot locations: declare a strong collection to give its documents one writing location")
 }
@@ -153,7 +154,7 @@ func (q *request) getMetrics() error {
 	if id := q.call.Identity; id.Monitor { // a monitoring credential sees the same metrics as its tenant's root user
 		viewer = &api.Call{Identity: id.TenantRoot(), Tenant: id.Tenant}
 	}
-	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, viewer)
+	fabrics, all, err := q.server.service.FabricsSeen(q.ctx, viewer) // all is true unless the caller is limited to some fabrics
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ func NewProxy(dial func(context.Context) (net.Conn, error)) *Proxy {
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.
 func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http.Header) (err error) {
 	var connected atomic.Bool
-	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset tells the client of truncation
+	var unframed net.Conn // set for an HTTP/1.0 reply without a length, where only a TCP reset can signal truncation
 	control := http.NewResponseController(w)
 	body := &proxiedBody{body: hr.Body, control: control, clock: p.clock}
 	defer body.end()
@@ -63,7 +63,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, hr *http.Request, additional http
 			}
 		},
 		ModifyResponse: func(reply *http.Response) error {
-			if !hr.ProtoAtLeast(1, 1) && reply.ContentLength < 0 { // see flow.push
+			if !hr.ProtoAtLeast(1, 1) && reply.ContentLength < 0 { // a reset at close shows the client that the reply is incomplete
 				unframed, _ = hr.Context().Value(connKey{}).(net.Conn)
 				listen.SetResetOnClose(unframed, true)
 			}

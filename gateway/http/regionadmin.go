@@ -13,7 +13,7 @@ import (
 // regionAdminRequest is a request that lists or changes regions: the child databases for rows that only some locations may store.
 type regionAdminRequest struct {
 	*request
-	verbs api.Regions
+	regions api.Regions
 }
 
 func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error {
@@ -27,11 +27,11 @@ func forRegionAdmin(handler func(regionAdminRequest) error) func(*request) error
 func (q regionAdminRequest) regionValue(r *regional.Info) value.Value {
 	text := func(s *string) value.Value { return value.String(*s) }
 	return value.Object(str("name", r.Name), member("locations", each(r.Locations, text)), str("outside", string(r.Outside)),
-		member("public", each(q.verbs.PublicFields(r), text)), member("urls", each(q.verbs.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
+		member("public", each(q.regions.PublicFields(r), text)), member("urls", each(q.regions.URLs(r.Name), text)), member("member", value.Bool(r.Member)))
 }
 
 func (q regionAdminRequest) sendRegion(status int, name string) error {
-	info, err := q.verbs.Get(name)
+	info, err := q.regions.Get(name)
 	if err != nil {
 		return err
 	}
@@ -57,11 +57,11 @@ func (q regionAdminRequest) readSettings() (name string, _ regional.Change, err 
 
 // listRegions answers with the regions and the placements: the rules that assign the rows of each collection or stream to regions.
 func (q regionAdminRequest) listRegions() error {
-	placements, err := json.Marshal(q.verbs.Placements())
+	placements, err := json.Marshal(q.regions.Placements())
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", each(q.verbs.List(), q.regionValue)), member("placements", value.Lazy(placements)))
+	return q.ok(http.StatusOK, member("result", each(q.regions.List(), q.regionValue)), member("placements", value.Lazy(placements)))
 }
 
 func (q regionAdminRequest) getRegion() error { return q.sendRegion(http.StatusOK, q.path.at(1)) }
@@ -69,7 +69,7 @@ func (q regionAdminRequest) getRegion() error { return q.sendRegion(http.StatusO
 func (q regionAdminRequest) createRegion() error {
 	name, settings, err := q.readSettings()
 	if err == nil {
-		err = q.verbs.Create(q.ctx, name, settings)
+		err = q.regions.Create(q.ctx, name, settings)
 	}
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (q regionAdminRequest) updateRegion() error {
 	if name != "" && name != q.path.at(1) {
 		return api.Fail(api.BadParameter, "a region cannot be renamed, because its keys begin with its name")
 	}
-	if err := q.verbs.Update(q.ctx, q.path.at(1), change); err != nil {
+	if err := q.regions.Update(q.ctx, q.path.at(1), change); err != nil {
 		return err
 	}
 	return q.getRegion()
@@ -94,7 +94,7 @@ func (q regionAdminRequest) updateRegion() error {
 func (q regionAdminRequest) dropRegion() error {
 	force, err := q.query.flag("force", false)
 	if err == nil {
-		err = q.verbs.Drop(q.ctx, q.path.at(1), force)
+		err = q.regions.Drop(q.ctx, q.path.at(1), force)
 	}
 	if err != nil {
 		return err

@@ -56,8 +56,8 @@ func (q *request) enterRoom() error {
 	if err != nil {
 		return err
 	}
-	verbs := rooms.Of(q.server.service)
-	guest, err := verbs.Enter(&q.call, q.path.at(1), q.path.at(3), data)
+	roomService := rooms.Of(q.server.service)
+	guest, err := roomService.Enter(&q.call, q.path.at(1), q.path.at(3), data)
 	if err != nil {
 		return err
 	}
@@ -118,16 +118,16 @@ func (q *request) handleRoomFrame(ctx context.Context, guest rooms.Guest, text [
 	if !hasMessage && !hasData {
 		return api.Fail(api.BadParameter, "want an object with message or data")
 	}
-	verbs := rooms.Of(q.server.service)
+	roomService := rooms.Of(q.server.service)
 	return q.socketWrite(ctx, func(_ context.Context, r *api.Request) error {
 		if hasData {
-			if err := verbs.SetGuestData(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
+			if err := roomService.SetGuestData(r.Call, q.path.at(1), q.path.at(3), guest, data); err != nil || !hasMessage {
 				return err
 			}
 		}
 		// The broadcast is authorized and audited as an operation of its own.
 		return r.DoNested(operation.Find("sayInRoom"), q.path.at(1), func() error {
-			return verbs.Broadcast(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
+			return roomService.Broadcast(r.Call, q.path.at(1), q.path.at(3), guest.ID, message)
 		})
 	})
 }

@@ -12,8 +12,8 @@ import (
 
 // siteHandler serves and deploys sites. A site is the static files of one fabric (database).
 type siteHandler struct {
-	verbs  *api.Sites
-	domain string // each site has its own host below this domain; empty if sites are served by path only
+	service *api.Sites
+	domain  string // each site has its own host below this domain; empty if sites are served by path only
 }
 
 // address returns the static file that a request asks for, or false if the request is not for a site. A site's own host serves
@@ -46,7 +46,7 @@ func (h *siteHandler) serveFile(q *request) error {
 	}
 	// Another location may not know the host, and would mistake the path for an API path.
 	q.envelope.Routing = api.Routing{Forwarded: q.relay != nil, Forwardable: q.relay == nil && !a.OwnOrigin}
-	current, err := h.verbs.Visit(q.ctx, &q.api, a)
+	current, err := h.service.Visit(q.ctx, &q.api, a)
 	if err != nil {
 		return err
 	}
@@ -64,14 +64,14 @@ type siteDownload struct{ answered }
 
 // Write implements io.Writer. After an error the client notices that the body is shorter than its Content-Length.
 func (d *siteDownload) Write(b []byte) (int, error) {
-	if err := d.q.server.sites.verbs.CheckDownload(&d.q.call); err != nil {
+	if err := d.q.server.sites.service.CheckDownload(&d.q.call); err != nil {
 		return 0, err
 	}
 	return d.answered.Write(b)
 }
 
 func (h *siteHandler) list(q *request) error {
-	manifest, err := h.verbs.List(q.ctx, &q.call)
+	manifest, err := h.service.List(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
@@ -100,14 +100,14 @@ func (h *siteHandler) put(q *request) error {
 	if err := q.restartDeadline(); err != nil { // decoding a large site is part of its upload
 		return err
 	}
-	if err := h.verbs.Put(q.ctx, &q.call, files); err != nil {
+	if err := h.service.Put(q.ctx, &q.call, files); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Object(str("path", site.Prefix+q.call.Tenant+"/"+q.call.FabricName+"/"), member("files", value.Int(int64(len(files))))))
 }
 
 func (h *siteHandler) drop(q *request) error {
-	if err := h.verbs.Put(q.ctx, &q.call, nil); err != nil {
+	if err := h.service.Put(q.ctx, &q.call, nil); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))

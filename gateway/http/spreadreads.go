@@ -13,9 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// locateKey returns the region that stores a key. A region is a child database for rows that only some locations may store. The
-// handlers in this file scatter a read over a collection's regions, and merge the replies. The requests to the regions are
-// built from s.template, the client's request without its body.
+// The handlers in this file scatter a read over a collection's regions, and merge the replies. A region is a child database for rows
+// that only some locations may store. The requests to the regions are built from s.template, the client's request without its body.
+
+// locateKey returns the region that stores a key.
 func (s *spreadRequest) locateKey(key value.Value) (string, error) {
 	return s.rows.RegionOfKey(key.Str())
 }
@@ -56,7 +57,7 @@ func (s *spreadRequest) countDocuments() error {
 	if q.operation.ID != "getCollectionFigures" {
 		return q.collection(c, err, count)
 	}
-	sums, ok := total.Get("figures")
+	sums, ok := total.Get("figures")  // the API calls the statistics "figures"
 	if !ok || c.TimeSeries.IsNull() { // all regions have the same indexes
 		sums = figures(&c, countField(total), nil)
 	}
@@ -134,8 +135,8 @@ func (s *spreadRequest) exportCollection() error {
 	})
 }
 
-// withListing passes one page of the rows of all regions to send. It reads a region from a local snapshot if possible, and fetches it otherwise.
-// Fetched rows come from the operation's ordinary reply, so encode must produce the same form.
+// withListing passes one page of the rows of all regions to send. It reads a region from a local snapshot (read view) if possible,
+// and fetches it otherwise. Fetched rows come from the operation's ordinary reply, so encode must produce the same form.
 func (s *spreadRequest) withListing(page api.Page, encode func(*api.Document, []byte) []byte, send func(*spread.Listing) error) error {
 	q := s.q
 	if err := s.regions.AdmitAll(); err != nil { // each region's policy must let this location handle its rows

@@ -13,8 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// locator returns a function that finds the region of an item. A region is a child database for rows that only some locations
-// may store. The handlers in this file split a write by region, and merge the replies.
+// The handlers in this file split a write by region, and merge the replies. A region is a child database for rows that only some
+// locations may store.
+
+// locator returns a function that finds the region of an item.
 func (s *spreadRequest) locator(op api.Op) spread.Locator {
 	return func(item value.Value) (string, error) { return s.rows.RegionOfItem(op, item) }
 }
@@ -202,7 +204,7 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 		}
 	}
 	insert, write := spread.Request{Method: http.MethodPost, Path: "/document/" + name, Query: url.Values{}, Batch: r.Batch}, s.regions.WriteEach
-	// With overwriteMode=ignore, only the reply of transaction=all tells a skipped row from a new one.
+	// With overwriteMode=ignore, only the reply of transaction=all distinguishes a skipped row from a new one.
 	if r.OnDuplicate == "update" || r.OnDuplicate == "replace" || r.OnDuplicate == "ignore" && r.Complete {
 		insert.Query.Set("overwriteMode", r.OnDuplicate)
 	}

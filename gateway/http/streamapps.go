@@ -10,7 +10,6 @@ import (
 
 // streamAppValue describes a pipeline as a stream application, which is what clients
 // written for another service call it. Their "regions" are locations.
-
 func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	regions := p.Locations
 	if len(regions) == 0 {

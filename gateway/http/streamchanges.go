@@ -76,7 +76,7 @@ func (q *request) changesBySocket(collection, from string, err error) error {
 		return err
 	}
 	feed.ReportInserts(&q.call, collection)
-	f, stop := watch(q, &changeMessageSource{feed: feed})
+	f, stop := watch(q, &changeMessageSource{feed: feed}) // f reads the changes, and rechecks the caller's access while it does
 	defer stop()
 	return q.messagesBySocket(f)
 }

@@ -478,8 +478,8 @@ func (q *request) removeSubscriptions() error {
 	})
 }
 
-func (q *request) forEachSubscription(verb func(stream, name string) error) error {
-	if err := api.StreamsOf(q.server.service).ForEachSubscription(q.ctx, &q.call, q.path.at(2), verb); err != nil {
+func (q *request) forEachSubscription(apply func(stream, name string) error) error {
+	if err := api.StreamsOf(q.server.service).ForEachSubscription(q.ctx, &q.call, q.path.at(2), apply); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Bool(true))

@@ -184,7 +184,8 @@ func acknowledge(consumer *api.StreamConsumer, text []byte) error {
 	return nil
 }
 
-// deliver sends messages until the connection ends, which is not an error.
+// deliver sends the messages that f reads until the connection ends, which is not an error. f.next reports false when a heartbeat
+// is due. It fails if the caller has lost access, and also when the server stops or the fabric moves to another machine.
 func deliver(f *follower[api.StreamMessage], r *socketClient) error {
 	for {
 		got, err := f.next()

@@ -11,10 +11,10 @@ import (
 )
 
 // subjectLimitsHandler reads and sets the limits of a fabric's end users. A subject is the name of such a user in a token.
-type subjectLimitsHandler struct{ verbs api.SubjectLimits }
+type subjectLimitsHandler struct{ service api.SubjectLimits }
 
 func (h subjectLimitsHandler) get(q *request) error {
-	limits, err := h.verbs.Get(q.ctx, &q.call)
+	limits, err := h.service.Get(q.ctx, &q.call)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (h subjectLimitsHandler) put(q *request) error {
 			return api.Fail(api.BadParameter, "%s is not a limit: want %s", quote(m.Name), strings.Join(ratelimit.Names[:], ", "))
 		}
 	}
-	if err := h.verbs.Put(q.ctx, &q.call, limits); err != nil {
+	if err := h.service.Put(q.ctx, &q.call, limits); err != nil {
 		return err
 	}
 	return q.result(http.StatusOK, value.Object(limits.Members()...))

@@ -14,7 +14,7 @@ import (
 // in the region that the path names.
 type subjectRequest struct {
 	*request
-	verbs api.Subjects
+	subjects api.Subjects
 }
 
 func forSubjects(handler func(subjectRequest) error) func(*request) error {
@@ -53,7 +53,7 @@ func (q subjectRequest) moveSubject() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.sendProgress(q.verbs.Move(q.ctx, subject, to, id))
+	return q.sendProgress(q.subjects.Move(q.ctx, subject, to, id))
 }
 
 func (q subjectRequest) eraseSubject() error {
@@ -62,14 +62,14 @@ func (q subjectRequest) eraseSubject() error {
 	if f.err != nil {
 		return f.err
 	}
-	return q.sendProgress(q.verbs.Erase(q.ctx, subject, now))
+	return q.sendProgress(q.subjects.Erase(q.ctx, subject, now))
 }
 
 func (q subjectRequest) listErasures() error {
-	list, err := q.verbs.Erasures(q.ctx)
+	list, err := q.subjects.Erasures(q.ctx)
 	if err != nil {
 		return err
 	}
 	parent, _ := region.SplitFabric(q.call.FabricName)
-	return q.ok(http.StatusOK, str("tenant", q.call.Tenant), str("fabric", parent), str("region", q.verbs.Region), member("result", value.Array(list...)))
+	return q.ok(http.StatusOK, str("tenant", q.call.Tenant), str("fabric", parent), str("region", q.subjects.Region), member("result", value.Array(list...)))
 }

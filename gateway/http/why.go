@@ -34,7 +34,8 @@ func (q *request) restoreLost() error {
 	return q.send(http.StatusAccepted, q.out)
 }
 
-// whyMembers encodes the provenance of a document. "settled" lists the paths whose writes are older than the retained history.
+// whyMembers encodes the provenance of a document. "stamp" is the hybrid logical timestamp of a write, and "settled" lists the paths
+// whose writes are older than the retained history.
 func whyMembers(w *api.Why) []value.Member {
 	write := func(s *api.SourceWrite) value.Value {
 		return value.Object(str("stamp", s.Stamp), str("at", isoTime(s.At)), str("location", s.Location), member("paths", each(s.Paths, pathValue)))

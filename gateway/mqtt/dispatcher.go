@@ -121,6 +121,7 @@ func (d *dispatcher) dispatchFeed(f *feed) error {
 // match returns the one flight for all subscriptions of a feed that select a message, or nil.
 func (d *dispatcher) match(f *feed, m *message) (out *flight) {
 	for _, sub := range f.subscriptions {
+		// A message is early if it was published before the subscription began.
 		early := m.CopyBytes() == 0 && m.Batch() < f.Starts[sub.Filter] // a parked copy has no batch
 		if early || !d.selects(sub, f.stream.Name, m) {
 			continue
@@ -142,9 +143,13 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
 		return false
 	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
-		return false // a filter with a leading wildcard gets only the messages published over MQTT, which would be in the default stream if this stream did not exist
+		// The primary stream is the one that the filter's first level names, or else the default stream. From other streams, a filter with
+		// a leading wildcard gets only the messages published over MQTT, which would be in the default stream if theirs did not exist.
+		return false
 	case stream == DefaultStream && sub.primaryStream != DefaultStream && sub.Stream != DefaultStream && (!m.Tag.MQTT || m.Tag.Shadowed):
-		return false // the publisher may have lacked permission for the topic's own stream
+		// The publisher may have lacked permission for the topic's own stream. Shadowed means that the topic had such a stream, but
+		// the publisher could not see it, so the message went to the default stream.
+		return false
 	}
 	return n.mayReceive(stream, m.topic)
 }
@@ -231,22 +236,22 @@ func (d *dispatcher) dispatchShared() {
 }
 
 // addShared queues a message of a shared subscription. If an earlier connection already had it in flight, that flight is reused.
-func (d *dispatcher) addShared(from *membership, held *mqttstore.GroupMessage) {
-	if earlier := d.flights.resumed[held.Ref]; earlier != nil {
-		if delete(d.flights.resumed, held.Ref); earlier.done {
-			held.Done()
+func (d *dispatcher) addShared(from *membership, shared *mqttstore.GroupMessage) {
+	if earlier := d.flights.resumed[shared.Ref]; earlier != nil {
+		if delete(d.flights.resumed, shared.Ref); earlier.done {
+			shared.Done()
 		} else {
-			earlier.group = held
+			earlier.group = shared
 		}
 		return
 	}
-	m := newMessage(&held.Message, topicOf(from.stream.Name, string(held.Key)))
+	m := newMessage(&shared.Message, topicOf(from.stream.Name, string(shared.Key)))
 	if !d.selects(from.subscription, from.stream.Name, m) {
-		held.Done()
+		shared.Done()
 		return
 	}
-	held.Message = mqttstore.Message{} // a flight that is sent keeps no payload
-	f := &flight{message: m, group: held}
+	shared.Message = mqttstore.Message{} // a flight that is sent keeps no payload
+	f := &flight{message: m, group: shared}
 	d.applyOptions(from.subscription, f)
 	f.Shared = f.QoS == 1
 	if d.flights.add(f); f.QoS == 2 && d.persistent {

@@ -22,7 +22,7 @@
 //   - A shared subscription is a subscription of the stream, which consumers over HTTP can join. Its consumers form a group.
 //     If it was declared global, all locations share it.
 //   - A slow client has a bounded queue, and then reads from the store. Nothing is dropped.
-//   - Every publishing and every subscription checks the rights of the caller; a connection ends when they change.
+//   - Every PUBLISH and every SUBSCRIBE checks the rights of the caller; a connection ends when they change.
 //
 // # Machines
 //

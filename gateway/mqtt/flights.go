@@ -65,8 +65,8 @@ func (o *flights) restore(p *mqttstore.Progress) {
 	}
 }
 
-// snapshot returns the flights to store for a later connection. While connected, all count as sent, because any may be sent before a crash.
-func (o *flights) snapshot(connected bool) []mqttstore.Flight {
+// toStore returns the flights to store for a later connection. While connected, all count as sent, because any may be sent before a crash.
+func (o *flights) toStore(connected bool) []mqttstore.Flight {
 	out := make([]mqttstore.Flight, 0, len(o.byID))
 	for _, f := range o.list {
 		one := f.Flight
@@ -88,7 +88,8 @@ func (o *flights) track(f *flight) {
 	o.copyBytes += f.CopyBytes()
 }
 
-// maxCopyBytes limits the total size of flights that carry a copy of their message, because each commit of the session writes the copies.
+// maxCopyBytes limits the total size of flights that carry a copy of their message, because each commit of the session writes the
+// copies. A flight needs a copy if its message may outlive the stream's retention, as a delayed message can.
 const maxCopyBytes = 256 << 10
 
 func (o *flights) hasRoomForCopies() bool { return o.copyBytes < maxCopyBytes }

@@ -4,7 +4,7 @@ import "github.com/selvedge-db/selvedge/api/operation"
 
 // connectOperation describes a whole connection for authorization and metering. Any valid credential opens one; its packets are
 // authorised one by one. Class Streams means a long-lived request. Fabric and Data mean that it needs the fabric and its
-// contents.
+// contents. ByHeader means that it runs in the region (geo-partition) that the client names, if any.
 var connectOperation = operation.Spec{ID: "connectByMQTT", Right: operation.Authenticated, Scope: operation.OfNothing, Class: operation.Streams, Regional: operation.ByHeader,
 	Fabric: true, Data: true}
 

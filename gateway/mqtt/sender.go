@@ -210,7 +210,7 @@ func (s *sender) claimShared(list []*flight) error {
 
 // progress returns the delivery state to store. While the client is connected, all flights count as sent, because any may be sent before a crash.
 func (s *sender) progress(connected bool) *mqttstore.Progress {
-	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.snapshot(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
+	p := &mqttstore.Progress{LastID: s.flights.lastID, Flights: s.flights.toStore(connected), Deferred: s.sources.deferred, Scans: s.sources.scans}
 	for _, f := range s.sources.feeds {
 		p.Cursors = append(p.Cursors, f.Cursor)
 	}

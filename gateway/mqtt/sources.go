@@ -115,7 +115,7 @@ func (s *sources) attachAll(ctx context.Context) error {
 			return err
 		}
 	}
-	// While a snapshot is installed, streams can seem to be dropped. Their cursors must stay.
+	// While a state transfer replaces the fabric's data, streams can seem to be dropped. Their cursors must stay.
 	if slices.ContainsFunc(s.feeds, func(f *feed) bool { return f.stream.IsStale() }) {
 		return packets.ErrServerBusy
 	}
@@ -218,7 +218,7 @@ func (s *sources) attachFeed(ctx context.Context, sub *subscription, stream mqtt
 		return nil
 	}
 	if f.tail == nil {
-		stream.Renumber(&f.Cursor, &end) // adapts the cursor if a snapshot has renumbered the stream's batches
+		stream.Renumber(&f.Cursor, &end) // adapts the cursor if a state transfer has renumbered the stream's batches
 		s.session.hub.attachToTail(f, end)
 	}
 	if isNew {

@@ -9,8 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Item is the outcome of one item of a bulk request. The functions in this file split such a request into one Part per region
-// (a child database that only some locations hold), and merge the replies in the original order.
+// The functions in this file split a bulk request into one Part per region (a child database that only some locations hold), and
+// merge the replies in the original order.
+
+// Item is the outcome of one item of a bulk request.
 type Item struct {
 	Text []byte // its element of the reply
 	Err  *errcode.Error
@@ -124,7 +126,7 @@ func (c *Collection) WriteByRegion(ctx context.Context, r Request, items []value
 		return nil, err
 	}
 	for i := range parts {
-		if err := c.Admit(parts[i].Region); err != nil {
+		if err := c.Admit(parts[i].Region); err != nil { // the region's policy must let this location handle its rows
 			return nil, err
 		}
 	}

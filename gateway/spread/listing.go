@@ -27,7 +27,7 @@ type Listing struct {
 	Offset, Limit int     // a negative limit means all
 	Descending    bool
 	Keyless       bool            // the rows are points or messages
-	Snapshots     map[string]Rows // of the regions that this machine reads itself; the others are fetched in pages
+	Snapshots     map[string]Rows // read views of the regions that this machine stores; the others are fetched in pages
 }
 
 // Check detects in advance that a listing would fail partway through, because no error can be sent once the reply has begun.
