@@ -23,7 +23,8 @@ const areaTolerance = 1e-9
 // coversHalfGlobe reports whether a hole, which has one loop, encloses half of the globe or more.
 func coversHalfGlobe(hole ring) bool { return hole.loops[0].Area() > 2*math.Pi-areaTolerance }
 
-// isAmbiguous reports whether a loop has no smaller side: it encloses nothing, or half of the globe.
+// isAmbiguous reports whether a loop has no smaller side: it encloses nothing (an area below the constant smallest), or half of
+// the globe.
 func isAmbiguous(loop *s2.Loop) bool {
 	area := loop.Area()
 	return area < smallest || 4*math.Pi-area < smallest || math.Abs(area-2*math.Pi) < areaTolerance

@@ -6,6 +6,7 @@ import "github.com/selvedge-db/selvedge/query/exec"
 // It is called before Start returns, so the only concurrent users of the run are Kill and the listing of running queries. Both
 // go through withRun.
 func (x *Execution) recycle(run *exec.Run) {
+	// The run is not recycled if the request (x.r) is profiled or is part of a query over regions, or if the run has warnings.
 	if x.r.Options.Profile != 0 || x.r.Part != nil || len(run.Warnings()) > 0 {
 		return
 	}

@@ -40,8 +40,8 @@ func (r *Request) remote() Remote {
 }
 
 // Check parses the text, and resolves its names. The caller may change the result.
-func (r *Request) Check(ctx context.Context, in rows.Reader) (*check.Checked, error) {
-	checked, _, err := r.check(ctx, in, func(string) {})
+func (r *Request) Check(ctx context.Context, reader rows.Reader) (*check.Checked, error) {
+	checked, _, err := r.check(ctx, reader, func(string) {})
 	return checked, fault(r.Text, err) // fault converts err into a query error
 }
 

@@ -20,7 +20,7 @@ type analysis struct {
 	Config
 	constants
 	rowOf          map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
-	position       map[*ast.Variable]int              // grows with the place of a loop in the text; above 0
+	position       map[*ast.Variable]int              // orders the loops as in the query text; always positive
 	policies       map[string]region.Policy
 	names          map[string]bool // the variable names in use
 	nextVariableID int

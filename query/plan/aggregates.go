@@ -7,6 +7,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Rows flow through Plan.nodes from first to last. The nodes "above" a node are the later ones, which consume its rows.
+
 // countGroups replaces the INTO of a COLLECT by a count if only the length of each group is read. That requires an INTO
 // expression that can neither warn nor fail, and that no later COLLECT ... INTO captures the group (gathered).
 func (w rewriter) countGroups(p *Plan) bool {
@@ -48,7 +50,7 @@ func (w rewriter) minMaxIndex(p *Plan) bool {
 // filteredScan finds a collection scan that runs once, and the filters directly above it. They are p.nodes[first:end].
 func (w rewriter) filteredScan(p *Plan) (first, end int, ok bool) {
 	first = slices.IndexFunc(p.nodes, isLoop)
-	if first < 0 || !p.filtersNothing(first) {
+	if first < 0 || !p.filtersNothing(first) { // filtersNothing reports whether exactly one row reaches the node
 		return 0, 0, false
 	}
 	scan, ok := p.nodes[first].(*EnumerateCollection)

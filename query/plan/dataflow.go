@@ -110,7 +110,7 @@ func (d *dataflow) replace(list []Node, by map[*ast.Variable]ast.Expr) {
 	}
 }
 
-// needed counts, for each variable, how many places read it, in a plan and the plans within it.
+// needed counts, for each variable, how many times it is read in a plan and the plans within it.
 func (d *dataflow) needed(p *Plan) map[*ast.Variable]int {
 	out := map[*ast.Variable]int{}
 	d.countUses(p, out)
@@ -198,7 +198,7 @@ func (d *dataflow) steady(list ...ast.Expr) bool {
 			case *ast.Call:
 				f, known := fn.Lookup(x.Name)
 				switch {
-				case !known || slices.Contains(unmoved(), x.Name) || slices.Contains(unmoved(), f.Name):
+				case !known || slices.Contains(unmoved(), x.Name) || slices.Contains(unmoved(), f.Name): // such as SLEEP, FAIL and RAND
 					ok = false
 				case f.Reads:
 					ok = ok && !d.writes

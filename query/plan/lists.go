@@ -48,17 +48,17 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 }
 
 // repeatsArray reports whether the loop at node i can run several times over the same array.
-func (w rewriter) repeatsArray(p *Plan, i int, in ast.Expr) bool {
+func (w rewriter) repeatsArray(p *Plan, i int, array ast.Expr) bool {
 	var v *ast.Variable
-	switch in := in.(type) {
+	switch array := array.(type) {
 	case *ast.Ref:
-		v = in.Var
+		v = array.Var
 	case *ast.Param:
 	default:
 		return false
 	}
 	for _, n := range slices.Backward(p.nodes[:i]) {
-		if slices.Contains(sets(n), v) { // the array is assigned anew before each run of the loop
+		if slices.Contains(sets(n), v) { // n assigns the array, so each run of the loop may see another one
 			return false
 		}
 		if isLoop(n) {

@@ -23,7 +23,8 @@ func (l *lowering) optionValue(e ast.Expr) (value.Value, bool) {
 	return v, err == nil
 }
 
-// compute evaluates an expression of constants and bind parameters. Its warnings become those of the plan.
+// compute evaluates an expression of constants and bind parameters, within the memory limit of constant folding (foldedBytes). Its
+// warnings become those of the plan. The compiler's Shape describes the parameters and other slots that the expression needs.
 func (l *lowering) compute(e ast.Expr) (value.Value, error) {
 	compiler := closure.Compiler{Shape: &closure.Shape{}, Slot: func(*ast.Variable) int { return -1 }}
 	eval, err := compiler.Eval(e)
