@@ -85,7 +85,7 @@ type Codec interface {
 
 // Do is the request path of every gateway. It authenticates the caller, finds the fabric, authorises the operation, admits it under
 // the tenant's limits, runs the verb, waits for the durability that the caller asked for, and writes the audit log. If the fabric
-// is still being copied to this location, it forwards the request instead.
+// is still being copied to this location, or the request is for a region that only others hold, it forwards the request instead.
 func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
 	defer func() { r.Close(err) }()

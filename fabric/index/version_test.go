@@ -28,7 +28,7 @@ func TestCurrent(t *testing.T) {
 }
 
 // Release 08d337b9 removes snapshotMark from a version that it installs. It keeps the rest in its store until it has rebuilt the
-// index, and may meanwhile be upgraded or send a snapshot.
+// index, and may be upgraded or send a snapshot during the build.
 func TestIndexThatAnOlderReleaseRebuildsIsNotCurrent(t *testing.T) {
 	t.Parallel()
 	stored := ToSnapshot(Version(schema.Geo)) &^ snapshotMark
