@@ -37,7 +37,7 @@ func SurveyFolder(f disk.FS, dir string, include func(name string) bool) (Survey
 	for _, key := range record.Keys {
 		s.Key, old[key.Number] = key.Under, key.Old
 	}
-	return s, eachFile(f, dir, func(name string, number uint32, size int64) error {
+	err = eachFile(f, dir, func(name string, number uint32, size int64) error {
 		switch {
 		case size == 0 || !include(f.PathBase(name)):
 		case number == 0:
@@ -49,4 +49,5 @@ func SurveyFolder(f disk.FS, dir string, include func(name string) bool) (Survey
 		}
 		return nil
 	})
+	return s, err
 }
