@@ -24,22 +24,3 @@ func (v Value) AppendText(dst []byte) (Value, []byte) {
 	v.text = unsafe.String(&dst[at], len(v.text))
 	return v, dst
 }
-
-// Memory is about how many bytes the value holds besides itself: its text, and all that it is made of.
-func (v Value) Memory() int {
-	n := 0
-	if v.ownText() {
-		n = len(v.text)
-	}
-	if v.in == nil {
-		return n
-	}
-	n += int(unsafe.Sizeof(*v.in))
-	for i := range v.in.items {
-		n += int(unsafe.Sizeof(v)) + v.in.items[i].Memory()
-	}
-	for i := range v.in.members {
-		n += int(unsafe.Sizeof(v.in.members[i])) + v.in.members[i].Value.Memory()
-	}
-	return n
-}

@@ -233,7 +233,7 @@ func (p *parser) array() (Value, bool) {
 			p.pos++
 		case ']':
 			p.pos++
-			return Value{kind: KindArray, in: &inner{items: exact(items)}}, true
+			return arrayOf(exact(items)), true
 		default:
 			return Value{}, p.fail(p.pos, "a comma or the end of the array is missing here")
 		}
@@ -272,7 +272,7 @@ func (p *parser) object() (Value, bool) {
 		if !sorted && !p.sort(own, start) {
 			return Value{}, false
 		}
-		return Value{kind: KindObject, in: &inner{members: own}}, true
+		return objectOf(own), true
 	}
 }
 

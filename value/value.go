@@ -57,6 +57,7 @@ type Value struct {
 type inner struct {
 	items   []Value
 	members []Member
+	memory  int // the result of Memory, computed on construction
 }
 
 // Member is one named value of an object.
@@ -118,7 +119,7 @@ func arrayOf(items []Value) Value {
 	if len(items) == 0 {
 		return Value{kind: KindArray}
 	}
-	return Value{kind: KindArray, in: &inner{items: slices.Clip(items)}}
+	return Value{kind: KindArray, in: &inner{items: slices.Clip(items), memory: itemsMemory(items)}}
 }
 
 // Object returns an object of copies of the members, sorted. The last of
@@ -146,7 +147,7 @@ func objectOf(members []Member) Value {
 	if len(members) == 0 {
 		return Value{kind: KindObject}
 	}
-	return Value{kind: KindObject, in: &inner{members: slices.Clip(members)}}
+	return Value{kind: KindObject, in: &inner{members: slices.Clip(members), memory: membersMemory(members)}}
 }
 
 func compareNames(a, b Member) int { return cmp.Compare(a.Name, b.Name) }
@@ -221,7 +222,7 @@ func (v Value) Clone() Value {
 	if v.in == nil {
 		return v
 	}
-	own := &inner{items: slices.Clone(v.in.items), members: slices.Clone(v.in.members)}
+	own := &inner{items: slices.Clone(v.in.items), members: slices.Clone(v.in.members), memory: v.in.memory}
 	for i := range own.items {
 		own.items[i] = own.items[i].Clone()
 	}
