@@ -1,9 +1,11 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -162,6 +164,7 @@ func (t *task) begin(s *shared) {
 		t.env.Hold = t.hold
 	}
 	t.env.Failed, t.env.Task = &t.failed, t
+	t.env.MemoryLimit = cmp.Or(s.Memory, math.MaxInt64)
 }
 
 // functions makes the context that functions see.

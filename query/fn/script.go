@@ -14,6 +14,9 @@ var scriptFunctions = []Function{{
 		if c.Script == nil {
 			return c.fail(&Error{Number: ErrorUnknownFunction, Text: "functions in JavaScript cannot be called here: " + a[0].Str() + "()"})
 		}
+		if value.Array(a[1:]...).Memory() > longestText { // they are encoded together, and may share a large value
+			return c.fail(&Error{Number: ErrorLimit, Text: "resource limit exceeded: the arguments of " + a[0].Str() + "() are larger than 256 MiB"})
+		}
 		text, err := c.Script(a[0].Str(), a[1:])
 		if err != nil {
 			return c.fail(err)

@@ -6,8 +6,8 @@ import "github.com/selvedge-db/selvedge/value"
 const uncheckedTextBytes = 64 << 10
 
 // textMeter measures a text before it is built. Arrays and objects can share their elements, so their JSON can be
-// exponentially larger than their memory. The meter therefore checks the limit while it measures, each time the size has
-// doubled. Its methods return false once the limit has ended the query.
+// far larger than the memory that they take, and value.Memory does not tell its length. The meter therefore checks the limit
+// while it measures, each time the size has doubled. Its methods return false once the limit has ended the query.
 type textMeter struct {
 	c             *Context
 	size, checked int // in bytes

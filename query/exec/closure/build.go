@@ -17,9 +17,12 @@ func (c *Compiler) array(x *ast.Array) (Eval, error) {
 		return nil, err
 	}
 	return func(e *Env, row []value.Value) value.Value {
-		out := make([]value.Value, len(items))
+		out, size := make([]value.Value, len(items)), 0
 		for i, item := range items {
 			out[i] = item(e, row)
+			if size += out[i].Memory(); !e.CheckSize(size) { // before the next item, which may allocate as much again
+				return value.Null()
+			}
 		}
 		return value.OwnItems(out)
 	}, nil
@@ -35,9 +38,12 @@ func (c *Compiler) object(x *ast.Object) (Eval, error) {
 		return c.computedObject(x)
 	}
 	return func(e *Env, row []value.Value) value.Value {
-		out := make([]value.Member, len(names))
+		out, size := make([]value.Member, len(names)), 0
 		for i, eval := range evals {
 			out[i] = value.Member{Name: names[i], Value: eval(e, row)}
+			if size += out[i].Value.Memory(); !e.CheckSize(size) {
+				return value.Null()
+			}
 		}
 		return value.OwnMembers(out)
 	}, nil
@@ -94,9 +100,12 @@ func (c *Compiler) computedObject(x *ast.Object) (Eval, error) {
 	}
 	c.Shape.Functions = true // for Context.Fits: a name may be the JSON of an array or object
 	return func(e *Env, row []value.Value) value.Value {
-		out := make([]value.Member, len(names))
+		out, size := make([]value.Member, len(names)), 0
 		for i := range names {
 			out[i] = value.Member{Name: fn.MemberName(names[i](e, row), e.Context), Value: evals[i](e, row)}
+			if size += len(out[i].Name) + out[i].Value.Memory(); !e.CheckSize(size) {
+				return value.Null()
+			}
 		}
 		return value.Object(out...)
 	}, nil
@@ -244,15 +253,26 @@ func (c *Compiler) call(x *ast.Call) (Eval, error) {
 	if err != nil {
 		return nil, err
 	}
-	eval := f.Eval
 	c.Shape.Functions = true
+	return callOf(f.Eval, args), nil
+}
+
+// callOf returns the evaluation of a call, which checks the sizes of its arguments and its result.
+func callOf(eval func(*fn.Context, []value.Value) value.Value, args []Eval) Eval {
 	return func(e *Env, row []value.Value) value.Value {
-		base := len(e.stack)
+		base, converted := len(e.stack), e.convertedBytes()
 		for _, arg := range args {
 			e.stack = append(e.stack, arg(e, row))
+			if !e.CheckSize(e.convertedBytes() - converted) { // the converted texts of all arguments are held at once
+				e.stack = e.stack[:base]
+				return value.Null()
+			}
 		}
 		v := eval(e.Context, e.stack[base:len(e.stack):len(e.stack)])
 		e.stack = e.stack[:base]
-		return v
-	}, nil
+		if e.convertedBytes()-converted > v.Memory() { // the rest was temporary, such as the input of a digest
+			e.Context.ConvertedBytes = converted + v.Memory()
+		}
+		return e.checked(v)
+	}
 }

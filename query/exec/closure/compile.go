@@ -36,10 +36,15 @@ type Env struct {
 	Allocated, Cached int
 	// Hold asks for memory that is held until the run ends, or gives it back when bytes is negative; nil for no count.
 	Hold func(bytes int) error
+	// MemoryLimit is the query's limit in bytes, or 0 without a query. A high one allows larger values; see CheckSize.
+	MemoryLimit int64
 	// Inner is for whoever compiles subqueries within expressions.
 	Inner []any
 	// Task is for the same.
 	Task any
+
+	bindBytes int // the size of the parameters, which a value may hold in addition to the limit
+	emitted   int // the size of the values that Emit has written for the current row
 
 	stack   []value.Value // of arguments of calls
 	once    []value.Value // of expressions that are computed once
@@ -91,6 +96,7 @@ type Shape struct {
 
 // Begin gives an Env room for what was compiled, and the values of parameters, which are the members of bind.
 func (s *Shape) Begin(e *Env, bind value.Value) {
+	e.bindBytes = bind.Memory()
 	if n := len(s.Params.Names); n > 0 {
 		if e.Params, e.numbers = e.room.values[:], e.room.numbers[:]; n > len(e.room.values) {
 			e.Params, e.numbers = make([]value.Value, n), make([]float64, n)

@@ -13,6 +13,7 @@
 // Shapes: Eval gives a value, Test its truth, Num its number without its text, Emit its canonical JSON. The row is read
 // only. Variables of array expansions (CURRENT and the like) live in Env.Scratch, not in the row.
 //
-// Errors: compiling fails with *Error for what cannot be compiled, such as a variable that no row has. Computing never
-// fails by itself: functions end the query through Env.Context.Fail, and the value does not matter then.
+// Errors: compiling fails with *Error for what cannot be compiled, such as a variable that no row has. Computing fails
+// by itself only for a value that is too large (Env.CheckSize), through Env.Failed. Functions end the query through
+// Env.Context.Fail. The value does not matter then.
 package closure

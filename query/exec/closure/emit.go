@@ -7,6 +7,18 @@ import (
 
 // Emit compiles an expression to its JSON: objects and arrays that are written out are never built.
 func (c *Compiler) Emit(x ast.Expr) (Emit, error) {
+	emit, err := c.emit(x)
+	if err != nil {
+		return nil, err
+	}
+	return func(e *Env, row []value.Value, dst []byte) []byte {
+		e.emitted = 0
+		return emit(e, row, dst)
+	}, nil
+}
+
+// emit compiles a part of a row. The parts together have the same bound as the value that is not built.
+func (c *Compiler) emit(x ast.Expr) (Emit, error) {
 	if _, ok := constant(x); !ok && !c.invariant(x) {
 		switch x := x.(type) {
 		case *ast.Object:
@@ -21,7 +33,13 @@ func (c *Compiler) Emit(x ast.Expr) (Emit, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(e *Env, row []value.Value, dst []byte) []byte { return value.AppendJSON(dst, eval(e, row)) }, nil
+	return func(e *Env, row []value.Value, dst []byte) []byte {
+		v := eval(e, row)
+		if e.emitted += v.Memory(); !e.CheckSize(e.emitted) {
+			v = value.Null()
+		}
+		return value.AppendJSON(dst, v)
+	}, nil
 }
 
 func (c *Compiler) emitObject(list []ast.ObjectMember) (Emit, error) {
@@ -33,7 +51,7 @@ func (c *Compiler) emitObject(list []ast.ObjectMember) (Emit, error) {
 		}
 		heads[i] = string(append(value.AppendQuoted(head, m.Name), ':'))
 		var err error
-		if emits[i], err = c.Emit(m.Value); err != nil {
+		if emits[i], err = c.emit(m.Value); err != nil {
 			return nil, err
 		}
 	}
@@ -53,7 +71,7 @@ func (c *Compiler) emitArray(x *ast.Array) (Emit, error) {
 	emits := make([]Emit, len(x.Items))
 	for i, item := range x.Items {
 		var err error
-		if emits[i], err = c.Emit(item); err != nil {
+		if emits[i], err = c.emit(item); err != nil {
 			return nil, err
 		}
 	}

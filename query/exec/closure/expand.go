@@ -89,7 +89,7 @@ func (s *expanding) eval(e *Env, row []value.Value) value.Value {
 		}
 		out = append(out, item)
 	}
-	return value.OwnItems(out)
+	return e.checked(value.OwnItems(out))
 }
 
 // keptBytes returns what to charge for an element of a result, for which conversions have made so many bytes of text. An array or
