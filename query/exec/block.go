@@ -158,6 +158,9 @@ type store struct {
 // storeRows is the number of rows in one chunk of a store.
 const storeRows = 256
 
+// maxCopiedBytes bounds the text that is copied for a row before it is charged. Many variables can share one long text.
+const maxCopiedBytes = 64 << 20
+
 // add keeps a row and says how many bytes that took.
 func (s *store) add(row []value.Value) int64 {
 	if s.n%storeRows == 0 {
@@ -175,8 +178,10 @@ func (s *store) add(row []value.Value) int64 {
 	*chunk = (*chunk)[:at+s.width]
 	to, bytes := (*chunk)[at:], int64(s.width*slotBytes)
 	for _, i := range s.alive {
-		to[i] = s.arena.keep(row[i])
-		bytes += int64(to[i].Memory())
+		to[i] = row[i]
+		if bytes += int64(row[i].Memory()); bytes <= maxCopiedBytes {
+			to[i] = s.arena.keep(row[i])
+		}
 	}
 	s.n++
 	return bytes
@@ -189,15 +194,21 @@ func (s *store) row(i int) []value.Value {
 	return chunk[at : at+s.width]
 }
 
-// put keeps a row in place of row i, and says how many bytes more that took.
-func (s *store) put(i int, row []value.Value) int64 {
-	to, bytes := s.row(i), int64(0)
+// growth returns how many bytes more a row takes than row i.
+func (s *store) growth(i int, row []value.Value) (bytes int64) {
+	old := s.row(i)
 	for _, k := range s.alive {
-		bytes -= int64(to[k].Memory())
-		to[k] = row[k].Clone()
-		bytes += int64(to[k].Memory())
+		bytes += int64(row[k].Memory() - old[k].Memory())
 	}
 	return bytes
+}
+
+// put keeps a row in place of row i.
+func (s *store) put(i int, row []value.Value) {
+	to := s.row(i)
+	for _, k := range s.alive {
+		to[k] = row[k].Clone()
+	}
 }
 
 // clear lets go of all rows.

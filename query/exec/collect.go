@@ -32,6 +32,8 @@ type total struct {
 	copies bool
 	// grows: how much it holds depends on what it is given.
 	grows bool
+	// extreme: it is MIN or MAX, and keeps a copy of one value.
+	extreme bool
 }
 
 func (s *scope) collect(n *plan.Collect, below step) (step, error) {
@@ -72,9 +74,9 @@ func (s *scope) totals(list []ast.Aggregate) ([]total, error) {
 		case "LENGTH", "SUM", "AVERAGE", "VARIANCE_POPULATION", "VARIANCE_SAMPLE", "STDDEV_POPULATION", "STDDEV_SAMPLE",
 			"BIT_AND", "BIT_OR", "BIT_XOR":
 		case "MIN":
-			t.new = func() fn.Accumulator { return &extreme{sign: -1} }
+			t.new, t.extreme = func() fn.Accumulator { return &extreme{sign: -1} }, true
 		case "MAX":
-			t.new = func() fn.Accumulator { return &extreme{sign: 1} }
+			t.new, t.extreme = func() fn.Accumulator { return &extreme{sign: 1} }, true
 		default:
 			t.copies, t.grows = true, true
 		}
@@ -157,6 +159,9 @@ const groupBytes = 160
 // totalBytes is about what an accumulator takes.
 const totalBytes = 96
 
+// unchargedExtremeBytes is the largest value that MIN and MAX copy from a row without a charge.
+const unchargedExtremeBytes = 64 << 10
+
 // add takes a row into a group, and says how many bytes that took.
 func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes int64) {
 	g.count++
@@ -168,7 +173,8 @@ func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes
 		}
 		mark := t.grown
 		v := of.arg(&t.env, row)
-		if !of.grows && t.grown == mark { // MIN and MAX may keep what a function made, whose charge the caller releases
+		// MIN and MAX may keep what a function made, whose charge the caller releases, or the copy of a large shared value.
+		if !of.grows && t.grown == mark && !(of.extreme && max(v.Memory(), g.totals[i].Bytes()) > unchargedExtremeBytes) {
 			g.totals[i].Add(v)
 			continue
 		}
@@ -177,7 +183,9 @@ func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes
 			v = v.Clone()
 		}
 		g.totals[i].Add(v)
-		bytes += int64(g.totals[i].Bytes() - before)
+		if bytes += int64(g.totals[i].Bytes() - before); !t.env.CheckSize(int(bytes)) {
+			return bytes
+		}
 	}
 	if s.gather != nil {
 		v := s.gather(&t.env, row)
@@ -192,7 +200,8 @@ func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes
 	return bytes
 }
 
-// keepMembers copies the text of an object's members, which was made for INTO alone.
+// keepMembers copies the text of an object's members, which was made for INTO alone. Their sizes stay the same, so the
+// size that the object has cached stays right.
 func keepMembers(a *arena, v value.Value) {
 	members := v.Members()
 	for i := range members {
@@ -244,8 +253,12 @@ type table struct {
 func (b *table) row(row []value.Value) error {
 	s := b.s
 	b.room, b.values = b.room[:0], b.values[:0]
+	size := 0
 	for _, key := range s.keys {
 		v := key(&b.t.env, row)
+		if size += v.Memory(); !b.t.env.CheckSize(size) { // the keys are charged only after all are encoded
+			return b.t.failed
+		}
 		b.values = append(b.values, v)
 		b.room = value.AppendKey(b.room, v)
 	}
@@ -463,9 +476,12 @@ func (g *grouping) next() (*block, error) {
 // row takes a row, and ends the group before it when it begins another one.
 func (g *grouping) row(row []value.Value) error {
 	g.values = g.values[:0]
-	same := g.open
+	same, size := g.open, 0
 	for i, key := range g.s.keys {
 		v := key(&g.t.env, row)
+		if size += v.Memory(); !g.t.env.CheckSize(size) { // the keys are charged only after all are copied
+			return g.t.failed
+		}
 		g.values = append(g.values, v)
 		same = same && value.Equal(v, g.now.values[i])
 	}

@@ -111,8 +111,11 @@ func (c *calculation) next() (*block, error) {
 	}
 	before := c.t.grown
 	for i := range b.n {
-		row := b.row(i)
-		v := c.eval(&c.t.env, row)
+		row, mark := b.row(i), c.t.grown
+		v, converted := c.t.env.EvalKept(c.eval, row)
+		if converted > 0 { // functions may have charged a part of the value already
+			c.t.fail(c.t.growTransient(min(converted, max(0, v.Memory()-int(c.t.grown-mark)))))
+		}
 		if c.out >= 0 {
 			row[c.out] = v
 		}

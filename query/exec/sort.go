@@ -153,7 +153,7 @@ func (s *sorting) gather() error {
 
 // take keeps a row; true when it belongs to the next group instead.
 func (s *sorting) take(row []value.Value) (next bool, err error) {
-	key := s.room[:0]
+	key, size := s.room[:0], 0
 	for i, eval := range s.s.keys {
 		if i == s.s.presorted && i > 0 {
 			if len(s.list) > 0 && !bytes.Equal(key, s.group) {
@@ -164,7 +164,11 @@ func (s *sorting) take(row []value.Value) (next bool, err error) {
 			key = key[:0]
 		}
 		at, mark := len(key), s.t.grown
-		key = value.AppendKey(key, eval(&s.t.env, row))
+		v := eval(&s.t.env, row)
+		if size += v.Memory(); !s.t.env.CheckSize(size) { // the keys are charged only after all are encoded
+			return false, s.t.failed
+		}
+		key = value.AppendKey(key, v)
 		s.t.releaseTransient(mark)
 		if s.s.desc[i] {
 			for j := at; j < len(key); j++ {
@@ -236,16 +240,18 @@ func (s *sorting) replace(one sorted, row []value.Value) error {
 		return nil
 	}
 	one.row = top.row
-	grown := s.rows.put(int(one.row), row) + int64(len(one.key)-len(top.key))
-	one.key = append(top.key[:0:0], one.key...)
-	*top = one
-	s.sink(0)
+	grown := s.rows.growth(int(one.row), row) + int64(len(one.key)-len(top.key))
 	s.held += grown
 	if grown < 0 {
 		s.t.shrink(-grown)
-		return nil
+	} else if err := s.t.grow(grown); err != nil { // before the copy, which expands what the values share
+		return err
 	}
-	return s.t.grow(grown)
+	s.rows.put(int(one.row), row)
+	one.key = append(top.key[:0:0], one.key...)
+	*top = one
+	s.sink(0)
+	return nil
 }
 
 // forget lets go of the rows.

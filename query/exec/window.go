@@ -181,6 +181,9 @@ func (w *windows) sum(from, to int) error {
 				v = arg(&w.t.env, row)
 			}
 			w.totals[i].Add(v)
+			if w.s.totals[i].grows && !w.t.env.CheckSize(w.totals[i].Bytes()) { // nothing charges the array that it builds
+				return w.t.failed
+			}
 		}
 		if err := w.t.step(); err != nil {
 			return err
