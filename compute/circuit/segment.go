@@ -42,6 +42,7 @@ type evaluation struct {
 	variables   []value.Value
 	rows        []row
 	bytes       int
+	converted   int // the bytes of converted text that the variables hold now
 }
 
 // evaluate returns the output rows for one input row, or none if the evaluation fails.
@@ -121,8 +122,12 @@ func filterStep(predicate closure.Test) step {
 
 func letStep(slot int, expression closure.Eval) step {
 	return func(e *evaluation, next int, id string) {
-		e.variables[slot] = e.eval(expression)
-		e.run(next, id)
+		v, converted := e.circuit.env.EvalKept(expression, e.variables)
+		e.variables[slot] = v
+		if e.converted += converted; e.circuit.env.CheckSize(e.converted) {
+			e.run(next, id)
+		}
+		e.converted -= converted
 	}
 }
 
