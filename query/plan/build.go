@@ -63,6 +63,8 @@ type builder struct {
 	entries     map[counted]int
 	warnings    []Warning
 	stopped     error
+
+	inlinedBytes int64 // see maxInlinedBytes
 }
 
 // over asks whether to go on. What is planned once it is over is thrown away.

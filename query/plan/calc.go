@@ -8,14 +8,14 @@ import (
 
 // inlineCalculations puts what is as cheap as a variable in place of the variable: attributes, constants, parameters.
 func inlineCalculations(b *builder, p *Plan) bool {
-	by := map[*ast.Variable]ast.Expr{}
+	by, budget := map[*ast.Variable]ast.Expr{}, inlineBudget{b: b, p: p}
 	for i, n := range p.nodes {
 		c, ok := n.(*Calculation)
 		if !ok || b.gathered(p.nodes[i+1:], c.Out) || b.gathered(b.whole.nodes, c.Out) {
 			continue
 		}
 		e := substitute(c.Expr, by)
-		if cheap(e) || b.onlyMembers(p, i, c.Out, e) {
+		if (cheap(e) || b.onlyMembers(p, i, c.Out, e)) && budget.take(c.Out, e) {
 			by[c.Out] = e
 		}
 	}

@@ -12,6 +12,10 @@ import (
 // foldedBytes bounds the constants that are computed when the plan is made.
 const foldedBytes = 64 << 10
 
+// foldedMemory is more than the expanded size of any value with foldedBytes of JSON. It spares encoding a larger one,
+// such as an array that repeats a long constant.
+const foldedMemory = 64 * foldedBytes
+
 // foldConstants computes what depends on nothing.
 func foldConstants(b *builder, p *Plan) bool {
 	changed := false
@@ -52,7 +56,7 @@ func fold(e ast.Expr) ast.Expr {
 	}
 	c.Fits = c.Grow
 	v, ok := compute(c, e)
-	if !ok || !quiet || len(value.AppendJSON(nil, v)) > foldedBytes {
+	if !ok || !quiet || v.Memory() > foldedMemory || len(value.AppendJSON(nil, v)) > foldedBytes {
 		return e
 	}
 	return &ast.Literal{Pos: e.At(), Value: v}

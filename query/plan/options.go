@@ -13,7 +13,7 @@ import (
 // optionValue computes a name or value in OPTIONS, or warns that it cannot. The checker allows only deterministic expressions
 // there, and makes their parameters part of the key of the cached plan.
 func (l *lowering) optionValue(e ast.Expr) (value.Value, bool) {
-	if v, ok := l.constant(e); ok {
+	if v, ok := l.constant(e); ok && v.Memory() <= foldedMemory { // compute bounds the size of a larger one
 		return v, true
 	}
 	v, err := l.compute(e)
