@@ -115,7 +115,6 @@ type Config struct {
 type Access struct {
 	rolebook
 	clock  env.Clock
-	random random
 	open   string                 // tenant, or empty
 	known  atomic.Pointer[string] // what planet found
 	hasher *hasher
@@ -134,7 +133,7 @@ type Access struct {
 
 // Open starts following the system fabric. Close ends that.
 func Open(cfg Config) (*Access, error) {
-	a := &Access{rolebook: rolebook{records{system: cfg.System}, cfg.Operations}, clock: cfg.Clock, random: random{cfg.Rand}, alarm: newChangeNotifier(), done: make(chan struct{})}
+	a := &Access{rolebook: rolebook{records{system: cfg.System}, random{cfg.Rand}, cfg.Operations}, clock: cfg.Clock, alarm: newChangeNotifier(), done: make(chan struct{})}
 	a.hasher, a.NotifyChange = newHasher(a.random), a.alarm.set
 	if cfg.CheapHashes {
 		a.hasher.memory, a.hasher.passes = 8, 1

@@ -53,7 +53,10 @@ func TestLateKeyDoesNotReachANewUser(t *testing.T) {
 			noError(t, err)
 			session, err := b.Sign(Identity{Tenant: "t", User: "ann", KeyID: "late"})
 			noError(t, err)
-			patchLater(t, a, b, Holder{Tenant: "t", Name: "ann"})
+			changeLater(t, a, b, func(n string) error { // a change that does not suspend the new user
+				_, err := b.ChangeUser(ctx, "t", "ann", UserChange{DisplayName: &n})
+				return err
+			})
 			headers := []string{"apikey " + late, "apikey " + accessToken.Text[len(accessTokenPrefix):], "bearer " + session}
 			for _, header := range headers {
 				expectAuthentication(t, header, nil, b)

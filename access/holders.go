@@ -104,6 +104,13 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	if err := b.refuseMonitor(h); err != nil { // the rights of a monitoring key cannot be changed
 		return err
 	}
+	if !h.Key {
+		u, err := b.findUser(h.Tenant, h.Name)
+		if err != nil || u == nil {
+			return cmp.Or(err, h.errNotFound())
+		}
+		patch = append(slices.Clip(patch), b.random.changeMarker(u))
+	}
 	collection, key := h.documentKey()
 	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
 	w.KeepNull = false

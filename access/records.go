@@ -102,7 +102,9 @@ func (r *records) findUser(tenant, name string) (*user, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	u = &user{User: userOf(doc), hash: text(doc, "hash"), held: privilegesOf(doc), creations: creationsOf(doc)}
+	if u, err = r.parseUser(doc); err != nil {
+		return nil, err
+	}
 	r.cache.keep(generation, func() { r.cache.users[key] = u })
 	return u, nil
 }
@@ -160,6 +162,10 @@ func (c *cache) drop(collection, key string) {
 	switch {
 	case key == "" || len(c.users) > maxCacheEntries || len(c.keys) > maxCacheEntries || len(c.tenants) > maxCacheEntries:
 		c.reset()
+	case collection == usersCollection && strings.HasSuffix(key, ":"+RootUser): // root tells which users belong to its tenant (parseUser)
+		clear(c.users)
+		clear(c.rights)
+		c.emails = nil
 	case collection == usersCollection:
 		delete(c.users, key)
 		c.emails = nil

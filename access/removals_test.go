@@ -2,6 +2,7 @@ package access
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/codec"
@@ -58,12 +59,20 @@ func heal(t *testing.T, a, b *Access) {
 	}
 }
 
-// patchLater updates a user or key at b until the update has a later timestamp than all writes of a, according to their version vectors.
+// changeLater repeats a change at b, with a new text each time, until it has a later timestamp than all writes of a.
+func changeLater(t *testing.T, a, b *Access, change func(text string) error) {
+	t.Helper()
+	for i := 0; i == 0 || b.system.Seen().At(2) <= a.system.Seen().At(1); i++ {
+		noError(t, change(strconv.Itoa(i)))
+	}
+}
+
+// patchLater updates a user or key at b after all writes of a.
 func patchLater(t *testing.T, a, b *Access, h Holder) {
 	t.Helper()
-	for i := int64(0); i == 0 || b.system.Seen().At(2) <= a.system.Seen().At(1); i++ {
-		noError(t, b.SetAttributes(t.Context(), h, value.Object(field("n", value.Int(i)))))
-	}
+	changeLater(t, a, b, func(n string) error {
+		return b.SetAttributes(t.Context(), h, value.Object(field("n", value.String(n))))
+	})
 }
 
 // A concurrent update at another location can bring back the record of a removed user or key. That record must not authenticate.

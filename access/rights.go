@@ -14,6 +14,7 @@ import (
 // and computes rights from them.
 type rolebook struct {
 	records
+	random     random
 	Operations policy.Operations // for each API operation, the operations that a role denies by naming it
 }
 

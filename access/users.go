@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -36,6 +37,9 @@ type user struct {
 	held privileges
 	// creations are the ids to which its API keys are bound; see creationsMember. There is at least one.
 	creations []string
+	// suspended is set, and Active is not, after a write for a removed namesake; see latewrites.go.
+	suspended   bool
+	lateChanges []string
 	// checked remembers the last password that was right, under the key of
 	// this start, so that Basic credentials are not hashed for every request.
 	checked atomic.Pointer[[sha256.Size]byte]
@@ -151,9 +155,19 @@ func (a *Access) User(tenant, name string) (User, error) {
 
 // Users lists the users of a tenant by name.
 func (a *Access) Users(tenant string) ([]User, error) {
+	var docs []value.Value
+	if err := a.scan(usersCollection, tenant, func(doc value.Value) { docs = append(docs, doc) }); err != nil {
+		return nil, err
+	}
 	var out []User
-	err := a.scan(usersCollection, tenant, func(doc value.Value) { out = append(out, userOf(doc)) })
-	return out, err
+	for _, doc := range docs {
+		u, err := a.parseUser(doc)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, u.User)
+	}
+	return out, nil
 }
 
 type userName struct{ tenant, name string }
@@ -253,7 +267,11 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	if err != nil {
 		return err
 	}
-	doc := value.Object(append(u.document(hash).Members(), more...)...).With(creationsMember, a.random.newCreations())
+	binding, err := a.tenantBinding(u.Tenant, u.Name)
+	if err != nil {
+		return err
+	}
+	doc := value.Object(slices.Concat(u.document(hash).Members(), more, binding)...).With(creationsMember, a.random.newCreations())
 	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, doc)}})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrUserExists, u.Name)
@@ -263,7 +281,10 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 
 // ChangeUser sets some of a user's attributes.
 func (a *Access) ChangeUser(ctx context.Context, tenant, name string, c UserChange) (User, error) {
-	var patch []value.Member
+	patch, err := a.changeMembers(tenant, name, c)
+	if err != nil {
+		return User{}, err
+	}
 	set := func(name string, s *string) {
 		if s != nil {
 			patch = append(patch, value.Member{Name: name, Value: value.String(*s)})
@@ -299,7 +320,7 @@ func (a *Access) ChangeUser(ctx context.Context, tenant, name string, c UserChan
 			return User{}, err
 		}
 	}
-	_, err := a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	switch {
 	case fabric.CodeOf(err) == fabric.NotFound:
 		return User{}, fmt.Errorf("%w: %s", ErrUserNotFound, name)
