@@ -227,9 +227,9 @@ func dataRows() []Row {
 		{CollectionNotFound, 404, 1203, "collection or view not found", "Check the name and the fabric, or create the collection with POST /collection. One that was created at another location may still be on its way.", 0},
 		{CollectionExists, 409, 1207, "duplicate name", "Choose another name, or use the collection that exists.", 0},
 		{CollectionType, 400, 1218, "wrong type of collection", "Use a collection of the kind that the operation needs: documents, edges (type 3), key-values, or a stream. In C8QL, a name with a hyphen must be enclosed in backticks.", 0},
-		{DocumentNotFound, 404, 1202, "document not found", documentNotFoundHelp, 0},
+		{DocumentNotFound, 404, 1202, "document not found", "Check the key. A document that was written at another location may still be on its way: send the session token of the write.", 0},
 		{KeyNotFound, 404, 101000, "key not found", "Check the key; the entry may have expired.", 0},
-		{DuplicateKey, 409, 1210, "unique constraint violated", duplicateHelp, 0},
+		{DuplicateKey, 409, 1210, "unique constraint violated", "Choose another key, or replace the document with `overwrite=true`.", 0},
 		{UniqueViolated, 409, 1210, "unique constraint violated", "Another document has these values in a unique index. Change the values, or update that document.", 0},
 		{ReferenceMissing, 409, 30025, "what the document refers to does not exist", "The message names the reference and the key. Insert that document first, or both in one transaction; or leave the field out.", 0},
 		{StillReferenced, 409, 30026, "other documents refer to it", "The message names the reference and one of the documents. Remove or change them first, or in the same transaction.", 0},
@@ -392,25 +392,23 @@ func graphRows() []Row {
 	}
 }
 
-// The help texts of the errors on hot paths.
-const (
-	documentNotFoundHelp = "Check the key. A document that was written at another location may still be on its way: send the session token of the write."
-	duplicateHelp        = "Choose another key, or replace the document with `overwrite=true`."
-)
+// rowsByCode indexes the catalogue. It is never changed.
+var rowsByCode = indexCatalogue()
+
+func indexCatalogue() map[Code]Row {
+	rows := Catalogue()
+	index := make(map[Code]Row, len(rows))
+	for _, r := range rows {
+		index[r.Code] = r
+	}
+	return index
+}
 
 // Lookup returns the row of a code. An unknown code gives the row of Internal, so that
 // a mistake in a table cannot cause a panic while serving.
 func Lookup(c Code) Row {
-	switch c { // the errors of hot paths, without building the table
-	case DocumentNotFound:
-		return Row{Code: c, Status: 404, Num: 1202, Text: "document not found", Help: documentNotFoundHelp}
-	case DuplicateKey:
-		return Row{Code: c, Status: 409, Num: 1210, Text: "unique constraint violated", Help: duplicateHelp}
-	}
-	for _, r := range Catalogue() {
-		if r.Code == c {
-			return r
-		}
+	if r, ok := rowsByCode[c]; ok {
+		return r
 	}
 	return Row{Code: Internal, Status: 500, Num: 4, Text: "internal error"}
 }
