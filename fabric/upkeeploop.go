@@ -30,21 +30,33 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if !waitForRound(ctx, f, interval) {
 			return
 		}
-		f.Core().held.Drop()                                                           // releases the store snapshot that views share
-		if core := f.Core(); core.promises.owners.hasWork(core.state.Load().members) { // transfers of ownership between locations are pending
-			core.promises.owners.notify()
-		}
-		learnStrippable(f)           // records when all members can read log entries whose payloads may be removed
-		f.Core().tables.Replicates() // rechecks whether state tables may be replicated; the round persists that once it is true
+		prepareRound(f)
+		// An active fabric renews the ceiling in every round, an idle one once per idleInterval.
 		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)
 			more = f.pointsRound() || more                // maintains time series
 			more = activateRound(ctx, f) || more          // activates newly declared constraints
 			more = orphansRound(ctx, f, failures) || more // removes documents whose foreign key has lost its target
-			more = expiryEventsRound(ctx, f, failures) || more
+			more = expiryEventsRound(ctx, f, failures) || more // removes expired documents
 		}
 	}
+}
+
+// prepareRound does the short periodic checks that precede the maintenance tasks of a round.
+func prepareRound(f *Fabric) {
+	core := f.Core()
+	// Readers share a store snapshot, which would keep the store from reclaiming space if it were never released.
+	core.held.Drop()
+	// Constraints ("promises") such as unique keys let only one location at a time write a key. Handing that ownership to
+	// another location may need a retry.
+	if core.promises.owners.hasWork(core.state.Load().members) {
+		core.promises.owners.notify()
+	}
+	// Two features start once all members run a version that supports them: log entries from which expired message bodies can
+	// be removed, and the replication of the state of pipelines and subscriptions. Both calls remember a positive answer.
+	learnStrippable(f)
+	core.tables.Replicates()
 }
 
 // upkeepFailures rate-limits the calls of Options.OnUpkeepError, because a persistent failure recurs in every round.
@@ -94,7 +106,7 @@ func idleIntervalOf(f *Fabric) time.Duration {
 	case !isIdle(f):
 		return 0
 	case isAlone(f):
-		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // a log with a short retention is still trimmed on time
+		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // old log entries and conflict records are still trimmed on time
 	}
 	return idleInterval
 }
@@ -114,7 +126,7 @@ func isAlone(f *Fabric) bool {
 	state := f.Core().state.Load()
 	for _, m := range state.members.Members() {
 		if m.Origin != state.self && m.State != member.Closed {
-			return false
+			return false // another member has neither left nor been evicted
 		}
 	}
 	return state.members.StateOf(state.self) == member.Joined
@@ -132,7 +144,7 @@ func isIdle(f *Fabric) bool {
 	}
 	for _, coll := range state.schema.WithUpkeep() {
 		if coll.Expiring() || coll.Series != nil || len(coll.PendingEscrow) > 0 || len(pendingPromises(coll)) > 0 {
-			return false
+			return false // data expires or is compacted over time, or a constraint waits for other locations
 		}
 	}
 	return true

@@ -22,7 +22,8 @@ const holderCatchUpTimeout = 2 * time.Second
 
 // Holder answers forwarded requests at a location that has the fabric.
 type Holder struct {
-	// Find returns a fabric that this location serves from its own copy, and the system fabric. It returns nil for any other.
+	// Find returns this location's copy of a fabric (a database), or nil if it has no complete one. It also returns the system
+	// fabric, which has the users and their permissions.
 	Find func(id string) (local, system *fabric.Fabric)
 	// Serve runs a request. It returns nil without effect when the location is shutting down.
 	Serve func(context.Context, *Request) *Reply
@@ -47,7 +48,7 @@ func (h Holder) Answer(ctx context.Context, from string, body []byte) ([]byte, e
 	if _, member := members.ByName(from); !member {
 		return nil, decline("it does not know %s as a member", from)
 	}
-	if c.Request == nil {
+	if c.Request == nil { // the caller only asks whether this location can answer
 		return encode(&Reply{})
 	}
 	if !c.Request.ReadOnly && local.WritesRefused() != nil {
