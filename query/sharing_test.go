@@ -193,3 +193,11 @@ func TestParametersDoNotCountTowardsTheSize(t *testing.T) {
 	r.Bind = value.Object(value.Member{Name: "list", Value: large})
 	b.want(r, `[1]`)
 }
+
+// A maximum that grows and shrinks in turn must not earn memory for the other aggregates.
+func TestMaximumRefundsOnlyWhatItWasCharged(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{Memory: 8 << 20})
+	b.refused(b.request(`LET s = NOOPT([REPEAT("x", 60000), REPEAT("x", 70000), ""]) LET p = NOOPT(REPEAT("y", 15000))
+		FOR i IN 0..4000 COLLECT AGGREGATE m = MAX([i, s[i % 3]]), kept = PUSH(p) RETURN [LENGTH(m), LENGTH(kept)]`), query.NumberResource)
+}

@@ -159,9 +159,6 @@ const groupBytes = 160
 // totalBytes is about what an accumulator takes.
 const totalBytes = 96
 
-// unchargedExtremeBytes is the largest value that MIN and MAX copy from a row without a charge.
-const unchargedExtremeBytes = 64 << 10
-
 // add takes a row into a group, and says how many bytes that took.
 func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes int64) {
 	g.count++
@@ -173,8 +170,8 @@ func (s *collectStep) add(t *task, a *arena, g *group, row []value.Value) (bytes
 		}
 		mark := t.grown
 		v := of.arg(&t.env, row)
-		// MIN and MAX may keep what a function made, whose charge the caller releases, or the copy of a large shared value.
-		if !of.grows && t.grown == mark && !(of.extreme && max(v.Memory(), g.totals[i].Bytes()) > unchargedExtremeBytes) {
+		// MIN and MAX are charged for every row, because a smaller value refunds the charge of the one that it replaces.
+		if !of.grows && !of.extreme && t.grown == mark {
 			g.totals[i].Add(v)
 			continue
 		}
