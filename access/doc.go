@@ -6,7 +6,7 @@
 // Everything is kept as documents of five collections in the planet's system
 // fabric, so that it replicates and obeys causality like all other data:
 //
-//	_users    key "TENANT:USER"   tenant, user, email, displayName, active, extra, hash, creations, tenantCreation, changed:ID
+//	_users    key "TENANT:USER"   tenant, user, email, displayName, active, extra, hash, creations; more in latewrites.go
 //	_apikeys  key "TENANT:KEYID"  tenant, keyid, user, hash, active, createdAt, userCreation
 //	_config   key "tokens"        secret (base64, 32 bytes; signs the JWTs)
 //	_config   key "plan:NAME"     plan (its name), limits ({NAME: number})
@@ -49,7 +49,7 @@
 //     and one of a removed user is worth nothing to a new user of that name.
 //   - An API key does not work for a later user of the same name, unless an older version created the key or both users.
 //   - A user is inactive once it has received a change of credentials or permissions for an earlier user of the same name, or if it was
-//     created for an earlier tenant of the same name, unless an older version made that write.
+//     created for an earlier tenant of the same name, unless an older version made that write, or created both users or tenants.
 //   - A ticket is redeemed within TicketLife for the purpose that it names, and is no credential for anything else. What
 //     was redeemed ends with the credential that the ticket was made with.
 //   - A location gives no e-mail address to two users, of whatever tenants.

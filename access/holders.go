@@ -104,17 +104,14 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	if err := b.refuseMonitor(h); err != nil { // the rights of a monitoring key cannot be changed
 		return err
 	}
-	if !h.Key {
-		u, err := b.findUser(h.Tenant, h.Name)
-		if err != nil || u == nil {
-			return cmp.Or(err, h.errNotFound())
-		}
-		patch = append(slices.Clip(patch), b.random.changeMarker(u))
+	marker, err := b.holderMarker(h)
+	if err != nil {
+		return err
 	}
 	collection, key := h.documentKey()
-	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
+	w := fabric.NewWrite(fabric.Update, collection, key, value.Object(slices.Concat(patch, marker)...))
 	w.KeepNull = false
-	_, err := b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
+	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	switch fabric.CodeOf(err) {
 	case fabric.NotFound, fabric.BadKey:
 		return h.errNotFound()

@@ -126,3 +126,93 @@ func TestChangesOfAConcurrentlyCreatedUserSuspendNobody(t *testing.T) {
 	heal(t, a, b)
 	expectLogin(t, "t", "ann", "changed", nil, a, b)
 }
+
+// recreateAnn removes and creates the user ann at a, and returns a location that has not learned of that.
+func recreateAnn(t *testing.T, a *Access) *Access {
+	t.Helper()
+	b := partitionedReplica(t, a)
+	noError(t, a.DropUser(t.Context(), "t", "ann"))
+	createAnn(t, a)
+	return b
+}
+
+func TestResetRemovesALateAccountLink(t *testing.T) {
+	t.Parallel()
+	a := openWithUsers(t, "ann")
+	b := recreateAnn(t, a)
+	changeLater(t, a, b, func(n string) error { return changeUser(t, b, "t", "ann", UserChange{DisplayName: &n}) })
+	guest := Guest{Tenant: "t", Name: "ann", Account: Account{"https://provider.example", "client", "former"}}
+	_, _, err := b.Admit(t.Context(), guest)
+	noError(t, err)
+	heal(t, a, b)
+	expectActive(t, "t", "ann", false, a, b)
+	noError(t, changeUser(t, a, "t", "ann", UserChange{Password: new("reset"), Active: new(true)}))
+	guest.Account.Subject = "current"
+	_, _, err = a.Admit(t.Context(), guest)
+	noError(t, err)
+}
+
+func TestResetDoesNotHideAChangeOnItsWay(t *testing.T) {
+	t.Parallel()
+	a := openWithUsers(t, "ann")
+	b := recreateAnn(t, a)
+	changeLater(t, a, b, func(string) error { return changeUser(t, b, "t", "ann", UserChange{Password: new("late")}) })
+	deliver(t, b, a)
+	noError(t, b.SetRoles(t.Context(), Holder{Tenant: "t", Name: "ann"}, "shop", nil))
+	for range 20 { // so that the reset has the later timestamp
+		noError(t, changeUser(t, a, "t", "ann", UserChange{Password: new("reset"), Active: new(true)}))
+	}
+	expectActive(t, "t", "ann", true, a)
+	heal(t, a, b)
+	expectActive(t, "t", "ann", false, a, b)
+}
+
+func TestLateDropOfAFabricDoesNotRaiseANewUser(t *testing.T) {
+	t.Parallel()
+	a, ctx, ann := openWithUsers(t, "ann"), t.Context(), Holder{Tenant: "t", Name: "ann"}
+	noError(t, a.SetGrant(ctx, ann, Subject{Fabric: "dropped"}, ReadOnly))
+	b := recreateAnn(t, a)
+	noError(t, a.SetGrant(ctx, ann, Subject{Fabric: Default}, NoAccess))
+	changeLater(t, a, b, func(n string) error { return changeUser(t, b, "t", "ann", UserChange{DisplayName: &n}) })
+	noError(t, b.ForgetFabric(ctx, "t", "dropped"))
+	heal(t, a, b)
+	expectActive(t, "t", "ann", false, a, b)
+}
+
+func TestUserOfARemovedTenantDoesNotTakeOverItsNamesake(t *testing.T) {
+	t.Parallel()
+	a, ctx := openWithUsers(t), t.Context()
+	createTenant := func() { noError(t, TenancyOf(a).Create(ctx, Tenant{Name: "acme"}, "pw", func() error { return nil })) }
+	createAdmin := func(at *Access, keyID string) (header string) {
+		noError(t, at.CreateUser(ctx, User{Tenant: "acme", Name: "admin", Active: true, Extra: value.Object()}, keyID))
+		key, err := at.CreateKey(ctx, "acme", "admin", keyID, "")
+		noError(t, err)
+		return "apikey " + key
+	}
+	createTenant()
+	b := partitionedReplica(t, a)
+	noError(t, TenancyOf(a).Drop(ctx, "acme"))
+	createTenant()
+	former, current := createAdmin(b, "former"), createAdmin(a, "current")
+	changeLater(t, a, b, func(string) error { return changeUser(t, b, "acme", "admin", UserChange{Password: new("late")}) })
+	heal(t, a, b)
+	expectAuthentication(t, former, ErrUnauthorized, a, b)
+	expectLogin(t, "acme", "admin", "late", ErrUnauthorized, a, b)
+
+	noError(t, changeUser(t, a, "acme", "admin", UserChange{Password: new("reset"), Active: new(true)}))
+	heal(t, a, b)
+	expectAuthentication(t, former, ErrUnauthorized, a, b)
+	expectAuthentication(t, current, nil, a, b)
+}
+
+func TestChangeOfRootKeepsTheCachedUsersOfOtherTenants(t *testing.T) {
+	t.Parallel()
+	a := openWithUsers(t, "ann")
+	noError(t, TenancyOf(a).Create(t.Context(), Tenant{Name: "acme"}, "pw", func() error { return nil }))
+	before, err := a.findUser("t", "ann")
+	noError(t, err)
+	noError(t, changeUser(t, a, "acme", RootUser, UserChange{DisplayName: new("Root")}))
+	if after, err := a.findUser("t", "ann"); err != nil || after != before {
+		t.Errorf("the user was read again, so its password is hashed again: %v", err)
+	}
+}

@@ -163,8 +163,9 @@ func (c *cache) drop(collection, key string) {
 	case key == "" || len(c.users) > maxCacheEntries || len(c.keys) > maxCacheEntries || len(c.tenants) > maxCacheEntries:
 		c.reset()
 	case collection == usersCollection && strings.HasSuffix(key, ":"+RootUser): // root tells which users belong to its tenant (parseUser)
-		clear(c.users)
-		clear(c.rights)
+		tenant := strings.TrimSuffix(key, ":"+RootUser)
+		maps.DeleteFunc(c.users, func(_ string, u *user) bool { return u.Tenant == tenant })
+		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant == tenant })
 		c.emails = nil
 	case collection == usersCollection:
 		delete(c.users, key)

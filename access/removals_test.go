@@ -42,20 +42,26 @@ func partitionedReplica(t *testing.T, a *Access) *Access {
 // heal gives each location the writes of the other.
 func heal(t *testing.T, a, b *Access) {
 	t.Helper()
-	for from, to := range map[*fabric.Fabric]*fabric.Fabric{a.system: b.system, b.system: a.system} {
-		origin, _ := from.Membership()
-		for after := to.Seen().At(origin); after < from.Seen().At(origin); after = to.Seen().At(origin) {
-			data, _, err := from.ReadLog(origin, after, 1<<20)
-			noError(t, err)
-			past, err := to.Past(origin, after)
-			noError(t, err)
-			batch, err := codec.DecodeBatch(data, past)
-			noError(t, err)
-			if refused, err := to.ApplyRemote(batch.Entries); err != nil || len(refused) > 0 {
-				t.Fatal(refused, err)
-			}
-			noError(t, to.Await(t.Context(), to.Core().VisibleVector()))
+	deliver(t, a, b)
+	deliver(t, b, a)
+}
+
+// deliver gives the receiver the writes of the sender.
+func deliver(t *testing.T, sender, receiver *Access) {
+	t.Helper()
+	from, to := sender.system, receiver.system
+	origin, _ := from.Membership()
+	for after := to.Seen().At(origin); after < from.Seen().At(origin); after = to.Seen().At(origin) {
+		data, _, err := from.ReadLog(origin, after, 1<<20)
+		noError(t, err)
+		past, err := to.Past(origin, after)
+		noError(t, err)
+		batch, err := codec.DecodeBatch(data, past)
+		noError(t, err)
+		if refused, err := to.ApplyRemote(batch.Entries); err != nil || len(refused) > 0 {
+			t.Fatal(refused, err)
 		}
+		noError(t, to.Await(t.Context(), to.Core().VisibleVector()))
 	}
 }
 

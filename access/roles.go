@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -201,6 +202,7 @@ func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName str
 	if err != nil {
 		return err
 	}
+	var markerErr error
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
 		var patch []value.Member
 		if _, ok := stored.roles[fabricName]; ok {
@@ -210,6 +212,8 @@ func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName str
 			grantsPatch := []value.Member{field(fabricName, value.Null())}
 			if stored.roles == nil && len(stored.grants) == 1 { // a holder without any grant would become unrestricted
 				grantsPatch = append(grantsPatch, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
+				marker, err := b.holderMarker(h) // this grant could raise the level of a later user of the name
+				patch, markerErr = append(patch, marker...), cmp.Or(markerErr, err)
 			}
 			patch = append(patch, field(grantsMember, value.Object(grantsPatch...)))
 		}
@@ -220,7 +224,7 @@ func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName str
 			writes = append(writes, w)
 		}
 	})
-	if err != nil {
+	if err := cmp.Or(err, markerErr); err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(writes, 1000) {

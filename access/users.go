@@ -38,8 +38,7 @@ type user struct {
 	// creations are the ids to which its API keys are bound; see creationsMember. There is at least one.
 	creations []string
 	// suspended is set, and Active is not, after a write for a removed namesake; see latewrites.go.
-	suspended   bool
-	lateChanges []string
+	suspended bool
 	// checked remembers the last password that was right, under the key of
 	// this start, so that Basic credentials are not hashed for every request.
 	checked atomic.Pointer[[sha256.Size]byte]
@@ -267,11 +266,11 @@ func createUser(ctx context.Context, a *Access, u User, password string, more ..
 	if err != nil {
 		return err
 	}
-	binding, err := a.tenantBinding(u.Tenant, u.Name)
+	creation, err := a.creationMembers(u.Tenant, []string{a.random.text(creationIDBytes)})
 	if err != nil {
 		return err
 	}
-	doc := value.Object(slices.Concat(u.document(hash).Members(), more, binding)...).With(creationsMember, a.random.newCreations())
+	doc := value.Object(slices.Concat(u.document(hash).Members(), more, creation)...)
 	_, err = a.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Insert, usersCollection, u.Tenant+":"+u.Name, doc)}})
 	if fabric.CodeOf(err) == fabric.KeyExists {
 		return fmt.Errorf("%w: %s", ErrUserExists, u.Name)
