@@ -30,33 +30,28 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		if !waitForRound(ctx, f, interval) {
 			return
 		}
-		prepareRound(f)
+		core := f.Core()
+		// Readers share a store snapshot, which would keep the store from reclaiming space if it were never released.
+		core.held.Drop()
+		// Constraints ("promises") such as unique keys let only one location at a time write a key. Handing that ownership to
+		// another location may need a retry.
+		if core.promises.owners.hasWork(core.state.Load().members) {
+			core.promises.owners.notify()
+		}
+		// Two features start once all members run a version that supports them: log entries from which expired message bodies can
+		// be removed, and the replication of the state of pipelines and subscriptions. Both calls remember a positive answer.
+		learnStrippable(f)
+		core.tables.Replicates()
 		// An active fabric renews the ceiling in every round, an idle one once per idleInterval.
 		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
 			more = f.upkeepRound(renew)
-			more = f.pointsRound() || more                // maintains time series
-			more = activateRound(ctx, f) || more          // activates newly declared constraints
-			more = orphansRound(ctx, f, failures) || more // removes documents whose foreign key has lost its target
+			more = f.pointsRound() || more                     // maintains time series
+			more = activateRound(ctx, f) || more               // activates newly declared constraints
+			more = orphansRound(ctx, f, failures) || more      // removes documents whose foreign key has lost its target
 			more = expiryEventsRound(ctx, f, failures) || more // removes expired documents
 		}
 	}
-}
-
-// prepareRound does the short periodic checks that precede the maintenance tasks of a round.
-func prepareRound(f *Fabric) {
-	core := f.Core()
-	// Readers share a store snapshot, which would keep the store from reclaiming space if it were never released.
-	core.held.Drop()
-	// Constraints ("promises") such as unique keys let only one location at a time write a key. Handing that ownership to
-	// another location may need a retry.
-	if core.promises.owners.hasWork(core.state.Load().members) {
-		core.promises.owners.notify()
-	}
-	// Two features start once all members run a version that supports them: log entries from which expired message bodies can
-	// be removed, and the replication of the state of pipelines and subscriptions. Both calls remember a positive answer.
-	learnStrippable(f)
-	core.tables.Replicates()
 }
 
 // upkeepFailures rate-limits the calls of Options.OnUpkeepError, because a persistent failure recurs in every round.
