@@ -34,9 +34,10 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 	if _, ok := p.schema.Collection(OwnersCollection); !ok || !isJoined(p.seen.members, p.seen.self) {
 		return p, nil
 	}
+	// Serve the requests, oldest first. Delete a local one that no commit waits for, and skip those that are expired or from non-members.
 	taken, transfer := map[string]bool{}, escrowTransfer{constraintCheck: c}
 	for _, a := range c.promises.owners.openRequests() {
-		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) { // a local request that no commit waits for
+		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) {
 			if err := c.writeOwners(a.key, value.Null()); err != nil { // writing null deletes the document
 				return nil, err
 			}
@@ -81,8 +82,10 @@ func (c constraintCheck) grant(to clock.Origin, name string) error {
 	if !ok || to == c.p.seen.self {
 		return nil
 	}
-	owned, err := c.require(t)                         // also lists t in needs.missing if it is owned elsewhere
-	if c.p.needs.missing = nil; err != nil || !owned { // another location owns it and will grant it
+	// require also records a resource that is owned elsewhere as missing. Clear that, or this commit would try to acquire it: its owner
+	// grants it instead.
+	owned, err := c.require(t)
+	if c.p.needs.missing = nil; err != nil || !owned {
 		return err
 	}
 	return c.writeOwners("t:"+name, ownerDocument(to))
@@ -180,6 +183,7 @@ func (a *Acquisition) prepare(core *Core, wallMs int64, inOrder bool) (*Prepared
 		core.promises.owners.abandon(a.key)
 		return p, a.Conclude(core, p)
 	}
+	// The request gets its time and key once, so that it keeps its position in the queue when it is written again.
 	if a.requester = p.seen.self; a.createdAt == 0 {
 		a.createdAt = uint64(p.seen.now.Next())
 		a.key = fmt.Sprintf("a:%d-%d-%x", a.requester, a.createdAt, core.random())

@@ -16,8 +16,8 @@ import (
 // conflict.
 const maxOptimisticConflicts = 2
 
-// maxCeilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no stamp
-// may exceed, so that stamps do not go backwards after a restart.
+// maxCeilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no commit
+// timestamp (stamp) may exceed, so that stamps do not go backwards after a restart.
 const maxCeilingAttempts = 4
 
 // commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
@@ -60,7 +60,8 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 		if err != nil {
 			return Receipt{}, p.durableError(ctx, core, err)
 		}
-		if t.Empty() && !t.Lacks() { // Lacks: it needs something that another location owns
+		// A transaction without writes is done, unless it still needs something from another location, such as ownership of what it read.
+		if t.Empty() && !t.Lacks() {
 			return p.emptyReceipt(ctx, core, t)
 		}
 		if acquire := p.nextPrerequisite(t, &c); acquire != nil {
@@ -72,22 +73,25 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		if conflicts == 0 && c.lock == nil { // throttling the holder of a lock would stall the writers of other collections
-			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil { // waits while one of its time series is throttled
+		// Before the first attempt, wait while a time series that the transaction writes is throttled, and commit the entries of the system
+		// fabric that it depends on. The holder of a lock is not throttled, because that would stall the writers of other collections.
+		if conflicts == 0 && c.lock == nil {
+			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
 				return Receipt{}, err
 			}
 		}
 		if conflicts == 0 {
-			if err := p.commitDependencies(ctx); err != nil { // commits the entries of the system fabric that the transaction depends on
+			if err := p.commitDependencies(ctx); err != nil {
 				return Receipt{}, err
 			}
 		}
 		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= minBulkPuts}
+		// Let the sequencer resolve a conflict by preparing the transaction again under its lock, if that is cheap or conflicts persist.
 		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex {
-			r.prepare = prepare // lets the sequencer prepare it again under its lock
+			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
-		// The sequencer has raised the ceiling. The request is resubmitted as it is: preparing a large one again could take so long
+		// After ErrCeiling the sequencer has raised the ceiling. Resubmit the request as it is: preparing a large one again could take so long
 		// that the clock passes the new ceiling too.
 		for n := 0; errors.Is(err, clock.ErrCeiling) && n < maxCeilingAttempts; n++ {
 			stamp, err = p.submit(ctx, r, c.turn)

@@ -74,6 +74,7 @@ func (a *Acquisition) addEscrow(t *Prepared) (write bool) {
 			continue
 		}
 		w := escrowRequest{collection: s.doc.collection.Identity(), key: s.doc.key, path: s.path, side: s.side, targetAmount: s.needed}
+		// Ask the largest holders until they cover the missing amount, and at least one holder more than there were timeouts.
 		missing := s.missing
 		for n, h := range s.holders {
 			if missing <= 0 && n > a.Timeouts {
@@ -224,22 +225,24 @@ func (g *escrowTransfer) document(collection *schema.Collection, key string) (*e
 }
 
 // finish adds the transfers to the transaction. The documents keep their content and revision, so transactions that have read
-// them stay valid.
+// them stay valid. If the transaction does nothing else, it is marked as invisible to queries.
 func (g *escrowTransfer) finish() error {
-	g.p.Unseen = len(g.p.Body) == 0 // Unseen: nothing that a query reads changes
+	g.p.Unseen = len(g.p.Body) == 0
 	for _, d := range g.docs {
 		if len(d.ops) == 0 {
 			continue
 		}
-		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT) // stamps locates the placeholders that the sequencer fills in
-		// Foreign keys can override a document's visibility. A removed document that is still referenced stays visible (retained), and
-		// one whose target is gone is hidden (orphaned).
+		// Encode the new record with placeholders for the commit's timestamp, which the sequencer fills in.
+		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT)
+		// Foreign keys can override a document's visibility: a removed document that is still referenced stays visible (retained), and
+		// one whose target is gone is hidden (orphaned). The new record keeps that override.
 		if codec.RecordRetained(d.old) || codec.RecordOrphaned(d.old) {
-			codec.Overrule(record) // carries that override over to the new record
+			codec.Overrule(record)
 		}
 		g.p.Puts = append(g.p.Puts, sequencer.Put{Key: d.dkey, Value: record, Stamps: stamps, Guard: guard(d.dkey)})
-		if d.old == nil || codec.RecordSettled(d.old) { // the old record had no merge metadata awaiting compaction
-			g.p.Puts = append(g.p.Puts, sequencer.Put{Key: g.keys.Fold(clock.TimeOf(g.p.wallMs), d.collection.Number, d.key)}) // schedules the compaction of the new merge metadata
+		// The transfer adds merge metadata to the record. Schedule its compaction, unless the old record was already waiting for one.
+		if d.old == nil || codec.RecordSettled(d.old) {
+			g.p.Puts = append(g.p.Puts, sequencer.Put{Key: g.keys.Fold(clock.TimeOf(g.p.wallMs), d.collection.Number, d.key)})
 		}
 		g.p.Body = d.appendChange(g.p.Body, d.ops)
 	}

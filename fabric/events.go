@@ -102,11 +102,14 @@ func (p *Prepared) publishChanges(c *Core) {
 
 // appendEvents adds the events of one document.
 func (d *writing) appendEvents(p *Prepared, to *eventBatch) {
+	// Find the content that the event reports as before. An expired document has none, so a write over it is an insert. Its expiry is
+	// published first if this commit removes it, or if this location is responsible for that event. The removal of an orphan, a document
+	// that is hidden because the one that it refers to is gone, gets an ordinary remove event.
 	var before []byte
 	switch expired := d.expired(p.judgedMs); {
-	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)): // this commit removes it, or this location is responsible for the event
+	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)):
 		to.add(eventExpire, d, codec.RecordText(d.old), nil)
-	case d.stored && !expired, !d.exists && codec.RecordOrphaned(d.old): // an orphan, hidden since the document that it refers to was removed, also gets a remove event
+	case d.stored && !expired, !d.exists && codec.RecordOrphaned(d.old):
 		before = codec.RecordText(d.old)
 	}
 	switch {

@@ -29,7 +29,7 @@ type followedBatch struct {
 	heads            []*sequencer.Head // the end of each log; shared with the core until hasEntries is set
 	hasEntries       bool              // the batch has log entries
 	hasRemoteEntries bool              // some entries are from other locations, and are not marks (see isMark)
-	ahead            bool              // the next value of published.ahead: remote entries other than marks were applied after the last local one
+	ahead            bool              // remote entries other than marks were applied after the last local entry
 	records          []changelog.Record
 
 	stateOps  []kv.Operation    // changes to the state records that a core keeps in memory
@@ -110,6 +110,7 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 		b.heads = slices.Insert(b.heads, i, nil)
 	}
 	b.heads[i] = &sequencer.Head{Origin: origin, End: t, Chain: e.Chain, Past: e.Past()}
+	// Track whether this location has applied remote changes that its own log does not depend on yet. A local entry depends on them all.
 	if origin == b.core.pub.self {
 		b.ahead = false
 	} else if !isMark(e.Body) {
@@ -127,7 +128,7 @@ func isMark(body []byte) bool {
 	return err == nil && onlyMarks(changes)
 }
 
-// updateCore changes the core's working state, once the store has the batch.
+// updateCore applies the batch to the core's working state, once the store has it. Readers see the result only after publish.
 func (b *followedBatch) updateCore() error {
 	if b.err != nil {
 		return b.err
@@ -227,11 +228,12 @@ func (b *followedBatch) updateSchema() (err error) {
 			edit.Add(coll)
 		}
 	}
+	// After an upgrade, reading the schema can assign collection or index numbers that the store lacks. Only those of the machine that
+	// runs the fabric are valid, so if there are such fresh numbers, discard them and read the numbers and the whole schema again.
 	if len(c.numbers.fresh) == 0 {
 		c.schema, _ = edit.Schema()
 		return nil
 	}
-	// After an upgrade a core assigns numbers that the store lacks. Discard them: only those of the machine that runs the fabric are valid.
 	if c.numbers, err = loadNumbers(c.db, c.keys); err != nil {
 		return err
 	}
@@ -242,7 +244,7 @@ func (b *followedBatch) updateSchema() (err error) {
 	return err
 }
 
-// publish makes the batch visible to readers and wakes them, as Core.Seal and Core.Durable do in a running fabric.
+// publish makes the batch visible to readers and wakes them, as a commit does on the machine that runs the fabric.
 func (b *followedBatch) publish() {
 	c := b.core
 	if len(b.records) == 0 {
@@ -251,11 +253,14 @@ func (b *followedBatch) publish() {
 	for i := range b.records {
 		c.observers.notify(&b.records[i])
 	}
+	// c.pub is the working copy of the state that readers see. Bring it up to date, including the end of the local log and the final
+	// log positions of former members, and publish it under the next commit number.
 	c.pub.number++
 	c.pub.schema, c.pub.members = c.schema, c.members
 	c.pub.own, c.pub.ahead = sequencer.HeadIn(b.heads, c.pub.self).End, b.ahead
-	c.pub.seen = withClosed(c.pub.vector, c.members, true) // adds the final log positions of former members
-	c.show()                                               // publishes c.pub, the working copy of the readers' state
+	c.pub.seen = withClosed(c.pub.vector, c.members, true)
+	c.show()
+	// The batch was durable when it arrived, so changelog readers may have its records at once.
 	c.durable.Store(&durableState{number: c.pub.number, self: c.pub.self, vector: c.pub.vector, end: c.pub.own, heads: b.heads, members: c.members})
 	for i := range b.records {
 		c.tail.Add(b.records[i])

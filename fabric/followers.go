@@ -30,14 +30,16 @@ func (fs *Followers) Open(cfg Config) (*Fabric, error) {
 	cfg = cfg.withDefaults()
 	cfg.Options.ReadOnly, cfg.Options.TailBytes = true, followedTailBytes
 	ctx, stop := context.WithCancel(context.Background())
+	// The fabric gets a commit pipeline whose goroutines never start, so they are marked as finished.
 	p := newPipeline(cfg, nil, nil)
-	close(p.sequenced) // neither goroutine runs
+	close(p.sequenced)
 	close(p.persisted)
 	f := &Fabric{Scope: cfg.Scope, Admission: p.admission, cfg: cfg, pipeline: p, stop: stop}
 	fl := &follower{set: fs, fabric: f, applied: make(chan struct{}, 1)}
 	p.follower = fl
 
-	// Only batches of this fabric wait while it loads.
+	// Register the follower before it loads, so that it misses no batch. The load holds only this fabric's lock, so batches of other
+	// fabrics do not wait.
 	fs.mu.Lock()
 	if fs.byNumber == nil {
 		fs.byNumber = map[uint32][]*follower{}
@@ -81,9 +83,11 @@ func (fs *Followers) Apply(batch iter.Seq[kv.Operation], apply func() error) err
 		parts = fs.split(batch)
 	}
 	for _, b := range parts {
+		// The store is about to get ahead of the fabric's state in memory. Keep readers from opening a store snapshot, or sharing an old
+		// one, until both agree again, and announce the commit number that direct reads of the store may see from now on.
 		b.follower.reading.Lock()
-		b.core.held.Begin()                          // tells the keeper of the views' shared snapshot that the store is changing
-		b.core.applying.Store(b.core.pub.number + 1) // the store may show the next commit from now on
+		b.core.held.Begin()
+		b.core.applying.Store(b.core.pub.number + 1)
 	}
 	err := apply()
 	for _, b := range parts {

@@ -110,6 +110,7 @@ func (d *writing) appendSeals(ops []crdt.Op) []crdt.Op {
 func (d *writing) inexpressible(err error) *Error {
 	var notRaised *crdt.NotRaisedError
 	var sealed *crdt.SealedError
+	// If the field is sealed, report that rather than the failure to raise it: no value would have been accepted.
 	if errors.As(err, &notRaised) {
 		if doc, failed := codec.DecodeDocument(d.old); failed == nil {
 			if seal, found := doc.Sealed(notRaised.Path); found {

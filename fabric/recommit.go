@@ -222,6 +222,7 @@ type recommitPlan struct {
 	untouched []documentID // documents that no other writer has changed since
 }
 
+// plan builds the new transaction from the current state. It returns early if the old one is already committed or must be refused.
 func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 	v := r.Fabric.View()
 	defer func() { err = errors.Join(err, v.Close()) }()
@@ -239,11 +240,14 @@ func (r *Recommit) plan(old *unsentTransaction) (p recommitPlan, err error) {
 		if err != nil {
 			return p, err
 		}
+		// A change of a field is refused if the transaction that created or removed the document was refused: it would hit another document.
 		replacedDocument, refused := r.refused[d.documentID]
-		if replacedDocument && len(d.ops[0].Path) > 0 { // it changes a field, not the whole document
+		if replacedDocument && len(d.ops[0].Path) > 0 {
 			p.refusal = "the document " + d.collection + "/" + d.key + " is not the one that it changed, which was refused as well"
 			return p, nil
 		}
+		// No other writer has changed the document if its last write is one that this Recommit made, or one that the transaction had seen.
+		// After a refused write to it, the transaction may still have seen content that was never committed.
 		untouched := replay.lastWrite == r.recommitted[d.documentID] || old.seen.Covers(replay.lastWrite)
 		if p.refusal = replay.refusal(untouched && !refused); p.refusal != "" {
 			return p, nil

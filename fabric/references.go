@@ -48,12 +48,13 @@ func (p *Prepared) enforceReferences(c *Core) error {
 	}
 	v := newVisibility(c, func(dkey []byte) ([]byte, error) { return c.get(p, dkey) },
 		func(hash uint64) { p.Reads = append(p.Reads, hash) }, p.inOrder)
+	// Check the transaction's own writes: a document that exists needs its parents, and a removed one must have no referrers.
 	for _, d := range p.docs {
 		if d.changed && d.collection.Linked() {
 			v.add(d, nil)
 		}
 	}
-	for _, n := range v.open { // the documents whose visibility must be recomputed
+	for _, n := range v.open {
 		var err error
 		if n.exists {
 			err = v.checkParents(n)
@@ -68,15 +69,17 @@ func (p *Prepared) enforceReferences(c *Core) error {
 		return err
 	}
 	for _, n := range v.open {
-		if n.written || n.shown == n.stored { // shown is the new visibility, and stored the old one
+		// If references now show or hide a document that the transaction did not write (shown differs from stored), write its record,
+		// index entries and count, and report it in the changelog.
+		if n.written || n.shown == n.stored {
 			continue
 		}
 		n.flipVisibility()
-		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil { // adds the writes of the record, its indexes and the count
+		if err := c.effects(&p.Prepared, n.writing, nil, p.wallMs); err != nil {
 			return err
 		}
 		p.Changes = append(p.Changes, n.changelogEntry(p.judgedMs))
-		p.derived = append(p.derived, n.writing) // the documents whose visibility changed without a write
+		p.derived = append(p.derived, n.writing)
 	}
 	return nil
 }

@@ -66,6 +66,8 @@ func Mirror(followed *Fabric, r Report) {
 		p.follower.adoptReport(c)
 	})
 	p.arrivals.replace(r.Arrivals, r.Self)
+	// Commits record their dependency on the system fabric (_system) with a log entry there, called a mark. Copy how often that failed,
+	// and why.
 	followed.marks.missed.Store(r.Counters.Unmarked)
 	if r.Unmarked != "" && followed.cfg.System != nil {
 		reason := errors.New(r.Unmarked)
@@ -73,6 +75,7 @@ func Mirror(followed *Fabric, r Report) {
 	} else {
 		followed.marks.reason.Store(nil)
 	}
+	// Give the same reason for refusing writes as the running fabric does.
 	if r.Refusal != "" {
 		p.gate.close(mirroredGate, r.Refusal)
 	} else {
@@ -94,7 +97,8 @@ func (fl *follower) adoptReport(c *Core) {
 	c.show() // publishes c.pub to readers
 }
 
-// replace overwrites the counts of log entries per location with those of the running fabric.
+// replace overwrites the counts of log entries per location with those of the running fabric. If the local log has grown, it also
+// adds a sample to a.own, the recent history of that log's count.
 func (a *arrivals) replace(list []Arrival, self clock.Origin) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -29,24 +29,26 @@ const (
 // mayBeEvicted reports whether a fabric that has just been opened must have its membership confirmed.
 func (ps *Promises) mayBeEvicted() bool {
 	state := ps.core.state.Load()
-	// Counted lists the members that have not left. WithUpkeep includes every collection with constraints.
+	// Eviction matters only with other current members and a strong collection. WithUpkeep includes every collection with constraints.
 	return len(state.members.Counted()) > 1 && slices.ContainsFunc(state.schema.WithUpkeep(), func(coll *schema.Collection) bool { return coll.Promises.Strong() })
 }
 
-// confirmMembership asks the other members until one has answered, or none is left.
+// confirmMembership asks the other members for their progress in rounds, and marks this location's membership as confirmed once a
+// round ends with at least one answer, or no other member is left. It gives up if ctx ends or the fabric's core is replaced.
 func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	defer f.pipeline.changed.fire()
 	for timeout := membershipRoundTimeout; f.Core() == core; {
 		round, cancel := context.WithTimeout(ctx, timeout)
-		silent, err := f.cfg.Fresh(round) // asks all members for their progress; silent lists those that it still waits for
+		silent, err := f.cfg.Fresh(round) // silent lists the members that have not answered
 		cancel()
 		others := len(core.state.Load().members.Counted()) - 1
 		if err == nil || others < 1 || errors.Is(err, context.DeadlineExceeded) && len(silent) < others {
 			core.promises.owners.unconfirmed.Store(false)
 			return
 		}
+		// If the round timed out although a member is connected, allow the next one longer: the member may be slow, and late answers are lost.
 		if errors.Is(err, context.DeadlineExceeded) && len(f.pipeline.outage().Silent) < others {
-			timeout = min(2*timeout, ownershipTimeout) // a member is connected, and may need longer: a late answer is discarded
+			timeout = min(2*timeout, ownershipTimeout)
 		} else {
 			timeout = membershipRoundTimeout
 		}

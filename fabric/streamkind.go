@@ -314,6 +314,10 @@ type storedReader struct {
 }
 
 // run deletes a bounded range of batches, and reports whether more can be deleted.
+//
+// Expiry deletes only a prefix of the stream, so it stops at the first batch that must stay. The deletion of truncated messages (a
+// sweep) goes on past that batch: batches are in order of arrival, so truncated ones can follow newer ones. A sweep resumes where
+// the last round stopped. When no sweep is pending, a compacted stream is compacted instead.
 func (k *retentionRound) run() (more bool, err error) {
 	c := k.core
 	head, err := k.log.Head(c.db)
@@ -325,7 +329,7 @@ func (k *retentionRound) run() (more bool, err error) {
 	if repaired, err := k.repairHead(head); repaired || err != nil {
 		return repaired, err
 	}
-	sweeping, from := head.Swept.Less(k.truncated), head.First // sweeping: truncated messages remain to be deleted
+	sweeping, from := head.Swept.Less(k.truncated), head.First
 	switch {
 	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
 		return true, k.resetCompaction(head)
@@ -355,6 +359,7 @@ func (k *retentionRound) run() (more bool, err error) {
 		if !deletes {
 			return true
 		}
+		// An expired batch, unlike a truncated one, counts as skipped for the readers that are behind, and leaves the replication log too.
 		if !b.Stamp.Less(k.truncated) {
 			k.countSkipped(b.Number, countMessages(b.Data))
 			if err := k.stripFromLog(b); err != nil { // it may also set k.err and return nil

@@ -51,7 +51,7 @@ func (w *CellsWrite) encode() []byte {
 	return data
 }
 
-// prepare adds the cells of a transaction, including those of its positions.
+// prepare adds the cell writes of a transaction to p, including those that accompany an update of a consumer's position.
 func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 	writes := slices.Clip(t.Cells)
 	for i := range t.Positions {
@@ -77,6 +77,8 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err != nil {
 			return failure(BadArgument, "%v", err).from(err)
 		}
+		// A local table is written only to the store. The cells of a replicated one also go into the log entry, from which they are stripped
+		// once every member has it, so their bytes count as short-lived.
 		if !w.Table.isReplicated() {
 			p.localCellBytes += len(data)
 			p.Writers = append(p.Writers, &tableChange{ts, w.Table, change})
@@ -86,7 +88,7 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 			return err
 		}
 		p.Body, p.Strippable = codec.AppendChange(p.Body, codec.Change{Kind: codec.Cells, Data: data}), true
-		p.Writers, p.ShortLived = append(p.Writers, &tableChange{ts, w.Table, change}), p.ShortLived+len(data) // ShortLived counts the bytes that are later stripped from the log
+		p.Writers, p.ShortLived = append(p.Writers, &tableChange{ts, w.Table, change}), p.ShortLived+len(data)
 	}
 	return nil
 }
