@@ -59,7 +59,9 @@ func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, e
 	spans := startCommitSpans(ctx, nil)
 	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
 	receipt, err := f.pipeline.commit(ctx, options, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		if inOrder { // a retry under the sequencer's lock
+		// The first attempt runs concurrently with other commits. If it fails validation, the pipeline calls again under the
+		// sequencer's lock (inOrder), and only the writes that are still valid are committed.
+		if inOrder {
 			s.deferStale(core, wall)
 			return s.join()
 		}
@@ -120,7 +122,8 @@ type part struct {
 	stale       bool   // something that it read has changed or expired, so the write is deferred
 }
 
-// extent holds the lengths of the slices of a Prepared.
+// extent holds the lengths of the slices of a Prepared, a transaction that is ready to commit. The parts are appended to the same
+// slices, so two extents delimit one part.
 type extent struct{ reads, puts, deletes, counts, changes, body, local, docs, derived int }
 
 func extentOf(p *Prepared) extent {
@@ -186,9 +189,13 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	if err != nil && (code == "" || code == Failed) {
 		return err
 	}
-	s.remote = s.remote || p.Lacks() // Lacks: the write needs something that another location owns
+	needsRemote := p.Lacks()
+	s.remote = s.remote || needsRemote
+	// Defer the write if it needs something that another location owns, if its error is temporary, if an earlier write of the chunk
+	// may change its outcome, or if it needs a log entry of its own. Its keys count as changed, so that later writes cannot overtake it.
+	// Otherwise a write that is refused or changes nothing is answered now, and any other joins the commit.
 	switch {
-	case p.Lacks() || isTransient(code) || s.readsChangedKey(p) || s.mayFreeValues && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
+	case needsRemote || isTransient(code) || s.readsChangedKey(p) || s.mayFreeValues && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
 		s.mayFreeValues = true
 		s.recordChangedKeys(p)
 		if key := t.Writes[0].Key; key != "" {
@@ -216,7 +223,8 @@ func dependsOnOthers(code Code) bool {
 	return code == UniqueViolated || code == ReferenceMissing || code == StillReferenced
 }
 
-// hasStrongReads reports whether the log entry of a write must list what it read. An entry can list the reads of only one transaction.
+// hasStrongReads reports whether the log entry of a write must list the strong (single-writer) documents that it read. An entry
+// can list the reads of only one transaction.
 func hasStrongReads(p *Prepared, t *Transaction) bool {
 	before := len(p.Local)
 	logReads(p, t)
@@ -256,7 +264,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	}
 	all.appendExtent(p, extent{}, extentOf(p))
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
-	// linked and events say that a written collection has foreign keys, or publishes its changes to a stream.
+	// If any part involves foreign keys, publishes change events or spends a bounded counter's escrow, the whole commit does.
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow
 	s.size += len(p.Body) + len(p.Local) + len(d.old) + len(d.text)
 	s.mayFreeValues = s.mayFreeValues || d.old != nil
@@ -309,7 +317,9 @@ func (s *sharedCommit) join() (*Prepared, error) {
 		return nil, err
 	}
 	if len(p.Body) > 0 {
-		markShared(p) // tells a replay after an eviction that the writes are independent
+		// If this location is evicted before it replicates the entry, it later commits the writes again. The marker lets it treat
+		// them as independent, so that one refusal does not fail the others.
+		markShared(p)
 	}
 	s.addIdempotencyRecords(p)
 	return p, p.hashBody()

@@ -19,27 +19,29 @@ func (ps *Promises) CheckDeclaration(ctx context.Context, collection string, d *
 		return nil
 	}
 	defer deadline.Suspend(ctx)()
+	// Build the collection as it would be after d, and find the constraints that d adds: they carry its number.
 	next := *coll
-	next.Promises = coll.Promises.Declared(*d) // the constraints as they would be after d
+	next.Promises = coll.Promises.Declared(*d)
 	newPromises := map[string]uint64{}
 	for name, number := range next.Promises.Numbers {
-		if number == d.Number { // declared by d, not earlier
+		if number == d.Number {
 			newPromises[name] = number
 		}
 	}
 	core := f.Core()
+	// Resolve the declared references to foreign keys between the current collections.
 	next.References = nil
 	for _, r := range next.Promises.Reference {
 		if to, ok := f.Collection(r.Collection); ok {
-			key, err := r.Between(&next, to) // resolves the declared reference to a foreign key
+			key, err := r.Between(&next, to)
 			if err != nil {
 				return failure(BadArgument, "invariants.reference: %v", err).from(err)
 			}
 			next.References = append(next.References, key)
 		}
 	}
+	// Test every stored document against the new constraints, with one test function (inspection) for each, and collect the violations.
 	a := activation{pending: newPromises, violations: map[string]schema.Violations{}}
-	// An inspection is a function that tests one document against one constraint.
 	a.inspections = core.promises.inspections(&next, newPromises, func(key string) (value.Value, bool, error) { return storedDocument(core, coll, key) })
 	if len(a.inspections) == 0 {
 		return nil

@@ -75,8 +75,8 @@ func (s *SubjectSet) OfDocumentKey(key string) string {
 	return s.OfKey(Scope{Region: s.region}.UnescapedKey(key))
 }
 
-// UnescapedKey returns the data subject if the key is that of a retained message's document, and otherwise the key.
-// Such a key is percent-encoded with "=" in place of "%", so "=3A" is a colon; ":" stands for a slash.
+// UnescapedKey returns the data subject, as "region:name", if the key is that of a retained message's document, and otherwise the
+// key. Such a key is percent-encoded with "=" in place of "%", so "=3A" is a colon; ":" stands for a slash.
 func (s Scope) UnescapedKey(key string) string {
 	if rest, ok := strings.CutPrefix(key, s.Region); ok && strings.HasPrefix(rest, "=3A") {
 		name, _, _ := strings.Cut(rest[len("=3A"):], "=3A")
@@ -187,9 +187,11 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil { // Derived: the rows of a materialized query
 			continue
 		}
+		// Remove each document of the subjects, even an expired one (expel), unless it is already removed or must outlive a move to
+		// another region. A stored function call only loses its result.
 		space := v.core.keys.DocumentSpace(coll.Number)
 		err = each(v.reader, space, layout.End(space), func(dkey, record []byte) error {
-			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])} // expel removes a document even if it has expired
+			w := Write{Op: expel, Collection: coll.Name, Key: string(dkey[len(space):])}
 			switch subject := set.ofDocument(coll, w.Key, record); {
 			case e.Now && isStaleReply(coll, record, closedAt):
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
@@ -221,6 +223,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
 		return err == nil, err
 	}
+	// Do a dry run of the deletion of messages and points, without committing it. If it would change anything, such data exists.
 	s := sweep{core: v.core, reader: v.reader, set: e.SubjectSet(v.core.region)}
 	for _, coll := range v.state.schema.All() {
 		if coll.Placement == nil || coll.Publisher.Name != "" { // a stream with a Publisher has the change events of a collection
@@ -232,7 +235,7 @@ func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 		}
 		for _, scan := range scans {
 			for scan.from != nil {
-				if err := scan.round(scan); err != nil || s.changes() > 0 { // the changes are not committed
+				if err := scan.round(scan); err != nil || s.changes() > 0 {
 					return err == nil, err
 				}
 			}

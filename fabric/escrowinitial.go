@@ -12,6 +12,8 @@ import (
 // other location can hold the same escrow. The wait is kept in memory and begins again after a restart.
 func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	c := ps.core
+	// When a pending escrow is first seen, remember this location's version vector, which covers the declaration. Confirm it once
+	// every member has applied that much (the stable vector). One call confirms the escrow of at most one collection.
 	stillPending := map[schema.PendingEscrow]clock.Vector{}
 	for _, coll := range c.pub.schema.WithUpkeep() {
 		var confirmed []schema.PendingEscrow
@@ -25,7 +27,7 @@ func (ps *Promises) confirmEscrow() (change SchemaChange) {
 			if !seen {
 				declaredAt = c.pub.vector
 			}
-			if stillPending[id] = declaredAt; c.pub.stable.Dominates(declaredAt) { // true once every member has applied the declaration
+			if stillPending[id] = declaredAt; c.pub.stable.Dominates(declaredAt) {
 				confirmed = append(confirmed, p)
 			}
 		}
@@ -37,6 +39,8 @@ func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	return change
 }
 
+// confirmEscrowChange returns the update of a collection's schema document that removes the pending mark from the given escrow
+// entries. It skips an entry that has changed since it was read.
 func confirmEscrowChange(id schema.Identity, confirmed []schema.PendingEscrow) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		current, ok := s.Identified(id)

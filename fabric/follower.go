@@ -18,13 +18,14 @@ type follower struct {
 	fabric        *Fabric
 	batch         *followedBatch // the one being applied; guarded by Followers.mu
 	applied       chan struct{}  // signals a batch to reportDurable; capacity 1
-	pendingReport *Report        // held until the entries of its Vector are applied; guarded by the sequencing lock
+	pendingReport *Report        // the running machine's status, held until the entries that it covers are applied; guarded by the sequencing lock
 
-	// reading is locked, after the sequencing lock, while the store is ahead of the core.
+	// reading is locked while the store is ahead of the core. It is taken after the sequencing lock, which serializes changes of the core.
 	reading sync.RWMutex
 	ended   error // why the core no longer follows; either lock allows reading it
 
-	// remoteBatches counts the loads and the batches with entries of other locations. markedBatches is its value before the last Config.Mark.
+	// These counters let mark skip needless requests. remoteBatches counts the loads and the batches with log entries of other
+	// locations, and markedBatches is its value before the last successful request.
 	remoteBatches, markedBatches atomic.Uint64
 }
 
@@ -79,6 +80,7 @@ func (fl *follower) advance(b *followedBatch) error {
 // skip uses up the commit number of a batch that the store has refused, because readers may be waiting for it.
 func (fl *follower) skip(core *Core) { fl.emptyBatch(core).publish() }
 
+// emptyBatch returns a batch that leaves the core's log positions as they are.
 func (fl *follower) emptyBatch(core *Core) *followedBatch {
 	return &followedBatch{follower: fl, core: core, heads: core.durable.Load().heads, ahead: core.pub.ahead}
 }
@@ -135,10 +137,12 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric for a mark: a log entry without data that depends on all applied entries. A
-// commit in another fabric can then depend on all system writes seen here by naming that one entry; see Mark. That machine
-// writes none if only marks have arrived, which a freshly loaded core cannot know. So one successful call is enough until
-// further entries arrive.
+// mark asks the machine that runs the system fabric to write a mark: an empty log entry that depends on all applied entries. A
+// commit in another fabric can then depend on all system writes seen here by naming that one entry; see Mark.
+//
+// That machine writes nothing if it has received only other marks since its last entry, and a freshly loaded core cannot know
+// whether that is so. The follower therefore does not wait to see a mark: after one successful request it asks again only when
+// further entries have arrived.
 func (fl *follower) mark(ctx context.Context) error {
 	remote := fl.remoteBatches.Load()
 	if fl.markedBatches.Load() == remote {
@@ -166,7 +170,8 @@ func (fl *follower) reportDurable(ctx context.Context) {
 	}
 }
 
-// dropSnapshots releases the snapshot that views share, because in an idle fabric it would keep old data of all other fabrics on disk.
+// dropSnapshots periodically releases the store snapshot that readers share. All fabrics use one store, so the snapshot of an idle
+// fabric would keep old data of all others on disk.
 func (fl *follower) dropSnapshots(ctx context.Context) {
 	for {
 		core := fl.fabric.Core()

@@ -86,12 +86,14 @@ func StateIn(doc value.Value) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(text.Str())
 }
 
-// PublishedUpto returns a time up to which new views show all commits of an origin, or of all origins if origin is 0.
+// PublishedUpto returns a time up to which new views show all commits of an origin, or of all origins if origin is 0. That is the
+// watermark, up to which all logs are applied here. For this location's own origin it can be later: the time at or before which
+// it guarantees to commit nothing more.
 func (ss *Streams) PublishedUpto(origin clock.Origin) (t clock.Time) {
 	ss.fabric.pipeline.betweenGroups(func(c *Core) {
 		t = c.watermark
 		if origin != 0 && origin == c.Self() {
-			t = max(t, c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched) // this location will commit nothing more at or before Vouched
+			t = max(t, c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched)
 		}
 	})
 	return t
@@ -163,7 +165,7 @@ type homePin struct {
 	busy   func() bool
 }
 
-// isPinned reports whether this location refuses a resource to the requester. It drops a pin that is no longer busy.
+// isPinned reports whether this location refuses the named home to the requester. It drops a pin that is no longer busy.
 func (o *ownershipTable) isPinned(name string, requester clock.Origin) bool {
 	o.mu.Lock()
 	k, ok := o.pins[name]
@@ -180,7 +182,7 @@ func (o *ownershipTable) isPinned(name string, requester clock.Origin) bool {
 	return false
 }
 
-// RecheckPins serves the open requests again after a pinned home has stopped being busy.
+// RecheckPins reconsiders the pending requests of other locations for homes, after a pinned home has stopped being busy.
 func (ps *Promises) RecheckPins() {
 	if len(ps.owners.openRequests()) > 0 {
 		ps.owners.notify()

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A pipeline (a stream processing job) reads at most one stream through a global subscription (see PartitionsCollection).
-// Its positions in other inputs hold back retention too, so the fabric reads them.
+// A pipeline (a stream processing job) reads at most one stream through a global subscription, whose progress all locations share
+// (see PartitionsCollection). It keeps its positions in its other input streams itself. Retention must not delete messages that the
+// pipeline has yet to read, so the fabric decodes those positions too.
 // The field "starts" of its definition has the first positions, and the state of each partition begins with the current ones:
 //
 //	inputPositionsTag | number of streams | for each: Collection.ID, checkpoint, each after its length | the rest of the state

@@ -38,7 +38,8 @@ func (s *subjectFilter) shouldDrop(key string) bool {
 	return false
 }
 
-// apply filters a transaction. If a document that the transaction wrote or read belongs to a closed subject, the rest cannot be committed.
+// apply filters a transaction, and reports whether nothing is left. If a document that the transaction wrote or read belongs to a
+// closed subject, the rest cannot be committed, and refusal says why.
 func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
 	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.shouldDrop(d.key) })
 	documents := s.dropped
@@ -46,6 +47,8 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 		refusal = "it involved a data subject that has moved or was erased since"
 	}
 	s.dropped = documents // reads are not counted
+	// Remove the subjects' messages from each batch, and drop a batch that becomes empty. A change with time-series points is dropped
+	// if all of its points belong to closed subjects.
 	kept := old.other[:0]
 	for _, ch := range old.other {
 		left := 1

@@ -95,8 +95,10 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 	if err != nil {
 		return err
 	}
+	// Before the new schema takes effect, bring the stored data in line with it: build the indexes of new foreign keys, recompute
+	// expiry times whose rule has changed, store the new storage ids, and rewrite documents whose CRDT declarations have changed.
 	next, touched := edit.Schema()
-	if err := c.promises.fillReferences(touched); err != nil { // builds the indexes of new foreign keys
+	if err := c.promises.fillReferences(touched); err != nil {
 		return err
 	}
 	for _, ch := range changes {
@@ -107,25 +109,27 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 		if before == nil {
 			before = &schema.Collection{}
 		}
-		if err := c.expireAnew(before, ch.now); err != nil { // recomputes the documents' expiry times if the rule has changed
+		if err := c.expireAnew(before, ch.now); err != nil {
 			return err
 		}
 	}
-	if err := c.writeNumbers(); err != nil { // stores the new storage ids
+	if err := c.writeNumbers(); err != nil {
 		return err
 	}
 	for _, ch := range changes {
-		if err := c.showDeclarations(ch); err != nil { // rewrites the visible JSON of documents whose CRDT declarations have changed
+		if err := c.showDeclarations(ch); err != nil {
 			return err
 		}
 	}
+	// Switch to the new schema, and invalidate the time-series maintenance that was planned with the old one. Then update what readers
+	// see: changed foreign keys can hide or show documents, and dropping a local collection can reveal a replicated one of that name.
 	c.schema = next
-	c.upkeep.pointsTurn++ // invalidates the maintenance of time series that was planned with the old schema
+	c.upkeep.pointsTurn++
 	if err := c.promises.recomputeVisibility(old, touched); err != nil {
 		return err
 	}
 	for _, ch := range changes {
-		if err := ch.reportUncovered(c); err != nil { // dropping a local collection can reveal a replicated one of that name
+		if err := ch.reportUncovered(c); err != nil {
 			return err
 		}
 	}
@@ -137,7 +141,8 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped func(*schema.Collection) error) (changes []redefinition, err error) {
 	slices.SortFunc(written, func(a, b schemaDocument) int { return bytes.Compare(a.key, b.key) })
 	written = slices.CompactFunc(written, func(a, b schemaDocument) bool { return a.identity == b.identity })
-	ended := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // collects the deletions
+	// First delete the data of the dropped change streams, indexes and collections, in a local commit without a log entry.
+	deletions := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
 	for _, document := range written {
 		before, _ := c.schema.Identified(document.identity)
 		after, err := readSchemaDocument(c, document, edit)
@@ -148,9 +153,9 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 		if before == nil {
 			continue
 		}
-		c.streams.dropEventStream(before, after, &ended)
+		c.streams.dropEventStream(before, after, &deletions)
 		if after != nil {
-			c.endIndexes(before, after, &ended) // deletes the dropped indexes
+			c.endIndexes(before, after, &deletions)
 			continue
 		}
 		if dropped != nil {
@@ -158,11 +163,13 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 				return nil, err
 			}
 		}
-		c.endCollection(before, &ended) // deletes the collection's data
+		c.endCollection(before, &deletions)
 	}
-	if err := c.quietly(&ended); err != nil { // commits without a log entry
+	if err := c.quietly(&deletions); err != nil {
 		return nil, err
 	}
+	// Then add the remaining collections to the schema. An index that was redefined under the same name needs a new
+	// storage id, so its collection is read a second time.
 	for i, document := range written {
 		after := changes[i].now
 		if after == nil {

@@ -59,7 +59,8 @@ func (p *Prepared) hashBody() (err error) {
 	return err
 }
 
-// stripped applies a batch whose messages had expired at the sender. They count as skipped for all local readers.
+// stripped applies a replicated batch that arrived without its messages, because they had expired at the sender. They count as
+// skipped for all local readers.
 func (m *merging) stripped(ch *codec.Change) error {
 	c := m.core
 	payload, err := codec.DecodePayload(ch.Data)
@@ -71,12 +72,13 @@ func (m *merging) stripped(ch *codec.Change) error {
 	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {
-		m.droppedMessages(ch, m.entry.Stamp)
+		m.droppedMessages(ch, m.entry.Stamp) // the stream was dropped, which is recorded as a conflict
 		return nil
 	}
 	if m.entry.Stamp.Less(c.truncated[coll.Number]) {
 		return nil
 	}
+	// Store a tombstone in place of the batch, and add its number of messages to the skipped count of each reader of the stream.
 	m.out.Puts = append(m.out.Puts, logOf(c, coll).PutTombstone(messages.Tombstone{Stamp: m.entry.Stamp, Hash: payload.Hash}))
 	c.counters.Stripped += uint64(payload.Items)
 	space := positionsPrefix(c.keys, layout.StateSkipped, coll.Identity())
@@ -125,6 +127,8 @@ func skippedPut(key []byte, n uint64) sequencer.Put {
 // expiredEverywhere reports whether a batch with this stamp has expired at every location, so that no digest counts it.
 func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 	c := k.core
+	// Compute the cutoff once per round. If no other location has the stream, there is nothing to wait for. Otherwise the retention
+	// counts back from the watermark, the time up to which the entries of all locations are applied here.
 	if k.globalCutoffMs == 0 {
 		known, err := c.ruleStable(k.coll)
 		switch {
@@ -174,6 +178,7 @@ func (k *retentionRound) pruneTombstones() (more bool, err error) {
 	if err = errors.Join(err, k.err); err != nil || len(work.Deletes) == 0 {
 		return false, err
 	}
+	// Persist the watermark that allowed these deletions, so that it does not fall back after a restart.
 	work.Puts = []sequencer.Put{{Key: c.keys.State(layout.StateWatermark), Value: layout.Long(nil, uint64(c.watermark))}}
 	return more, c.quietly(&work)
 }

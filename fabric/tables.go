@@ -141,7 +141,7 @@ func eachTable(r kv.Reader, lower, upper []byte, visit func(id TableID, size int
 	return errors.Join(err, it.Close())
 }
 
-// collectionSet has the names by which a tableOwner refers to the collections of a schema.
+// collectionSet caches, for one version of the schema, the names by which a table's owner can refer to its collections.
 type collectionSet struct {
 	schema     *schema.Schema
 	identities map[string]bool
@@ -162,7 +162,8 @@ func (ts *Tables) collectionsOf(s *schema.Schema) *collectionSet {
 	return set
 }
 
-// ownerExists reports whether the subscription, collection or Core that owns a table still exists.
+// ownerExists reports whether the subscription, collection or Core that owns a table still exists. A table that belongs to a reader's
+// position counts as owned by the stream.
 func (ts *Tables) ownerExists(r kv.Reader, s *schema.Schema, o tableOwner) (bool, error) {
 	switch o.kind {
 	case ownedByCore:
@@ -170,6 +171,7 @@ func (ts *Tables) ownerExists(r kv.Reader, s *schema.Schema, o tableOwner) (bool
 	case ownedByPosition, ownedByCollection:
 		return ts.collectionsOf(s).identities[o.key], nil
 	case ownedBySubscription:
+		// The stream must exist, and the subscription's declaration must still have the same id: a new one may have reused the name.
 		coll, ok := s.Collection(PartitionsCollection)
 		if !ok || !ts.collectionsOf(s).sharedIDs[o.streamID()] {
 			return false, nil
@@ -195,8 +197,10 @@ func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
 		d.sum += xxhash.Sum64(id.append(codec.AppendVarint(nil, size)))
 		space := id.cellSpace(ts.core.keys)
 		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
+			// Skip the copies of messages that wait for redelivery, because in a region each location erases personal data from them
+			// at its own time. The table's other cells still list those messages.
 			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyPrefix()) {
-				return d.checkContext() // skip copies of messages, which locations erase at different times; the other cells list those messages
+				return d.checkContext()
 			}
 			d.buffer = append(codec.AppendBytes(d.buffer[:0], key[layout.PrefixLen:]), cell...)
 			d.sum += xxhash.Sum64(d.buffer)

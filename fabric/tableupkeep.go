@@ -46,7 +46,8 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		return false, nil
 	}
 	c := ts.core
-	// This key range lists the log entries that still carry cells. ts.unstripped is where its scan resumes.
+	// This key range is a queue of the log entries that still carry cells, and ts.unstripped is where its scan resumes. Rewrite and
+	// dequeue the entries in order, until the round is full or an entry has not reached every member.
 	space := c.keys.Space(nil, layout.Stripping)
 	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1)
 	if err != nil {
@@ -59,7 +60,7 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		if err != nil {
 			return false, corrupt(queued, err)
 		}
-		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) { // stops at the first entry that some member lacks
+		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) {
 			ts.unstripped = queued
 			break
 		}
@@ -119,6 +120,7 @@ func (ts *Tables) ownerRemovalIsStable(o tableOwner) bool {
 	if o.isLocal() {
 		return true
 	}
+	// The vector that was applied when the owner was first missed covers the removal, so wait until every member has reached it.
 	s := &ts.sweep
 	applied, noticed := s.previousMissingOwners[o]
 	if !noticed {

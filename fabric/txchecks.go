@@ -43,8 +43,10 @@ func Constrained(c *Collection) bool { return !c.Promises.Empty() || c.Linked() 
 
 // checkWrite refuses a write that violates a promise. d is the document after the write; before is its earlier state.
 func checkWrite(t *Tx, d *writing, before *inTx) error {
-	shortages := t.state.needs.shortages // changes of bounded counters that exceed this location's escrow share
-	t.state.needs.shortages = nil        // the commit computes them again
+	// A shortage is a change of a bounded counter that exceeds this location's escrow share. Here it fails the write only if it also
+	// crosses the counter's bounds. The list is cleared, because the commit computes it again.
+	shortages := t.state.needs.shortages
+	t.state.needs.shortages = nil
 	if !t.checks.immediate || d.exists && before.visible && value.Identical(before.value, d.value) {
 		return nil
 	}
@@ -67,6 +69,7 @@ func checkWrite(t *Tx, d *writing, before *inTx) error {
 			return change.inexpressible(err)
 		}
 	}
+	// Evaluate the check constraints, then the unique keys.
 	if err := t.core.promises.checks.enforce(d); err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (t *Tx) ConfirmRecent(ctx context.Context, turn rows.Turn, reads bool) erro
 	return t.confirm(ctx, turn, unconfirmed, reads)
 }
 
-// confirm acquires the homes of the targets and compares their documents with the snapshot. It writes no document.
+// confirm acquires the homes of the targets and checks that their documents are still as the transaction read them. It writes no document.
 func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, reads bool) error {
 	if t.over || len(targets) == 0 && !reads { // over: the transaction has ended
 		return nil
@@ -103,18 +103,21 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		scanned = &t.ending.scanned
 	}
 	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		if core != t.core { // a snapshot has replaced the local copy since the transaction began
+		if core != t.core { // a state transfer from another location has replaced the local copy since the transaction began
 			return nil, replacedCore()
 		}
+		// Prepare a commit that needs the homes of the targets and, with reads, those of the strong documents that were read. The
+		// pipeline fetches any that are missing. Once all are here, the homes of absent documents go back to their default owner.
 		c := constraintCheck{core, core.begin(wall, inOrder)}
 		err := c.requireTargets(targets)
 		if err == nil && reads {
-			err = t.ending.requireReadHomes(c) // the transaction also needs the homes of the strong documents that it has read
+			err = t.ending.requireReadHomes(c)
 		}
-		if err == nil && !c.p.Lacks() { // this location has all the homes that are needed
-			err = c.releaseResources() // returns the homes of absent documents to the default owner
+		if err == nil && !c.p.Lacks() {
+			err = c.releaseResources()
 		}
-		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned // the commit validates the read set, and makes no log entry if it writes nothing
+		// The commit validates the read set, and makes no log entry if it writes nothing.
+		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned
 		return c.p, err
 	})
 	return err

@@ -36,7 +36,7 @@ type visibility struct {
 }
 
 // visibilityNode is a document under evaluation. The embedded writing has its store key in dkey, its stored record in old, and
-// its content, visible or not, in value.
+// its content, visible or not, in value. Its field stored says whether the document was visible before.
 type visibilityNode struct {
 	*writing
 	doc            *crdt.Document // the merged state; nil if the record is up to date
@@ -99,7 +99,7 @@ func (v *visibility) node(coll *schema.Collection, key string) (*visibilityNode,
 		v.recordRead(guard(dkey))
 	}
 	n := &visibilityNode{writing: &writing{collection: coll, key: key, dkey: dkey}}
-	if err := n.before(record); err != nil { // loads the stored state; n.stored then says whether it is visible
+	if err := n.before(record); err != nil { // loads the stored state
 		return nil, err
 	}
 	n.shown = n.stored
@@ -123,6 +123,7 @@ func (v *visibility) decide() error {
 
 // applyChildRule first assumes that every candidate is visible, then hides those without a parent until nothing changes.
 func (v *visibility) applyChildRule() error {
+	// A document that appears may bring back its orphaned children, so they become candidates too.
 	for i := 0; i < len(v.open); i++ {
 		if n := v.open[i]; n.alive && !n.stored {
 			if err := v.eachChild(n, layout.Orphans, v.openNode); err != nil {
@@ -158,7 +159,7 @@ func (v *visibility) applyChildRule() error {
 	return nil
 }
 
-// eachChild visits the existing documents that refer to n under the child rule.
+// eachChild visits the existing documents that refer to n under the child rule. space is as in eachReferrer.
 func (v *visibility) eachChild(n *visibilityNode, space byte, visit func(*visibilityNode)) error {
 	for _, f := range n.collection.ReferencedBy {
 		if !f.HideChild {
@@ -319,7 +320,8 @@ func (v *visibility) eachReferrer(f *schema.ForeignKey, key string, space byte, 
 		}
 		return err
 	}
-	if v.inOrder { // links has the references of the open group commit, which the stored indexes lack
+	// The stored indexes lack the references that the open group commit has written, so those come from memory (core.links).
+	if v.inOrder {
 		for _, dkey := range v.core.links.referring[string(parent)] {
 			if child := []byte(dkey); more && bytes.HasPrefix(child, v.core.keys.DocumentSpace(f.From.Number)) {
 				// The document's key follows the fabric's prefix, 1 byte for the key space and 4 for the collection.
