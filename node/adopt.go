@@ -81,7 +81,8 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	done = true
 	for _, reg := range regs {
 		l, exists := c.listings[reg.ID]
-		// reg.Self, this location's replica id in the fabric, is 0 until a join succeeds.
+		// A join is abandoned if it never got a replica id, the fabric is not open here, and the directory no longer assigns it to this
+		// location.
 		if reg.ID == systemID || reg.Self != 0 || l.Locations[n.cfg.Location.Name] || n.fabricByID(reg.ID) != nil {
 			continue
 		}
@@ -110,8 +111,9 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	return done
 }
 
-// identityIn returns this location's origin (its replica id, which is new for each join) in a fabric. If the join is
-// unconfirmed, it returns the id that may have been granted.
+// identityIn returns this location's replica id (origin) in a fabric, which is new for each join. If the join is unconfirmed, it returns
+// the id that may have been granted. That id follows from the location's id in the system fabric and its previous id in this fabric; if
+// none can be derived, the result is the previous id.
 func (n *Node) identityIn(reg registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self

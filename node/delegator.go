@@ -195,6 +195,7 @@ func (d *delegator) pinID(id string) (unpin func()) {
 	return func() {}
 }
 
+// pinAll recalls all fabrics, and keeps them on the owner.
 func (d *delegator) pinAll() (unpin func()) {
 	if d != nil {
 		defer d.recallAll(nil)
@@ -202,7 +203,8 @@ func (d *delegator) pinAll() (unpin func()) {
 	return d.pin("", "")
 }
 
-// tryPin pins a fabric unless it is delegated or moving, or h has been closed.
+// tryPin pins the fabric h for a round of reconciliation, without waiting. It fails if the fabric is delegated, moving or closed. If it
+// is moving, the end of the move triggers another round.
 func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	if d == nil || h == nil {
 		return func() {}, true

@@ -58,8 +58,9 @@ func (d *departure) applyWriteGate(f *fabric.Fabric, e cluster.Gate) {
 // leaveIfUnlisted starts leaving the open fabric h if its listing does not name this location. It returns true if the location is a member and stays.
 func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	n := h.node
+	// Do nothing while the location is already leaving, has been rejected by the other members, or is still copying the fabric.
 	if h.departure.inProgress.Load() || h.rejectedFor.Load() != 0 || !h.holdsAll() {
-		return false // it is leaving, has left, or has not finished joining
+		return false
 	}
 	if l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() {
 		h.fabric.AllowWrites(delistedGate)
@@ -98,9 +99,10 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	for _, row := range directory {
 		seen.Raise(row.Origin, row.Time)
 	}
+	// listed waits for the directory here to catch up, or for the fabric to close, and then looks for this location in the listing.
 	listed := func() bool {
 		system := n.fabricByID(systemID)
-		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name] // h.lasts ends when the fabric closes
+		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name]
 	}
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
 	n.go_(func(context.Context) {
@@ -165,6 +167,7 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 			return err
 		}
 	}
+	// List the new locations first, and then remove the others one by one.
 	var added []value.Member
 	for name := range l.Locations {
 		if !before[name] {
@@ -229,9 +232,12 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		}
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
-	if !force && (joined || everywhere(n)[location]) { // everywhere lists the installation's locations; one that awaits its replacement has nothing to hand over
+	// Ask for the handover if the location is a member of the fabric, or at least of the installation. One that is neither, such as one
+	// that awaits its replacement, has nothing to hand over.
+	if !force && (joined || everywhere(n)[location]) {
 		err := h.requestLeave(ctx, location, methodLeave)
 		var answer *mesh.CallError
+		// The location refuses to leave if that would delete its local collections.
 		if errors.As(err, &answer) && answer.Code == codeLocal {
 			return api.Fail(api.Refused, "%s", answer.Message)
 		}
@@ -293,8 +299,10 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
-	defer h.node.delegator.pinID(h.reg.ID)()   // keeps the fabric on this machine
-	h = cmp.Or(h.node.fabricByID(h.reg.ID), h) // pinning reopens a fabric that ran on another machine
+	// Only the location's leading machine can change membership, so keep the fabric there. That reopens a fabric that ran on another
+	// machine, so look it up again.
+	defer h.node.delegator.pinID(h.reg.ID)()
+	h = cmp.Or(h.node.fabricByID(h.reg.ID), h)
 	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
 	}

@@ -24,9 +24,10 @@ func (n *Node) beReadOnly() error {
 	if err != nil {
 		return err
 	}
+	// The copy is complete if this location has finished joining the system fabric, and need not join again after a restore.
 	complete := false
 	for _, reg := range fabrics {
-		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored // this location has finished joining the system fabric
+		complete = complete || reg.ID == systemID && reg.Self != 0 && !reg.Joining && !reg.Restored
 	}
 	if !complete {
 		return fmt.Errorf("this location has no complete copy of the system fabric yet, and there is no disk space for one: free some space, then start it again: %w", reason)
@@ -36,8 +37,9 @@ func (n *Node) beReadOnly() error {
 	if usage, err := n.shared.fs.GetDiskUsage(n.cfg.Data); err == nil {
 		available = int64(usage.AvailBytes)
 	}
+	// Make all fabrics refuse writes, with a message that says how much free space awaitRoom waits for.
 	n.roomWanted = requiredFreeBytes(n.cfg.Limits.DiskReserve, n.db.RoomNeeded(), available)
-	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20)) // makes all fabrics refuse writes
+	n.guard.refuse("disk", fmt.Sprintf("the disk is full: free room; it takes writes again by itself when %d MiB are free", (n.roomWanted+1<<20-1)>>20))
 	return nil
 }
 

@@ -39,6 +39,8 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}} // Planet is the set of all locations
 	own := request.buildReport(n)
 	s.Reports[n.cfg.Location.Name] = own
+	// If this location has a copy of a fabric, it knows the anchor, and asks only that. Otherwise, and for a replacement, it asks all
+	// locations that should hold the fabric.
 	toSurvey := map[string]bool{}
 	for _, l := range fabrics {
 		if r, local := own.Replicas[l.ID]; local && !s.Replace {
@@ -180,10 +182,12 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	for id := range o.Fabrics {
-		unpin := n.delegator.pinID(id) // keeps the fabric on the location's leading machine
+		// Membership changes run on the location's leading machine, so the fabric is kept there. If it has been closed here, any failure
+		// becomes CodeNoFabric.
+		unpin := n.delegator.pinID(id)
 		h, err := n.requestedFabric(id)
 		if err == nil {
-			err = h.orGone(o.evictFrom(ctx, h)) // orGone turns a failure into CodeNoFabric if the fabric has been closed here
+			err = h.orGone(o.evictFrom(ctx, h))
 		}
 		unpin()
 		// A target that is off the fabric's list of locations may have left by itself, and then no longer has the fabric.

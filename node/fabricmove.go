@@ -17,9 +17,9 @@ import (
 )
 
 // A move closes a fabric on one machine of a location and opens it on another, which already has its data. Requests wait in
-// between. The leader machine (the owner) directs the move. A follower that runs a fabric is its delegate, and hosted.remote is
-// set in the owner's instance of that fabric. On the owner the closed fabric stays registered until the reopened one replaces
-// it, so that it never appears to be missing.
+// between. The leader machine (the owner) directs the move. A follower that runs a fabric is its delegate. The owner's instance of a
+// fabric is a hosted, whose field remote is set while the fabric has a delegate. On the owner the closed fabric stays registered
+// until the reopened one replaces it, so that it never appears to be missing.
 
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
@@ -35,7 +35,8 @@ type moveRefusedError string
 
 func (e moveRefusedError) Error() string { return string(e) }
 
-// move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with routing.ErrBusy if it would abort a request.
+// move lets a follower run a fabric, or the owner if to is nil. Without force, it fails with routing.ErrBusy if it would abort a
+// request.
 func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 	return d.withMoveLock(f, func(h *hosted, pinned bool) error {
 		switch {
@@ -86,10 +87,12 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		carried.Restore(n.web.service)
 		return d.revoke(h)
 	}
+	// The fabric runs on the owner. Decide whether it may leave and cancel its context under the lock for creating and dropping fabrics,
+	// so that this location cannot start to rejoin it in between.
 	reason := "another fabric is being created or dropped"
-	if n.making.TryLock() { // keeps this location from starting to rejoin the fabric
+	if n.making.TryLock() {
 		if reason = d.reasonToStayOnOwner(h); reason == "" {
-			h.end() // cancels the fabric's context
+			h.end()
 		}
 		n.making.Unlock()
 	}
@@ -97,8 +100,9 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		d.routes.Set(f, "")
 		return moveRefusedError(reason)
 	}
-	n.copied.Delete(fabricName{f.Tenant, f.Name}) // drops the request forwarder left from when the fabric was copied here
-	h.Demote()                                    // stops its background services
+	// Drop the request forwarder that is left from the initial copy of the fabric, and stop the background services before closing it.
+	n.copied.Delete(fabricName{f.Tenant, f.Name})
+	h.Demote()
 	return d.restartOnError(h.fabric.Close())
 }
 
@@ -127,6 +131,7 @@ func (d *delegator) revoke(h *hosted) error {
 // delegate opens a suspended fabric on a follower, or on the owner if that fails.
 func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	n, reg, status := d.node, *closed.registered.Load(), closed.runner().Status()
+	// The owner reopens the fabric read-only, and issues the follower a revocable permission (grant) to write it.
 	remote := &remoteRunner{delegate: to, grant: n.shared.owned.Store.Grant()}
 	remote.status.Store(&status)
 	h, err := remote.follow(n, reg, fabric.Config{Feature: func() uint32 { return remote.Status().Feature }})
@@ -136,6 +141,8 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	to.grants.Store(reg.Number, remote.grant)
 	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
+	// The follower gets the grant's fencing token, and the in-memory state that moves with the fabric (the carryover). If the call
+	// fails, the owner takes both back.
 	request := adoptRequest{reg, remote.grant.Token(), n.memories.forFabric(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), n.web.service.TakeCarryover(h.reg.route())}
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
@@ -145,9 +152,11 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		}
 		return errors.Join(err, d.reopen(h))
 	}
-	h.introduce() // reports the connected peers to replication, and adds them to h.told
+	// Report every connected peer to the delegate, including those reported before: it has missed the ones that connected before it had
+	// opened the fabric.
+	h.introduce()
 	h.mu.Lock()
-	for peer := range h.told { // the delegate has missed the peers that connected before it had opened the fabric
+	for peer := range h.told {
 		remote.PeerUp(peer)
 	}
 	h.mu.Unlock()
@@ -162,7 +171,7 @@ func (d *delegator) reopen(closed *hosted) error {
 	if err != nil {
 		return d.restartOnError(err)
 	}
-	// Other locations rejected this replica while it was delegated. The owner acts on that now.
+	// If other locations rejected this replica while it was delegated, the owner now refuses its writes and handles the rejection.
 	if r := closed.rejection.Load(); r != nil {
 		h.mustEnd(*r)
 	}
@@ -173,7 +182,8 @@ func (d *delegator) reopen(closed *hosted) error {
 // finishMove completes a move: it routes the waiting requests to the named follower, or to the owner if the name is empty.
 func (d *delegator) finishMove(h *hosted, follower string) {
 	n := d.node
-	n.memories.forFabric(h.reg.ID).replay(h) // redelivers the saved messages of peers
+	// Peers do not notice a move and resend nothing, so the reopened fabric gets their saved messages again.
+	n.memories.forFabric(h.reg.ID).replay(h)
 	d.setRoute(h.reg.route(), follower)
 	d.balancer.postpone(h.reg.ID, cooldownAfterMove)
 	n.nudge() // triggers a round of reconciliation
@@ -207,10 +217,13 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	l := n.directory.get(system, n.listings)[h.reg.ID]
 	unsent, _, err := firstUnsent(n.db, h.reg.ID)
 	switch {
-	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil: // unsent: writes of an earlier membership still wait to be committed again
+	// A join or rejoin is unfinished: data is still arriving, requests are still forwarded to other locations, or unreplicated writes of
+	// an earlier membership wait to be committed again.
+	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
 		return "it is being copied to this location"
-	// This location is being added or removed, a concurrent creation of the fabric elsewhere is not ruled out or resolved yet, or
-	// the directory does not yet name this location as the fabric's membership coordinator (anchor).
+	// The membership needs work, for one of these reasons, in order. The directory does not list this location. A concurrent creation of
+	// the fabric elsewhere is not ruled out yet. This copy belongs to a dropped creation. This location was evicted or rejected, is
+	// leaving, or has handed over its data. It coordinates the membership (is the anchor), but the directory does not say so yet.
 	case !l.Locations[localName], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
 		h.departure.inProgress.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != localName:
 		return locationsChanging

@@ -63,15 +63,19 @@ func (f *followerFabrics) delegated(id string) *hosted {
 	return nil
 }
 
-// followSystem opens the system fabric read-only. Marks, the empty log entries that record causal dependencies, are written through the owner.
+// followSystem opens the system fabric read-only. It holds the users and the list of fabrics, so entries of other fabrics can depend on
+// its entries.
 func (f *followerFabrics) followSystem(reg registration) error {
+	// Before a commit here can depend on the system fabric, that fabric's local log may need an empty entry (a mark) that covers
+	// everything applied so far. Only the owner can write it.
 	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
 		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
 			return err
 		}
 		return f.catchUp(ctx)
 	})
-	wake := func() { // entries of other locations may wait for the system fabric
+	// When the system fabric advances, the other fabrics retry the replicated entries that were waiting for it.
+	wake := func() {
 		for _, h := range f.node.all() {
 			h.runner().Durable()
 		}
@@ -80,7 +84,8 @@ func (f *followerFabrics) followSystem(reg registration) error {
 	return err
 }
 
-// follow opens a fabric for reads, in place of a closed one of the same id.
+// follow opens a read-only instance of the fabric that reg describes, and registers it with n as ready to serve, in place of a closed
+// one of the same id. r stands in for its replication, which runs on another machine.
 func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *hosted, err error) {
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
@@ -90,9 +95,9 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
 		return nil, fmt.Errorf("following fabric %s: %w", reg.ID, err)
 	}
-	h.lasts, h.end = context.WithCancel(n.ctx) // h.lasts is the context of the open fabric
+	h.lasts, h.end = context.WithCancel(n.ctx)
 	_, h.members = h.fabric.Known()
-	h.serve() // marks the fabric as ready
+	h.serve()
 	n.regions.opened(h)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,10 +120,12 @@ func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
 		}
 		f.confirmedAt.Store(name, version)
 	}
+	// An open fabric is readable only while its data is at this location.
 	h, err := f.node.find(name.Tenant, name.Name)
-	return err == nil && h.fabric.Here() // Here: the fabric's data is at this location
+	return err == nil && h.fabric.Here()
 }
 
+// follow opens a fabric for reads unless it is open, and first closes an older fabric of the same name. The caller holds f.mu.
 func (f *followerFabrics) follow(reg registration) error {
 	if h, _ := f.node.find(reg.Tenant, reg.Name); h != nil {
 		if h.reg.Number >= reg.Number { // numbers only grow, so a late answer replaces nothing
@@ -178,9 +185,11 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 				return err
 			}
 		}
-		n.memories.forFabric(reg.ID).generation.Store(r.Generation)                    // the generation number that the owner has reserved for the fabric's replication
-		r.Carryover.Restore(n.web.service)                                             // installs the in-memory state that moves with the fabric
-		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number)) // a store that commits its batches through the owner
+		// Continue where the owner stopped: take over the counter that numbers the fabric's replication runs, and its in-memory state.
+		// Then open the fabric for writes, on a store that commits each batch through the owner under the fencing token.
+		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
+		r.Carryover.Restore(n.web.service)
+		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))
 		n.db.delegated.Store(reg.Number, db)
 		if _, err := n.host(reg, false, nil); err != nil {
 			return err
@@ -223,7 +232,8 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		defer n.db.delegated.Delete(h.reg.Number)
 		f.tokens.Delete(r.ID)
 		f.confirmedAt.Delete(name)
-		h.Demote() // its services still find the fabric while they stop
+		// Stop the background services before the close, because they still look the fabric up while they stop.
+		h.Demote()
 		carried = n.web.service.TakeCarryover(name)
 		// followForRegions reopens the fabric read-only if regions on this machine need it as their parent.
 		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))

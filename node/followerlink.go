@@ -109,6 +109,7 @@ func (l *followerLink) send(body []byte, maxWaiting int) error {
 	return l.node.transport.SendBehind(e.peer, e.frame(), maxWaiting)
 }
 
+// isDelegateOf reports whether this follower runs h, an open fabric or nil.
 func (l *followerLink) isDelegateOf(h *hosted) bool {
 	return h != nil && h.remote != nil && h.remote.delegate == l
 }
@@ -146,12 +147,14 @@ func (l *followerLink) poll() {
 			n.shared.notables.add(e)
 		}
 		for id, r := range report.Fabrics {
+			// Ignore a report that is left from an earlier delegation of the fabric.
 			h := n.fabricByID(id)
 			if !l.isDelegateOf(h) || h.remote.grant.Token() != r.Token {
 				continue
 			}
 			r.mirrorInto(h)
-			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) { // h.lasts ends when the fabric closes
+			// Start at most one recall, and none if the fabric has been closed since.
+			if reason := n.delegator.reasonToStayOnOwner(h); reason != "" && h.lasts.Err() == nil && !h.remote.recalled.Swap(true) {
 				n.log.Info("a fabric returns to the owner", "fabric", id, "because", reason)
 				recalls.Go(func() { n.delegator.recallIf(h.reg.route(), func(now *hosted) bool { return now == h }) })
 			}
@@ -164,11 +167,12 @@ func (r *fabricReport) mirrorInto(h *hosted) {
 	fabric.Mirror(h.fabric, r.Fabric)
 	h.remote.status.Store(&r.Replication)
 	h.rejection.CompareAndSwap(nil, r.Rejection)
+	// Only the owner connects to other locations and reconciles membership, so it acts on changes of either for the follower.
 	if wanted := h.wanted.Load(); wanted == nil || !slices.Equal(*wanted, r.Neighbours) {
-		h.dial(r.Neighbours) // updates the links that the fabric's replication needs
+		h.dial(r.Neighbours)
 	}
 	if _, members := h.fabric.Known(); !members.Same(h.members) {
 		h.members = members
-		h.node.changed.Add(1) // makes reconciliation examine the new membership
+		h.node.changed.Add(1)
 	}
 }

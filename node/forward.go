@@ -24,7 +24,8 @@ func (h *hosted) startForwarding() {
 	if h.reg.ID == systemID || system == nil {
 		return
 	}
-	defer n.catalog.Add(1) // makes the other machines of this location look the fabric up again
+	// The other machines of this location must look the fabric up again, to learn that they cannot serve it.
+	defer n.catalog.Add(1)
 	if f := h.forwarder.Load(); f != nil {
 		f.Restart()
 		return
@@ -42,8 +43,8 @@ func (h *hosted) startForwarding() {
 	n.copied.Store(fabricName{h.reg.Tenant, h.reg.Name}, h)
 }
 
-// forwardersOf returns the lookup of a fabric's forwarder, which is nil if the fabric needs
-// none. The lookup runs on every request.
+// forwardersOf returns the lookup of a fabric's forwarder, which is nil if the fabric needs none. The lookup runs on every request, so
+// it first checks the set of fabrics that startForwarding has recorded.
 func forwardersOf(n *Node) func(tenant, name string) *forwarding.Forwarder {
 	return func(tenant, name string) *forwarding.Forwarder {
 		entry, _ := n.copied.Load(fabricName{tenant, name})
@@ -105,8 +106,9 @@ func copiesUnderWay(n *Node) string {
 	return strings.Join(ids[:min(len(ids), maxAnnouncedCopies)], " ")
 }
 
-// markCopying flags the locations in list that have no complete copy of a fabric. places holds each location's announcement in
-// the directory. The state of a live link takes precedence, because the directory lags by seconds.
+// markCopying flags the locations in list that are up but have no complete copy of a fabric. A location in this process is inspected
+// directly. For another, the replication link to it decides, because the directory lags by seconds. Without a link, its announcement in
+// the directory (in places) decides.
 func markCopying(n *Node, id string, places map[string]place, list []api.Location) []api.Location {
 	linked := map[string]bool{}
 	if h := n.fabricByID(id); h != nil {

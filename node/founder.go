@@ -184,8 +184,9 @@ func (c *founderCheck) fence(peer string) {
 		"stop it, run `selvedge location replace` at another location, and start it with an empty data folder and mesh.join"
 	n.log.Error(text, "peer", peer)
 	c.fenced.Store(true)
-	n.guard.refuse("join", text)                                         // refuses writes
-	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked)) // marks this replica as diverged from the other members
+	// Refuse writes in all fabrics, and mark the system fabric as diverged from the other members.
+	n.guard.refuse("join", text)
+	n.fabricByID(systemID).rejectedFor.Store(uint32(replication.Forked))
 }
 
 // wake tells probe that a link has gone down.
@@ -228,12 +229,14 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 		return target, 0
 	}
 	members := system.fabric.Status().Members
+	// The founder is the newest member with the name of the location that created the system fabric, since it may have rejoined.
 	founder, known := members.ByOrigin(members.Created().Origin)
 	for _, m := range members.Members() {
 		if m.Name == founder.Name && m.Incarnation > founder.Incarnation {
 			founder = m
 		}
 	}
+	// Probe a current founder while the link to it is down, and an evicted one for a limited time.
 	evicted := founder.State != member.Joined
 	needsProbe := slices.ContainsFunc(n.transport.Peers(), func(p mesh.PeerStatus) bool { return p.Name == founder.Name && p.State == "down" })
 	if evicted {
@@ -242,7 +245,8 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 	if !known || !needsProbe || founder.Name == n.cfg.Location.Name {
 		return target, 0
 	}
-	up, remaining := system.heard(), members.Remaining() // up maps member names to liveness
+	// Find out whether this location is the first member, apart from the founder, that is up.
+	up, remaining := system.heard(), members.Remaining()
 	i := slices.IndexFunc(remaining, func(m member.Member) bool {
 		return m.Name == n.cfg.Location.Name || m.Name != founder.Name && up[m.Name]
 	})

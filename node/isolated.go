@@ -53,6 +53,7 @@ func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ 
 	if err = errors.Join(err, db.Close()); err != nil {
 		return nil, err
 	}
+	// Start the location without a network, authentication or console. Its only client connects through an in-memory listener.
 	e, listener := env.Real(), newPipeListener()
 	e.Net = noNetwork{}
 	n, err := start(ctx, cfg, shared{env: e, fs: disk.Real(), listener: listener, open: true, isolatedTenant: tenant, notables: newNotables(e.Clock),
@@ -124,6 +125,7 @@ func (r registry) keepOnly(name fabricName) (location string, err error) {
 // checkComplete refuses a fabric that would wait for its data from other locations.
 func (r registry) checkComplete(reg registration) error {
 	core, err := fabric.OpenCore(r.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
+	// The copy is incomplete if its join had not finished, it has no replica id, or it knows no members.
 	if err == nil && (reg.Joining || reg.Self == 0 || len(core.Members().Counted()) == 0) {
 		err = fmt.Errorf("the fabric %s was being copied or removed at the time of the backup: use another time or location", reg.Name)
 	}

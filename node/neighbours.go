@@ -40,6 +40,7 @@ func (h *hosted) neighbours() (names []string) {
 		}
 		return names
 	}
+	// Use the links that replication has requested. Until it has, derive them from the planned topology of the members.
 	if wanted := h.wanted.Load(); wanted != nil {
 		return *wanted
 	}
@@ -129,6 +130,8 @@ func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
 // location is dialled until it appears in the directory.
 func wantedLinks(n *Node) map[string]bool {
 	system := n.fabricByID(systemID)
+	// Link to all until the system fabric is open, and while the installation fits a full mesh and replication has requested no
+	// particular links.
 	if system == nil || system.wanted.Load() == nil && len(system.fabric.Status().Members.Remaining()) <= n.shared.plans.Mesh() {
 		return nil
 	}
@@ -190,6 +193,8 @@ func (n *Node) introducePeers() {
 	}
 }
 
+// updateTransportPeers gives the transport the address of each wanted location. The candidates are the members of the installation, and
+// the peers known from outside the directory.
 func updateTransportPeers(n *Node) {
 	n.mu.Lock()
 	known := maps.Clone(n.extra)

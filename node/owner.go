@@ -69,9 +69,11 @@ func (s *runningServices) stopAfter(n int) {
 func startReplication(h *hosted) (stop func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	clear(h.told)                        // forget which peers were reported as up: a new runner knows none
-	h.drive()                            // starts the replication runner
-	return func() { h.runner().Close() } // looked up late, because a rejoin replaces the runner
+	// A new replication runner knows no peers, so forget which were reported as up before starting it. A rejoin replaces the runner, so
+	// stop looks it up when it is called.
+	clear(h.told)
+	h.drive()
+	return func() { h.runner().Close() }
 }
 
 func startDelivery(h *hosted) (stop func()) {
@@ -162,6 +164,7 @@ func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, comp
 // would deliver acknowledged messages again.
 func (s *runningServices) handOver(ctx context.Context, f *fabric.Fabric, r *replication.Runner) {
 	s.stopAfter(1)
+	// If the fabric has such subscriptions, wait until another location has this location's whole log.
 	if _, shared := f.Collection(fabric.PartitionsCollection); shared && r != nil {
 		self, _ := f.Membership()
 		awaitReplicated(ctx, r, clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)}))

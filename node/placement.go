@@ -109,8 +109,9 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 	if len(evictedMembers(status.Members, status.Self, before.Members)) == 0 {
 		return true
 	}
-	// The member may be a replacement whose join has not been replicated here yet. So first catch up with the anchor of the system
-	// fabric, which has every join.
+	// The member may be a replacement whose join has not been replicated here yet. The anchor of the system fabric has every join,
+	// so first wait until everything that it has applied by now is applied here. If the wait fails or that anchor changes, a later call
+	// tries again.
 	anchor := before.Members.Anchor()
 	waiting, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
@@ -131,8 +132,8 @@ func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool)
 // evictedMembers returns the other members of a fabric that the planet has evicted and not admitted again.
 func evictedMembers(members member.Table, self clock.Origin, planet member.Table) (evicted []member.Member) {
 	for _, m := range members.Remaining() {
+		// The planet has a former member of this name, and no current one, not even one whose eviction is still in progress.
 		sameName := func(other member.Member) bool { return other.Name == m.Name }
-		// Closed lists the former members, and Counted the current ones, including those whose eviction is still in progress.
 		if m.Origin != self && slices.ContainsFunc(planet.Closed(), sameName) && !slices.ContainsFunc(planet.Counted(), sameName) {
 			evicted = append(evicted, m)
 		}
@@ -144,8 +145,9 @@ func evictedMembers(members member.Table, self clock.Origin, planet member.Table
 // Otherwise requests for them would get a 404.
 func (p placement) awaitFabrics(ctx context.Context) {
 	n := p.node
+	// A location that had no members to copy the system fabric from has not just joined.
 	if len(p.system.sources) == 0 {
-		return // it was a member before this start
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, fabricJoinTimeout)
 	defer cancel()

@@ -50,6 +50,7 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	if waitsFor, err = p.removeDerived(ctx, e); waitsFor != "" || err != nil {
 		return nil, waitsFor, err
 	}
+	// Purge the fabric's log and tombstones. Then rewrite the files that may still hold the subjects for which that has finished.
 	pass := e.Purge()
 	if err := pass.Run(ctx, p.fabric); err != nil || len(pass.Done) == 0 {
 		return nil, pass.WaitsFor, err
@@ -134,6 +135,7 @@ func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 		return // this location has no earlier membership
 	}
 	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
+	// Collect all subjects that were ever erased, unless the record shows that this membership has purged them already.
 	e, err := inView(f, func(v *fabric.View) (fabric.Erasure, error) {
 		if stored, _, err := f.Streams().Record(v, record.Key); err != nil || slices.Equal(stored, record.Data) {
 			return fabric.Erasure{}, err
@@ -193,6 +195,8 @@ func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [
 	if err := it.Close(); err != nil || len(r.Ranges) == 0 {
 		return nil, err
 	}
+	// Several machines must also purge their Raft log, in which only entries before the current index can hold the data. A single
+	// machine purges its folder directly, one purge at a time.
 	position, err := replicated.PositionOf(p.db.DB)
 	switch r.Index = position.Index; {
 	case err != nil:

@@ -36,8 +36,8 @@ func unsentPrefix(id string) []byte {
 	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
 }
 
-// saveUnsent stores this incarnation's transactions after a time. The salvage file (salvage.go) has them too,
-// so a failure is only logged and does not stop the rejoin.
+// saveUnsent stores the transactions that this incarnation committed to the open fabric h after a time, before the local copy is
+// deleted. They are also exported to a file for the operator (salvage.go), so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
 	if h.departure.sent.Load() { // after a graceful leave, the other members have everything
 		return
@@ -62,20 +62,22 @@ func (h *hosted) saveUnsent(after clock.Time) {
 	}
 }
 
-// commitAgain commits the stored transactions of earlier incarnations in order. It waits
-// while the fabric refuses writes.
+// commitAgain commits the stored transactions of earlier incarnations in order, until none is left or the fabric is closed. It waits
+// while the fabric refuses writes. Only one call runs at a time.
 func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
-	n, ctx := h.node, h.lasts // h.lasts is cancelled when the fabric is closed here
+	n, ctx := h.node, h.lasts
 	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
+		// Nothing more can be committed, so report the results. A region (a geo-partition) must now also purge the personal data that
+		// was erased while this location was away.
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
-			if h.fabric.Scope.Region != "" { // a region must also purge the personal data that was erased while this location was away
+			if h.fabric.Scope.Region != "" {
 				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
 			}
 			if title, tenant := h.titled(); recommit.Dropped > 0 {

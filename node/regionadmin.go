@@ -59,6 +59,8 @@ func (c regionCall) adminHandler() regionAdminHandler {
 	return nil
 }
 
+// administer decodes the call and runs its handler. It replies with the system fabric's version vector, so that the caller can wait for
+// the change.
 func (c regionCall) administer(ctx context.Context, do regionAdminHandler) ([]byte, error) {
 	change := regionChange{ref: c.ref(), node: c.node}
 	if err := json.Unmarshal(c.Body, &change.Change); err != nil {
@@ -127,6 +129,7 @@ func (c regionChange) checkedParent() (listing.Listing, error) {
 	return parent, nil
 }
 
+// create checks the request, and passes it to the parent's anchor, or for a shard straight to the first member.
 func (c regionChange) create(ctx context.Context) error {
 	parent, err := c.checkedParent()
 	if err != nil {
@@ -179,7 +182,8 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The listing records what non-member locations may read (Expose), and that dropping the parent drops the region (BindTo).
+	// The commit that lists the region also stores what non-member locations may read (the defaults, with the requested changes), and
+	// ties the region to its parent, so that dropping the parent drops it too.
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
 	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
 		return listing.BindTo(old.Expose(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
@@ -201,6 +205,7 @@ func (c regionChange) applyTo(e listing.Exposure) listing.Exposure {
 	return e
 }
 
+// probe waits briefly for a complete copy of the region here, and declines the call without one.
 func (c regionChange) probe(ctx context.Context) error {
 	_, err := c.node.regions.awaitCopy(ctx, c.ref)
 	if err != nil && api.AsError(err).Code != api.RegionNotFound {
@@ -219,6 +224,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	if err != nil {
 		return err
 	}
+	// Store the new access rules, and add the requested locations to the listing without removing any.
 	patch, listed := value.Object(), value.Object()
 	if c.Outside != nil || c.Public != nil {
 		patch = r.Expose(c.applyTo(r.Exposure()), n.env.Rand.Uint64())
@@ -230,6 +236,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 		return err
 	}
 	c.awaitJoins(ctx, slices.DeleteFunc(slices.Clone(c.Locations), func(name string) bool { return r.Locations[name] }))
+	// A location that stays removes the others. Each declines until its copy is complete, so retry until the deadline.
 	for {
 		err := c.callNearest(ctx, methodShrinkRegion, c.Locations...)
 		if err == nil || api.AsError(err).Code != api.RegionUnreachable || api.AsError(err).InDoubt {

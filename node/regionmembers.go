@@ -16,8 +16,8 @@ import (
 
 // A region is a child fabric for rows that only some locations of its parent may store. This file keeps a region's locations a
 // subset of the parent's: a location joins the parent first, and leaves it last. Before it leaves a region it hands the region
-// over, by sending all its commits to the other members. A listing says where a fabric should be. The type hosted is a copy
-// that is open here, and the type named holds a fabric's id, tenant and name.
+// over, by sending all its commits to the other members. A listing is the entry in the directory of all fabrics that says which
+// locations should hold a fabric.
 
 // hasParent reports whether this location has a complete copy of a region's parent. A copy of a dropped fabric with the same id
 // does not count. The result is true for fabrics that are not regions.
@@ -29,15 +29,17 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
-	h := d.node.fabricByID(r.parent.ID)                                         // it is closed while it moves between machines
-	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric) // Here: the copy is complete; foundedBy: it is not left over from a dropped fabric
+	// The parent must be open, have its data, and stem from a creation that has not been dropped. While it moves between machines, its
+	// closed instance still counts.
+	h := d.node.fabricByID(r.parent.ID)
+	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
 }
 
-// holdsRegionOf reports whether this location has yet to hand over a region of a fabric.
+// holdsRegionOf reports whether a region of parent is open here, and has not sent all its commits to the other members yet.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	return slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
 		h := d.node.fabricByID(r.ID)
-		return h != nil && !h.departure.sent.Load() // departure.sent is set after the handover
+		return h != nil && !h.departure.sent.Load()
 	})
 }
 
@@ -49,7 +51,8 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 		return true
 	}
 	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
-	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) { // nearest lists the region's locations
+	// Stay if this location still holds the parent, or if none of the region's locations does.
+	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) {
 		return true
 	}
 	return d.node.placement().delist(ctx, r.Listing, here) == nil
@@ -78,7 +81,8 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	}
 	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
 		var err error
-		// Only a complete copy (holdsAll) needs a handover, and only if none has happened yet (departure.sent).
+		// A member with a complete copy hands the region over, unless it has done so already. Otherwise it is enough to take this
+		// location off the region's list.
 		if h := n.fabricByID(r.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
 			err = n.Leave(ctx, r.Tenant, r.Name, true)
 		} else if r.Locations[here] {

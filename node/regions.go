@@ -143,6 +143,7 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 	return planet.Same(c.planet)
 }
 
+// fillCatalog adds each region that has not been dropped to c, indexed by its own name and by its parent's.
 func (d *regionDirectory) fillCatalog(c *regionCatalog) {
 	n := d.node
 	latest, places := n.latest(), sync.OnceValue(n.places) // the directory's listings and location records
@@ -252,12 +253,14 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if attempt == 0 {
 			began = n.env.Clock.Monotonic()
 		}
-		if f := n.shared.follower; f != nil { // another machine leads this location; this one opens fabrics on demand
+		// Help the copy along. A machine that does not lead its location opens the region on demand. The leader wakes the reconciler,
+		// which joins the region. While the join is running, all requests share one timeout, counted from when the region was opened.
+		if f := n.shared.follower; f != nil {
 			f.fabrics.tryFollow(ctx, routing.Fabric{Tenant: r.Tenant, Name: r.Name})
 		} else if h == nil && attempt == 0 {
-			n.nudge() // wakes the reconciler, which joins the region
+			n.nudge()
 		} else if h != nil && h.registered.Load().Joining {
-			began = min(began, h.parent.openedAt) // all requests share one wait, counted from when the region was opened
+			began = min(began, h.parent.openedAt)
 		}
 		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
 			return nil, api.Fail(api.RegionUnreachable, "region %q is still being copied to location %s", ref.Region, here)
@@ -265,7 +268,7 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 	}
 }
 
-// isUsableCopy reports whether h, which may be nil, is open, has all its data, and passes foundedBy.
+// isUsableCopy reports whether h, which may be nil, is open, has all its data, and is not left over from a dropped fabric.
 func isUsableCopy(founders []clock.Origin, h *hosted) bool {
 	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
 }

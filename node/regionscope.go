@@ -17,7 +17,7 @@ import (
 
 // parentLink points from a region to its parent fabric. A region is a child fabric for rows that only some locations may store,
 // and it takes its schema from the parent. In a location with several machines, the two can run on different ones, and the
-// parent is reopened whenever it moves. So the link looks up the parent's open instance on demand.
+// parent is reopened whenever it moves. So the link looks up the parent's open instance (a hosted) on demand.
 type parentLink struct {
 	directory *regionDirectory
 	openedAt  time.Duration          // monotonic, when the region was opened
@@ -51,10 +51,13 @@ func (p *parentLink) resolve() *hosted {
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
-	latest := p.directory.reader().latestOf(name)                                                            // not catalog(), which is rebuilt after each new region
-	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) { // the region was dropped, and perhaps created again
+	// Read the entries of the region and its parent straight from the directory of all fabrics, because the cached catalog is rebuilt
+	// after each new region. Keep the last parent if this region has been dropped, even if one of the same name was created since.
+	latest := p.directory.reader().latestOf(name)
+	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
 		return last
 	}
+	// Switch to the parent that the directory names, once a complete copy of it is open on this machine.
 	parent := p.directory.parentIn(latest, child.reg.ref())
 	h := p.directory.node.fabricByID(parent.ID)
 	if !isUsableCopy(parent.LiveFounders(), h) {

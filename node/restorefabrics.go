@@ -29,11 +29,12 @@ func (r Restorer) markFabrics(restored registry) error {
 		switch {
 		case reg.ID == systemID && hasData && err == nil:
 			system = core
-		case hasData || !r.Alone:
+		case hasData || !r.Alone: // the data is in the backup, or can be copied from other locations
 		case reg.ID == systemID:
 			return errors.New("the fabric _system was being copied at the time of the backup, so the location cannot go on alone: use another time or location")
 		default:
-			// Without a member identity the fabric counts as lost, and startup does not wait for its members.
+			// No copy of the fabric is left. Record it as an unfinished join, which remembers the old replica id but has no current one.
+			// The fabric then counts as lost, and startup does not wait for its members.
 			reg.Self, reg.Replaces, reg.Joining, reg.Restored, reg.Alone = 0, cmp.Or(reg.Self, reg.Replaces), true, false, false
 		}
 		if err := restored.set(reg); err != nil {
@@ -58,7 +59,9 @@ func (r Restorer) reportMissing(system *fabric.Core, location string, complete m
 			return false
 		}
 		l := listing.Of(d.Key, doc.Clone())
-		onlyMetadata := l.Name == systemID && l.Generation() == 0 // this document describes the system fabric, and lists no fabric of its own
+		// A fabric is expected if it has not been dropped, and either this location should hold it or no other location is left. The
+		// document with the system fabric's own metadata lists no fabric.
+		onlyMetadata := l.Name == systemID && l.Generation() == 0
 		expected := r.Alone || l.Locations[location] || l.Everywhere || l.Name == systemID
 		if l.Lives() && expected && !onlyMetadata && !complete[fabricName{l.Tenant, l.Name}] {
 			r.OnMissing(l.Tenant, l.Name)

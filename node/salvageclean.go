@@ -134,9 +134,9 @@ func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 // cleanChange removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
 func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
+	// A change that is not a list of messages or points stays or goes as a whole. It goes if its key or text names a subject, or if it
+	// is the stored result of an idempotent function call in a finished file.
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
-		// A finished file loses all stored results of idempotent function calls. For other changes, OfCopy returns the subject that the
-		// key or text names, or "".
 		isReply := c.finished && ch.Collection == reserved.FunctionReplies
 		return !isReply && c.subjects.OfCopy(ch.Key, ch.Value) == "", nil
 	}

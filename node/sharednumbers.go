@@ -6,7 +6,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// separateSharedNumbers gives each registered fabric its own key prefix in the store.
+// separateSharedNumbers gives each local fabric its own number, which is the prefix of its keys in the store.
 // Earlier versions could give one number to two fabrics that arrived concurrently. The
 // stored data belongs to one of them, and the location rejoins the others as a new member and copies them again.
 func separateSharedNumbers(n *Node, regs []registration) error {
@@ -30,10 +30,11 @@ func separateSharedNumbers(n *Node, regs []registration) error {
 		if reg.Number, err = n.registry.nextNumber(); err != nil {
 			return err
 		}
+		// Record an unfinished join, with a new request id (nonce). The join evicts this location's old replica id.
 		if reg.Self != 0 {
-			reg.Self, reg.Replaces = 0, reg.Self // the rejoin evicts the old replica id
+			reg.Self, reg.Replaces = 0, reg.Self
 		}
-		reg.Joining, reg.Nonce = true, fmt.Sprintf("%016x", n.env.Rand.Uint64()) // the nonce identifies the join request
+		reg.Joining, reg.Nonce = true, fmt.Sprintf("%016x", n.env.Rand.Uint64())
 		if err := n.registry.set(*reg); err != nil {
 			return err
 		}

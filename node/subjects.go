@@ -17,12 +17,14 @@ type subjectService struct {
 	env       env.Env
 }
 
+// member wraps f, the local replica of a region (a geo-partition of the fabric parent), with a way to call the parent's other regions.
 func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.Member {
 	return subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)
 	}}
 }
 
+// register installs the handlers for the calls that other regions make during a move or an erasure.
 func (s subjectService) register() {
 	for method, handle := range subject.Handlers() {
 		s.directory.Handle(method, func(ctx context.Context, in regional.Inbound) ([]byte, error) {
@@ -31,7 +33,8 @@ func (s subjectService) register() {
 	}
 }
 
-// runner returns the background work of a region. For any other fabric the work ends at once.
+// runner returns the background work of a region: it advances moves and erasures, and has purger remove the deleted rows from the files
+// of this location. For any other fabric the work ends at once.
 func (s subjectService) runner(fabricName string, purger regionPurger) func(context.Context, compute.Env) {
 	return func(ctx context.Context, e compute.Env) {
 		if parent, name := region.SplitFabric(fabricName); name != "" {

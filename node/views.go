@@ -18,8 +18,8 @@ func upkeepEngine(n *Node) *query.Engine {
 		Workers: 1, SlowAfter: math.MaxInt64}})
 }
 
-// matviewConfig configures the maintenance of a fabric's materialized queries. n.upkeep is the engine from upkeepEngine, and n.whole is
-// the semaphore that limits the location's full refreshes. Turn waits for a CPU slot, whose time is charged to the tenant.
+// matviewConfig configures the maintenance of the materialized queries of the open fabric h. All fabrics of the location share one query
+// engine, and one limit on concurrent full refreshes. The work waits for a CPU slot (a turn), whose time is charged to the tenant.
 func matviewConfig(h *hosted) matview.Config {
 	n := h.node
 	return matview.Config{Fabric: h.fabric, Area: h.reg.ID, Queries: n.upkeep, Hidden: reserved.Hidden, RefreshSlots: n.whole, Clock: n.env.Clock, Log: n.log,
