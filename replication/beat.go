@@ -67,28 +67,30 @@ func idleBeatInterval(m *Machine) int64 {
 // quiescent reports whether nothing changes in a sparse fabric and no caller waits for other members. m.wants holds those waits (want.go).
 func quiescent(m *Machine) bool { return sparse(m) && m.progress.Quiet && len(m.wants.list) == 0 }
 
-// sendBeat sends a neighbour proof of liveness, the answer to its request, and pending claims. In the message, Ask requests an
-// immediate reply, Whole says that the full version vector is included, and Within promises the time to the next beat. Echo
-// repeats the timestamp of the neighbour's last beat and Held is the time since that beat arrived, so the neighbour can compute
-// the round trip.
+// sendBeat sends a neighbour a heartbeat with the claims that are queued for it. The message also says where this location's
+// log ends (End), promises the time to the next beat (Within), confirms the neighbour's follow list (Follows), and may request
+// an immediate reply (Ask).
 func sendBeat(m *Machine, p *peer) {
 	b := &p.beats
 	vectorInterval := int64(fullVectorInterval)
 	if len(m.evict.leaving) > 0 {
 		vectorInterval = evictionVectorInterval
 	}
-	vectorChanged := p.beatVer != m.assess.version // the version vector has changed since it was last sent to p
-	// p.eager tracks the neighbour's requests for immediate replies.
+	// The full version vector is large, so a beat includes it (Whole) only in reply to a request, or if it has changed since it
+	// was last sent. Changes are sent once per vectorInterval, but without that limit for a while after a request.
+	vectorChanged := p.beatVer != m.assess.version
 	fullVector := p.eager.answer || vectorChanged && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
 	b.ownInterval = idleBeatInterval(m)
 	if m.now.Mono < b.busyUntil {
 		b.ownInterval = busyBeatDelay
 	}
+	receivingSnapshot := m.sink.active
 	msg := Beat{
 		Wall: m.now.Wall, Mono: m.now.Mono + m.cfg.monoOffset(), Echo: -1, Credit: p.in.credit(), Within: uint32(b.ownInterval), Follows: p.out.version,
-		End: m.progress.OwnEnd, Joining: m.joining() || m.sink.active, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p), // m.sink receives snapshots
+		End: m.progress.OwnEnd, Joining: m.joining() || receivingSnapshot, Ask: m.asks(p), Whole: fullVector, Claims: claimsFor(m, p),
 	}
-	if p.heard.mono >= 0 { // p.heard holds the neighbour's last beat
+	// Echo the timestamp of the neighbour's last beat and the time since it arrived, so that the neighbour can compute the round trip.
+	if p.heard.mono >= 0 {
 		msg.Echo, msg.Held = p.heard.mono, m.now.Mono-p.heard.at
 	}
 	if fullVector {
@@ -106,7 +108,8 @@ func dueSoon(m *Machine, p *peer) bool {
 }
 
 // idleAfterBeat reports whether a received beat left nothing to do before the next scheduled wakeup (m.sleep). That is true of
-// most beats when there are many neighbours.
+// most beats when there are many neighbours. The exceptions are a beat that revives a silent neighbour, unblocks unsent entries,
+// calls for resending a follow list, or may satisfy a waiting caller.
 func idleAfterBeat(m *Machine) bool {
 	return sparse(m) && m.now.Mono < m.sleep && !m.routes.peerRevived && !m.unsent && !m.routes.followsPending &&
 		(len(m.wants.list) == 0 || !m.wants.dirty)
@@ -121,13 +124,15 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	if b.Mono <= p.heard.mono {
 		return // reordered or duplicated
 	}
+	// A full version vector shows in which logs the neighbour is ahead, and those are flagged for repair. If it is ahead in this
+	// location's own log, the local disk was rolled back, and this location must stop replicating.
 	if b.Whole {
 		if !m.ownLogHolds(p, b.Vector.At(m.cfg.Self)) {
-			return // this location is rejected, as when the neighbour has more of its log than its own disk has
+			return
 		}
 		p.heard.vector, p.heard.end = b.Vector, b.End
-		offered(m, p) // flags the logs in which the neighbour is ahead, for repair
-		m.sleep = 0   // recompute the next wakeup
+		offered(m, p)
+		m.sleep = 0 // recompute the next wakeup
 	}
 	b.Echo -= m.cfg.monoOffset()
 	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held) // updates the round-trip time and the clock offset
@@ -139,12 +144,14 @@ func onBeat(m *Machine, p *peer, b Beat) {
 	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
 	m.unsent = m.unsent || p.out.due // the new credit may unblock queued entries
+	// Record that the member was heard. If the beat echoes one sent in this session, b.End is where the member's log ended after the
+	// local time b.Echo. Once the log is applied that far, the local copy is fresh as of that time, which reads may be waiting for.
 	if o := m.known(p.origin); o != nil && !p.joining {
-		o.said.at = m.now.Mono // o.said holds the member's latest progress reports, and when it was last heard
+		o.said.at = m.now.Mono
 		if b.Echo >= p.opened && b.Echo <= m.now.Mono {
-			o.fresh.heard(logEnd{b.Echo, b.End}) // for freshness: where the peer's log ended at some point after the local time b.Echo
+			o.fresh.heard(logEnd{b.Echo, b.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
-			m.wants.dirty = true // recheck the waiting callers
+			m.wants.dirty = true
 		}
 	}
 	if b.Ask {

@@ -56,13 +56,14 @@ func completeThrough(m *Machine, o *origin) clock.Time {
 	return t
 }
 
-// summarizeProgress returns the floor, a time up to which all logs are applied here. Logs that lag far behind are exempt, and listed with their own times.
+// summarizeProgress returns the floor, a time up to which the logs of all members are applied here. Logs that lag far behind are
+// exempt, and listed with their own times. A member counts (counted) from its join until its eviction is complete.
 func summarizeProgress(m *Machine) (floor clock.Time, lags []clock.Row) {
 	rows := m.claims.rows[:0]
 	for _, o := range m.origins {
 		if o.id == m.cfg.Self {
 			rows = append(rows, clock.Row{Origin: o.id, Time: m.progress.Vouched})
-		} else if counted(o) { // joined, or still being evicted
+		} else if counted(o) {
 			rows = append(rows, clock.Row{Origin: o.id, Time: completeThrough(m, o)})
 		}
 	}
@@ -101,10 +102,12 @@ func claimDue(m *Machine) int64 {
 // case it has also read the durable progress.
 func makeClaim(m *Machine) bool {
 	c := &m.claims
-	if !sparse(m) || m.joining() || m.sink.active || m.now.Mono < claimDue(m) { // m.sink is active while a snapshot is received
+	receivingSnapshot := m.sink.active
+	if !sparse(m) || m.joining() || receivingSnapshot || m.now.Mono < claimDue(m) {
 		return false
 	}
-	if m.observe(m.store.Progress()); m.rejected.Reason != 0 { // a rejected location must send nothing more
+	// Refresh m.progress from the store. If this location turns out to be excluded from the fabric, it must send nothing more.
+	if m.observe(m.store.Progress()); m.rejected.Reason != 0 {
 		return true
 	}
 	if m.now.Mono-c.lastQuestionAt >= claimIdleInterval {
@@ -114,10 +117,12 @@ func makeClaim(m *Machine) bool {
 		Author: m.cfg.Self, End: m.progress.OwnEnd, Vouched: truncateToMillis(m.progress.Vouched), Moment: m.now.Mono + m.cfg.momentOffset(),
 		Feature: m.cfg.Feature, Answers: c.answers,
 	}
-	if m.progress.Founders == nil { // otherwise the summary could miss the log of a location that created the fabric concurrently
+	// Several locations (founders) may have created the fabric concurrently. Until all are known, a summary could miss one's log.
+	if m.progress.Founders == nil {
 		own.Floor, own.Lags = summarizeProgress(m)
 		own.Newest = truncateToMillis(m.progress.Vector.Newest()).Plus(1)
 	}
+	// While callers wait for other members, the claim also asks those to answer, with exponential backoff.
 	if own.Ask = len(m.wants.list) > 0 && m.now.Mono >= c.nextQuestionAt; own.Ask {
 		c.nextQuestionAt, c.timesAsked = m.now.Mono+min(int64(askInterval)<<min(c.timesAsked, 4), claimIdleInterval), c.timesAsked+1
 		c.questionTimes = append(c.questionTimes[max(0, len(c.questionTimes)-maxQuestions+1):], m.now.Mono)
@@ -187,10 +192,12 @@ func onClaim(m *Machine, c *Claim) {
 	if !counted(o) {
 		return
 	}
-	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End}) // records the author's progress
+	// Record the author's progress. An answer to a question of this location also says where the author's log ended after the
+	// question was sent. Once the log is applied that far, the local copy is fresh as of the time of the question.
+	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
 	for _, a := range answers {
 		if asked := a.Moment - m.cfg.momentOffset(); a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, asked) {
-			o.fresh.heard(logEnd{asked, c.End}) // for freshness: where the author's log ended after the question was sent
+			o.fresh.heard(logEnd{asked, c.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
 		}
 	}
@@ -262,9 +269,10 @@ func (c *claim) minTime() clock.Time {
 // lowerToFloors lowers v, a candidate for the stable vector, to what every member claims to have. It rounds each time down to
 // an entry of its log, and omits the logs of members that some author may not know yet.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
+	// Find the lowest floor in the members' latest usable claims, and lower each log that one of them lists as lagging.
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {
-		c := &o.said.counted // the latest claim that counts towards stability
+		c := &o.said.counted
 		if !counted(o) || o.id == m.cfg.Self || c.floor == 0 {
 			continue
 		}
@@ -279,13 +287,15 @@ func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 	if floor == clock.MaxTime {
 		return v
 	}
+	// Round each log's time down to one of its stableCandidates (o.steps). Drop the log if there is none, or if its member joined
+	// too recently for all claims to cover it.
 	n, i := 0, 0
 	for _, row := range v {
 		for m.ids[i] < row.Origin {
 			i++
 		}
 		o := m.origins[i]
-		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= least { // o.steps holds the log's stableCandidates
+		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= least {
 			v[n] = clock.Row{Origin: row.Origin, Time: t}
 			n++
 		}

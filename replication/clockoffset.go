@@ -22,6 +22,7 @@ func (p *peer) measure(now Instant, mono, wall, echo, held int64) {
 	if !h.timed || rtt < h.shortest {
 		h.shortest = rtt
 	}
+	// A round trip that is not much longer than the shortest one gives the offset. A slower one only bounds it.
 	if rtt <= min(h.shortest, maxSampleDelay)+maxSampleDelay {
 		h.offset = wall + rtt/2 - now.Wall
 	} else {

@@ -94,23 +94,27 @@ func replan(m *Machine) {
 		return
 	}
 	r.plan, r.stale, r.plannedAt, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
+	// On the switch from a full mesh to relay trees, send the follow lists, and check all logs for entries to fetch or to send.
 	if !r.usesTrees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
-		r.usesTrees, r.treesSince, r.followsPending, m.restless = true, m.now.Mono, true, true // m.restless triggers a check for missing entries
-		lookAgain(m)                                                                           // recheck all logs for entries to send
+		r.usesTrees, r.treesSince, r.followsPending, m.restless = true, m.now.Mono, true, true
+		lookAgain(m)
 	}
 }
 
 // updateRoutes follows each log at its planned feeder or, while the feeder is silent, at the next best neighbour.
 func updateRoutes(m *Machine) {
-	if !sparse(m) || m.joining() || m.sink.active { // m.sink is active while a snapshot is received
+	receivingSnapshot := m.sink.active
+	if !sparse(m) || m.joining() || receivingSnapshot {
 		return
 	}
 	r := &m.routes
+	// Check which neighbours are alive. If that has changed or too few are, update the links that this location dials. After a
+	// change, also reroute each log that does not come from a live planned feeder, or all logs if the routes are dirty.
 	if r.dirty || r.peerRevived || m.now.Mono-r.livenessCheckedAt >= livenessInterval {
 		r.livenessCheckedAt, r.peerRevived = m.now.Mono, false
 		changed := refreshLiveness(m) || r.dirty
-		if changed || r.isolated { // isolated: too few neighbours are alive
-			dial(m) // updates the set of links that this location wants
+		if changed || r.isolated {
+			dial(m)
 		}
 		if changed {
 			for _, o := range m.origins {
@@ -125,6 +129,7 @@ func updateRoutes(m *Machine) {
 	if !r.followsPending && (r.resendAt == 0 || m.now.Mono < r.resendAt) {
 		return
 	}
+	// Send the follow lists that are due, and schedule a retry for the earliest one that is still unconfirmed.
 	r.followsPending, r.resendAt = false, 0
 	for _, p := range m.peers {
 		if sendFollows(m, p); mayFeed(p) && p.follows.confirmed != p.follows.version {
@@ -189,7 +194,9 @@ func livePeer(m *Machine, o clock.Origin) *peer {
 // sent something.
 func reroute(m *Machine, o *origin) {
 	o.route.by = nil
-	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) { // founds: o created the fabric concurrently, and its first entry has not arrived
+	// Follow only the logs of other current members. Those include a location that created the fabric concurrently and whose first
+	// entry has not arrived (founds).
+	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) {
 		for _, f := range o.feeders {
 			bumpFollowVersion(m, f.peer)
 		}
@@ -241,9 +248,11 @@ func follow(m *Machine, o *origin, p *peer) {
 		o.route.by = nil
 		o.feeders = slices.Delete(o.feeders, 0, 1)
 	}
+	// The list's new version must exceed any that this location sent before a restart or failover. The feed starts at o.tail, the
+	// end of the log as received here.
 	bumpFollowVersion(m, p)
-	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now)) // must exceed the versions of an earlier Machine
-	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})   // o.tail is the end of the log as received here
+	p.follows.version = max(p.follows.version, m.cfg.counterFloor(m.now))
+	o.feeders = append(o.feeders, feeder{p, o.tail, p.follows.version})
 	if i, ok := slices.BinarySearchFunc(p.follows.logs, o.id, func(o *origin, id clock.Origin) int { return cmp.Compare(o.id, id) }); !ok {
 		p.follows.logs = slices.Insert(p.follows.logs, i, o)
 	}
@@ -283,7 +292,7 @@ func sendFollows(m *Machine, p *peer) {
 		return
 	}
 	if f.confirmed > f.version {
-		f.version = f.confirmed + 1 // the neighbour has a list from an earlier Machine of this location
+		f.version = f.confirmed + 1 // the neighbour has a list that this location sent before a restart or failover
 	}
 	f.sent, f.at = f.version, m.now.Mono
 	msg := Follow{Version: f.version, Logs: make([]Followed, 0, len(f.logs))}
@@ -297,7 +306,8 @@ func sendFollows(m *Machine, p *peer) {
 	m.send(p, msg)
 }
 
-// onFollow handles a neighbour's follow list, which may be late or duplicated.
+// onFollow handles a neighbour's follow list, which may be late or duplicated. A newer list replaces the feeds to that neighbour:
+// the logs that this location forwards to it, each with its send position.
 func onFollow(m *Machine, p *peer, f Follow) {
 	p.beats.followAckDue, m.unsent = true, true // schedules a confirmation, and a check for entries to send
 	defer func() {

@@ -47,8 +47,8 @@ func (r *recentDeps) at(t clock.Time) (codec.Past, bool) {
 	return r.runs[i].past, true
 }
 
-// remember records the dependencies of the next entry of a log. While the cache exceeds half of Config.InboxBytes,
-// each new run evicts up to two old ones.
+// remember caches the dependencies of the next entry of o, the local state of one location's log. While the size of the cache
+// (m.remembered) exceeds half of Config.InboxBytes, each new run evicts up to two old ones.
 func remember(m *Machine, o *origin, e *codec.Entry) {
 	r := &o.recent
 	if e.Prev != r.upTo && len(r.runs) > 0 {
@@ -61,7 +61,7 @@ func remember(m *Machine, o *origin, e *codec.Entry) {
 		if same(last.Deps, e.Deps) && last.System == e.System {
 			return
 		}
-		m.remembered += rowBytes * len(last.Deps) // the size of the cache, in bytes
+		m.remembered += rowBytes * len(last.Deps)
 	}
 	r.runs = append(r.runs, depsRun{e.Stamp.Time, e.Past()})
 	if m.remembered > m.cfg.InboxBytes/2 {
@@ -155,10 +155,11 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return cachedDeps(m, entry) })
 }
 
-// decodeAhead decodes the dependencies of the queued entries of o, the local state of one location's log. It stops at the first
-// entry that names only generators, and sets o.partial until that entry is expanded. It returns false if an entry is malformed.
+// decodeAhead decodes the dependencies of the received entries that wait in a log's queue of batches. The last o.coded batches
+// are not fully decoded. Each entry is encoded relative to the previous one (o.past), so decoding stops at the first entry that
+// names only generators, and o.partial is set until that entry is expanded. It returns false if an entry is malformed.
 func decodeAhead(m *Machine, o *origin) bool {
-	for o.coded > 0 && !o.partial { // o.coded counts the queued batches that are not fully decoded
+	for o.coded > 0 && !o.partial {
 		l := o.queue[len(o.queue)-o.coded]
 		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
 		if err := m.cfg.Decoded.decode(m.cfg.Fabric, coded, e, o.past); err != nil {

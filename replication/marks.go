@@ -37,6 +37,7 @@ func routesKnown(m *Machine) bool {
 // untrusted clock blocks all commits here.
 func markEnds(m *Machine) (overdue bool) {
 	k, evicted := &m.evict.marks, m.progress.Members.Evicted()
+	// A mark carries the number of evictions so far. No new one is needed if this location's last mark has the current number.
 	if m.progress.Members.Marked(m.cfg.Self) == evicted {
 		k.neededSince = 0
 		return false
@@ -45,7 +46,7 @@ func markEnds(m *Machine) (overdue bool) {
 		k.neededSince = m.now.Mono
 	}
 	if k.requestedAt == 0 || m.now.Mono-k.requestedAt >= markInterval {
-		if _, settled := m.ownReport(); settled {
+		if _, durable := m.ownReport(); durable {
 			k.requestedAt = m.now.Mono
 			m.emit(AppendMember{member.Change{Kind: member.Mark, Origin: m.cfg.Self, Evicted: evicted}})
 		}

@@ -53,8 +53,9 @@ func newPeer(name string, cfg *Config, now Instant) *peer {
 	return p
 }
 
-// nextCount returns the sequence number of the next hello; h.given is that of the previous one. It takes larger steps if a peer
-// keeps sending messages but has never completed the handshake with this successor.
+// nextCount returns the sequence number of the next hello, which is at least floor; h.given is that of the previous one. The
+// number normally grows by one. Until a successor has completed a handshake with the peer, there are two exceptions. If the peer
+// keeps sending messages but ignores the hellos, the number takes large steps. If the peer is silent, it stops at half of the range.
 func (h *hellos) nextCount(floor uint32) uint32 {
 	step := uint32(1)
 	switch {

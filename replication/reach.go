@@ -56,6 +56,7 @@ func announceLoss(m *Machine) {
 	if sparse(m) {
 		return
 	}
+	// Backdate each peer's last heartbeat and last list of unheard members, and resume heartbeats that were suspended while idle.
 	for _, p := range m.peers {
 		p.beatAt, p.deafAt = min(p.beatAt, m.now.Mono-beatIdle), m.now.Mono-beatIdle
 		p.idle.sent = false

@@ -53,18 +53,20 @@ func tryNextFeeder(m *Machine, o *origin) {
 	s, alive := &o.seek, m.routes.alive
 	if tried := s.peer; tried != nil {
 		o.feeders, s.peer = slices.DeleteFunc(o.feeders, func(f feeder) bool { return f.peer == tried }), nil
-		if bumpFollowVersion(m, tried); s.tries > len(alive) { // the bump records the changed follow list; back off once all neighbours have been tried
+		// Schedule an update of the subscriptions at that neighbour, and back off once all neighbours have been tried.
+		if bumpFollowVersion(m, tried); s.tries > len(alive) {
 			s.nextAttemptAt = m.now.Mono + seekBackoff
 			return
 		}
 	}
+	// The candidates, in rotation, are the member itself and then each live neighbour. Subscribe at the next that is not a feeder yet.
 	for range len(alive) + 1 {
 		p := livePeer(m, o.id)
 		if i := s.tries % (len(alive) + 1); i > 0 {
 			p = alive[i-1].peer
 		}
 		if s.tries++; p != nil && p.ready && !o.fedBy(p) {
-			follow(m, o, p) // requests the log of o from p
+			follow(m, o, p)
 			s.peer, s.nextAttemptAt = p, m.now.Mono+paced(m, seekTimeout)
 			return
 		}

@@ -80,7 +80,8 @@ func (m *Machine) Want(now Instant, id uint64, w Want) {
 		return
 	}
 	m.wants.list = append(m.wants.list, pending)
-	// Without a full mesh, the request travels in this location's next progress report. A zero beatsAt reschedules the heartbeats.
+	// Ask the members for their progress without delay. Connected peers get the request in their next heartbeat. Without a full
+	// mesh, it also travels to all members in this location's next progress report.
 	m.claims.nextQuestionAt, m.claims.timesAsked, m.beatsAt = pending.after, 0, 0
 	for _, p := range m.peers {
 		if len(w.Held) == 0 && !w.appliesTo(p.origin) {
@@ -124,7 +125,7 @@ func (m *Machine) meetWants() {
 	m.wants.list = unmet
 }
 
-// awaitedMembers returns the members that a want waits for, judging by their progress reports (origin.said). If stopAtFirst is true,
+// awaitedMembers returns the members that a want waits for, judging by their progress reports (claims). If stopAtFirst is true,
 // it may stop after finding one.
 func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 	var out []Lack
@@ -133,20 +134,21 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 			return out
 		}
 	}
-	// m.assess.stable is the version vector of what all members are known to have.
+	// The write concern is met if it names no entries, or if it needs all members and the entries are stable: known to be at all of them.
 	if len(w.Held) == 0 || w.Copies == Everywhere && m.claimCovers(&claim{vector: m.assess.stable}, w.Held) {
 		return out
 	}
 	if stopAtFirst && w.Copies == Everywhere {
 		return append(out, Lack{AgeMs: -1}) // naming the members would compare a vector with each of them
 	}
+	// Count the other current members that have the entries. For a number of copies, a member's newest report is enough, or the version
+	// vector in its last heartbeat. Everywhere accepts only a report that counts towards stability, as its author's log is applied here.
 	stale := len(out)
 	copies := 1
 	for _, o := range m.origins {
 		switch {
-		case !counted(o) || o.id == m.cfg.Self: // skips former members and this location
+		case !counted(o) || o.id == m.cfg.Self:
 		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
-		// said.newest is the member's latest report, and said.counted the latest one that counts towards stability.
 		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held), w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
 		default:
@@ -173,7 +175,7 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 		}
 	}
 	if len(w.Of) == 0 && m.progress.Founders != nil {
-		out = append(out, Lack{AgeMs: -1}) // a member that is not known here may have written anything
+		out = append(out, Lack{AgeMs: -1}) // a location that created the fabric concurrently is not known here yet, and may have written anything
 	}
 	for _, o := range m.origins {
 		if stopAtFirst && len(out) > 0 {
@@ -195,12 +197,14 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 // firstIncompleteLog returns a log in which this location is behind what the members had applied when they answered, or nil.
 // Later entries do not count, or a wait for a busy member would never end.
 func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
+	// The first call fixes the target from the members' newest reports. A report has either a version vector, or only an upper
+	// bound of the timestamps that the member has. All logs must then be complete here up to that bound.
 	if w.requiredVector == nil {
 		w.requiredVector = clock.Vector{}
 		for _, o := range m.origins {
 			if counted(o) && o.id != m.cfg.Self && w.appliesTo(o.id) {
 				w.requiredVector = w.requiredVector.Max(o.said.newest.vector)
-				w.requiredTime = max(w.requiredTime, o.said.newest.newest) // an upper bound of the stamps that the member has
+				w.requiredTime = max(w.requiredTime, o.said.newest.newest)
 			}
 		}
 	}
