@@ -50,14 +50,15 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 	return a.admit(members)
 }
 
-// readmit handles a request from a location that is already a member.
+// readmit handles a request from a location that is already a member. If this very request made it one, readmit replies with its
+// origin; every successful join ends here. If the location gives up its old origin, readmit evicts that, and the next step admits it.
 func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 	r := a.Request
 	previous, err := a.Fabric.Remembered(r.Name)
 	if err != nil {
 		return Done{Err: err}
 	}
-	// The reply to the first request was lost, and the anchor may have restarted since.
+	// This anchor has admitted the request: in the previous step, or in an earlier run whose reply was lost, even before a restart.
 	retried := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
 	// Another anchor admitted the location under the identity that it proposes, and the reply was lost.
 	replyLost := r.Replaces == 0 && r.Origin == m.Origin
@@ -79,7 +80,8 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
 
-// admit adds a location that is not a member.
+// admit adds a location that is not a member, in two steps. It first persists which origin the request gets, so that a retry is
+// recognized after a crash, and then commits the join entry.
 func (a *Admit) admit(members member.Table) Effect {
 	r := a.Request
 	if r.Feature < a.Needs {
