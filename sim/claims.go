@@ -65,6 +65,7 @@ func (w *world) trustClaims(s *site, claims []replication.Claim) {
 			s.claims[c.Author] = c
 		}
 	}
+	// For each log, take the lowest time up to which this location has it and the other members claim to have it.
 	var stable clock.Vector
 	for _, row := range (store{s}).Progress().Vector {
 		t := row.Time

@@ -63,7 +63,7 @@ type consumerPartition struct {
 	initialTracker *partition.Tracker // as of resumePartition; selects the messages to deliver
 	tracker        *partition.Tracker // as of the last commit
 	machine        *subscription.Machine
-	held           map[subscription.ID]task // the messages that machine holds
+	unacked        map[subscription.ID]task // the messages that were offered to machine and are not acknowledged
 	resume         func() (struct{}, bool)
 	stop           func()
 	yield          func(struct{}) bool
@@ -103,6 +103,7 @@ func (k *consumerGroup) act() {
 	if k.resetIfRestarted() {
 		k.stopAll()
 	}
+	// Until the faults end, the consumers connect and disconnect at random, and the group of tasks publishes new ones.
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {
 		k.publish()
 	}
@@ -171,7 +172,7 @@ func (k *consumerGroup) resumePartition(v *fabric.View, coll *fabric.Collection,
 	if err != nil {
 		k.s.w.fail(check.Delivery, k.s, "continuing with the partition %s: %v", stored.Name, err)
 	}
-	p := &consumerPartition{storedPartition: stored, k: k, initialTracker: t, tracker: t, held: map[subscription.ID]task{}}
+	p := &consumerPartition{storedPartition: stored, k: k, initialTracker: t, tracker: t, unacked: map[subscription.ID]task{}}
 	p.machine = subscription.New(subscription.Config{Mode: subscription.Shared, Backoff: time.Second, MaxBackoff: time.Second, Window: 2 * consumerWindow}, position)
 	p.machine.RestoreAttempts(failed)
 	if err := p.machine.Join(workerID, consumerWindow); err != nil {
@@ -219,7 +220,9 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		return nil
 	}
 	p.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	requested, after, room := p.machine.Wanted() // unacknowledged messages to reload; if none, up to room new ones
+	// Feed the subscription's state machine from the stream. It requests the unacknowledged messages that it must reload or, if there
+	// are none, up to room new ones. Reading stops at the first batch of a current member that is not durable here.
+	requested, after, room := p.machine.Wanted()
 	from, wanted := after.Number, map[subscription.ID]bool{}
 	for _, id := range requested {
 		from, wanted[id] = min(from, id.Number), true
@@ -227,7 +230,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 	var offered []subscription.Message
 	durable := store{k.s}.Progress().Vector
 	err := v.Batches(coll, from, func(b fabric.Batch) bool {
-		if !durable.Covers(b.Stamp) && k.core.Members().StateOf(b.Stamp.Origin) == member.Joined { // an unsynced batch of a current member
+		if !durable.Covers(b.Stamp) && k.core.Members().StateOf(b.Stamp.Origin) == member.Joined {
 			return false
 		}
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
@@ -235,7 +238,7 @@ func (p *consumerPartition) take(limit int) (out []task) {
 			id := subscription.ID{Number: b.Number, Index: i}
 			if (wanted[id] || len(requested) == 0 && after.Less(id) && len(offered) < room) && p.initialTracker.Wanted(b.Stamp, i, nil) {
 				offered = append(offered, subscription.Message{ID: id})
-				p.held[id] = task{id: id, name: messageName(b.Stamp, int(i)), payload: string(m.Payload)}
+				p.unacked[id] = task{id: id, name: messageName(b.Stamp, int(i)), payload: string(m.Payload)}
 			}
 		}
 		return len(requested) > 0 || len(offered) < room
@@ -249,14 +252,14 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		if !ok {
 			break
 		}
-		t := p.held[d.ID]
+		t := p.unacked[d.ID]
 		t.failedAttempts = int(d.Failed)
 		out = append(out, t)
 	}
 	return out
 }
 
-// Handle implements consumer.Steps.
+// Handle implements consumer.Steps. It sends queued requests, or it commits a result document and a queued request for each task.
 func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	k := p.k
 	if k.stream == requestsName {
@@ -286,7 +289,7 @@ func (p *consumerPartition) Handle(ctx context.Context, list []task) error {
 	return p.acknowledge(t, list)
 }
 
-// failAll is a Mutant that counts a failed attempt for every message in a batch with a poison message.
+// failAll is an injected bug that counts a failed attempt for every message in a batch with a poison message.
 func (p *consumerPartition) failAll(ctx context.Context, list []task) error {
 	for i := range list {
 		if err := p.Failed(ctx, list[i], errPoison); err != nil {
@@ -349,7 +352,7 @@ func (p *consumerPartition) acknowledge(t fabric.Transaction, list []task) error
 	}
 	for i := range list {
 		p.machine.FinishAck(list[i].id, true)
-		delete(p.held, list[i].id)
+		delete(p.unacked, list[i].id)
 	}
 	k.s.w.count.Shared += uint64(len(list))
 	p.tracker = next

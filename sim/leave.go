@@ -39,7 +39,8 @@ func (s *site) leave(rng *random) {
 	w.member.leaves = s
 	var retry func()
 	retry = func() {
-		if s.self != self || s.state.rejected != 0 || s.state.dead { // this incarnation has ended
+		// The membership has ended if the location has a new replica ID, is rejected by its peers, or is gone for good.
+		if s.self != self || s.state.rejected != 0 || s.state.dead {
 			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == self }) {
 				w.count.Leaves++ // it learned of its removal from others before the anchor's reply arrived
 			}
@@ -48,6 +49,7 @@ func (s *site) leave(rng *random) {
 			}
 			return
 		}
+		// Check again in a second. Start an attempt only if the location is up with all its data, and none is running since its last start.
 		w.after(1_000_000, retry)
 		if !s.up || s.state.needsSnapshot || triedInLife == s.life {
 			return

@@ -129,6 +129,7 @@ func (f failovers) kill(s *site, rng *random) {
 		}
 	}
 	f.handOver(s, rng, rng.between(10_000, 1_000_000))
+	// Count whether commits that still awaited their sync have survived the crash, and whether any were lost.
 	kept := min(s.host.kept, len(s.flight))
 	if hasCommits(s.flight[:kept]) {
 		count.InDoubtKept++
@@ -147,6 +148,7 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	f.w.event(kind, s.index, uint64(s.host.generation), uint64(pause))
 	s.host.moving = f.moves
 	s.stopped() // close the fabric as a crash does
+	// The next machine gets another wall-clock offset, unless a fault has put the clock out of bounds, and another monotonic clock.
 	if offset := s.timing.offset; max(offset, -offset) <= clock.DefaultMaxOffset {
 		s.timing.offset = rng.between(-700, 700)
 	}
@@ -157,6 +159,7 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	}
 	s.host.monoShift = mono - s.mono()
 	f.w.restart(s, pause)
+	// Two injected bugs alter the disk: one lowers the clock ceiling, the other applies the old machine's unsynced batches late.
 	switch f.w.mutant {
 	case "ignored-ceiling":
 		f.rewriteDisk(s, dropCeiling)

@@ -67,6 +67,8 @@ func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	if p.Members.Anchor() != p.Self || len(p.Members.Leaving()) == 0 {
 		return p
 	}
+	// Find the members whose marks the anchor will assume, and add those marks to its copy of the member table. The bug
+	// "half-marked" assumes all missing marks once at least half of the members have written theirs.
 	evicted, marked := p.Members.Evicted(), 1
 	var missing []clock.Origin
 	for _, m := range p.Members.Remaining() {

@@ -21,7 +21,7 @@ import (
 // In this workload, all locations share a key-shared subscription with a tiny window. Some messages are delayed, a few of them beyond
 // the end of the run, and deliveries fail at random. Each message that comes due must get one result, not early, and in the order of its key.
 // Delayed and failed messages are parked: stored in a table outside the window, so that the subscription can advance.
-// The subscription has a single partition, partition.Whole.
+// The subscription has a single partition (partition.Whole), which one location owns at a time.
 
 const (
 	remindersName       = "reminders" // the stream and its subscription
@@ -40,7 +40,7 @@ type reminderConsumer struct {
 	term       string // the period of ownership of the partition for which the fields below were loaded, or empty
 	tracker    *partition.Tracker
 	machine    *subscription.Machine
-	lot        *parking.Lot // manages the parked messages
+	parked     *parking.Lot // manages the parked messages
 	committing bool         // it waits for a commit
 }
 
@@ -84,6 +84,7 @@ func (k *reminderConsumer) act() {
 	if k.resetIfRestarted() {
 		k.term, k.committing = "", false
 	}
+	// Until the faults end, the consumer connects and disconnects at random, and some calls publish a message instead of consuming.
 	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.rng.chance(20) {
 		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.s.wall() + k.rng.between(0, 8000), neverDue})}
 		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
@@ -96,6 +97,7 @@ func (k *reminderConsumer) act() {
 	}
 	defer func() { _ = v.Close() }()
 	_, hasResults := v.Collection(reminderResultsName)
+	// Only a connected owner of the partition delivers. It reloads its state if the term of ownership has changed.
 	switch stored, owned := k.loadPartition(v, partition.Whole()); {
 	case k.committing:
 	case !owned || !k.connected || !hasResults:
@@ -115,7 +117,7 @@ func (k *reminderConsumer) resumePartition(v *fabric.View, coll *fabric.Collecti
 	k.term, k.tracker = stored.term, tracker
 	k.machine = subscription.New(subscription.Config{Mode: subscription.KeyShared, Window: reminderWindow}, position)
 	k.machine.RestoreAttempts(failed)
-	k.lot, err = parking.Open(k, k.machine)
+	k.parked, err = parking.Open(k, k.machine)
 	return k.ok(err) && k.ok(k.machine.Join(workerID, reminderWindow))
 }
 
@@ -135,7 +137,7 @@ func (k *reminderConsumer) durableMessages(v *fabric.View, coll *fabric.Collecti
 // offerMessages offers the state machine the parked messages that are due, then unread ones.
 func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection) {
 	k.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	_, err := k.lot.Recall(k.s.wall())
+	_, err := k.parked.Recall(k.s.wall())
 	k.ok(err)
 	_, after, room := k.machine.Wanted()
 	unread := k.durableMessages(v, coll, after.Number+1)
@@ -144,21 +146,22 @@ func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection
 		if k.s.w.mutant == "overtaken-retry" { // injected bug: bypass the parked messages of the same key
 			k.machine.Offer([]subscription.Message{offer})
 		} else {
-			k.ok(k.lot.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
+			k.ok(k.parked.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
 		}
 	}
 }
 
 // deliverAndCommit handles what can be delivered, and commits the results with the checkpoint and the changes to the table of parked messages.
 func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collection) {
-	if k.offerMessages(v, coll); k.machine.Demand() > 0 && !k.lot.Unstored() {
+	if k.offerMessages(v, coll); k.machine.Demand() > 0 && !k.parked.Unstored() {
 		return // there is nothing to deliver or to store
 	}
 	all, t, handled := k.durableMessages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
 	find := func(id subscription.ID) int {
-		ref, _ := k.lot.Ref(id)
+		ref, _ := k.parked.Ref(id)
 		return slices.IndexFunc(all, func(m delivery.Message) bool { return m.ID == id || m.Ref() == ref })
 	}
+	// Each delivery either fails and is retried later, or adds a result document to the transaction.
 	for d, ok := k.machine.Next(); ok; d, ok = k.machine.Next() {
 		i := find(d.ID)
 		if i < 0 || !k.s.w.healed && k.rng.chance(15) { // a parked message may not be durable here yet
@@ -172,7 +175,8 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 		handled[all[i].Stamp] = k.ok(k.machine.Done(d.ID))
 		t.Writes = append(t.Writes, fabric.NewWrite(fabric.Insert, reminderResultsName, messageName(all[i].Stamp, 0), value.Object()))
 	}
-	c, err := k.lot.Prepare(k.s.wall(), func(id subscription.ID) (parking.Copy, error) {
+	// Add the changes to the table, with a copy of each newly parked message, and the checkpoint that advances past those messages.
+	c, err := k.parked.Prepare(k.s.wall(), func(id subscription.ID) (parking.Copy, error) {
 		m := &all[find(id)]
 		return parking.Copy{Ref: m.Ref(), Due: m.Due, Data: m.EncodeCopy()}, nil
 	})
@@ -191,7 +195,7 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 			return
 		}
 		k.tracker = next
-		k.lot.Committed(c)
+		k.parked.Committed(c)
 		k.machine.Stored(c.Change)
 	})
 }

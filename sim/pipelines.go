@@ -201,6 +201,8 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	for _, faults := range out.Messages() { // these pipelines publish nothing but dead letters
 		k.s.w.fail(check.Delivery, k.s, "the partition %s has faults: %q", p.Name, faults.Batch)
 	}
+	// One transaction stores the output rows, the processor's state and the position in the stream. It carries the term of
+	// ownership, so that it fails if another location has taken the partition over.
 	checkpoint, err := p.processor.Checkpoint(v)
 	w, next := fabric.PartitionWrite{Key: fabric.PartitionKey(k.name, p.Name), Term: p.term, State: checkpoint.State}, p.tracker
 	if err == nil {
@@ -276,6 +278,7 @@ func (k *simPipeline) checkRows(v *fabric.View, coll *fabric.Collection, final b
 	if err == nil {
 		err = v.Each(k.name, "", false, func(d fabric.Document) bool { model.AddRow(string(d.Text)); return true })
 	}
+	// Sum the counts of late events in the stored states of all partitions.
 	late := uint64(0)
 	for _, part := range k.allPartitions() {
 		if d, found, failed := v.Get(fabric.PartitionsCollection, fabric.PartitionKey(k.name, part.Name)); failed == nil && found {

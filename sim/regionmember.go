@@ -28,8 +28,9 @@ type regionMember struct {
 
 func newRegionMember(p *planet, s *site) *regionMember {
 	m := &regionMember{p: p, s: s, retryAt: map[string]int64{}, salvage: salvager{p: p, s: s}}
+	// Each round first brings the schema up to date. Purges wait until this replica's recovered writes are committed again.
 	p.repeat(regionalTick, func() {
-		if p.isIdle(s) && p.definitions.copySchema(s) { // copySchema reports whether the schema was up to date
+		if p.isIdle(s) && p.definitions.copySchema(s) {
 			salvaged := m.salvage.step()
 			m.advanceMovesAndErasures()
 			if salvaged && p.isIdle(s) {
@@ -201,6 +202,7 @@ func (m *regionMember) purge() {
 	defer state.Close()
 	due, completions, err := state.Purges()
 	m.p.ok(m.s, err)
+	// Run the purges that are due, and confirm those that finish. Then commit the last step of any finished move or erasure.
 	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
 		m.salvage.pruneFile()

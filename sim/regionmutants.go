@@ -116,6 +116,7 @@ func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) 
 // tamperReceiptPart removes links from one region's part of an erasure receipt. If the person moved there, the first link leads to the
 // region that it came from. The other links lead to regions that refused it.
 func (p *planet) tamperReceiptPart(who *person, part subject.Part) subject.Part {
+	// sources is the number of leading links to where the person came from: one, or none in its original region.
 	sources := min(1, len(part.Links))
 	if part.Link == subject.LinkTo(who.names[0]) {
 		sources = 0
@@ -160,7 +161,8 @@ func (b incompletePurgeBatch) Delete(key []byte) {
 	}
 }
 
-// DeleteRange implements kv.Batch.
+// DeleteRange implements kv.Batch. The bug "sweep-keeps-log-tail" ends a purge of the log at the last record that can be decoded
+// without its predecessors, and so leaves the rest of the range in the store.
 func (b incompletePurgeBatch) DeleteRange(lower, upper []byte) {
 	if !b.skipsDeletion("sweep-keeps-log-tail", layout.Log, lower) {
 		b.Batch.DeleteRange(lower, upper)
@@ -172,7 +174,7 @@ func (b incompletePurgeBatch) DeleteRange(lower, upper []byte) {
 	}
 	defer func() { _ = it.Close() }()
 	for it.Prev() {
-		if codec.RecordIsWhole(it.Value()) { // it can be decoded without the records before it
+		if codec.RecordIsWhole(it.Value()) {
 			b.Batch.DeleteRange(lower, it.Key())
 			return
 		}

@@ -69,9 +69,10 @@ func (n *network) setLinkWanted(a, b *site, reason int, wanted bool) {
 	case before == 0 && after != 0 && !n.link(a.index, b.index).cut && !n.link(b.index, a.index).cut:
 		n.renew(a, b) // connect them, since no network partition is in the way
 	case before != 0 && after == 0:
+		// End the session in both directions, and report the lost connection to each side.
 		n.link(a.index, b.index).session++
 		n.link(b.index, a.index).session++
-		n.broken(a, b) // report the lost connection to each side
+		n.broken(a, b)
 		n.broken(b, a)
 	}
 }

@@ -204,6 +204,7 @@ func (k *worker) commit(done []subscription.ID) {
 	core := k.core
 	k.committing = true
 	tx := fabric.Transaction{Writes: writes, Positions: stored}
+	// Two injected bugs break atomicity: one commits the position without the results, the other the results without the position.
 	switch {
 	case k.s.w.mutant == "early-position":
 		tx.Writes = writes[:1]
@@ -241,6 +242,7 @@ func (k *worker) checkResults(final bool) {
 	for _, l := range p.Left {
 		unacked[l.ID] = true
 	}
+	// The stream may delete an unacknowledged message only in a truncation, or if the position counts it as skipped.
 	first, _, err := v.Bounds(coll)
 	if len(p.Left) > 0 && p.Left[0].ID.Number < first && at.Skipped == 0 && k.s.w.count.Truncates == 0 {
 		k.s.w.fail(check.Delivery, k.s, "%v was deleted before it was acknowledged, and was not counted as skipped", p.Left[0].ID)
