@@ -61,6 +61,8 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 			delete(ps.activations, coll.Number)
 			continue
 		}
+		// Keep the progress if the pending promises are the same, or differ only because the scan's outcome is now recorded.
+		// Otherwise the declaration has changed, so start again at step 1.
 		a := ps.activations[coll.Number]
 		switch {
 		case a != nil && a.done && a.isRecorded(coll):
@@ -105,6 +107,7 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 	if isBuildingUniqueIndex(coll) {
 		return false, nil // the inspection uses the index, and so does every write of a new value
 	}
+	// After a finished scan, scan again only if one of the violations that it found has been repaired.
 	if a.done {
 		if repaired, err := a.anyRepaired(c, coll); err != nil || !repaired {
 			return false, err
@@ -248,7 +251,8 @@ func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
 			return
 		}
-		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) { // either round has more work to do
+		// Build the unique index and run the activation here, without waiting for background maintenance. Progress restarts the timeout.
+		if ctx.Err() == nil && (isBuildingUniqueIndex(coll) && f.upkeepRound(false) || activateRound(ctx, f)) {
 			until = f.cfg.Env.Clock.Monotonic() + activationTimeout
 			continue
 		}

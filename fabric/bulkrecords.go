@@ -19,8 +19,11 @@ import (
 // the position of the write in its chunk (2 bytes) and its requestHash (8 bytes). A write that is in no record was refused, was
 // left for a later commit or changed nothing, and a retry evaluates it again.
 //
-// A write that is committed alone has a record of its own under ItemKey. Every write gets such a record while any member of the
-// fabric runs a version that cannot read chunk records.
+// A write that is committed alone has a record of its own under ItemKey, called a single record. Every write gets one while any
+// member of the fabric runs a version that cannot read chunk records.
+//
+// To replay a write is to return its recorded result instead of executing it again. A reply may reveal only durable state, so a
+// replay sets sharedCommit.all.lasting, which makes the reply wait for the disk sync.
 
 const chunkResultPrefixBytes = 2 + 8
 
@@ -98,7 +101,7 @@ func (s *sharedCommit) replayChunk() error {
 			if result.OldRev = result.OldRev[chunkResultPrefixBytes:]; s.chunk.Writes[i].Op == Remove {
 				result.Rev = result.OldRev
 			}
-			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp} // lasting: the reply must wait for the disk
+			s.all.lasting, s.outcomes[i] = true, Outcome{Decided: true, Result: result, Replayed: receipt.Stamp}
 			if binary.BigEndian.Uint64(prefix[2:]) != s.requestHash(i) {
 				s.outcomes[i] = Outcome{Decided: true, Err: keyReused()}
 			}
@@ -130,20 +133,21 @@ func (s *sharedCommit) nextRecord() (receipt Receipt, found bool, err error) {
 // retryCommittedFirst reports whether a concurrent repeat of the request committed while the writes were prepared. The caller then
 // prepares them again, so that they are replayed and not refused as duplicates.
 func (s *sharedCommit) retryCommittedFirst() (bool, error) {
-	if s.chunk.Idempotency == "" || !s.all.lasting { // lasting is set here if a write was refused, replayed or changed nothing
+	// The lookup is needed only if a write was refused, was replayed or changed nothing. Each of these has set lasting.
+	if s.chunk.Idempotency == "" || !s.all.lasting {
 		return false, nil
 	}
 	_, found, err := s.nextRecord()
 	return found, err
 }
 
-// replayItem fills in the outcome of a write from its own idempotency record, if it has one. The lookup costs as much as the
-// write, so it is skipped while the fabric has no record of a single write.
+// replayItem fills in the outcome of a write from its single record, if it has one. The lookup costs as much as the write, so
+// it is skipped if all single records have expired, which is at the time Core.singlesUntil.
 func (s *sharedCommit) replayItem(p *Prepared, i int) (done bool, err error) {
 	if s.chunk.Idempotency == "" {
 		return false, nil
 	}
-	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs { // singlesUntil is when the last record of a single write expires
+	if !s.recordPerItem && s.core.singlesUntil.Load() <= s.base.wallMs {
 		s.skipsLookup = true
 		return false, nil
 	}
@@ -166,6 +170,8 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	if s.chunk.Idempotency == "" {
 		return
 	}
+	// Make the commit conflict with a concurrent attempt of the same request: one that stores the chunk's next record or, if
+	// replayItem skipped its lookup, any commit that stores a single record.
 	p.Reads, p.assumesNoSingles = append(p.Reads, guard(s.core.keys.Idempotency(s.recordHash))), s.skipsLookup
 	var results []byte
 	var prefix [chunkResultPrefixBytes]byte
@@ -193,10 +199,10 @@ func (s *sharedCommit) addIdempotencyRecords(p *Prepared) {
 	}
 }
 
-// noteSingle raises Core.singlesUntil to the expiry of a record of a single write. The sequencer calls it when it stores such a record.
+// noteSingle raises Core.singlesUntil to the expiry of a single record. The sequencer calls it when it stores one.
 func noteSingle(c *Core, until int64) { c.singlesUntil.Store(max(c.singlesUntil.Load(), until)) }
 
-// loadSingles sets Core.singlesUntil to the latest expiry in the store, because any stored record may belong to a single write.
+// loadSingles sets Core.singlesUntil to the latest expiry in the store, because any stored record may be a single record.
 func loadSingles(c *Core) error {
 	space := c.keys.Space(nil, layout.Forgetting) // the idempotency records, ordered by expiry
 	it, err := c.db.Scan(space, layout.End(space))

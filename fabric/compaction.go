@@ -9,7 +9,8 @@ import (
 // Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the highest stamp,
 // so all locations keep the same one. Each message is compacted once, when it expires.
 
-// resetCompaction starts, restarts or ends compaction after a truncation or a change of the stream's settings.
+// resetCompaction starts, restarts or ends compaction after a truncation or a change of the stream's settings. It deletes the
+// index of each key's last message, and resets the progress that head records.
 func (k *retentionRound) resetCompaction(head messages.Head) error {
 	k.core.deleteSpace(k.log.LastMessages())
 	head.Since, head.Compacted, head.EmptyHorizon = k.coll.Stream.Compact, messages.Position{}, messages.EmptyHorizon{}
@@ -28,7 +29,8 @@ type compactionRound struct {
 	deleted int64
 }
 
-// compact compacts a bounded range, and reports whether more may remain.
+// compact commits one compactionRound, and reports whether more work may remain. The round deletes tombstones if they are due,
+// and otherwise compacts the next expired batches.
 func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 	if err := k.computeCutoff(head.Compacted.Number); err != nil { // determines which batches have expired
 		return false, err
@@ -52,6 +54,7 @@ func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	// Store the stream's lower message count and the new progress in the same commit as the deletions.
 	if r.deleted > 0 {
 		k.work.Counts = append(k.work.Counts, sequencer.Count{Collection: k.coll.Number, Delta: -r.deleted})
 	}
@@ -61,7 +64,8 @@ func (k *retentionRound) compact(head messages.Head) (more bool, err error) {
 	return more, k.finish()
 }
 
-// compactExpired compacts expired batches up to a size limit.
+// compactExpired compacts batches from the position head.Compacted on, and advances it. It stops at the round's size limit, or at
+// the first batch that retention must still keep.
 func (r *compactionRound) compactExpired() (more bool, err error) {
 	var compactErr error
 	size, atEnd := 0, true
@@ -86,14 +90,15 @@ func (r *compactionRound) compactExpired() (more bool, err error) {
 	if atEnd {
 		r.head.Compacted = messages.Position{Number: end.Next}
 	}
-	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 { // a tombstone was kept, and no horizon is set yet
+	// If a tombstone was kept and no deletion of tombstones is scheduled yet, schedule one for when all current batches are compacted.
+	if r.KeptEmpty && r.head.EmptyHorizon.Before == 0 {
 		r.head.EmptyHorizon = messages.EmptyHorizon{Until: r.completeUpTo(), Before: end.Next}
 		more = true
 	}
 	return more, err
 }
 
-// completeUpTo returns a time up to which all messages have arrived.
+// completeUpTo returns a time up to which the messages of all locations have arrived here. For an unreplicated stream that is now.
 func (r *compactionRound) completeUpTo() clock.Time {
 	if r.coll.Local {
 		return r.core.seq.Clock().Now()

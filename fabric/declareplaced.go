@@ -43,6 +43,7 @@ func (s *schemaWrite) prepare() error {
 			return err
 		}
 	}
+	// Expired documents must be removed first if the write drops a ttl index or adds a unique one.
 	s.expels, _ = expels(s.p.schema, s.write)
 	extra, _ := s.write.Document.Get("extra")
 	s.needsOwners = stringField(extra, schema.ExtraPromises) != "" || schema.HasEscrow(extra)
@@ -50,6 +51,7 @@ func (s *schemaWrite) prepare() error {
 	if setsPlacement && s.write.Op != Insert && s.write.Collection == schema.Replicated {
 		return failure(BadArgument, "placement is set when a collection is created: create another collection, and copy the rows")
 	}
+	// A collection is placed if it already has a Definition, or if this write creates it with a placement or copies its definition.
 	current := s.p.schema.Definition(s.write.Key)
 	if s.write.Collection == schema.Replicated && (current != nil || stringField(extra, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
 		s.preparePlaced(cmp.Or(current, &schema.Definition{}))
@@ -62,7 +64,8 @@ func (s *schemaWrite) prepare() error {
 // region, preparePlaced also records the default owner of the constraints, and when each new foreign key takes effect.
 func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	p, patch := s.p, s.write.Document
-	now := max(p.seen.now, clock.Time(s.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
+	// The versions of the settings must be later than the clock, and than the time up to which this location has declared its log complete.
+	now := max(p.seen.now, clock.Time(s.core.vouched.Load()))
 	if !schema.IsCopy(patch) {
 		patch = current.Stamp(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
 	}
@@ -74,6 +77,7 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 		// A new foreign key takes effect at the time now, which must be later than every earlier commit (as in stampNew). So p.alone is
 		// set, which makes this commit conflict with every concurrent one.
 		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
+		// If a ttl index is dropped or changed, remove the documents that have expired under it, so that they do not reappear.
 		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
 		if coll, ok := p.schema.Identified(next.Identity); ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
 			s.expels = coll
@@ -121,7 +125,8 @@ func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	}
 }
 
-// repeatSetting is like recreatePlaced for one lost setting of a placed collection. Only the creation of an index can be repeated.
+// repeatSetting is like recreatePlaced for one lost setting of a placed collection. key is that of the schema document, member
+// the setting's stored name with its version, and text its value. Only the creation of an index can be repeated.
 func repeatSetting(key, member string, text value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(member)

@@ -130,9 +130,10 @@ func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
 		if d.write.Op == Insert {
 			continue // a new collection has no earlier references
 		}
-		// Make this commit conflict with every concurrent one, so that Since is later than all commits before the declaration.
+		// Since must be later than all commits before the declaration. So make this commit conflict with every concurrent one, and
+		// take the later of the clock and the time up to which this location has declared its log complete.
 		d.p.alone = true
-		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load())) // vouched is the time up to which this location has declared its log complete
+		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load()))
 		if r.HideChild {
 			newKeys = append(newKeys, f)
 		}
@@ -203,6 +204,8 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 		if f.From.Number == coll.Number {
 			continue
 		}
+		// Look for one referring document: in the reference's index, and then among the writes of the open group commit, which
+		// the index does not show yet.
 		first := ""
 		check := func(child string) (bool, error) {
 			n, err := v.node(f.From, child)
@@ -217,7 +220,7 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 		if err := v.scan(f, c.keys.IndexSpace(nil, f.Index.Number), check); err != nil {
 			return err
 		}
-		for parent, children := range c.links.referring { // the references that the index does not show yet
+		for parent, children := range c.links.referring {
 			if first == "" && bytes.HasPrefix([]byte(parent), c.keys.DocumentSpace(coll.Number)) {
 				for _, child := range children {
 					if _, err := check(child[layout.PrefixLen+5:]); err != nil {
@@ -246,12 +249,14 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 			if err := c.eachRecord(coll.Number, indexBuild{c, f.Index, &work}.add); err != nil {
 				return err
 			}
+			// Mark the index as complete. Its entries can be read only once the group is stored, so list it in links.filled, which
+			// makes lookups scan the documents until then.
 			c.numbers.setIndex(indexID(coll.Identity(), f.Index.Name), indexNumber{f.Index.Number, index.Version(f.Index.Type)})
 			f.Index.Ready = true
 			if c.links.filled == nil {
 				c.links.filled = map[uint32]bool{}
 			}
-			c.links.filled[f.Index.Number] = true // until the group is stored, lookups scan the documents instead
+			c.links.filled[f.Index.Number] = true
 			if err := c.quietly(&work); err != nil {
 				return err
 			}
@@ -260,7 +265,8 @@ func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	return nil
 }
 
-// recomputeVisibility recomputes visibility in the touched collections whose references have changed.
+// recomputeVisibility decides again which documents are visible after a schema change has added or removed references. touched
+// lists the collections that the change affects, and old is the schema before it.
 func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Collection) error {
 	c := ps.core
 	var v *visibility
@@ -305,7 +311,9 @@ func isSubset(subset, all []*schema.ForeignKey) bool {
 	})
 }
 
-// markAffected marks for recomputation the documents of a collection whose visibility may depend on references.
+// markAffected queues for recomputation (openNode) the documents of a collection whose visibility may depend on references:
+// those that a reference now hides or keeps visible, and those with a parent that is not visible, together with that parent.
+// It evicts the other documents that it reads from the cache v.nodes, to bound memory.
 func (v *visibility) markAffected(coll *schema.Collection) error {
 	return v.core.eachRecord(coll.Number, func(dkey, record []byte) error {
 		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record) // a reference keeps it visible or hides it
@@ -329,7 +337,7 @@ func (v *visibility) markAffected(coll *schema.Collection) error {
 				overruled = true
 				v.openNode(parent)
 			} else if !parent.opened {
-				delete(v.nodes, string(parent.dkey)) // bounds memory, since most parents are not needed again
+				delete(v.nodes, string(parent.dkey))
 			}
 		}
 		if overruled {

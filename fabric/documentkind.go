@@ -29,9 +29,12 @@ func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
 	return folding || expiring, err
 }
 
-// prepare applies one write to the transaction's working copy of a document. It first resolves the key, and checks the write's
+// prepare applies one write to the transaction's working copy of a document (a writing). It resolves the key, and checks the write's
 // region and preconditions. A strong document may be written only by its owning location, its home. Elsewhere prepare only
 // records that ownership is missing; the commit then acquires it and prepares the transaction again.
+//
+// The working copy also records where its change comes from: the position of its last write in the transaction (last), the length
+// of the chain of triggers that led to it (depth), and its tracing span (cause).
 func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	content, key, err := c.content(collection, &w)
 	if err != nil {
@@ -53,7 +56,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(readErr)
 		} else if !isHome {
 			if w.Op == removeExpiredOp {
-				p.needs.missing, p.needs.unconfirmed = nil, false // the document's home, its only writer, publishes the expiry
+				p.needs.missing, p.needs.unconfirmed = nil, false // do not acquire ownership: the home removes it and publishes the expiry
 			}
 			return nil
 		}
@@ -70,7 +73,7 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause) // depth counts the triggers that led to the write; cause is its tracing span
+	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
 	switch w.Op {
 	case expel: // removes the document even if it has expired
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
@@ -111,17 +114,21 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	} else if !w.KeepNull && w.Op == UpsertPatch {
 		next = value.MergePatch(value.Object(), content, false, true)
 	}
-	if d.exists && d.collection.Extra[RetainsOption] != "" { // the collection holds the retained messages of a stream
-		next = withoutStaleCopy(d.value, next) // an edit drops the copy of the original message, so that subscribers get the edit
+	// A document that holds a stream's retained message may include a copy of the original message. An edit drops that copy, so
+	// that subscribers get the edited content.
+	if d.exists && d.collection.Extra[RetainsOption] != "" {
+		next = withoutStaleCopy(d.value, next)
 	}
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}
-	if !w.admitted { // admitted: the write was validated earlier
-		if err := d.checkPlacingField(next); err != nil { // protects the field that chooses the document's region
+	// Unless the write was validated earlier, check that it keeps the field that chooses the document's region, and that the
+	// result satisfies the collection's rules.
+	if !w.admitted {
+		if err := d.checkPlacingField(next); err != nil {
 			return err
 		}
-		if err := admit(d, next, generated); err != nil { // validates the document against the rules of its collection
+		if err := admit(d, next, generated); err != nil {
 			return err
 		}
 	}
@@ -129,6 +136,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	return nil
 }
 
+// writeTx applies one write of an interactive transaction to its working copy of the document. A refused write leaves the copy
+// unchanged. A refusal also depends on the document's state, so the document is registered as a target, which the commit
+// validates in either case.
 func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, error) {
 	d, findErr := t.find(&w)
 	if findErr != nil {
@@ -136,7 +146,7 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 	}
 	t.state.Reads, t.state.results = t.state.Reads[:0], t.state.results[:0]
 	if w.Key != "" { // no other location has a document with a generated key
-		t.Target(w.Collection, w.Key) // records that the outcome depends on this document, even if the write is refused
+		t.Target(w.Collection, w.Key)
 	}
 	before := *d
 	out, err := t.write(d, &w)
@@ -144,7 +154,7 @@ func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, er
 		*d = before
 		return TxWritten{}, t.noted(err)
 	}
-	t.targets.accept(d) // the write has succeeded, so the commit will validate it
+	t.targets.accept(d)
 	return out, nil
 }
 
@@ -201,6 +211,7 @@ func (documentKind) truncate(m *merging, collection *schema.Collection, stamp cl
 	})
 }
 
+// drop deletes the records and indexes of a dropped collection, including what the open group commit has written to it.
 func (k documentKind) drop(c *Core, dropped *schema.Collection, work *sequencer.Prepared) {
 	// A collection without records has no index entries either. Empty ranges are not deleted, because each range deletion slows
 	// reads until the store is flushed.
@@ -227,6 +238,7 @@ func (documentKind) digest(ctx context.Context, v *View, coll *schema.Collection
 	return d.sum, err
 }
 
+// spaces returns the key prefixes under which the store holds the collection's data, apart from its indexes.
 func (documentKind) spaces(keys layout.Keys, coll *schema.Collection) [][]byte {
 	return [][]byte{keys.DocumentSpace(coll.Number),
 		layout.Number(keys.Space(nil, layout.Expiring), coll.Number),

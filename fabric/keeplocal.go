@@ -10,16 +10,18 @@ import (
 // transfer. Installing that snapshot preserves what was kept. The call can be repeated after a crash.
 func DestroyReplicated(db kv.DB, number uint32) (kv.Pending, error) {
 	keys := layout.NewKeys(number)
-	t, interrupted, err := loadTaking(db, keys) // the progress of a snapshot that was being installed
+	// Run the first steps of installing a snapshot, or resume those of an interrupted installation: record what must be kept,
+	// delete everything else, and mark the fabric as awaiting the snapshot's data.
+	t, interrupted, err := loadTaking(db, keys)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.begin(db, number, 0, interrupted); err != nil { // records what must be kept
+	if err := t.begin(db, number, 0, interrupted); err != nil {
 		return nil, err
 	}
 	t.mark = SnapshotMark{} // the location joins again as a new member, and needs none of its old log entries
 	batch := db.NewBatch()
-	t.clear(batch, layout.Prefix(number))                     // deletes everything that a snapshot replaces
-	batch.Set(keys.State(layout.StatePartial), t.append(nil)) // marks the fabric as awaiting a snapshot
+	t.clear(batch, layout.Prefix(number))
+	batch.Set(keys.State(layout.StatePartial), t.append(nil))
 	return db.Apply(batch)
 }

@@ -49,7 +49,8 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 	return nil
 }
 
-// Step does a bounded round in the open group commit, which must hold nothing else.
+// Step does a bounded round in the open group commit, which must hold nothing else. The first round selects the subjects, the
+// following ones scan for their data and delete it, and the last one fills in Done.
 func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	if err := c.usable(); err != nil {
 		return false, err
@@ -107,7 +108,9 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 	if err != nil {
 		return false, err
 	}
-	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) { // stable is the version vector of what all members have applied
+	// Record the current end of the log if there is no mark yet, and once more when all members have applied the first mark (see
+	// purgeMark). The version vector pub.seen is what this location has applied, and pub.stable what all members have.
+	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) {
 		head, _, err := sequencer.ReadHead(c.db, c.keys)
 		if err != nil {
 			return false, err
@@ -115,6 +118,7 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 		mark = purgeMark{self: c.pub.self, snapshotEpoch: c.line, final: found || c.pub.stable.Dominates(c.pub.seen), atMs: wallMs, order: head.Order, vector: c.pub.seen}
 		p.sweep.put(purgeMarkKey(c.keys, subject), mark.encode())
 	}
+	// Once all members have the final mark and the log's retention has passed, extend this pass's truncation point to the mark.
 	switch dueMs := mark.atMs + c.limits.History.AgeMs; {
 	case !mark.final || !c.pub.stable.Dominates(mark.vector):
 		p.WaitsFor = "all members to have the removals"
@@ -145,14 +149,17 @@ func (p *Purge) runScanRound() error {
 	if scan.from == nil {
 		p.scans = p.scans[1:]
 	}
-	if len(s.work.Counts) > 0 { // the round has erased messages
-		c.streams.cleaned = true // keeps stream retention from running in the same group commit
+	// If the round has erased messages, record in which commit, and keep stream retention from running in the same group commit.
+	if len(s.work.Counts) > 0 {
+		c.streams.cleaned = true
 		c.streams.erasedAt.Store(c.seq.Number() + 1)
 	}
-	if len(s.work.Changes) > 0 { // the round has erased time-series points
-		c.seq.Record(s.work.Changes) // live and materialized queries read the points again
+	// If it has erased time-series points, make live and materialized queries read them again, and invalidate the maintenance of
+	// time series that was planned on the old points.
+	if len(s.work.Changes) > 0 {
+		c.seq.Record(s.work.Changes)
 		c.upkeep.pointsMoved = true
-		c.upkeep.pointsTurn++ // invalidates the planned maintenance of time series
+		c.upkeep.pointsTurn++
 	}
 	return nil
 }
@@ -187,7 +194,8 @@ func (p *Purge) cutHistory() error {
 		c.seq.DeleteRange(c.keys.LogSpace(row.Origin), c.keys.LogRecord(nil, row.Origin, row.Time))
 	}
 	c.seq.DeleteRange(c.keys.OrderRecord(0), c.keys.OrderRecord(s.cut.order+1)) // the changelog
-	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true                        // c.cut notes that the open group commit deletes log entries
+	// Store how far the logs are truncated, and note that the open group commit deletes log entries.
+	c.trimmed, c.cut = c.trimmed.Max(s.cut.vector), true
 	s.put(c.keys.State(layout.StateTrim), codec.AppendVector(nil, c.trimmed))
 	return nil
 }
@@ -197,7 +205,7 @@ func (p *Purge) cutHistory() error {
 // so that those entries have arrived here.
 type purgeMark struct {
 	self          clock.Origin // the mark is void once the location has rejoined under another origin
-	snapshotEpoch uint32       // Core.line; the mark is also void after a snapshot is installed
+	snapshotEpoch uint32       // Core.line, which changes when a snapshot is installed; that also voids the mark
 	final         bool         // the mark need not be recorded again
 	atMs          int64
 	order         uint64 // the number of the last changelog record to delete

@@ -154,9 +154,11 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if err := c.tables.prepare(p, t); err != nil {
 		return err
 	}
-	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0 // Writers are the writes to state tables
-	if p.certain = t.Certain || unlogged; p.certain {              // certain: the caller learns the outcome even after its deadline
-		p.lasting = true // the reply waits for the sync, because a stored position must survive a crash
+	// A caller that stores positions, local records or state (p.Writers) must know whether they will survive a crash. So the reply
+	// waits for the disk sync (lasting), and reports the outcome even after the caller's deadline (certain).
+	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
+	if p.certain = t.Certain || unlogged; p.certain {
+		p.lasting = true
 	}
 	for i := range t.Positions {
 		if t.Positions[i].Partition != nil {
@@ -167,8 +169,9 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 			return err
 		}
 	}
+	// A transaction that has only such writes needs no log entry, and changes nothing that a query reads.
 	if len(p.Body)+len(p.Local) == 0 && unlogged {
-		p.Quiet, p.Unseen = true, true // no log entry, and nothing that a query reads changes
+		p.Quiet, p.Unseen = true, true
 	}
 	return nil
 }
@@ -199,6 +202,7 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 }
 
 // addBatch adds a batch of messages to the transaction's log entry: to its replicated part, p.Body, or for an unreplicated stream to p.Local.
+// It also adds the batch to the stream's storage and message count. The reply waits for the disk sync unless the stream has AllowAsync.
 func (p *Prepared) addBatch(c *Core, coll *schema.Collection, data []byte, count int) {
 	change := codec.Change{Kind: codec.Messages, Collection: coll.Name, Generation: coll.Generation, Data: data}
 	if coll.Local {
@@ -233,7 +237,7 @@ func logOf(c *Core, coll *schema.Collection) messages.Log {
 	return messages.Log{Keys: c.keys, Collection: coll.Number}
 }
 
-// tail returns the end of a stream, including the open group.
+// tail returns the end of a stream: its next batch number and its last arrival time. It includes the open group commit.
 func (ss *Streams) tail(stream uint32) (messages.Tail, error) {
 	if t, ok := ss.tails[stream]; ok {
 		return t, nil
@@ -285,7 +289,9 @@ func (m *merging) messages(ch *codec.Change) error {
 	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	if !ok {
-		if _, events := rows.PublisherOf(ch.Collection); !events { // lost events are not a conflict, because the changes themselves are applied
+		// The stream was dropped, so record the lost messages as a conflict. A change stream needs no such record, because the
+		// changes that it reports are applied to their collection.
+		if _, events := rows.PublisherOf(ch.Collection); !events {
 			m.droppedMessages(ch, m.entry.Stamp)
 		}
 		return nil
