@@ -13,9 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// bulkWrite is a bulk call whose items succeed or fail independently. It
-// processes them in chunks. The items of a chunk share commits while that is
-// cheaper than single commits, and the rest are committed one by one.
+// bulkWrite is a bulk call whose items succeed or fail independently. It processes them in chunks. The items of a chunk share commits
+// while that is cheaper than single commits, and the rest are committed one by one.
 type bulkWrite struct {
 	service    *Service
 	call       *Call
@@ -83,9 +82,10 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 		} else if err != nil {
 			break // each item gets its own error
 		}
+		// Sharing stops once it completes too few items. The rest run in order if they may refer to each other, unless some need another location.
 		if remaining := len(b.pending.Writes); remaining == 0 || remaining == before || (before-remaining)*maxTriesPerDecidedItem < receipt.Tried {
 			if coll, ok := c.Fabric.Collection(b.collection); ok && !receipt.Remote && refersToItself(coll) {
-				return 1 // no item needs another location (Remote), and an item may refer to an earlier one
+				return 1
 			}
 			return lanes
 		}
@@ -151,8 +151,7 @@ func (b *bulkWrite) failPending(err error) {
 	b.pending.Writes, b.pending.Positions = nil, nil
 }
 
-// noteUndecided keeps later chunks from overtaking pending items whose outcome
-// is unknown.
+// noteUndecided records the keys of pending items that a retry may still write, as after a timeout, so that later chunks cannot overtake them.
 func (b *bulkWrite) noteUndecided() {
 	for i, position := range b.pending.Positions {
 		if e, key := b.items[position].Err, b.pending.Writes[i].Key; e != nil && e.Undecided() && key != "" {
@@ -195,11 +194,12 @@ func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 		})
 	}
 	c.work.Wait(ctx, wait.Wait)
+	// The reply needs what all lanes recorded: the session token, the commits of earlier attempts, and the state of the consistency level.
 	for i := range calls {
 		part := &calls[i]
 		c.saw(part.seen)
 		c.replayed = c.replayed.Max(part.replayed)
-		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable // the flags of the consistency levels strong and stable
+		c.newest, c.stable = c.newest || part.newest, c.stable || part.stable
 	}
 }
 

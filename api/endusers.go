@@ -107,11 +107,11 @@ func (e *Envelope) providerToken() string {
 	return enduser.TokenOf(e.Authorization)
 }
 
-// providerCredential adds the fabric to a provider token. The tenant defaults to the operator's. followed means that this machine has only a read replica of the fabric.
-func (e *Envelope) providerCredential(s *Service, followed bool) enduser.Credential {
+// providerCredential adds the fabric to a provider token. The tenant defaults to the operator's.
+func (e *Envelope) providerCredential(s *Service, onReadReplica bool) enduser.Credential {
 	tenant, name := cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
-	followed = followed || e.Region != "" && !s.Routes.Runs(tenant, name)
-	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, ReadReplica: followed}
+	onReadReplica = onReadReplica || e.Region != "" && !s.Routes.Runs(tenant, name)
+	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, ReadReplica: onReadReplica}
 }
 
 // nativeAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with

@@ -22,8 +22,7 @@ type (
 	LiveMessage = livequery.Message
 )
 
-// Live opens a live query, which reports each change of its result until ctx ends. Unless every is 0, the query also runs at that interval, because the result of
-// some queries depends on the time.
+// Live opens a live query, which reports each change of its result until ctx ends. A nonzero every also reruns it periodically, for time-dependent results.
 func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.Duration) (*LiveQuery, error) {
 	if every != 0 && every < time.Second {
 		return nil, Fail(BadParameter, "every is %s, the minimum is 1s; changes of the data are reported without it", every)
@@ -65,13 +64,13 @@ func (l *liveCaller) CanReadAll(collection string) bool {
 	return l.call.Rights == nil || l.call.Rights.Collection(collection).SeesAll()
 }
 
+// Run executes the query once. The long-lived call holds no CPU slot, so each run uses a copy that waits for one. The copy's rights are frozen,
+// because clients with the same livequery.Scope share the result. The callback authorises each collection that the query uses.
 func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (int64, error) {
-	s := l.service
-	call := *l.call                                // the call itself is long-lived, and so holds no share of the processor
-	defer l.call.work.BeginPart(ctx, &call.work)() // waits for a core now, and releases it on return
-	call.Rights = l.rights.WithSource(nil)         // freezes the rights, because clients with the same livequery.Scope share the result
-	request := l.request
-	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error { // the callback authorises each collection
+	s, call, request := l.service, *l.call, l.request
+	defer l.call.work.BeginPart(ctx, &call.work)()
+	call.Rights = l.rights.WithSource(nil)
+	run, err := s.start(ctx, &call, s.asked(&call, &request, func(collection string, write bool) error {
 		if write {
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
@@ -106,23 +105,24 @@ func (l *liveCaller) checkScope(collection string) error {
 	return err
 }
 
-func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) { // what incremental evaluation needs; false if it cannot be used
-	callerCtx, budget := l.callerCtx, l.call.work.Budget
-	s, rights, tenant := l.service, l.rights, l.call.Tenant
-	return circuitrunner.Env{Engine: s.queries, FabricKey: l.call.area(),
-			FilterDocument: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
-			AcquireCPU: func(ctx context.Context) (rows.Turn, func(time.Duration)) { // waits for a core, and charges the tenant
-				w := &metering.Work{}
-				if s.tenants.BeginBackground(ctx, w, tenant); callerCtx.Err() == nil { // the incremental query may outlive the caller that began it
-					w.Budget = budget
-				}
-				return w.Turn(false), func(charged time.Duration) {
-					w.Exclude(charged) // the query has already charged this time
-					s.tenants.End(w)
-				}
-			},
-		}, !slices.ContainsFunc(collections, func(name string) bool {
-			coll, exists := l.call.Fabric.Collection(name)
-			return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded // bounded: its reads have a staleness limit
-		})
+// CircuitEnv returns the permissions and the CPU accounting for evaluating the query incrementally. It returns false if the caller may not read one
+// of the collections, if the changes of one are in another log, or if its reads have a staleness bound and so may wait for other locations.
+func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) {
+	s, rights, tenant, callerCtx, budget := l.service, l.rights, l.call.Tenant, l.callerCtx, l.call.work.Budget
+	env := circuitrunner.Env{Engine: s.queries, FabricKey: l.call.area(),
+		FilterDocument: func(name string, doc value.Value) (value.Value, bool) { return rights.Collection(name).Show(doc) },
+		AcquireCPU: func(ctx context.Context) (rows.Turn, func(time.Duration)) { // waits for a core, and charges the tenant
+			w := &metering.Work{}
+			if s.tenants.BeginBackground(ctx, w, tenant); callerCtx.Err() == nil { // the incremental query may outlive the caller that began it
+				w.Budget = budget
+			}
+			return w.Turn(false), func(charged time.Duration) {
+				w.Exclude(charged) // the query has already charged this time
+				s.tenants.End(w)
+			}
+		}}
+	return env, !slices.ContainsFunc(collections, func(name string) bool {
+		coll, exists := l.call.Fabric.Collection(name)
+		return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded
+	})
 }

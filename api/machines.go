@@ -11,15 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// In a location of several machines, the leader is called the owner. Each fabric runs on one machine, and the others have a read replica (a followed copy): see package routing.
+// In a location of several machines, one is the leader ("owner" in package routing). Each fabric runs on one machine; the others have read replicas.
 
 // authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the request must wait or run on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	s, c, e := r.service, r.Call, r.Envelope
 	if s.Routes.Follower() {
-		e.Address = "" // the owner has already throttled wrong passwords by address
+		e.Address = "" // the leader has already throttled wrong passwords by address
 	}
-	needsFabric := e.providerToken() != "" // the keys that verify the token are in the fabric, which may be moving
+	needsFabric := e.providerToken() != "" // an identity provider's token is verified after routing: its keys are in the fabric, which may be moving
 	if needsFabric {
 		c.Tenant = cmp.Or(e.Tenant, s.access.Home()) // the default is the operator's tenant
 	} else if err := s.identify(ctx, c, e); err != nil {
@@ -36,15 +36,16 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	if err := r.enterRoute(need); err != nil {
 		return err
 	}
+	// A read may use this machine's read replica (c.followed). A query is only tried there (c.speculative): if it fails, the fabric's machine runs it.
 	c.followed = need == routing.NeedReadable && r.Visit.Followed
-	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort // try the query on the read replica; if that fails, the fabric's machine runs it
+	c.speculative = c.followed && r.Operation.Machine == operation.OnAnyMachineIfShort
 	var err error
 	if needsFabric {
 		err = s.Begin(ctx, c, e)
 	} else {
 		err = s.openFabric(ctx, c, e)
 	}
-	if c.followed && (err != nil || !r.canUseFollowedCopy() || s.SubjectLimits.hasLimits(ctx, c)) {
+	if c.followed && (err != nil || !r.canUseReadReplica() || s.SubjectLimits.hasLimits(ctx, c)) {
 		r.Detour = &routing.WrongMachineError{Machine: r.Visit.Machine}
 		return r.Detour
 	}
@@ -76,7 +77,7 @@ func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err er
 	return cmp.Or(r.enterRoute(routing.NeedWritable), err) // the parent's machine can fetch a token issuer's keys, and knows whether the parent is moving
 }
 
-// deferToOwner sends a refused request to the owner machine, which counts the failed logins of the whole location.
+// deferToOwner sends a refused request to the leader, which counts the failed logins of the whole location.
 func (r *Request) deferToOwner(err error) error {
 	if r.Visit != nil && r.service.Routes.Follower() && !routing.IsViaOwner(r.ctx) {
 		r.Detour = &routing.WrongMachineError{Machine: routing.Owner}
@@ -110,8 +111,8 @@ func (r *Request) routingNeed() routing.Need {
 	return routing.NeedWritable
 }
 
-// canUseFollowedCopy reports whether a read-only copy can serve the collection or, for a query, graphs and saved queries.
-func (r *Request) canUseFollowedCopy() bool {
+// canUseReadReplica reports whether a read replica can serve the request's collection or, for a query, the graph definitions and saved queries.
+func (r *Request) canUseReadReplica() bool {
 	f := r.Call.Fabric
 	if !r.Call.speculative {
 		coll, ok := f.Collection(r.Resource)
@@ -154,8 +155,7 @@ func isLocalConsistency(consistency string) bool {
 	return consistency == "" || consistency == "session" || consistency == "eventual"
 }
 
-// readableWhenFollowed reports whether a read replica can serve a collection from its stored data alone. It cannot if the collection allows
-// asynchronous writes, because those may be acknowledged before other machines have them.
+// readableWhenFollowed reports whether a read replica can serve a collection. It cannot if writes may be acknowledged before it has them (AllowAsync).
 func readableWhenFollowed(coll *fabric.Collection) bool {
 	return coll.HoldsDocuments() && !coll.Derived && !coll.AllowAsync && !coll.Promises.Strong() &&
 		!strings.HasPrefix(coll.Name, "_") && isLocalConsistency(coll.Extra[extraConsistency])

@@ -17,10 +17,10 @@ func FailFast(ctx context.Context) context.Context { return fabric.FailFast(ctx)
 func awaitHomes(ctx context.Context, s *Service, c *Call, d *readRequirement) error {
 	waitCtx, stop := c.Fabric.Promises().WithHomesReachable(ctx, d.homes)
 	defer stop()
+	// A read that includes documents without a home also needs the writes that the homes have applied from other locations.
+	want := replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.includesNonStrong}
 	var err error
-	c.work.Wait(ctx, func() { // frees the request's processor slot during the wait
-		err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, replication.Want{Fresh: true, Now: true, Of: d.homes, Whole: d.includesNonStrong}) // Whole: also wait for what the homes have applied from other locations
-	})
+	c.work.Wait(ctx, func() { err = s.planet.Await(waitCtx, c.Tenant, c.FabricName, want) }) // frees the request's CPU slot during the wait
 	var unmet *replication.Unmet
 	switch cause := context.Cause(waitCtx); {
 	case !errors.As(err, &unmet):

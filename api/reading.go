@@ -50,7 +50,8 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 // awaitReadable waits until this location can serve the given keys of a collection, or all if there are none, at the request's consistency level. Every operation
 // that reads documents calls it before it opens a snapshot, in addition to the wait in Service.Begin.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
-	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil { // the parent fabric lacks geo-partitioned rows; an open transaction (c.joined) checks its own snapshot
+	// A geo-partitioned collection must be read in one of its regions. An open transaction (c.joined) checks that against its own snapshot.
+	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil {
 		return err
 	}
 	if c.followed {
@@ -115,8 +116,7 @@ func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRe
 // isLocalOnly reports whether no other location contributes to a collection's content.
 func isLocalOnly(coll *fabric.Collection) bool { return coll.Local && !coll.Derived }
 
-// checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write
-// concurrently.
+// checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write concurrently.
 func (c *Call) checkWriteLevel(collection string) error {
 	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong { // an unreplicated collection cannot have copies at other locations
 		return err
@@ -236,8 +236,7 @@ type queryReads struct {
 	awaited    []string // strong collections that the query discovered at run time, and whose homes it has waited for
 }
 
-// newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that
-// snapshot.
+// newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that snapshot.
 func newQueryReads(s *Service, c *Call) queryReads {
 	return queryReads{service: s, call: c, staleViews: staleViews(s, c)}
 }
@@ -282,6 +281,7 @@ func (q *queryReads) checkReads(names []string) error {
 	if err != nil {
 		return err
 	}
+	// The snapshot is too old if no earlier wait covers the requirement, or if a linearizable read of several collections saw a home move.
 	stale := !d.coveredBy(&q.satisfied)
 	if !stale && d.strong && len(q.names) > 1 {
 		if stale, err = q.homeMoved(); err != nil {
@@ -300,6 +300,7 @@ func (q *queryReads) checkLateRead(collection string, streamed bool) error {
 	if slices.Contains(q.names, collection) {
 		return nil
 	}
+	// A streamed query may be unable to restart, so it accepts a materialized query that has caught up since the request arrived.
 	if streamed && staleView(q.service, q.call, collection) == nil {
 		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return name == collection })
 	}
@@ -355,9 +356,8 @@ func (q *queryReads) homeMoved() (bool, error) {
 	return false, nil
 }
 
-// snapshotRequirementOf returns the requirement for reading several collections at one point in time. One location must
-// define that point, so all strong collections among them must have the same home. The others are read as that location has
-// them.
+// snapshotRequirementOf returns the requirement for reading several collections at one point in time. One location must define that point, so
+// all strong collections among them must have the same home. The others are read as that location has them.
 func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
 	all := readRequirement{appliedBefore: c.Fabric.Core().VisibleVector()}
 	for _, name := range names {

@@ -185,8 +185,8 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		c.work.Budget = permit.Account
 	}
 	if m.Cursor != "" {
-		// c.stable means that the reply must wait until all locations have the data that it shows.
-		awaited := c.stable // if set, the first page has already waited for all locations
+		// At the level stable, all locations must have the data of a reply. If the request names that level, the first page has already waited.
+		awaited := c.stable // otherwise NextBatch sets c.stable if the query has read a collection with that default level
 		if b, err = s.NextBatch(ctx, c, m.Cursor, ""); err == nil && c.stable && !awaited {
 			err = s.awaitDurability(ctx, c, false)
 		}

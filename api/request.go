@@ -109,6 +109,8 @@ func (r *Request) execute(verb Verb) error {
 	return err
 }
 
+// runOrForward runs the request here, or forwards it to another location if this one is still copying the fabric (Call.remote is then set) or does
+// not store the request's region. If another machine of this location must run it, it returns r.Detour, and the gateway forwards it.
 func (r *Request) runOrForward(verb Verb) error {
 	err := r.run(verb)
 	if err != nil && r.Call.speculative { // a query that was tried on a read replica
@@ -325,8 +327,7 @@ func (r *Request) checkTicket() error {
 	}
 }
 
-// parseSystemDurability applies the header Selvedge-Durability to the system fabric of the planet (the whole installation),
-// if the operation writes there.
+// parseSystemDurability applies the header Selvedge-Durability to the system fabric of the whole installation, if the operation writes there.
 func (r *Request) parseSystemDurability() error {
 	if !r.Operation.WritesSystem || r.Envelope.Durability == "" {
 		return nil
@@ -378,8 +379,7 @@ func (r *Request) admitTenant(ctx context.Context) error {
 	return limitError(c, err)
 }
 
-// Confirm waits until the reply may be sent. If the caller asked for it, other
-// locations must first have the data that the request read or wrote.
+// Confirm waits until the reply may be sent. If the caller asked for it, other locations must first have the data that the request read or wrote.
 func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	c := r.Call
 	if c.speculative {

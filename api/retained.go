@@ -33,8 +33,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 	}
 	t := fabric.Transaction{Records: records}
 	var names []string
-	byStream := map[string][]StreamMessage{}
-	last := map[string]int{} // the index of the last message to retain, by stream and key
+	byStream, lastRetained := map[string][]StreamMessage{}, map[string]int{} // lastRetained has indexes into list, by stream and key
 	for i := range list {
 		p := &list[i]
 		if byStream[p.Stream] == nil {
@@ -51,10 +50,11 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		if err := checkTriggerForm(c, p.Stream, &p.StreamMessage); err != nil { // refuses a forged timer or schedule tick
 			return err
 		}
-		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key) // sent to the default MQTT stream, because the publisher could not see the topic's own
+		// Mark a message that went to the default MQTT stream only because its publisher could not see the topic's own stream.
+		p.Tag.Shadowed = p.Tag.MQTT && p.Stream == TopicsStream && stream.HasOwnStream(c.Fabric, p.Key)
 		byStream[p.Stream] = append(byStream[p.Stream], p.StreamMessage)
 		if p.Retain {
-			last[p.Stream+"/"+p.Key] = i
+			lastRetained[p.Stream+"/"+p.Key] = i
 		}
 	}
 	for _, name := range names {
@@ -65,7 +65,7 @@ func (s Streams) PublishAll(ctx context.Context, c *Call, list []Publication, re
 		t.Messages = append(t.Messages, fabric.MessagesWrite{Stream: name, Batch: batch})
 	}
 	for i := range list {
-		if p := &list[i]; p.Retain && last[p.Stream+"/"+p.Key] == i {
+		if p := &list[i]; p.Retain && lastRetained[p.Stream+"/"+p.Key] == i {
 			w, err := p.retainWrites(ctx, c.Fabric)
 			if err != nil {
 				return err

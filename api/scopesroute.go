@@ -94,8 +94,7 @@ func (s scopeRouter) choose() error {
 	return s.applyPolicy()
 }
 
-// openParent waits for the definitions that the session has seen. It authorises the caller first, so that a refused one
-// uploads nothing and learns no regions.
+// openParent waits for the definitions that the session has seen. It also authorises the caller, so that a refused one uploads nothing and learns no regions.
 func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, err error) {
 	r := s.request
 	c, e := r.Call, *r.Envelope
@@ -122,26 +121,27 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 	return s.Resolver(c), err
 }
 
-// resolve returns the region of the request, or "" for the parent.
+// resolve returns the region of the request, or "" for the parent. A request that continues a cursor or transaction must run where that was
+// opened: its id (Target.Lease) encodes the region and the location.
 func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 	r := s.request
 	resolver.Named = cmp.Or(r.Envelope.Region, r.scope.redirect)
 	if r.Target.Lease == "" {
 		return s.resolveRows(resolver)
 	}
-	leased, location := lease.Place(r.Target.Lease)                                                            // the id encodes the region and the location
-	if leased == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined { // the request continues a cursor whose id names no region
-		return "", nil // a cursor over the aggregates of a region is in the parent
+	leaseRegion, location := lease.Place(r.Target.Lease)
+	if leaseRegion == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined {
+		return "", nil // the request continues a cursor in the parent. It may still name a region, because a query for a region's aggregates runs in the parent
 	}
-	if resolver.Named != "" && resolver.Named != leased {
+	if resolver.Named != "" && resolver.Named != leaseRegion {
 		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.Named))
 	}
-	if p, _ := resolver.Placement(r.Target.Collection); p != nil && leased == "" {
+	if p, _ := resolver.Placement(r.Target.Collection); p != nil && leaseRegion == "" {
 		return "", regional.NeedsRegion(r.Target.Collection)
 	}
-	resolver.Named, r.scope.location = leased, location
+	resolver.Named, r.scope.location = leaseRegion, location
 	name, err := s.resolveRows(resolver)
-	if err == nil && name != leased {
+	if err == nil && name != leaseRegion {
 		err = Fail(WrongScope, "the transaction is for global collections, and cannot write region %s", name)
 	}
 	return name, err
@@ -224,9 +224,9 @@ func (s scopeRouter) applyPolicy() error {
 		return err
 	}
 	r.scope.region, r.scope.global = info.Name, false
-	leaves := e.Routing.Outsider || s.leavesRegion(c, info) // the reply would leave the region
-	if leaves && !mayLeaveRegion(info.Outside, r.Operation) {
-		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" { // only a new query can be split
+	leaves := e.Routing.Outsider || s.leavesRegion(c, info)   // the reply would leave the region
+	if leaves && !mayLeaveRegion(info.Outside, r.Operation) { // refused, except for a new query in a region that lets aggregates leave
+		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
 			return s.OutsideError(c, info)
 		}
 		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region

@@ -13,10 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// awaitAllHomes waits until this location has every write to some collections
-// that was acknowledged before the call. It ignores collections that are not
-// strong (linearizable). A wait can reveal that a home (the one location that may write a
-// document) has moved, so it repeats until no new location appears.
+// awaitAllHomes waits until this location has every write to some collections that was acknowledged before the call. It considers only strong
+// collections, in which one location at a time, the home, may write a document. A wait can reveal that a home has moved, so it repeats until no
+// new location appears.
 func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) error {
 	var seenHomes []clock.Origin
 	for {
@@ -102,8 +101,9 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 	return t.checkReadLevel(c)
 }
 
-// confirmTransactionReads runs before the reply to a request in an interactive transaction. It keeps a stale local copy from causing
-// the refusal of a write or, at the level strong, a stale read.
+// confirmTransactionReads runs before the reply to a request in an interactive transaction. The transaction's snapshot may be stale, so it checks
+// with the documents' homes that any write that the request refused or skipped was judged on current data. If the transaction began without
+// catching up with the homes (lagging), it checks the reads too. A document that has changed causes a write conflict.
 func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
 	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging) // c.joined is the transaction that the call takes part in
 	if err == nil {

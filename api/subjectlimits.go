@@ -124,7 +124,7 @@ func (r *Request) admitSubject(ctx context.Context) (err error) {
 	return err
 }
 
-// checkReserve refuses a caller that can have no limits of its own once only the reserve, the last quarter of a tenant's limit, is left.
+// checkReserve fails if only the last quarter of a tenant's limit is left. It protects that reserve from callers to whom no per-subject limits apply.
 func (r *Request) checkReserve() error {
 	if err := r.service.tenants.CheckReserve(r.Call.Tenant); err != nil {
 		return AsError(limitError(r.Call, err)).WithHelp("Static files, and tickets at a location without their fabric, cannot use the last quarter of the tenant's limit. " +

@@ -34,9 +34,8 @@ func applySpecChange(c *Call, cursor *stream.Cursor, stored *SubscriptionSpec, c
 	if stored != nil && spec.Pipeline != before.Pipeline && before.Pipeline == "" {
 		return spec, Fail(BadParameter, "%s has a subscription %s that is not the pipeline's: remove it first, or use another name", quote(cursor.Name), quote(cursor.Subscription))
 	}
-	// A stored dead-letter stream is cleared when the limit on attempts is
-	// removed. The default stream needs no right of the caller, so
-	// checkDeadLetter has to derive it again.
+	// A dead-letter stream that the change leaves as it was is cleared in two cases. Without a limit on attempts there are no dead letters.
+	// And if it is the default stream, checkDeadLetter must fill it in again: it would require the right to write a stream that the spec names.
 	if spec.DeadLetter == before.DeadLetter && (spec.Attempts == 0 || spec.DeadLetter == DefaultDeadLetter(cursor.Name, cursor.Subscription)) {
 		spec.DeadLetter = ""
 	}

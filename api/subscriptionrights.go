@@ -127,9 +127,8 @@ func (s Streams) admitDeadLetters(c *Call, spec *SubscriptionSpec) error {
 	return checkCountLimit(s.service, c, "collections", func() int64 { return collectionsOf(c.Fabric) })
 }
 
-// createSubscription runs create, which counts the subscriptions of a stream
-// and adds one. Calls without the admin right are serialised, because parallel
-// requests would all see the same count.
+// createSubscription runs create, which counts the subscriptions of a stream and adds one. Calls without the admin right are serialised, because
+// parallel requests would all see the same count. WhileIdle, given the stream's id in place of a subscription's key, serves as the lock.
 func createSubscription(ctx context.Context, c *Call, ref *subscriptionRef, create func() error) error {
 	if administersStream(c, ref.Name) {
 		return create()

@@ -16,7 +16,7 @@ const systemPollInterval = 20 * time.Millisecond
 func awaitSystemFabric(ctx context.Context, s *Service, c *Call, e *Envelope) (*fabric.Fabric, error) {
 	tenant := c.Tenant
 	for {
-		if err := route(ctx, s, c, e); err != nil { // this location may have started to copy the fabric since the first check
+		if err := route(ctx, s, c, e); err != nil { // fails if the request must now be forwarded, because this location has begun to copy the fabric
 			return nil, err
 		}
 		f, err := s.planet.Fabric(tenant, SystemFabric)
