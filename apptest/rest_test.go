@@ -18,8 +18,9 @@ type restClient struct {
 	headers []string // alternating names and values
 }
 
-// restTransport keeps enough idle connections for tests that send hundreds of requests at once.
-var restTransport = &http.Transport{MaxIdleConnsPerHost: 256}
+// restTransport keeps enough idle connections for tests that send hundreds of requests at once. Some are dialled and never used.
+// The server closes those after ten seconds, which could race with a new request, so the transport closes them first.
+var restTransport = &http.Transport{MaxIdleConnsPerHost: 256, IdleConnTimeout: 5 * time.Second}
 
 // with returns a client that also sends the given headers.
 func (c restClient) with(headers ...string) restClient {
