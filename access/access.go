@@ -107,6 +107,9 @@ type Config struct {
 	Home string
 	// Operations are those of the public interface, each with the operations that a role denies by naming it.
 	Operations map[string][]string
+	// FabricCreations identifies the fabric that has a name now, with one id for each location that created it. The result is empty
+	// if there is none, and never has an id of an earlier fabric. It must depend only on the directory in System. It may be nil.
+	FabricCreations func(tenant, name string) []string
 	// CheapHashes makes new password hashes at the lowest cost that Argon2 has. It is for tests that create many users.
 	CheapHashes bool
 }
@@ -133,7 +136,8 @@ type Access struct {
 
 // Open starts following the system fabric. Close ends that.
 func Open(cfg Config) (*Access, error) {
-	a := &Access{rolebook: rolebook{records{system: cfg.System}, random{cfg.Rand}, cfg.Operations}, clock: cfg.Clock, alarm: newChangeNotifier(), done: make(chan struct{})}
+	fabrics := fabricDirectory{cfg.System, random{cfg.Rand}, cfg.FabricCreations}
+	a := &Access{rolebook: rolebook{records{system: cfg.System}, random{cfg.Rand}, fabrics, cfg.Operations}, clock: cfg.Clock, alarm: newChangeNotifier(), done: make(chan struct{})}
 	a.hasher, a.NotifyChange = newHasher(a.random), a.alarm.set
 	if cfg.CheapHashes {
 		a.hasher.memory, a.hasher.passes = 8, 1
@@ -180,7 +184,7 @@ func (a *Access) dropChanged(r *changelog.Record) bool {
 	drops := 0
 	for i := range r.Transactions {
 		for k := range r.Transactions[i].Changes {
-			if c := &r.Transactions[i].Changes[k]; Reserved(c.Name) {
+			if c := &r.Transactions[i].Changes[k]; Reserved(c.Name) || c.Name == reserved.Fabrics && !isRegionListing(c.Key) {
 				if drops++; drops > maxSingleDrops {
 					return false
 				}

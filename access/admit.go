@@ -204,11 +204,7 @@ func hasAnyRole(roles map[string][]string) bool {
 func rolesValue(roles map[string][]string) value.Value {
 	var out []value.Member
 	for _, fabric := range slices.Sorted(maps.Keys(roles)) {
-		list := make([]value.Value, 0, len(roles[fabric]))
-		for _, name := range roles[fabric] {
-			list = append(list, value.String(name))
-		}
-		out = append(out, field(fabric, value.Array(list...)))
+		out = append(out, field(fabric, stringArray(roles[fabric])))
 	}
 	return value.Object(out...)
 }

@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -210,14 +212,25 @@ func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) e
 	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
-	resource, v := s.resource(), value.Null()
-	if resource == "" {
-		resource = fabricMember
+	target := b.fabrics.current(h.Tenant, s.Fabric)
+	stored, err := b.findPrivileges(h)
+	if err != nil {
+		return err
 	}
-	if l != "" {
-		v = value.String(string(l))
+	return b.patchHolder(ctx, h, target.assignmentPatch(stored, nil, map[string]Level{s.resource(): l})...)
+}
+
+// levelsPatch returns the patch that stores the levels of one fabric. An empty level removes its member.
+func levelsPatch(levels map[string]Level) value.Value {
+	var patch []value.Member
+	for _, resource := range slices.Sorted(maps.Keys(levels)) {
+		v := value.Null()
+		if l := levels[resource]; l != "" {
+			v = value.String(string(l))
+		}
+		patch = append(patch, field(cmp.Or(resource, fabricMember), v))
 	}
-	return b.patchHolder(ctx, h, field(grantsMember, value.Object(field(s.Fabric, value.Object(field(resource, v))))))
+	return value.Object(patch...)
 }
 
 func checkLevel(l Level, stream bool) error {

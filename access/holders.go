@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/selvedge-db/selvedge/fabric"
@@ -46,6 +47,8 @@ type privileges struct {
 	grants     Grants              // access levels, such as rw or ro, by fabric and resource
 	attributes value.Value         // an object, or null if never set
 	billing    Level               // empty if not set
+
+	markers map[string][]fabricMarker // by fabric
 }
 
 // The members of a user's or key's document that hold its privileges.
@@ -57,7 +60,7 @@ const (
 )
 
 func privilegesOf(doc value.Value) privileges {
-	var h privileges
+	h := privileges{markers: fabricMarkersOf(doc)}
 	if roles, ok := doc.Get(rolesMember); ok && roles.Kind() == value.KindObject {
 		h.roles = map[string][]string{}
 		for _, m := range roles.Members() {
@@ -81,6 +84,14 @@ func stringList(list value.Value) []string {
 		out = append(out, v.Str())
 	}
 	return out
+}
+
+func stringArray(list []string) value.Value {
+	items := make([]value.Value, len(list))
+	for i, s := range list {
+		items[i] = value.String(s)
+	}
+	return value.Array(items...)
 }
 
 // findPrivileges reads the privileges of a holder.
@@ -147,7 +158,10 @@ func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, e
 	if err != nil {
 		return nil, false, err
 	}
-	return slices.Clone(stored.roles[fabric]), stored.roles != nil, nil
+	if !b.fabrics.current(h.Tenant, fabric).isStale(stored) {
+		roles = slices.Clone(stored.roles[fabric])
+	}
+	return roles, stored.roles != nil, nil
 }
 
 // SetRoles replaces a holder's roles in a fabric. From then on the holder has only its roles
@@ -159,17 +173,21 @@ func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, ro
 	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
-	list := make([]value.Value, 0, len(roles))
-	for i, name := range roles {
-		if slices.Contains(roles[:i], name) {
+	target, distinct := b.fabrics.current(h.Tenant, fabricName), []string{}
+	for _, name := range roles {
+		if slices.Contains(distinct, name) {
 			continue
 		}
 		if _, err := b.Role(h.Tenant, fabricName, name); err != nil {
 			return err
 		}
-		list = append(list, value.String(name))
+		distinct = append(distinct, name)
 	}
-	return b.patchHolder(ctx, h, field(rolesMember, value.Object(field(fabricName, value.Array(list...)))))
+	stored, err := b.findPrivileges(h)
+	if err != nil {
+		return err
+	}
+	return b.patchHolder(ctx, h, target.assignmentPatch(stored, distinct, nil)...)
 }
 
 func field(name string, v value.Value) value.Member { return value.Member{Name: name, Value: v} }
@@ -184,7 +202,15 @@ func (h Holder) checkRestrictable() error {
 
 // Unrestrict removes all roles and grants of a holder, which restores all rights in all fabrics.
 func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
-	return b.patchHolder(ctx, h, field(rolesMember, value.Null()), field(grantsMember, value.Null()))
+	stored, err := b.findPrivileges(h)
+	if err != nil {
+		return err
+	}
+	patch := []value.Member{field(rolesMember, value.Null()), field(grantsMember, value.Null())}
+	for _, name := range slices.Sorted(maps.Keys(stored.markers)) {
+		patch = append(patch, markerRemovals(stored.markers[name])...)
+	}
+	return b.patchHolder(ctx, h, patch...)
 }
 
 // Attributes returns the attributes of a holder as an object.

@@ -153,7 +153,7 @@ func (c *cache) reset() {
 
 // drop invalidates the entries that depend on a changed document. An empty key invalidates all entries.
 func (c *cache) drop(collection, key string) {
-	if collection != usersCollection && collection != keysCollection && collection != rolesCollection {
+	if collection != usersCollection && collection != keysCollection && collection != rolesCollection && collection != reserved.Fabrics {
 		defer c.plansVersion.Add(1)
 	}
 	c.mu.Lock()
@@ -174,7 +174,7 @@ func (c *cache) drop(collection, key string) {
 	case collection == keysCollection:
 		delete(c.keys, key)
 		maps.DeleteFunc(c.rights, func(entry rightsKey, _ cachedRights) bool { return entry.id.Tenant+":"+entry.id.KeyID == key })
-	case collection == rolesCollection:
+	case collection == rolesCollection, collection == reserved.Fabrics: // a new fabric can make roles and grants stale
 		clear(c.rights)
 	case collection == tenantsCollection:
 		delete(c.tenants, key)

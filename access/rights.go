@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 type rolebook struct {
 	records
 	random     random
+	fabrics    fabricDirectory
 	Operations policy.Operations // for each API operation, the operations that a role denies by naming it
 }
 
@@ -95,9 +97,10 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	}
 	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held // held has the stored roles, grants and attributes
+	current := b.fabrics.current(id.Tenant, fabric)
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
-		if err != nil || k == nil {
+		if err != nil || k == nil || current.isStale(&k.held) {
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
@@ -106,6 +109,8 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 		}
 	}
 	switch {
+	case current.isStale(effective):
+		return entitlements{}, nil
 	case !effective.limited():
 		entitled.unrestricted = true
 	default:
@@ -164,6 +169,9 @@ func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*p
 	roles := make([]policy.Role, 0, len(entitled.roles)+1)
 	for i, name := range slices.Concat(entitled.roles, entitled.omittedRoles) {
 		r, found, err := b.loadRole(tenant, fabric, name)
+		if errors.Is(err, errStaleRole) { // its denials are unknown, so the other roles and levels cannot apply either
+			return policy.Make(nil, value.Object())
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -200,6 +208,8 @@ func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes v
 	return policy.Make(roles, attributes)
 }
 
+var errStaleRole = errors.New("the role has received a write for a dropped fabric of the same name")
+
 // loadRole reads and parses a role, and reports whether it exists.
 func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, error) {
 	if r, builtin := policy.Builtin(name); builtin {
@@ -208,6 +218,9 @@ func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, err
 	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabric, name))
 	if err != nil || !found {
 		return policy.Role{}, false, err
+	}
+	if b.fabrics.current(tenant, fabric).isStaleRole(doc) {
+		return policy.Role{}, false, errStaleRole
 	}
 	r, err := policy.ParseRole(roleOf(doc).Rules)
 	if err != nil {

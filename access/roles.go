@@ -74,6 +74,9 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		}
 	}
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
+	for _, m := range b.fabrics.current(tenant, fabricName).newMarker(false, false) { // the write replaces the earlier markers
+		doc = doc.With(m.Name, m.Value)
+	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
 	_, err = b.system.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{w}})
 	if fabric.CodeOf(err) == fabric.CollectionNotFound { // the installation was created by a version without roles
@@ -110,7 +113,7 @@ func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 		return Role{Name: name, Rules: builtInRules(name)}, nil
 	}
 	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
-	if err == nil && !found {
+	if err == nil && (!found || b.fabrics.current(tenant, fabricName).isStaleRole(doc)) {
 		err = fmt.Errorf("%w: %s", ErrRoleNotFound, name)
 	}
 	return roleOf(doc), err
@@ -122,7 +125,12 @@ func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 	for _, name := range []string{RoleRead, RoleWrite, RoleAdmin} {
 		out = append(out, Role{Name: name, Rules: builtInRules(name)})
 	}
-	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) { out = append(out, roleOf(doc)) })
+	current := b.fabrics.current(tenant, fabricName)
+	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
+		if !current.isStaleRole(doc) {
+			out = append(out, roleOf(doc))
+		}
+	})
 	return out, err
 }
 
@@ -204,7 +212,7 @@ func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName str
 	}
 	var markerErr error
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
-		var patch []value.Member
+		patch := markerRemovals(stored.markers[fabricName])
 		if _, ok := stored.roles[fabricName]; ok {
 			patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
 		}

@@ -35,23 +35,15 @@ type Scope struct {
 func (s Scope) String() string {
 	members := []value.Member{field("fabric", value.String(s.Fabric))}
 	if s.Roles != nil {
-		members = append(members, field(rolesMember, roleArray(s.Roles)))
+		members = append(members, field(rolesMember, stringArray(s.Roles)))
 	}
 	if len(s.omitted) > 0 {
-		members = append(members, field("omitted", roleArray(s.omitted)))
+		members = append(members, field("omitted", stringArray(s.omitted)))
 	}
 	if s.Attributes.Len() > 0 {
 		members = append(members, field(attributesMember, s.Attributes))
 	}
 	return value.Object(members...).String()
-}
-
-func roleArray(names []string) value.Value {
-	roles := make([]value.Value, len(names))
-	for i, name := range names {
-		roles[i] = value.String(name)
-	}
-	return value.Array(roles...)
 }
 
 func parseScope(text string) (Scope, error) {

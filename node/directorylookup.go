@@ -37,6 +37,12 @@ func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing 
 	})
 }
 
+// fabricCreations implements access.Config.FabricCreations.
+func (d *regionDirectory) fabricCreations(tenant, name string) []string {
+	key := fabricName{tenant, name}
+	return d.reader().latestOf(key)[key].Creations()
+}
+
 // eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new listing. It visits
 // nothing until the directory has been copied to this location.
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/api"
+	"github.com/selvedge-db/selvedge/node"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -39,4 +40,46 @@ func TestRecreatedFabricInheritsNoRights(t *testing.T) {
 	must(fra.DropFabric(ctx, "demo", "shop"))
 	must(fra.CreateFabric(ctx, "demo", shop))
 	expectLevel("second fabric", access.NoAccess)
+}
+
+func TestLateRoleDoesNotOpenARecreatedFabric(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra,syd", t.TempDir())
+	defer closeDev(t, d)
+	fra, syd, ctx := d.Node("fra"), d.Node("syd"), within(t)
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	send := func(method, path, body string) {
+		if status, text := sendRequest(t, fra, "apikey "+key, method, path, body); status >= 300 {
+			t.Fatal(status, text)
+		}
+	}
+	ann := access.Holder{Tenant: "demo", Name: "ann"}
+	awaitLevel := func(n *node.Node, fabric string, want access.Level) {
+		t.Helper()
+		eventually(t, "ann has "+string(want)+" in "+fabric, func() bool {
+			got, _ := n.Access().Level(ann, access.Subject{Fabric: fabric})
+			return got == want
+		})
+	}
+	must(fra.CreateFabric(ctx, "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
+	must(fra.Access().CreateUser(ctx, access.User{Tenant: "demo", Name: "ann", Active: true, Extra: value.Object()}, "pw"))
+	must(fra.Access().SetRoles(ctx, ann, "shop", []string{access.RoleRead}))
+	awaitLevel(syd, "shop", access.ReadOnly)
+
+	send("PUT", "/_api/mesh/links/fra/syd", `{"state":"cut"}`)
+	must(fra.DropFabric(ctx, "demo", "shop"))
+	must(fra.CreateFabric(ctx, "demo", api.FabricSpec{Name: "shop", Locations: []string{"fra"}}))
+	must(syd.Access().SetRoles(ctx, ann, "shop", []string{access.RoleAdmin}))
+	must(syd.Access().SetRoles(ctx, ann, "_system", []string{access.RoleRead}))
+	send("DELETE", "/_api/mesh/links", "")
+	awaitLevel(fra, "_system", access.ReadOnly) // so the earlier write of syd has arrived too
+	awaitLevel(fra, "shop", access.NoAccess)
+	awaitLevel(syd, "shop", access.NoAccess)
+
+	must(syd.Access().SetRoles(ctx, ann, "shop", []string{access.RoleWrite}))
+	awaitLevel(fra, "shop", access.ReadWrite)
 }

@@ -438,7 +438,8 @@ func (n *Node) openAccess(ctx context.Context) error {
 		return err
 	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
-		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(), CheapHashes: n.cfg.Fixture != nil})
+		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(),
+		FabricCreations: n.regions.fabricCreations, CheapHashes: n.cfg.Fixture != nil})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {
 		return err
 	}

@@ -167,6 +167,17 @@ func (l Listing) LiveFounders() []clock.Origin {
 	return out
 }
 
+// Creations returns an id for each creation that was not dropped. No other fabric of the name has one of these ids.
+func (l Listing) Creations() (ids []string) {
+	if l.Lives() && len(l.Founders) == 0 { // an earlier version gave the fabric a random id
+		return []string{l.ID}
+	}
+	for _, o := range l.LiveFounders() {
+		ids = append(ids, l.ID+"/"+o.String())
+	}
+	return ids
+}
+
 // Drop returns the patch that drops all creations in this listing. It also clears the id, by
 // which earlier versions recognise a fabric.
 func (l Listing) Drop() value.Value {

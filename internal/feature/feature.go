@@ -74,9 +74,11 @@ const (
 	LargeClasses = 26
 	// SecretEncodings resolves the secrets of a queued request in the encodings of all parts of a URL.
 	SecretEncodings = 27
+	// AssignmentMarkers keeps the markers that bind roles and grants to one fabric of a name.
+	AssignmentMarkers = 28
 
 	// Current is the level of this program.
-	Current = SecretEncodings
+	Current = AssignmentMarkers
 )
 
 // levelInfo describes a level in error messages.
@@ -117,7 +119,8 @@ var table = [Current + 1]levelInfo{
 	IdleHeartbeats: {name: "the suspension of idle heartbeats"},
 	LargeClasses:   {name: "schema patterns that repeat large character classes", risk: "would refuse all writes to the collection"},
 
-	SecretEncodings: {name: "secrets in all URL encodings"},
+	SecretEncodings:   {name: "secrets in all URL encodings"},
+	AssignmentMarkers: {name: "the markers of roles and grants"},
 }
 
 // Name returns what a level introduced, for messages. The level is one of the constants.

@@ -1,0 +1,207 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/feature"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// withDirectory lets a location look up fabrics in a simplified directory, which listShop writes.
+func withDirectory(t *testing.T, a *Access) *Access {
+	a.fabrics.lookup = func(tenant, name string) []string {
+		doc, _, err := a.read(reserved.Fabrics, tenant+":"+name)
+		noError(t, err)
+		creations, _ := doc.Get("creations")
+		return stringList(creations)
+	}
+	return a
+}
+
+func listShop(t *testing.T, a *Access, creations ...string) {
+	t.Helper()
+	noError(t, a.collections(t.Context(), reserved.Fabrics))
+	w := fabric.NewWrite(fabric.Upsert, reserved.Fabrics, "t:shop", value.Object(field("creations", stringArray(creations))))
+	_, err := a.system.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}})
+	noError(t, err)
+}
+
+// cutShop returns two locations that have the user ann and the fabric shop, and no link.
+func cutShop(t *testing.T, beforeCut func(*Access)) (a, b *Access) {
+	a = withDirectory(t, openWithUsers(t, "ann"))
+	listShop(t, a, "first")
+	beforeCut(a)
+	return a, withDirectory(t, partitionedReplica(t, a))
+}
+
+func recreateShop(t *testing.T, a *Access) {
+	t.Helper()
+	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
+	listShop(t, a, "second")
+}
+
+// writeAfter moves the clock of later past all writes of earlier, so that its next write wins.
+func writeAfter(t *testing.T, earlier, later *Access) {
+	t.Helper()
+	from, _ := earlier.system.Membership()
+	to, _ := later.system.Membership()
+	for i := 0; later.system.Seen().At(to) <= earlier.system.Seen().At(from); i++ {
+		noError(t, later.SetAttributes(t.Context(), Holder{Tenant: "t", Name: RootUser}, value.Object(field("n", value.String(fmt.Sprint(to, i))))))
+	}
+}
+
+// expectOrders checks a holder's level on the collection orders of a fabric at each location.
+func expectOrders(t *testing.T, h Holder, fabricName string, want Level, locations ...*Access) {
+	t.Helper()
+	for i, at := range locations {
+		if got, err := at.Level(h, Subject{Fabric: fabricName, Kind: KindCollection, Name: "orders"}); got != want {
+			t.Errorf("location %d: %s has %q in %s, want %q; %v", i, h, got, fabricName, want, err)
+		}
+	}
+}
+
+var (
+	annHolder = Holder{Tenant: "t", Name: "ann"}
+	wholeShop = Subject{Fabric: "shop"}
+)
+
+func TestLateAssignmentDoesNotOpenANewFabric(t *testing.T) {
+	t.Parallel()
+	ctx, orders := t.Context(), Subject{Fabric: "shop", Kind: KindCollection, Name: "orders"}
+	byRole := func(at *Access) error { return at.SetRoles(ctx, annHolder, "shop", []string{RoleRead}) }
+	byGrant := func(at *Access) error { return at.SetGrant(ctx, annHolder, wholeShop, ReadOnly) }
+	for name, c := range map[string]struct{ assign, late func(*Access) error }{
+		"role":              {byRole, func(b *Access) error { return b.SetRoles(ctx, annHolder, "shop", []string{RoleAdmin}) }},
+		"grant":             {byGrant, func(b *Access) error { return b.SetGrant(ctx, annHolder, orders, ReadWrite) }},
+		"grant beside role": {byRole, func(b *Access) error { return b.SetGrant(ctx, annHolder, orders, ReadWrite) }},
+		"role beside grant": {byGrant, func(b *Access) error { return b.SetRoles(ctx, annHolder, "shop", []string{RoleAdmin}) }},
+		"revocation":        {byGrant, func(b *Access) error { return b.SetGrant(ctx, annHolder, wholeShop, "") }},
+		"second drop":       {byGrant, func(b *Access) error { return b.ForgetFabric(ctx, "t", "shop") }},
+	} {
+		for _, lateWins := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", lateWins), func(t *testing.T) {
+				t.Parallel()
+				a, b := cutShop(t, func(a *Access) {
+					noError(t, errors.Join(c.assign(a), a.SetGrant(ctx, annHolder, Subject{Fabric: "other"}, ReadOnly)))
+				})
+				recreateShop(t, a)
+				noError(t, c.assign(a))
+				if lateWins {
+					writeAfter(t, a, b)
+				}
+				noError(t, c.late(b))
+				if !lateWins {
+					writeAfter(t, b, a)
+					noError(t, a.ForgetFabric(ctx, "t", "shop"))
+					noError(t, c.assign(a))
+				}
+				heal(t, a, b)
+				if name == "second drop" && !lateWins { // nothing of the late write is left
+					expectOrders(t, annHolder, "shop", ReadOnly, a, b)
+					return
+				}
+				expectOrders(t, annHolder, "shop", NoAccess, a, b)
+				expectOrders(t, annHolder, "other", ReadOnly, a, b)
+				if roles, _, err := a.RolesOf(annHolder, "shop"); len(roles) > 0 || err != nil {
+					t.Errorf("the roles are %v, %v", roles, err)
+				}
+
+				noError(t, a.SetGrant(ctx, annHolder, Subject{Fabric: "shop", Kind: KindCollection, Name: "notes"}, ReadWrite))
+				expectOrders(t, annHolder, "shop", NoAccess, a) // another assignment brings nothing back
+				noError(t, c.assign(a))
+				heal(t, a, b)
+				expectOrders(t, annHolder, "shop", ReadOnly, a, b)
+			})
+		}
+	}
+}
+
+// The drop at a knows nothing of the key, so only the new listing can end its cached rights at b.
+func TestLateKeyDoesNotOpenANewFabric(t *testing.T) {
+	t.Parallel()
+	a, b := cutShop(t, func(*Access) {})
+	_, err := Assignment{Roles: map[string][]string{"shop": {RoleWrite}}}.CreateKey(t.Context(), b, "t", RootUser, "late")
+	noError(t, err)
+	id := Identity{Tenant: "t", User: RootUser, KeyID: "late", Less: true}
+	if b.rightOnCollection(t, id, "shop", "orders") == 0 {
+		t.Error("the key has no right in the fabric that it was made for")
+	}
+	recreateShop(t, a)
+	heal(t, a, b)
+	for _, at := range []*Access{a, b} {
+		if right := at.rightOnCollection(t, id, "shop", "orders"); right != 0 {
+			t.Errorf("the key has the right %v in the new fabric", right)
+		}
+	}
+	key := Holder{Tenant: "t", Name: "late", Key: true}
+	noError(t, a.Unrestrict(t.Context(), key))
+	expectOrders(t, key, "shop", ReadWrite, a)
+}
+
+func TestLateRoleDoesNotApplyInANewFabric(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	clerk := func(right string) Role {
+		return Role{Name: "clerk", Rules: value.Lazy(`{"collections":{"orders":["` + right + `"]}}`)}
+	}
+	a, b := cutShop(t, func(a *Access) { noError(t, a.SetRole(ctx, "t", "shop", clerk("read"))) })
+	recreateShop(t, a)
+	noError(t, errors.Join(a.SetRole(ctx, "t", "shop", clerk("read")), a.SetRoles(ctx, annHolder, "shop", []string{"clerk", RoleRead})))
+	writeAfter(t, a, b)
+	noError(t, b.SetRole(ctx, "t", "shop", clerk("write")))
+	heal(t, a, b)
+
+	expectOrders(t, annHolder, "shop", NoAccess, a, b)
+	roles, err := a.Roles("t", "shop")
+	noError(t, err)
+	if _, err := a.Role("t", "shop", "clerk"); !errors.Is(err, ErrRoleNotFound) || slices.ContainsFunc(roles, func(r Role) bool { return r.Name == "clerk" }) {
+		t.Errorf("the role is shown: %v, %v", roles, err)
+	}
+	noError(t, a.SetRole(ctx, "t", "shop", clerk("read")))
+	heal(t, a, b)
+	expectOrders(t, annHolder, "shop", ReadOnly, a, b)
+}
+
+func TestConcurrentAssignmentsInOneFabricMerge(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	collection := func(name string) Subject { return Subject{Fabric: "shop", Kind: KindCollection, Name: name} }
+	a, b := cutShop(t, func(a *Access) {
+		noError(t, errors.Join(a.SetRoles(ctx, annHolder, "shop", []string{RoleRead}),
+			a.SetGrant(ctx, annHolder, collection("x"), ReadWrite), a.SetGrant(ctx, annHolder, collection("y"), ReadWrite)))
+	})
+	listShop(t, a, "concurrent", "first")
+	noError(t, errors.Join(a.SetGrant(ctx, annHolder, collection("x"), ""), b.SetGrant(ctx, annHolder, collection("y"), "")))
+	heal(t, a, b)
+	expectOrders(t, annHolder, "shop", ReadOnly, a, b)
+
+	noError(t, a.SetRoles(ctx, annHolder, "shop", []string{RoleWrite}))
+	listShop(t, a, "concurrent") // the fabric survives a drop that saw only one of its creations
+	expectOrders(t, annHolder, "shop", ReadWrite, a)
+	held, err := a.findPrivileges(annHolder)
+	noError(t, err)
+	if len(held.markers["shop"]) != 1 {
+		t.Errorf("markers pile up: %v", held.markers)
+	}
+	noError(t, a.ForgetFabric(ctx, "t", "shop"))
+	if held, err = a.findPrivileges(annHolder); err != nil || len(held.markers) > 0 {
+		t.Errorf("markers outlive the fabric: %v, %v", held, err)
+	}
+}
+
+func TestOlderLocationCanReuseAFabricName(t *testing.T) {
+	t.Parallel()
+	a := withDirectory(t, open(t, systemAtLevel(t, func() uint32 { return feature.AssignmentMarkers - 1 }), nil))
+	_, err := a.Bootstrap(t.Context(), Root{Tenant: "t", Password: "pw"})
+	noError(t, err)
+	createAnn(t, a)
+	listShop(t, a, "first")
+	noError(t, a.SetRoles(t.Context(), annHolder, "shop", []string{RoleRead}))
+	listShop(t, a, "second") // as if the older location had also removed the role and assigned it again
+	expectOrders(t, annHolder, "shop", ReadOnly, a)
+}
