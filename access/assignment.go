@@ -39,7 +39,7 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 	}
 	roles := map[string][]string{}
 	for fabricName, names := range as.Roles {
-		out = append(out, a.fabrics.current(h.Tenant, fabricName).newMarker(true, false)...)
+		out = append(out, a.fabrics.current(h.Tenant, fabricName).newMarker(true, 0)...)
 		roles[fabricName] = []string{}
 		for _, name := range names {
 			if _, err := a.Role(h.Tenant, fabricName, name); err != nil {

@@ -26,8 +26,9 @@ const markerPrefix = "assigned:"
 type fabricMarker struct {
 	member    string // its name in the document
 	creations []string
-	// hasRoles and hasGrants tell what the holder had in the fabric after the write.
-	hasRoles, hasGrants bool
+	// hasRoles and grantCount tell what the holder had in the fabric after the write.
+	hasRoles   bool
+	grantCount int
 }
 
 // fabricMarkersOf returns the markers in a document by fabric.
@@ -37,7 +38,8 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 		if strings.HasPrefix(m.Name, markerPrefix) {
 			name := text(m.Value, "fabric")
 			creations, _ := m.Value.Get(creationsMember)
-			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), flag(m.Value, rolesMember), flag(m.Value, grantsMember)})
+			grants, _ := m.Value.Get(grantsMember)
+			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), flag(m.Value, rolesMember), int(grants.Float64())})
 		}
 	}
 	return markers
@@ -83,13 +85,13 @@ type currentFabric struct {
 
 // newMarker returns the marker of a write. It returns none if the fabric does not exist yet, or if an older location would leave
 // the marker behind when it drops the fabric.
-func (f currentFabric) newMarker(hasRoles, hasGrants bool) []value.Member {
+func (f currentFabric) newMarker(hasRoles bool, grantCount int) []value.Member {
 	if len(f.creations) == 0 || feature.Lacks(f.directory.system.FeatureLevel(), feature.AssignmentMarkers) {
 		return nil
 	}
 	return []value.Member{field(markerPrefix+f.directory.random.text(creationIDBytes), value.Object(
 		field("fabric", value.String(f.name)), field(creationsMember, stringArray(f.creations)),
-		field(rolesMember, value.Bool(hasRoles)), field(grantsMember, value.Bool(hasGrants))))}
+		field(rolesMember, value.Bool(hasRoles)), field(grantsMember, value.Int(int64(grantCount)))))}
 }
 
 // anyForeign reports whether one of the markers is meant for an earlier fabric of the name.
@@ -112,7 +114,7 @@ func (f currentFabric) isStale(held *privileges) bool {
 	// A late drop of the earlier fabric leaves no marker, but it can remove a restriction in this one. With several markers, a
 	// concurrent revocation explains the loss as well.
 	_, hasRoles := held.roles[f.name]
-	return len(markers) == 1 && held.limited() && (markers[0].hasRoles && !hasRoles || markers[0].hasGrants && len(held.grants[f.name]) == 0)
+	return len(markers) == 1 && held.limited() && (markers[0].hasRoles && !hasRoles || len(held.grants[f.name]) < markers[0].grantCount)
 }
 
 // assignmentPatch returns the patch that sets a holder's roles in the fabric, unless roles is nil, and its levels there by resource.
@@ -130,7 +132,7 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 		for resource := range held.grants[f.name] {
 			changes[resource] = ""
 		}
-		if len(held.grants) > 0 || hasLevel(levels) {
+		if len(held.grants) > 0 || countGrants(levels) > 0 {
 			changes[""] = NoAccess
 		}
 	}
@@ -146,10 +148,15 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 	remaining := map[string]Level{}
 	maps.Copy(remaining, held.grants[f.name])
 	maps.Copy(remaining, changes)
-	return append(patch, f.newMarker(hasRoles || roles != nil, hasLevel(remaining))...)
+	return append(patch, f.newMarker(hasRoles || roles != nil, countGrants(remaining))...)
 }
 
-// hasLevel reports whether one of the levels is not a revocation.
-func hasLevel(levels map[string]Level) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(levels)), func(l Level) bool { return l != "" })
+// countGrants counts the levels that are not revocations.
+func countGrants(levels map[string]Level) (n int) {
+	for _, l := range levels {
+		if l != "" {
+			n++
+		}
+	}
+	return n
 }

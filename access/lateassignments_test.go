@@ -205,3 +205,20 @@ func TestOlderLocationCanReuseAFabricName(t *testing.T) {
 	listShop(t, a, "second") // as if the older location had also removed the role and assigned it again
 	expectOrders(t, annHolder, "shop", ReadOnly, a)
 }
+
+func TestLateDropDoesNotLiftOneOfSeveralRestrictions(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	hideOrders := func(at *Access) {
+		noError(t, at.SetGrant(ctx, annHolder, Subject{Fabric: "shop", Kind: KindCollection, Name: "orders"}, NoAccess))
+	}
+	a, b := cutShop(t, hideOrders)
+	recreateShop(t, a)
+	hideOrders(a)
+	writeAfter(t, a, b)
+	noError(t, b.ForgetFabric(ctx, "t", "shop"))
+	writeAfter(t, b, a)
+	noError(t, a.SetGrant(ctx, annHolder, wholeShop, ReadOnly))
+	heal(t, a, b)
+	expectOrders(t, annHolder, "shop", NoAccess, a, b)
+}

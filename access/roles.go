@@ -74,7 +74,7 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		}
 	}
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
-	for _, m := range b.fabrics.current(tenant, fabricName).newMarker(false, false) { // the write replaces the earlier markers
+	for _, m := range b.fabrics.current(tenant, fabricName).newMarker(false, 0) { // the write replaces the earlier markers
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
