@@ -95,9 +95,20 @@ func (r *records) parseUser(doc value.Value) (*user, error) {
 	}
 	accepted, _ := doc.Get(acceptedMember)
 	unseen := func(marker value.Value) bool { return !slices.Contains(stringList(accepted), marker.Str()) }
-	u.suspended = len(foreign) > 0 || slices.ContainsFunc(foreignMarkers(doc, u.creations), unseen)
-	u.Active = u.Active && !u.suspended
+	u.Suspended = len(foreign) > 0 || slices.ContainsFunc(foreignMarkers(doc, u.creations), unseen)
+	u.Active = u.Active && !u.Suspended
 	return u, nil
+}
+
+// RootSuspended reports whether a tenant's root is suspended. It bypasses the cache, so that a list of all tenants does not
+// evict the users that are signed in.
+func (r *records) RootSuspended(tenant string) (bool, error) {
+	doc, found, err := r.read(usersCollection, tenant+":"+RootUser)
+	if err != nil || !found {
+		return false, err
+	}
+	root, err := r.parseUser(doc)
+	return err == nil && root.Suspended, err
 }
 
 // changeMembers returns what a change of a user adds to its patch: a marker, or the members of a reset.
@@ -111,9 +122,9 @@ func (b *rolebook) changeMembers(tenant, name string, c UserChange) ([]value.Mem
 	}
 	activates := c.Active != nil && *c.Active
 	switch {
-	case u.suspended && c.Password != nil && (activates || name == RootUser):
+	case u.Suspended && c.Password != nil && (activates || name == RootUser):
 		return b.resetMembers(tenant, name)
-	case u.suspended && activates:
+	case u.Suspended && activates:
 		return nil, fmt.Errorf("%w: the user %s has received a write for a removed user or tenant of the same name; "+
 			"check its e-mail address, roles, grants and attributes, then activate it together with a new password", ErrBadArgument, name)
 	case c.Password == nil && c.Email == nil && c.Extra == nil && !c.Unlink && !activates:

@@ -19,6 +19,8 @@ type User struct {
 	Email, DisplayName string
 	Active             bool
 	Extra              value.Value // an object
+	// Suspended is set, and Active is not, after a write for a removed namesake; see latewrites.go. It is derived, not stored.
+	Suspended bool
 }
 
 // UserChange sets what is not nil.
@@ -37,8 +39,6 @@ type user struct {
 	held privileges
 	// creations are the ids to which its API keys are bound; see creationsMember. There is at least one.
 	creations []string
-	// suspended is set, and Active is not, after a write for a removed namesake; see latewrites.go.
-	suspended bool
 	// checked remembers the last password that was right, under the key of
 	// this start, so that Basic credentials are not hashed for every request.
 	checked atomic.Pointer[[sha256.Size]byte]

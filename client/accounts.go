@@ -15,6 +15,17 @@ type User struct {
 	DisplayName string          `json:"displayName"`
 	Active      bool            `json:"active"`
 	Extra       json.RawMessage `json:"extra,omitempty"`
+	// Suspended means that the user is inactive because it has received a write for a removed user or tenant of the same name.
+	// A UserChange with both Active and Password ends that.
+	Suspended bool `json:"suspended,omitempty"`
+}
+
+// UserChange sets the fields that are not nil.
+type UserChange struct {
+	Email       *string `json:"email,omitempty"`
+	DisplayName *string `json:"displayName,omitempty"`
+	Password    *string `json:"passwd,omitempty"`
+	Active      *bool   `json:"active,omitempty"`
 }
 
 // Key is an API key of the tenant, without its secret, which nobody has any more.
@@ -54,6 +65,13 @@ func (c *Client) CreateUser(ctx context.Context, user User, password string) (Us
 func (c *Client) SetPassword(ctx context.Context, user, password string) error {
 	return c.do(ctx, &call{method: http.MethodPatch, path: userPath(user), repeat: repeatSafe,
 		body: map[string]string{"passwd": password}}, nil)
+}
+
+// ChangeUser changes a user in one request. While it is not active its password, tokens and API keys are refused.
+func (c *Client) ChangeUser(ctx context.Context, name string, change UserChange) (User, error) {
+	var out User
+	err := c.do(ctx, &call{method: http.MethodPatch, path: userPath(name), body: change, repeat: repeatSafe}, &out)
+	return out, err
 }
 
 // RemoveUser removes a user.

@@ -17,6 +17,8 @@ type Tenant struct {
 	CreatedAt   int64           `json:"createdAt,omitempty"` // Unix milliseconds; 0 for the operator's own tenant
 	Contact     json.RawMessage `json:"contact,omitempty"`
 	Metadata    json.RawMessage `json:"metadata,omitempty"`
+	// RootSuspended is User.Suspended of its user root, and only the operator sees it. A TenantChange with a Password ends that.
+	RootSuspended bool `json:"rootSuspended,omitempty"`
 }
 
 // TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.

@@ -33,6 +33,9 @@ type (
 func (v Verbs) List(_ context.Context, c *api.Call) ([]Tenant, error) {
 	if c.Identity.Admin() {
 		out, err := v.tenancy().All()
+		for i := 0; i < len(out) && err == nil; i++ {
+			out[i], err = v.forOperator(out[i], nil)
+		}
 		return out, errcode.OrNil(err)
 	}
 	own, err := v.tenancy().Get(c.Tenant)
@@ -48,7 +51,14 @@ func (v Verbs) Get(_ context.Context, c *api.Call, name string) (Tenant, error) 
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return Tenant{}, err
 	}
-	t, err := v.tenancy().Get(name)
+	return v.forOperator(v.tenancy().Get(name))
+}
+
+// forOperator adds to the result of a read or a change whether the tenant's root is suspended.
+func (v Verbs) forOperator(t Tenant, err error) (Tenant, error) {
+	if err == nil {
+		t.RootSuspended, err = v.service.Access().RootSuspended(t.Name)
+	}
 	return t, errcode.OrNil(err)
 }
 
@@ -100,8 +110,7 @@ func (v Verbs) Change(ctx context.Context, c *api.Call, name string, change Chan
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return Tenant{}, err
 	}
-	t, err := v.tenancy().Change(ctx, name, change)
-	return t, errcode.OrNil(err)
+	return v.forOperator(v.tenancy().Change(ctx, name, change))
 }
 
 // Drop removes a tenant with its fabrics, users and keys. It disables the credentials first, and can be repeated after a failure.

@@ -35,8 +35,12 @@ func (q *request) signIn() error {
 }
 
 func userMembers(u *api.User) []value.Member {
-	return []value.Member{str("user", u.Name), str("tenant", u.Tenant), str("email", u.Email), str("displayName", u.DisplayName),
+	out := []value.Member{str("user", u.Name), str("tenant", u.Tenant), str("email", u.Email), str("displayName", u.DisplayName),
 		member("active", value.Bool(u.Active)), member("extra", u.Extra)}
+	if u.Suspended {
+		out = append(out, member("suspended", value.Bool(true)))
+	}
+	return out
 }
 
 func (q *request) listUsers() error {

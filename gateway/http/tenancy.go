@@ -19,6 +19,9 @@ func tenantMembers(t *tenants.Tenant) []value.Member {
 	if t.CreatedAt != 0 {
 		out = append(out, member("createdAt", value.Int(t.CreatedAt)))
 	}
+	if t.RootSuspended {
+		out = append(out, member("rootSuspended", value.Bool(true)))
+	}
 	return out
 }
 
