@@ -65,6 +65,7 @@ type Notable struct {
 	Kind     string `json:"kind"`  // join, leave, cut, heal, clock, disk, ...
 	Location string `json:"location"`
 	Text     string `json:"text"`
+	Tenant   string `json:"tenant,omitempty"` // set if the event is about one of its fabrics
 }
 
 // Events lists notable events, the older ones first, behind the one with the number since (0: from the oldest that is

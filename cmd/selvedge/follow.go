@@ -225,6 +225,9 @@ func (a *app) eventsCommand() *cobra.Command {
 				}
 				t := &table{head: []string{"TIME", "LEVEL", "KIND", "LOCATION", "EVENT"}}
 				for _, e := range list {
+					if e.Tenant != "" {
+						e.Text += " (tenant " + e.Tenant + ")"
+					}
 					t.add(whenText(e.At), e.Level, e.Kind, e.Location, e.Text)
 				}
 				t.print(w)

@@ -296,8 +296,12 @@ func isoTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(isoForm) 
 const isoForm = "2006-01-02T15:04:05.000Z"
 
 func eventValue(e *api.Event) value.Value {
-	return value.Object(member("number", value.Int(int64(e.Number))), str("at", isoTime(e.At)), str("level", e.Level), str("kind", e.Kind),
-		str("location", e.Location), str("text", e.Text))
+	members := []value.Member{member("number", value.Int(int64(e.Number))), str("at", isoTime(e.At)), str("level", e.Level), str("kind", e.Kind),
+		str("location", e.Location), str("text", e.Text)}
+	if e.Tenant != "" { // the text names only the fabric, and the operator sees the fabrics of all tenants
+		members = append(members, str("tenant", e.Tenant))
+	}
+	return value.Object(members...)
 }
 
 // listEvents answers GET /mesh/events.

@@ -282,6 +282,9 @@ func TestEventsAndSelf(t *testing.T) {
 	if got := w.good(200, "GET", base+"/mesh/events?limit=2", "", "Authorization", "apikey other.root.secret"); field(t, got, "result").Len() != 1 || field(t, got, "next").Digits() != "6" {
 		t.Errorf("the newest: %s", got)
 	}
+	if got := w.good(200, "GET", base+"/mesh/events?since=5", ""); !strings.Contains(got.String(), `"tenant":"demo"`) {
+		t.Errorf("an event of a tenant: %s", got)
+	}
 	if got := w.good(200, "GET", base+"/mesh/events?since=6", ""); field(t, got, "result").Len() != 0 || field(t, got, "next").Digits() != "6" {
 		t.Errorf("none: %s", got)
 	}

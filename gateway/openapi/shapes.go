@@ -153,7 +153,7 @@ var shapes = map[string]string{
 		entries: integer, pulling: string}], peers: [{name: string, connected: boolean, rttMs: number, offsetMs: number, silentMs: integer, waitingEntries: integer,
 		waitingBytes: integer}], machines?: [Machine]}`,
 	"Machine":     `{name: string, state: string, detail: string, version: string, voter: boolean, behind: integer, freeBytes: integer, fabrics?: [string], busy?: number}`,
-	"Event":       `{number: integer, at: string, level: string, kind: string, location: string, text: string}`,
+	"Event":       `{number: integer, at: string, level: string, kind: string, location: string, tenant?: string, text: string}`,
 	"Health":      `{live: boolean, ready: boolean, reasons: [string], readOnly: string}`,
 	"Side":        `{value?: any, rev: string, location: string, partial?: boolean}`,
 	"Conflict":    `{collection: string, key: string, path: any, kept: Side, lost: Side, reason: string, at: any}`,
