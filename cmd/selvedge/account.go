@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -10,10 +12,10 @@ import (
 )
 
 func (a *app) userCommand() *cobra.Command {
-	c := holding("user", "List, create and remove users",
+	c := holding("user", "List, create, change and remove users",
 		"  selvedge user list\n  selvedge user create ana --email ana@example.org < password.txt\n  selvedge user remove ana",
-		a.userListCommand(), a.userCreateCommand(), a.userPasswordCommand(), a.userRolesCommand(), a.userRemoveCommand())
-	c.Long = "List, make and remove users of the tenant. It is for the user root."
+		a.userListCommand(), a.userCreateCommand(), (&userSetCommand{app: a}).command(), a.userPasswordCommand(), a.userRolesCommand(), a.userRemoveCommand())
+	c.Long = "List, create, change and remove users of the tenant. It is for the user root."
 	return c
 }
 
@@ -35,11 +37,84 @@ func (a *app) userListCommand() *cobra.Command {
 			return a.print(list, func(w io.Writer) {
 				t := &table{head: []string{"USER", "ACTIVE", "EMAIL", "NAME"}}
 				for _, u := range list {
-					t.add(u.Name, yesNo(u.Active), u.Email, u.DisplayName)
+					t.add(u.Name, userActiveText(u), u.Email, u.DisplayName)
 				}
 				t.print(w)
+				if slices.ContainsFunc(list, func(u client.User) bool { return u.Suspended }) {
+					fmt.Fprintln(a.err, suspendedUserHint("USER"))
+				}
 			})
 		},
+	})
+}
+
+func userActiveText(u client.User) string {
+	if u.Suspended {
+		return "no (suspended)"
+	}
+	return yesNo(u.Active)
+}
+
+// suspendedUserHint names the check before the repair, because the repair keeps what the late write has set.
+func suspendedUserHint(name string) string {
+	return "a suspended user has received a write for a removed user or tenant of the same name\n" +
+		"check its e-mail address, roles, grants and attributes, then: selvedge user password " + name + " --activate"
+}
+
+// userSetCommand is the command user set, with the values of its flags.
+type userSetCommand struct {
+	app         *app
+	active      bool
+	email, name string
+}
+
+func (s *userSetCommand) command() *cobra.Command {
+	c := s.app.withClientFlags(&cobra.Command{
+		Use:   "set USER",
+		Short: "Change a user: its address, display name or active state",
+		Long: "Change the given settings of a user. With --active=false its password, sessions and API keys are refused at every location\n" +
+			"that hears of it. A suspended user also needs a new password to become active; see selvedge user password.",
+		Example: "  selvedge user set ana --email ana@example.org --name 'Ana Silva'\n  selvedge user set ana --active=false\n  selvedge user set ana --active",
+		Args:    cobra.ExactArgs(1),
+		RunE:    s.run,
+	})
+	c.Flags().BoolVar(&s.active, "active", true, "whether its credentials are accepted")
+	c.Flags().StringVar(&s.email, "email", "", "address, by which the user can sign in too")
+	c.Flags().StringVar(&s.name, "name", "", "display name")
+	return c
+}
+
+func (s *userSetCommand) run(cmd *cobra.Command, args []string) error {
+	var change client.UserChange
+	if cmd.Flags().Changed("active") {
+		change.Active = &s.active
+	}
+	if cmd.Flags().Changed("email") {
+		change.Email = &s.email
+	}
+	if cmd.Flags().Changed("name") {
+		change.DisplayName = &s.name
+	}
+	if change == (client.UserChange{}) {
+		return usagef("nothing to change: give --active, --email or --name")
+	}
+	c, err := s.app.connect(true)
+	if err != nil {
+		return err
+	}
+	u, err := c.ChangeUser(cmd.Context(), args[0], change)
+	if err != nil {
+		return fmt.Errorf("user %s: %w", args[0], err)
+	}
+	return s.app.print(u, func(w io.Writer) {
+		rows := &table{head: []string{"USER", args[0]}}
+		rows.add("active", userActiveText(u))
+		rows.add("email", cmp.Or(u.Email, "-"))
+		rows.add("name", cmp.Or(u.DisplayName, "-"))
+		rows.print(w)
+		if u.Suspended {
+			fmt.Fprintln(s.app.err, suspendedUserHint(args[0]))
+		}
 	})
 }
 
@@ -93,11 +168,15 @@ func (a *app) newPassword(what string) (string, error) {
 }
 
 func (a *app) userPasswordCommand() *cobra.Command {
-	return a.withClientFlags(&cobra.Command{
-		Use:     "password USER",
-		Short:   "Give a user another password",
-		Long:    "Give a user another password, which ends the sessions that began with the old one. It is asked for at a terminal and\notherwise read as a line from the standard input.",
-		Example: "  selvedge user password ana < password.txt",
+	var activate bool
+	c := a.withClientFlags(&cobra.Command{
+		Use:   "password USER",
+		Short: "Give a user another password",
+		Long: "Give a user another password, which ends the sessions that began with the old one. It is asked for at a terminal and\n" +
+			"otherwise read as a line from the standard input.\n\n" +
+			"With --activate it also repairs a suspended user: one that has received a write for a removed user or tenant of the same\n" +
+			"name. Check its e-mail address, roles, grants and attributes first, because they stay.",
+		Example: "  selvedge user password ana < password.txt\n  selvedge user password ana --activate < password.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := a.connect(true)
@@ -108,12 +187,27 @@ func (a *app) userPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.SetPassword(cmd.Context(), args[0], password); err != nil {
+			change := client.UserChange{Password: &password}
+			if activate {
+				change.Active = &activate
+			}
+			u, err := c.ChangeUser(cmd.Context(), args[0], change)
+			if err != nil {
 				return fmt.Errorf("user %s: %w", args[0], err)
 			}
-			return a.done(map[string]any{"user": args[0]}, "%s has another password", args[0])
+			result := map[string]any{"user": args[0]}
+			switch {
+			case u.Suspended:
+				result["suspended"] = true
+				return a.done(result, "%s has another password, but is still suspended\n%s", args[0], suspendedUserHint(args[0]))
+			case activate:
+				return a.done(result, "%s has another password and is active", args[0])
+			}
+			return a.done(result, "%s has another password", args[0])
 		},
 	})
+	c.Flags().BoolVar(&activate, "activate", false, "activate the user in the same request, which ends a suspension")
+	return c
 }
 
 func (a *app) userRemoveCommand() *cobra.Command {

@@ -116,7 +116,7 @@ func (a *app) addCompletions(root *cobra.Command) {
 		"fabric drop": {fabrics}, "fabric locations": {fabrics, locations, locations, locations, locations, locations},
 		"graph show": {graphs}, "graph drop": {graphs}, "worker run": {workers}, "worker show": {workers}, "worker delete": {workers}, "worker save": {workers},
 		"role get": {roles}, "role set": {roles}, "role remove": {roles}, "user roles": {users, roles, roles, roles}, "key roles": {keys, roles, roles, roles},
-		"user remove": {users}, "user password": {users}, "key remove": {keys}, "changes": {collections}, "conflicts": {collections},
+		"user remove": {users}, "user password": {users}, "user set": {users}, "key remove": {keys}, "changes": {collections}, "conflicts": {collections},
 		"machine add": {machineNames}, "machine drain": {machineNames}, "machine remove": {machineNames}, "machine move": {fabrics, machineNames},
 	}
 	for _, c := range all(root) {

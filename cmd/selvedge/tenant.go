@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 func (a *app) tenantCommand() *cobra.Command {
 	c := holding("tenant", "List, create, change and drop tenants, the accounts of the planet",
 		"  selvedge tenant list\n  selvedge tenant create kim@acme.example --plan free < password.txt\n  selvedge tenant set acme --active=false",
-		a.tenantListCommand(), a.tenantShowCommand(), a.tenantCreateCommand(), a.tenantSetCommand(), a.tenantDropCommand())
+		a.tenantListCommand(), a.tenantShowCommand(), a.tenantCreateCommand(), a.tenantSetCommand(), a.tenantPasswordCommand(), a.tenantDropCommand())
 	c.Long = "A tenant has users, API keys and fabrics of its own, and sees nothing of other tenants. These commands are for the user\n" +
 		"root of the planet's own tenant."
 	return c
@@ -40,21 +41,32 @@ func (a *app) tenantListCommand() *cobra.Command {
 			return a.print(list, func(w io.Writer) {
 				t := &table{head: []string{"TENANT", "ACTIVE", "PLAN", "EMAIL", "NAME"}}
 				for _, tenant := range list {
-					t.add(tenant.Name, yesNo(tenant.Active), tenant.Plan, tenant.Email, tenant.DisplayName)
+					t.add(tenant.Name, tenantActiveText(tenant), tenant.Plan, tenant.Email, tenant.DisplayName)
 				}
 				t.print(w)
+				if slices.ContainsFunc(list, func(t client.Tenant) bool { return t.RootSuspended }) {
+					fmt.Fprintln(a.err, suspendedRootHint("TENANT"))
+				}
 			})
 		},
 	})
 }
 
-func (a *app) printTenant(t client.Tenant) error {
-	return a.print(t, func(w io.Writer) { writeTenant(w, t) })
+func tenantActiveText(t client.Tenant) string {
+	if t.RootSuspended {
+		return yesNo(t.Active) + " (root suspended)"
+	}
+	return yesNo(t.Active)
 }
 
-func writeTenant(w io.Writer, t client.Tenant) {
+func suspendedRootHint(tenant string) string {
+	return "a suspended root has received a write for a removed tenant of the same name; the tenant's end users and devices are refused too\n" +
+		"give it a new password: selvedge tenant password " + tenant
+}
+
+func writeTenant(w, hints io.Writer, t client.Tenant) {
 	rows := &table{head: []string{"TENANT", t.Name}}
-	rows.add("active", yesNo(t.Active))
+	rows.add("active", tenantActiveText(t))
 	rows.add("plan", cmp.Or(t.Plan, "-"))
 	rows.add("email", cmp.Or(t.Email, "-"))
 	rows.add("name", cmp.Or(t.DisplayName, "-"))
@@ -62,10 +74,14 @@ func writeTenant(w io.Writer, t client.Tenant) {
 		rows.add("created", time.UnixMilli(t.CreatedAt).UTC().Format(time.RFC3339))
 	}
 	rows.print(w)
+	if t.RootSuspended {
+		fmt.Fprintln(hints, suspendedRootHint(plain([]string{t.Name})[0]))
+	}
 }
 
 func (a *app) tenantShowCommand() *cobra.Command {
-	return showCommand(a, "tenant", (*client.Client).Tenant, writeTenant, &cobra.Command{
+	write := func(w io.Writer, t client.Tenant) { writeTenant(w, a.err, t) }
+	return showCommand(a, "tenant", (*client.Client).Tenant, write, &cobra.Command{
 		Use:     "show TENANT",
 		Short:   "Show a tenant",
 		Example: "  selvedge tenant show acme\n  selvedge tenant show acme --output json",
@@ -143,13 +159,39 @@ func (a *app) tenantSetCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("tenant %s: %w", args[0], err)
 			}
-			return a.printTenant(t)
+			return a.print(t, func(w io.Writer) { writeTenant(w, a.err, t) })
 		},
 	})
 	c.Flags().BoolVar(&active, "active", true, "whether its credentials are accepted")
 	c.Flags().StringVar(&name, "name", "", "display name")
 	c.Flags().StringVar(&plan, "plan", "", "name of its plan")
 	return c
+}
+
+func (a *app) tenantPasswordCommand() *cobra.Command {
+	return a.withClientFlags(&cobra.Command{
+		Use:   "password TENANT",
+		Short: "Give the user root of a tenant another password",
+		Long: "Give the user root of a tenant another password, which ends the sessions that began with the old one. It is asked for at a\n" +
+			"terminal and otherwise read as a line from the standard input.\n\n" +
+			"This also repairs a suspended root: one that has received a write for a removed tenant of the same name.",
+		Example: "  selvedge tenant password acme < password.txt",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := a.connect(true)
+			if err != nil {
+				return err
+			}
+			password, err := a.newPassword("new password of the user root of " + args[0])
+			if err != nil {
+				return err
+			}
+			if _, err := c.ChangeTenant(cmd.Context(), args[0], client.TenantChange{Password: &password}); err != nil {
+				return fmt.Errorf("tenant %s: %w", args[0], err)
+			}
+			return a.done(map[string]any{"tenant": args[0]}, "the user root of %s has another password", args[0])
+		},
+	})
 }
 
 func (a *app) tenantDropCommand() *cobra.Command {
