@@ -117,7 +117,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, locations: places, http: cfg.HTTP, machine: env.Real(), pause: cfg.Pause, session: &session{}, regions: &regionTables{locations: places}}
 	if c.http == nil {
-		c.http = &http.Client{Transport: newTransport(len(places.list))}
+		c.http = &http.Client{Transport: newTransport(len(places.list), c.machine.Clock)}
 	}
 	c.decoder = new(fastjson.Decoder)
 	c.multiplexed = newMultiplexPool(&cfg, c.http.Transport, c.machine.Clock)
@@ -143,12 +143,15 @@ func parseBase(text string) (string, error) {
 }
 
 // newTransport keeps many idle connections to the few hosts it talks to. With several it does not wait long for one of them.
-func newTransport(hosts int) http.RoundTripper {
+func newTransport(hosts int, clock env.Clock) http.RoundTripper {
 	if t, ok := http.DefaultTransport.(*http.Transport); ok {
 		t = t.Clone()
 		t.MaxIdleConnsPerHost = 64
 		if hosts > 1 {
 			t.DialContext = (&net.Dialer{Timeout: checkTimeout, KeepAlive: 30 * time.Second}).DialContext
+		}
+		if t.DialContext != nil {
+			t.DialContext = trackUse(t.DialContext, clock)
 		}
 		return t
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 
 	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/multiplex"
@@ -58,15 +59,22 @@ func (a attempt) roundTrip(ctx context.Context) (*http.Response, error) {
 		}
 	}
 	attemptCtx, finish := c.withAnswerTimeout(ctx, a.call)
-	request, err := a.request(attemptCtx, &part.Fields)
-	if err != nil {
-		return nil, finish(nil, err)
+	var conns chosenConns
+	attemptCtx = httptrace.WithClientTrace(attemptCtx, &httptrace.ClientTrace{GotConn: conns.check})
+	for {
+		request, err := a.request(attemptCtx, &part.Fields)
+		if err != nil {
+			return nil, finish(nil, err)
+		}
+		response, err := c.http.Do(request)
+		if err != nil && conns.rejected.Swap(false) && !conns.accepted.Load() { // net/http repeats an unsent request itself, unless it saw the server's close first
+			continue
+		}
+		if err = finish(response, err); err != nil {
+			return nil, transportError(ctx, a.at, err)
+		}
+		return response, nil
 	}
-	response, err := c.http.Do(request)
-	if err = finish(response, err); err != nil {
-		return nil, transportError(ctx, a.at, err)
-	}
-	return response, nil
 }
 
 // mayMultiplex reports whether the call can share a connection. It cannot if its path is outside the fabric's API (absolute), or
