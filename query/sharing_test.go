@@ -3,6 +3,7 @@ package query_test
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -200,4 +201,75 @@ func TestMaximumRefundsOnlyWhatItWasCharged(t *testing.T) {
 	b := newBed(t, query.Limits{Memory: 8 << 20})
 	b.refused(b.request(`LET s = NOOPT([REPEAT("x", 60000), REPEAT("x", 70000), ""]) LET p = NOOPT(REPEAT("y", 15000))
 		FOR i IN 0..4000 COLLECT AGGREGATE m = MAX([i, s[i % 3]]), kept = PUSH(p) RETURN [LENGTH(m), LENGTH(kept)]`), query.NumberResource)
+}
+
+// The JSON of big has 200 MB. The test measures the allocations of the process, so it does not run in parallel.
+func TestValueAboveTheMemoryLimitIsNotEncoded(t *testing.T) {
+	b := newBed(t, query.Limits{})
+	for _, rest := range []string{
+		`RETURN big`,
+		`FOR i IN 1..2 RETURN {i, big}`,
+		`FOR i IN 1..2 LET x = NOOPT([i, s]) RETURN [` + repeated("x", 200) + `]`,
+		`RETURN LENGTH(TO_STRING(big))`,
+		`RETURN LENGTH(JSON_STRINGIFY(big))`,
+		`RETURN LENGTH(CONCAT(big))`,
+		`RETURN LENGTH(CONCAT("", big))`,
+		`RETURN LENGTH(CONCAT(` + repeated("s", 200) + `))`,
+		`RETURN LENGTH(CONCAT_SEPARATOR(",", big))`,
+	} {
+		var before, after runtime.MemStats
+		var err error
+		testing.AllocsPerRun(1, func() {
+			runtime.ReadMemStats(&before)
+			err = b.startWithin(4<<20, longText+rest)
+			runtime.ReadMemStats(&after)
+		})
+		if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 32 || !isMemoryLimit(err) {
+			t.Errorf("%.50s: %v after allocating %d MB, want the memory limit at once", rest, err, mb)
+		}
+	}
+}
+
+// The size of the row is 32 MB, but its JSON has only 2 MB.
+func TestRowIsMeasuredByItsJSON(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	if err := b.startWithin(4<<20, `LET a = NOOPT((1..1000)[* RETURN 0]) RETURN (1..1000)[* RETURN a]`); err != nil {
+		t.Error(err)
+	}
+}
+
+// tree defines an object that shares its parts, and takes the given number of doublings to expand.
+func tree(doublings int) string {
+	text := `LET t0 = NOOPT({n: 1})`
+	for i := range doublings {
+		text += fmt.Sprintf(" LET t%d = {l: t%d, r: t%[2]d}", i+1, i)
+	}
+	return text + fmt.Sprintf(" LET tree = t%d ", doublings)
+}
+
+func TestCopiesOfNestedObjectsAreCharged(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, query.Limits{})
+	for _, call := range []string{
+		`MERGE_RECURSIVE(tree, tree, {i})`,
+		`MERGE_RECURSIVE([tree, tree, {i}, {}, {}])`,
+		`UNSET_RECURSIVE(tree, TO_STRING(i))`,
+		`KEEP_RECURSIVE(tree, "l", "r", "n", TO_STRING(i))`,
+	} {
+		for _, c := range []struct {
+			text string
+			fits bool
+		}{
+			{tree(15) + `FOR i IN 1..1 RETURN LENGTH(CALL)`, false},                      // one copy of 8 MB
+			{tree(11) + `FOR i IN 1..40 LET c = CALL RETURN [LENGTH(c), c.n]`, false},    // many copies of 500 KB at once
+			{tree(11) + `FOR i IN 1..40 FILTER LENGTH(CALL) > 0 RETURN i`, true},         // one copy at a time
+			{tree(15) + `FOR i IN 1..1 RETURN LENGTH(MERGE_RECURSIVE(tree, {i}))`, true}, // the result shares the branches
+		} {
+			err := b.startWithin(2<<20, strings.Replace(c.text, "CALL", call, 1))
+			if c.fits && err != nil || !c.fits && !isMemoryLimit(err) {
+				t.Errorf("%s in ...%s: %v", call, c.text[strings.Index(c.text, "LET tree"):], err)
+			}
+		}
+	}
 }

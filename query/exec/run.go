@@ -164,7 +164,7 @@ func (t *task) begin(s *shared) {
 		t.env.Hold = t.hold
 	}
 	t.env.Failed, t.env.Task = &t.failed, t
-	t.env.MemoryLimit = cmp.Or(s.Memory, math.MaxInt64)
+	t.env.MemoryLimit, t.env.ErrMemory = cmp.Or(s.Memory, math.MaxInt64), ErrMemory
 }
 
 // functions makes the context that functions see.

@@ -49,15 +49,15 @@ var documentFunctions = []Function{
 		},
 	},
 	selecting("KEEP", "Gives the document with these attributes only.", `RETURN KEEP({a: 1, b: 2, c: 3}, "a", "c")`, `[{"a": 1, "c": 3}]`,
-		func(v value.Value, names map[string]bool) value.Value { return selected(v, names, true) }),
+		selection{keep: true}),
 	selecting("UNSET", "Gives the document without these attributes.", `RETURN UNSET({a: 1, b: 2, c: 3}, ["a", "c"])`, `[{"b": 2}]`,
-		func(v value.Value, names map[string]bool) value.Value { return selected(v, names, false) }),
+		selection{}),
 	selecting("KEEP_RECURSIVE", "Gives the document with these attributes only, at every level: an object among them is kept with those of its attributes that are named.",
 		`RETURN KEEP_RECURSIVE({a: 1, b: {a: 2, c: 3}, d: 4}, "a", "b")`, `[{"a": 1, "b": {"a": 2}}]`,
-		func(v value.Value, names map[string]bool) value.Value { return selectedDeep(v, names, true) }),
+		selection{keep: true, deep: true}),
 	selecting("UNSET_RECURSIVE", "Gives the document without these attributes, at every level.",
 		`RETURN UNSET_RECURSIVE({a: 1, b: {a: 2, c: 3}}, "a")`, `[{"b": {"c": 3}}]`,
-		func(v value.Value, names map[string]bool) value.Value { return selectedDeep(v, names, false) }),
+		selection{deep: true}),
 	{
 		Name: "MERGE", Family: "document", Deterministic: true, Cost: 8, Returns: Object | Null,
 		Params:   []Param{many("documents", Object|List)},
@@ -177,7 +177,7 @@ func eachMember(c *Context, name string, a []value.Value, f func(m value.Member)
 }
 
 // selecting declares a function of a document and names, each an argument or all in one array.
-func selecting(name, doc, query, result string, f func(v value.Value, names map[string]bool) value.Value) Function {
+func selecting(name, doc, query, result string, s selection) Function {
 	return Function{
 		Name: name, Family: "document", Deterministic: true, Cost: 8, Returns: Object | Null,
 		Params:   []Param{one("document", Object), many("attributeNames", Text|List)},
@@ -198,33 +198,33 @@ func selecting(name, doc, query, result string, f func(v value.Value, names map[
 				}
 				names[v.Str()] = true
 			}
-			return f(a[0], names)
+			meter := &copyMeter{textMeter{c: c}}
+			return meter.finish(s.apply(a[0], names, meter))
 		},
 	}
 }
 
-func selected(v value.Value, names map[string]bool, keep bool) value.Value {
-	var out []value.Member
-	for _, m := range v.Members() {
-		if names[m.Name] == keep {
-			out = append(out, m)
-		}
-	}
-	return value.OwnMembers(out)
+// selection is how a function chooses the members of an object by their names.
+type selection struct {
+	keep bool // the named members stay, instead of the others
+	deep bool // nested objects are filtered too
 }
 
-func selectedDeep(v value.Value, names map[string]bool, keep bool) value.Value {
+// apply returns a copy of an object with the chosen members, or null if it does not fit in the memory limit.
+func (s selection) apply(v value.Value, names map[string]bool, meter *copyMeter) value.Value {
 	var out []value.Member
 	for _, m := range v.Members() {
-		if names[m.Name] != keep {
+		if names[m.Name] != s.keep {
 			continue
 		}
-		if m.Value.Kind() == value.KindObject {
-			m.Value = selectedDeep(m.Value, names, keep)
+		if s.deep && m.Value.Kind() == value.KindObject {
+			if m.Value = s.apply(m.Value, names, meter); m.Value.IsNull() {
+				return m.Value
+			}
 		}
 		out = append(out, m)
 	}
-	return value.OwnMembers(out)
+	return meter.object(out)
 }
 
 // merged merges documents from the first to the last. Many of them are gathered and sorted once, so that the time does
@@ -243,7 +243,8 @@ func merged(c *Context, name string, docs []value.Value, deep bool) value.Value 
 	case !c.items(2 * total):
 		return value.Null()
 	case deep && len(docs) > 4:
-		return mergeByName(docs, c.check)
+		meter := &copyMeter{textMeter{c: c}}
+		return meter.finish(mergeByName(docs, c.check, meter, false))
 	case len(docs) > 4:
 		all := make([]value.Member, 0, total)
 		for _, d := range docs {
@@ -253,13 +254,48 @@ func merged(c *Context, name string, docs []value.Value, deep bool) value.Value 
 	}
 	out := docs[0]
 	for _, d := range docs[1:] {
-		out = value.MergePatch(out, d, true, deep)
+		if !deep {
+			out = value.MergePatch(out, d, true, false)
+			continue
+		}
+		meter := &copyMeter{textMeter{c: c}}
+		if out = meter.finish(mergePair(out, d, meter, false)); out.IsNull() {
+			break
+		}
 	}
 	return out
 }
 
-// mergeByName merges objects recursively and visits each member once. It returns null as soon as proceed returns false.
-func mergeByName(docs []value.Value, proceed func() bool) value.Value {
+// mergePair merges two objects recursively. It returns null if the copies do not fit in the memory limit. Only nested objects
+// are measured, because merged has charged the top level.
+func mergePair(first, last value.Value, meter *copyMeter, nested bool) value.Value {
+	a, b := first.Members(), last.Members()
+	if len(b) == 0 {
+		return first
+	}
+	out := make([]value.Member, 0, len(a)+len(b))
+	for _, m := range b {
+		for len(a) > 0 && a[0].Name < m.Name {
+			out, a = append(out, a[0]), a[1:]
+		}
+		if len(a) > 0 && a[0].Name == m.Name {
+			if a[0].Value.Kind() == value.KindObject && m.Value.Kind() == value.KindObject {
+				if m.Value = mergePair(a[0].Value, m.Value, meter, true); m.Value.IsNull() {
+					return m.Value
+				}
+			}
+			a = a[1:]
+		}
+		out = append(out, m)
+	}
+	if out = append(out, a...); nested {
+		return meter.object(out)
+	}
+	return value.OwnMembers(out)
+}
+
+// mergeByName is mergePair for many objects, and visits each member once. It also returns null as soon as proceed returns false.
+func mergeByName(docs []value.Value, proceed func() bool, meter *copyMeter, nested bool) value.Value {
 	byName := map[string][]value.Value{} // the last value, or the objects since the last value of another kind
 	for i, d := range docs {
 		if i%1024 == 0 && !proceed() {
@@ -278,11 +314,14 @@ func mergeByName(docs []value.Value, proceed func() bool) value.Value {
 		run := byName[name]
 		v := run[0]
 		if len(run) > 1 {
-			if v = mergeByName(run, proceed); v.IsNull() {
+			if v = mergeByName(run, proceed, meter, true); v.IsNull() {
 				return v
 			}
 		}
 		out = append(out, value.Member{Name: name, Value: v})
+	}
+	if nested {
+		return meter.object(out)
 	}
 	return value.OwnMembers(out)
 }

@@ -137,8 +137,8 @@ type Context struct {
 	// Fail ends the query: ASSERT, a failed read, the memory limit. The value of the call does not matter then.
 	Fail func(err error)
 
-	// ConvertedBytes is the total size of the long texts that conversions have made. They are not charged to the memory limit, so a
-	// caller that keeps a result charges the increase.
+	// ConvertedBytes is the total size of the long texts that conversions have made, and of large copies of objects. They are not
+	// charged to the memory limit, so a caller that keeps a result charges the increase.
 	ConvertedBytes int
 
 	patterns patterns

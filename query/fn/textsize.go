@@ -43,22 +43,24 @@ func (m *textMeter) addJSON(v value.Value) bool {
 	case v.TextLen() > 0: // a number, or an array or object that is still JSON text
 		m.size += v.TextLen()
 	case v.Kind() == value.KindArray:
-		m.size += len("[]") + v.Len()
+		m.size += len("[]") + max(v.Len()-1, 0)
 		for _, item := range v.Items() {
 			if !m.addJSON(item) {
 				return false
 			}
 		}
 	case v.Kind() == value.KindObject:
-		m.size += len("{}")
+		m.size += len("{}") + max(v.Len()-1, 0)
 		for _, member := range v.Members() {
-			m.size += quotedLen(member.Name) + len(":,")
+			m.size += quotedLen(member.Name) + len(":")
 			if !m.addJSON(member.Value) {
 				return false
 			}
 		}
-	default:
+	case v.Kind() == value.KindBool && !v.Bool():
 		m.size += len("false")
+	default:
+		m.size += len("null") // or true
 	}
 	return m.size <= 2*m.checked || m.check()
 }
@@ -92,6 +94,16 @@ func (m textMeter) jsonFits(values ...value.Value) bool {
 	return m.check()
 }
 
+// JSONExceeds reports whether the JSON of a value is longer than limit, without encoding it. It is false up to 64 KiB.
+func JSONExceeds(v value.Value, limit int64) bool {
+	return !textMeter{c: &Context{Fits: func(bytes int) error {
+		if int64(bytes) > limit {
+			return &Error{Number: ErrorLimit}
+		}
+		return nil
+	}}}.jsonFits(v)
+}
+
 // toText converts as TO_STRING. If the JSON of an array or object does not fit in the memory limit, it ends the query and
 // returns the empty string.
 func toText(v value.Value, c *Context) string {
@@ -113,4 +125,30 @@ func mapText(v value.Value, f func(string) string, c *Context) value.Value {
 		return value.Null()
 	}
 	return value.String(out)
+}
+
+// memberBytes is what one member of an object holds, without its content. The object itself takes about as much.
+const memberBytes = 48
+
+// copyMeter measures the objects that a function copies. A copy expands what its source shares, so it can be far larger than
+// the memory of the arguments. It counts like a converted text: it must fit, and a caller that keeps it charges it.
+type copyMeter struct{ textMeter }
+
+// fits checks the size so far. Outside a query there is no memory limit, and only the maximum size of a value applies.
+func (m *copyMeter) fits() bool { return m.c == nil || m.c.Fits == nil || m.check() }
+
+// object returns an object of the sorted members, or null once the memory limit has ended the query.
+func (m *copyMeter) object(members []value.Member) value.Value {
+	if m.size += (1 + len(members)) * memberBytes; m.size > 2*m.checked && !m.fits() {
+		return value.Null()
+	}
+	return value.OwnMembers(members)
+}
+
+// finish checks the objects that were added since the last check. It returns the copy, or null if it does not fit.
+func (m *copyMeter) finish(copied value.Value) value.Value {
+	if copied.IsNull() || !m.fits() {
+		return value.Null()
+	}
+	return copied
 }

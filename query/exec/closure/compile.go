@@ -38,6 +38,8 @@ type Env struct {
 	Hold func(bytes int) error
 	// MemoryLimit is the query's limit in bytes, or 0 without a query. A high one allows larger values; see CheckSize.
 	MemoryLimit int64
+	// ErrMemory ends a query whose result row alone exceeds MemoryLimit. It is nil without a query.
+	ErrMemory error
 	// Inner is for whoever compiles subqueries within expressions.
 	Inner []any
 	// Task is for the same.
@@ -45,6 +47,7 @@ type Env struct {
 
 	bindBytes int // the size of the parameters, which a value may hold in addition to the limit
 	emitted   int // the size of the values that Emit has written for the current row
+	rowStart  int // the offset of that row in the text
 
 	stack   []value.Value // of arguments of calls
 	once    []value.Value // of expressions that are computed once

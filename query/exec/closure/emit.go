@@ -12,7 +12,7 @@ func (c *Compiler) Emit(x ast.Expr) (Emit, error) {
 		return nil, err
 	}
 	return func(e *Env, row []value.Value, dst []byte) []byte {
-		e.emitted = 0
+		e.emitted, e.rowStart = 0, len(dst)
 		return emit(e, row, dst)
 	}, nil
 }
@@ -35,7 +35,7 @@ func (c *Compiler) emit(x ast.Expr) (Emit, error) {
 	}
 	return func(e *Env, row []value.Value, dst []byte) []byte {
 		v := eval(e, row)
-		if e.emitted += v.Memory(); !e.CheckSize(e.emitted) {
+		if e.emitted += v.Memory(); !e.CheckSize(e.emitted) || int64(e.emitted) > e.MemoryLimit && !e.checkRow(len(dst)-e.rowStart, v) {
 			v = value.Null()
 		}
 		return value.AppendJSON(dst, v)

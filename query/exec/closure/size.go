@@ -29,6 +29,20 @@ func (e *Env) checkLargeSize(bytes int) bool {
 	return false
 }
 
+// checkRow reports whether a result row, of which some bytes are written, stays within the memory limit with the JSON of v.
+// If not, it ends the query. A row is charged only after it is encoded, and other memory may be released by then, so
+// the row is compared with the whole limit.
+func (e *Env) checkRow(written int, v value.Value) bool {
+	room := e.MemoryLimit - int64(written)
+	if e.ErrMemory == nil || room >= 0 && !fn.JSONExceeds(v, room) {
+		return true
+	}
+	if *e.Failed == nil {
+		*e.Failed = e.ErrMemory
+	}
+	return false
+}
+
 // checked returns the value, or null if it is too large, so that no caller walks it before it notices the error.
 func (e *Env) checked(v value.Value) value.Value {
 	if !e.CheckSize(v.Memory()) {
