@@ -281,6 +281,9 @@ func (t *Tx) write(d *writing, w *Write) (out TxWritten, err error) {
 	if !again && len(t.written) >= t.core.limits.Writes {
 		return out, failure(TooLarge, "the transaction writes more than %d documents: write them in parts", t.core.limits.Writes)
 	}
+	if err := checkExpandedDocument(d, t.core.limits.DocumentBytes); err != nil {
+		return out, err
+	}
 	record, err := t.record(d)
 	if err != nil {
 		return out, err

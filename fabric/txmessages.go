@@ -106,6 +106,9 @@ func (streamKind) writeTx(t *Tx, coll *schema.Collection, w Write) (TxWritten, e
 	if rev, _ := w.Document.Get("_rev"); t.Pending(rev.Str()) { // it was written by this transaction
 		w.Document = w.Document.Without("_rev")
 	}
+	if err := checkExpandedMessage(&w, t.core.limits.DocumentBytes); err != nil {
+		return TxWritten{}, err
+	}
 	m := codec.Message{Key: []byte(w.Key), Properties: depthProperties(w.Depth), Payload: value.AppendJSON(nil, w.Document), JSON: true}
 	if err := t.Publish(coll.Name, codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)); err != nil {
 		return TxWritten{}, err
