@@ -97,3 +97,26 @@ func TestNewIndexGoesBeforeARunningRebuild(t *testing.T) {
 		t.Error("the new index waited for the rebuild")
 	}
 }
+
+// The store does not tell an interrupted rebuild from an interrupted first build.
+func TestNewIndexGoesBeforeAnInterruptedRebuild(t *testing.T) {
+	t.Parallel()
+	for _, createdBeforeCrash := range []bool{false, true} {
+		r := withGeoIndex(t)
+		number := r.index("place").Number
+		r.rewriteVersions(4)
+		r.upkeepUntil(func() bool { return len(r.entriesOf(number)) < 600 })
+		if !createdBeforeCrash {
+			r.crash()
+		}
+		r.mustSchema(fabric.CreateIndex("c", kinds()[2], new(fabric.Index)))
+		if createdBeforeCrash {
+			r.crash()
+		}
+		r.upkeepUntil(func() bool { return r.index("words").Ready })
+		if r.index("place").Ready {
+			t.Errorf("created before the crash %v: the new index waited for the rebuild", createdBeforeCrash)
+		}
+		r.upkeepUntil(func() bool { return r.index("place").Ready })
+	}
+}
