@@ -317,8 +317,8 @@ func (s *sharedCommit) join() (*Prepared, error) {
 		return nil, err
 	}
 	if len(p.Body) > 0 {
-		// If this location is evicted before it replicates the entry, it later commits the writes again. The marker lets it treat
-		// them as independent, so that one refusal does not fail the others.
+		// If this location is evicted before it has replicated this entry, it commits the writes again later. The marker tells
+		// it to commit each document separately then. Otherwise one refused document would make the whole entry fail.
 		markShared(p)
 	}
 	s.addIdempotencyRecords(p)

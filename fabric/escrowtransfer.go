@@ -232,7 +232,7 @@ func (g *escrowTransfer) finish() error {
 		if len(d.ops) == 0 {
 			continue
 		}
-		// Encode the new record with placeholders for the commit's timestamp, which the sequencer fills in.
+		// The commit has no stamp yet. stamps lists the offsets in the record at which the sequencer will write it.
 		record, stamps := codec.AppendDocumentPending(nil, d.doc, d.collection.CRDT)
 		// Foreign keys can override a document's visibility: a removed document that is still referenced stays visible (retained), and
 		// one whose target is gone is hidden (orphaned). The new record keeps that override.

@@ -137,8 +137,10 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric to write a mark: an empty log entry that depends on all applied entries. A
-// commit in another fabric can then depend on all system writes seen here by naming that one entry; see Mark.
+// mark asks the machine that runs the system fabric to call Mark, which writes an empty log entry.
+//
+// A commit in another fabric must be applied after the system writes that this location has seen, but it can refer to only one
+// entry of the system fabric. It refers to the mark, because the mark depends on all those writes.
 //
 // That machine writes nothing if it has received only other marks since its last entry, and a freshly loaded core cannot know
 // whether that is so. The follower therefore does not wait to see a mark: after one successful request it asks again only when

@@ -269,7 +269,8 @@ func (c *claim) minTime() clock.Time {
 // lowerToFloors lowers v, a candidate for the stable vector, to what every member claims to have. It rounds each time down to
 // an entry of its log, and omits the logs of members that some author may not know yet.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
-	// Find the lowest floor in the members' latest usable claims, and lower each log that one of them lists as lagging.
+	// A claim says that its author has every log up to one time, the floor, except for the logs that it lists as lagging.
+	// Lower those logs to their listed times now. The lowest floor of all members limits every log in the next step.
 	floor, least := clock.MaxTime, clock.MaxTime
 	for _, o := range m.origins {
 		c := &o.said.counted

@@ -39,10 +39,11 @@ const (
 	exactIntegersVersion = 4
 )
 
-// snapshotMark is a flag bit that is set in the version of an index in a snapshot, the copy of a fabric that one location sends to
-// another. A receiver whose release has a version for each type of index clears the flag and maintains the entries. An older
-// receiver stores the flag as part of the version, and adds entries in its own format. The flag then makes it rebuild the index
-// after its upgrade.
+// snapshotMark makes an old release that receives an index in a snapshot rebuild that index after its upgrade.
+//
+// The sender sets this bit in the index's version, and a current receiver clears it. A release that knows no version above
+// lastSharedVersion stores the version with the bit, and then adds entries in its old format. After the upgrade, the bit makes
+// the version unknown, so the index with its mixed entries is rebuilt.
 const snapshotMark = 0x80
 
 // newerMark replaces snapshotMark for versions above exactIntegersVersion. Release 08d337b9 would clear snapshotMark from those
