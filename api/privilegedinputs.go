@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/selvedge-db/selvedge/compute/function"
@@ -104,7 +103,7 @@ func checkOutboxPublish(c *Call, name, stream string) error {
 // concurrent with it.
 
 // mayEditQuery refuses a change of a saved query that is a sink, unless the caller administers the fabric.
-func mayEditQuery(c *Call, name string) error {
+func mayEditQuery(c *Call, name string, now int64) error {
 	if c.RequireAdmin() == nil {
 		return nil
 	}
@@ -113,7 +112,7 @@ func mayEditQuery(c *Call, name string) error {
 		return AsError(err)
 	}
 	for i := range all {
-		if slices.Contains(all[i].Grant().Queries, name) { // the saved queries that its sinks run
+		if (pipelinerunner.Retirement{Fabric: c.Fabric, Now: now}).NeedsQuery(&all[i], name) {
 			return Fail(Forbidden, "a pipeline runs the saved query %s with all rights: to change it takes the right to admin the fabric %s", quote(name), quote(c.FabricName))
 		}
 	}

@@ -99,7 +99,7 @@ func (s *Service) ChangeQuery(ctx context.Context, c *Call, name, kind string, t
 	if err := language(kind); err != nil {
 		return QueryWorker{}, err
 	}
-	if err := mayEditQuery(c, name); err != nil {
+	if err := mayEditQuery(c, name, s.Now()); err != nil {
 		return QueryWorker{}, err
 	}
 	shelf := s.shelf(c)

@@ -76,8 +76,11 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if d.Locations, err = p.locationList(c, r.Locations); err != nil {
 		return Info{}, err
 	}
-	if previous != nil && r.Locations == nil {
-		d.Locations = previous.Locations
+	if previous != nil {
+		pipelinerunner.Retirement{Fabric: c.Fabric, Now: d.DeployedAt}.BeforeReplacing(previous, d.Text)
+		if r.Locations == nil {
+			d.Locations = previous.Locations
+		}
 	}
 	// The scope says whether the pipeline runs in the fabric itself or in its regions (geo-partitions).
 	d.Scope, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), &d, previous, plan)

@@ -95,8 +95,8 @@ func isObsoleteOutbox(s compute.SubscriptionID, all []Definition) bool {
 func (r *Runner) awaitStable(ctx context.Context) error {
 	f := r.cfg.Fabric
 	for seen := f.Seen(); !f.Core().Stable().Dominates(seen); {
-		if _, members := f.Membership(); len(members.Remaining())+len(members.Leaving()) == 1 {
-			break // there is no other location
+		if isAlone(f) {
+			break
 		}
 		if err := env.Sleep(ctx, r.cfg.Clock, stabilityCheckInterval); err != nil {
 			return err

@@ -50,29 +50,35 @@ func (r *pipelineRun) reportExpired(ctx context.Context) error {
 func (r *pipelineRun) expiredReport() (t fabric.Transaction, err error) {
 	d, v := &r.program.def, r.Fabric.View()
 	defer closeView(v)
-	id, count, err := outbox.CountExpired(v, stream.NewLog(r.Fabric, d.Name+OutboxSuffix, ""), d.outboxSubscription())
+	w, count, err := unreportedExpiries(r.Fabric, v, d)
 	if err != nil || count == 0 {
 		return t, err
 	}
-	w := fabric.NewWrite(fabric.Insert, reserved.PipelineStates, d.id+expiredSuffix,
+	out := Output{pipeline: d.Name, maxMessageBytes: r.program.maxMessageBytes}
+	out.addFault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
+		value.Member{Name: "expired", Value: value.Int(count)}, value.Member{Name: "location", Value: value.String(r.Location)})
+	return fabric.Transaction{Writes: []fabric.Write{w}, Messages: out.Messages()}, nil
+}
+
+// unreportedExpiries counts the unsent rows that have expired since the last report. The write marks them as reported.
+func unreportedExpiries(f *fabric.Fabric, v *fabric.View, d *Definition) (w fabric.Write, count int64, err error) {
+	id, count, err := outbox.CountExpired(v, stream.NewLog(f, d.Name+OutboxSuffix, ""), d.outboxSubscription())
+	if err != nil || count == 0 {
+		return w, 0, err
+	}
+	w = fabric.NewWrite(fabric.Insert, reserved.PipelineStates, d.id+expiredSuffix,
 		value.Object(value.Member{Name: "count", Value: value.Int(count)}, value.Member{Name: "subscription", Value: value.String(id)}))
 	if _, exists := v.Collection(w.Collection); exists {
 		stored, found, err := v.Get(w.Collection, w.Key)
 		if err != nil {
-			return t, err
+			return w, 0, err
 		}
 		if found {
 			w.Op, w.IfRev = fabric.Replace, stored.Rev()
 			count -= reportedCount(value.Lazy(stored.Text), id)
 		}
 	}
-	if count <= 0 {
-		return t, nil
-	}
-	out := Output{pipeline: d.Name, maxMessageBytes: r.program.maxMessageBytes}
-	out.addFault(0, "rows have expired before they reached their sinks: to outlast longer outages, raise the retention of the stream "+d.Name+OutboxSuffix,
-		value.Member{Name: "expired", Value: value.Int(count)}, value.Member{Name: "location", Value: value.String(r.Location)})
-	return fabric.Transaction{Writes: []fabric.Write{w}, Messages: out.Messages()}, nil
+	return w, max(count, 0), nil
 }
 
 // reportedCount returns the stored count, unless it is that of an earlier subscription.

@@ -13,9 +13,6 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 	"github.com/selvedge-db/selvedge/compute/pipeline/flow"
 	"github.com/selvedge-db/selvedge/compute/requests"
-	"github.com/selvedge-db/selvedge/fabric"
-	"github.com/selvedge-db/selvedge/internal/env"
-	"github.com/selvedge-db/selvedge/value"
 )
 
 // Sinks of the types http and query-worker use a transactional outbox: their rows are published to the pipeline's outbox
@@ -27,14 +24,6 @@ const (
 	querySinkPrefix = "query/"
 	secretPrefix    = "secret/"
 )
-
-// retireInterval is how often a pipeline checks whether the sinks that a deployment removed have received all their rows. It
-// also gives other locations time to learn of the new program.
-const retireInterval = time.Minute
-
-// maxRetireLag is how far the commits of other locations may lag when a location retires former sinks. That write overrides any
-// earlier deployment or drop that the location has not received. An idle fabric reports its progress only every few seconds.
-const maxRetireLag = 20 * time.Second
 
 // outboxSinks lists the hosts that a program sends requests to, the secrets that sign them, and the saved queries that it runs.
 func outboxSinks(plan *flow.Plan) (sinks []string) {
@@ -139,34 +128,4 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
 		r.Log.Warn("the outbox sender of a pipeline failed and will retry", "pipeline", d.Name, "error", err)
 	})
-}
-
-// retireFormerSinks removes the former sinks from the definition once the outbox is empty. That change restarts the pipeline at all locations.
-func (r *pipelineRun) retireFormerSinks(ctx context.Context) {
-	d := &r.program.def
-	if d.Scope.Regional() {
-		return // the pipeline runs in several regions (child fabrics), and others may still have unsent rows
-	}
-	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
-		// The commits of all locations have arrived up to completeUntil. It stands still in an idle fabric with one location, where none can be missing.
-		completeUntil := r.Fabric.Streams().PublishedUpto(0).Millis()
-		if completeUntil < max(d.DeployedAt+retireInterval.Milliseconds(), r.Clock.WallMs()-maxRetireLag.Milliseconds()) && !r.Fabric.IdleAlone() {
-			continue
-		}
-		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
-		// reportExpired first publishes a dead letter if rows have expired unsent.
-		if err != nil || backlog > 0 || r.reportExpired(ctx) != nil {
-			continue
-		}
-		stored, revision, err := FindRevision(r.Fabric, d.Name)
-		if err != nil || stored == nil || *stored != *d {
-			continue // the former sinks of a later deployment may still get rows
-		}
-		// "sends" is the stored name of formerSinks.
-		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
-		change.IfRev = revision
-		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
-			return
-		}
-	}
 }

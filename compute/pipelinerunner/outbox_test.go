@@ -28,7 +28,7 @@ func TestStaleRunKeepsFormerSinksOfNewDefinition(t *testing.T) {
 		}
 		f.SetWatermark(clock.TimeOf(time.Now().UnixMilli()))
 		r := pipelineRun{Config: &Config{Env: compute.Env{Fabric: f, DB: failingBacklog{}, Clock: env.RealClock()}}, program: newProgram(t, &running)}
-		go r.retireFormerSinks(t.Context())
+		go r.retireWhileAlone(t.Context())
 		time.Sleep(retireInterval + time.Second)
 		if got, err := Find(f, "p"); err != nil || *got != next {
 			t.Errorf("got %+v, %v; want %+v", got, err, next)

@@ -90,8 +90,8 @@ func (r *pipelineRun) loop(ctx context.Context, step func(context.Context) (time
 	}
 	if r.program.def.HasOutbox() {
 		background.Go(func() { r.sendOutbox(ctx) })
-		background.Go(func() { r.watchExpired(ctx) })      // reports calls that retention deleted before they were sent
-		background.Go(func() { r.retireFormerSinks(ctx) }) // forgets removed sinks once the outbox is empty
+		background.Go(func() { r.watchExpired(ctx) })     // reports calls that retention deleted before they were sent
+		background.Go(func() { r.retireWhileAlone(ctx) }) // forgets removed sinks once the outbox is empty
 	}
 	timer := r.Clock.Timer(0)
 	defer timer.Stop()

@@ -164,26 +164,56 @@ func TestFormerSinksAreRetired(t *testing.T) {
 	})
 }
 
-// A location that is cut off must not retire former sinks. Its write would override a drop or a deployment that it has not received.
-func TestFormerSinksAreNotRetiredDuringACut(t *testing.T) {
+// A cut can begin at any moment, so with several locations a background write could override a drop or a deployment that it has not
+// received. Only the deployment of another program retires former sinks there, and only once they have all their rows.
+func TestOnlyDeploymentsRetireFormerSinksAmongSeveralLocations(t *testing.T) {
 	t.Parallel()
 	atLocation(t, func(l *location) {
-		wantOutbox := func(want bool, when string) {
+		program := `CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`
+		definition := func() (*pipelinerunner.Definition, string) {
+			d, revision, err := pipelinerunner.FindRevision(l.fabric, "p")
+			l.check(err)
+			return d, revision
+		}
+		needsQuery := func(d *pipelinerunner.Definition) bool {
+			return pipelinerunner.Retirement{Fabric: l.fabric, Now: time.Now().UnixMilli()}.NeedsQuery(d, "add")
+		}
+		deploy := func(suffix string, keepsSink bool, when string) {
 			l.t.Helper()
-			if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() != want {
-				l.t.Errorf("%s the definition is %+v, %v; want former sinks: %t", when, d, err, want)
+			program += suffix
+			l.deploy(program)
+			if d, _ := definition(); d.HasOutbox() != keepsSink || needsQuery(d) != keepsSink {
+				l.t.Fatalf("after a deployment %s the definition is %+v; want former sinks: %t", when, d, keepsSink)
 			}
 		}
+		l.createStream("done")
+		l.saveQuery("add", `INSERT {v: @v} INTO done`)
 		l.deploy(querySink)
 		l.stop()
-		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		l.publish("p"+pipelinerunner.OutboxSuffix, `{"worker":"add","parameters":{"v":"a"}}`)
+		deploy("", true, "that removes the sink")
 		l.check(l.fabric.AppendMember(l.t.Context(), member.Change{Kind: member.Join, Origin: 2, Name: "syd", Address: "syd:1"}))
-		l.advance(2 * time.Minute) // all locations have the deployment
+		l.advance(70 * time.Second)
+		deploy(" ", true, "with a queued row")
+
+		_, before := definition()
 		l.start()
-		l.check(env.Sleep(l.t.Context(), env.RealClock(), 5*time.Minute)) // the watermark stands still, as in a cut
-		wantOutbox(true, "during the cut")
-		l.advance(2 * time.Minute)
-		wantOutbox(false, "after the cut")
+		l.advance(130 * time.Second) // two checks of the run
+		l.wantMessages("done", `{"v":"a"}`)
+		if d, after := definition(); after != before || l.outboxSubscriptions() != 1 || needsQuery(d) {
+			l.t.Fatalf("want the same definition and subscription, and an unused saved query: %+v", d)
+		}
+		deploy("", true, "of the same program")
+		l.advance(70 * time.Second)
+		l.check(env.Sleep(l.t.Context(), env.RealClock(), 30*time.Second)) // the watermark stands still, as in a cut
+		deploy(" ", true, "during a cut")
+		l.advance(70 * time.Second)
+		deploy(" ", false, "after the cut")
+		l.advance(10 * time.Second)
+		if l.outboxSubscriptions() != 0 {
+			l.t.Error("the outbox still has a subscription")
+		}
+		l.wantMessages("done", `{"v":"a"}`)
 	})
 }
 

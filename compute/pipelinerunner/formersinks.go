@@ -1,0 +1,126 @@
+package pipelinerunner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/stream"
+	"github.com/selvedge-db/selvedge/stream/partition"
+	"github.com/selvedge-db/selvedge/value"
+)
+
+// A former sink is one that a deployment has removed. The definition lists it, so that it still gets its rows from the outbox (the
+// stream of pending sink calls). Retiring it changes the definition, and can remove the outbox's subscription. Either could override
+// a drop or a deployment that another location has accepted and this one has not received. So background work retires sinks only in
+// a fabric with one location. In other fabrics the next deployment of another program does it, which changes the definition anyway.
+
+// retireInterval is how often a pipeline checks whether its former sinks have received all their rows. It also gives the old
+// program time to stop at all locations.
+const retireInterval = time.Minute
+
+// maxRetireLag is how far the commits of other locations may lag when a location concludes that the outbox is empty. An idle fabric
+// reports its progress only every few seconds.
+const maxRetireLag = 20 * time.Second
+
+// Retirement decides whether the former sinks of a fabric's pipelines are still needed at a point in time.
+type Retirement struct {
+	Fabric *fabric.Fabric
+	Now    int64 // Unix milliseconds
+}
+
+// BeforeReplacing forgets the former sinks of a definition that the program next is about to replace, if they have received all
+// their rows. It stores nothing.
+func (r Retirement) BeforeReplacing(d *Definition, next string) {
+	// Definitions merge by field. If the text stayed, the empty list could end up beside the text of a concurrent deployment that needs it.
+	if next != d.Text && r.drained(d) {
+		d.formerSinks = ""
+	}
+}
+
+// NeedsQuery reports whether a saved query is a sink of a pipeline, or a former sink that may still get rows.
+func (r Retirement) NeedsQuery(d *Definition, name string) bool {
+	if slices.Contains(splitList(d.formerSinks), querySinkPrefix+name) && !r.drained(d) {
+		return true
+	}
+	current := Definition{Text: d.Text}
+	return slices.Contains(current.Grant().Queries, name)
+}
+
+// rowsArrived reports whether this location has all rows that the earlier programs have queued.
+func (r Retirement) rowsArrived(d *Definition) bool {
+	f, now := r.Fabric, r.Now
+	stopped := d.DeployedAt + retireInterval.Milliseconds()
+	if d.formerSinks == "" || d.Scope.Regional() || now < stopped { // each region (child fabric) has its own outbox
+		return false
+	}
+	// The commits of all locations have arrived up to completeUntil. It stands still in an idle fabric with one location, where none can be missing.
+	completeUntil := f.Streams().PublishedUpto(0).Millis()
+	return completeUntil >= max(stopped, now-maxRetireLag.Milliseconds()) || f.IdleAlone()
+}
+
+// drained reports whether the former sinks can get no more rows. It is false after an error, because keeping them loses nothing.
+func (r Retirement) drained(d *Definition) bool {
+	if !r.rowsArrived(d) {
+		return false
+	}
+	f := r.Fabric
+	v := f.View()
+	defer closeView(v)
+	stored, found, err := v.Get(Collection, d.Name)
+	if err != nil || !found || !isAlone(f) && !f.Core().Stable().Covers(stored.Stamp) {
+		return false // a location that lacks the definition still runs an earlier program
+	}
+	log := stream.NewLog(f, d.Name+OutboxSuffix, "")
+	coll, exists := v.Collection(log.Name)
+	if !exists {
+		return true
+	}
+	subscription, err := partition.Lookup(log, d.outboxSubscription())
+	if err != nil || subscription == nil {
+		return false
+	}
+	backlogs, err := subscription.Backlogs(v, coll, subscription.Partitions())
+	if err != nil || slices.ContainsFunc(backlogs, func(n int64) bool { return n > 0 }) {
+		return false
+	}
+	_, unreported, err := unreportedExpiries(f, v, d) // only a pipeline with an outbox reports them
+	return err == nil && unreported == 0
+}
+
+// isAlone reports whether no other location can commit to a fabric.
+func isAlone(f *fabric.Fabric) bool {
+	_, members := f.Membership()
+	return len(members.Remaining())+len(members.Leaving()) == 1
+}
+
+// retireWhileAlone removes the former sinks from the stored definition once the outbox is empty, if the fabric has no other location.
+// That change restarts the pipeline.
+func (r *pipelineRun) retireWhileAlone(ctx context.Context) {
+	d := &r.program.def
+	for d.formerSinks != "" && env.Sleep(ctx, r.Clock, retireInterval) == nil {
+		if !isAlone(r.Fabric) || !(Retirement{r.Fabric, r.Clock.WallMs()}).rowsArrived(d) {
+			continue
+		}
+		backlog, err := r.DB.Backlog(ctx, d.Name+OutboxSuffix, d.outboxSubscription())
+		// reportExpired first publishes a dead letter if rows have expired unsent.
+		if err != nil || backlog > 0 || r.reportExpired(ctx) != nil {
+			continue
+		}
+		stored, revision, err := FindRevision(r.Fabric, d.Name)
+		if err != nil || stored == nil || *stored != *d {
+			continue // the former sinks of a later deployment may still get rows
+		}
+		if !isAlone(r.Fabric) {
+			continue // a location has joined since the first check
+		}
+		// "sends" is the stored name of formerSinks.
+		change := fabric.NewWrite(fabric.Update, Collection, d.Name, value.Object(value.Member{Name: "sends", Value: value.String("")}))
+		change.IfRev = revision
+		if _, err := r.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}}); err == nil {
+			return
+		}
+	}
+}
