@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -265,6 +266,7 @@ func trusting(file string) (*http.Client, error) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", file)
 	}
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true}
+	transport.IdleConnTimeout = 5 * time.Second // a location closes a connection that sends no request in its first ten seconds
 	return &http.Client{Transport: transport}, nil
 }
 
