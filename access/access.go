@@ -107,9 +107,9 @@ type Config struct {
 	Home string
 	// Operations are those of the public interface, each with the operations that a role denies by naming it.
 	Operations map[string][]string
-	// FabricCreations identifies the fabric that has a name now, with one id for each location that created it. The result is empty
-	// if there is none, and never has an id of an earlier fabric. It must depend only on the directory in System. It may be nil.
-	FabricCreations func(tenant, name string) []string
+	// FabricCreations identifies the fabric that has a name now, with one id for each location that created it. No earlier fabric had
+	// one of these ids. listed is true for a dropped fabric too. The result must depend only on the directory in System. It may be nil.
+	FabricCreations func(tenant, name string) (creations []string, listed bool, err error)
 	// CheapHashes makes new password hashes at the lowest cost that Argon2 has. It is for tests that create many users.
 	CheapHashes bool
 }
@@ -181,10 +181,14 @@ func (a *Access) invalidate(r *changelog.Record) {
 
 // dropChanged drops the entries that a record changes, and reports false if they are too many.
 func (a *Access) dropChanged(r *changelog.Record) bool {
+	if changesFabrics(r) {
+		a.cache.drop(reserved.Fabrics, Default)
+		a.alarm.set()
+	}
 	drops := 0
 	for i := range r.Transactions {
 		for k := range r.Transactions[i].Changes {
-			if c := &r.Transactions[i].Changes[k]; Reserved(c.Name) || c.Name == reserved.Fabrics && !isRegionListing(c.Key) {
+			if c := &r.Transactions[i].Changes[k]; Reserved(c.Name) {
 				if drops++; drops > maxSingleDrops {
 					return false
 				}

@@ -54,7 +54,7 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	}
 	for fabric, roles := range g.Roles {
 		for _, name := range roles {
-			if _, err := a.Role(g.Tenant, fabric, name); err != nil {
+			if _, err := a.Role(g.Tenant, fabric, name); err != nil && !errors.Is(err, errStaleRole) { // a stale role closes only its own fabric
 				return "", Identity{}, fmt.Errorf("the role %s of the fabric %s, to which a group is mapped: %w", name, fabric, err)
 			}
 		}
@@ -165,13 +165,23 @@ func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) e
 	if g.Roles == nil {
 		return nil
 	}
+	holder := Holder{Tenant: g.Tenant, Name: g.Name}
+	for _, fabric := range slices.Sorted(maps.Keys(g.Roles)) { // the provider's word repairs a stale holder, as an administrator's does
+		stale, err := a.fabrics.isStale(g.Tenant, fabric, current.markers)
+		if stale {
+			err = a.assign(ctx, holder, fabric, append([]string{}, g.Roles[fabric]...), nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	merged := maps.Clone(current.roles)
 	if merged == nil {
 		merged = map[string][]string{}
 	}
 	maps.Copy(merged, g.Roles)
 	if current.roles == nil || !maps.EqualFunc(merged, current.roles, slices.Equal) {
-		if err := a.patchHolder(ctx, Holder{Tenant: g.Tenant, Name: g.Name}, field(rolesMember, rolesValue(g.Roles))); err != nil {
+		if err := a.patchHolder(ctx, holder, field(rolesMember, rolesValue(g.Roles))); err != nil {
 			return err
 		}
 	}

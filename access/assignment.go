@@ -39,7 +39,11 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 	}
 	roles := map[string][]string{}
 	for fabricName, names := range as.Roles {
-		out = append(out, a.fabrics.current(h.Tenant, fabricName).newMarker(true, 0)...)
+		target, err := a.fabrics.current(h.Tenant, fabricName)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, target.newMarker()...)
 		roles[fabricName] = []string{}
 		for _, name := range names {
 			if _, err := a.Role(h.Tenant, fabricName, name); err != nil {

@@ -19,6 +19,7 @@
 //	grants      {FABRIC: {"database": LEVEL, "collection/NAME": LEVEL, "stream/NAME": LEVEL, "restql/NAME": LEVEL}}
 //	attributes  {NAME: VALUE}, for the conditions of roles and for queries
 //	billing     LEVEL; it limits nothing here
+//	assigned:…  {fabric, creations}, also in roles: the fabric that a write was meant for; see lateassignments.go
 //
 // A level is "rw", "ro", "wo" (streams alone) or "none"; "*" in place of a name is for all that have no level of their own.
 //
@@ -50,6 +51,8 @@
 //   - An API key does not work for a later user of the same name, unless an older version created the key or both users.
 //   - A user is inactive once it has received a change of credentials or permissions for an earlier user of the same name, or if it was
 //     created for an earlier tenant of the same name, unless an older version made that write, or created both users or tenants.
+//   - Roles and grants that were written for a dropped fabric give no access to a later one of that name, once all locations have
+//     feature.AssignmentMarkers.
 //   - A ticket is redeemed within TicketLife for the purpose that it names, and is no credential for anything else. What
 //     was redeemed ends with the credential that the ticket was made with.
 //   - A location gives no e-mail address to two users, of whatever tenants.

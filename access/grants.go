@@ -212,12 +212,7 @@ func (b *rolebook) SetGrant(ctx context.Context, h Holder, s Subject, l Level) e
 	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
-	target := b.fabrics.current(h.Tenant, s.Fabric)
-	stored, err := b.findPrivileges(h)
-	if err != nil {
-		return err
-	}
-	return b.patchHolder(ctx, h, target.assignmentPatch(stored, nil, map[string]Level{s.resource(): l})...)
+	return b.assign(ctx, h, s.Fabric, nil, map[string]Level{s.resource(): l})
 }
 
 // levelsPatch returns the patch that stores the levels of one fabric. An empty level removes its member.

@@ -158,10 +158,10 @@ func (b *rolebook) RolesOf(h Holder, fabric string) (roles []string, set bool, e
 	if err != nil {
 		return nil, false, err
 	}
-	if !b.fabrics.current(h.Tenant, fabric).isStale(stored) {
-		roles = slices.Clone(stored.roles[fabric])
+	if stale, err := b.fabrics.isStale(h.Tenant, fabric, stored.markers); stale || err != nil {
+		return nil, stored.roles != nil, err
 	}
-	return roles, stored.roles != nil, nil
+	return slices.Clone(stored.roles[fabric]), stored.roles != nil, nil
 }
 
 // SetRoles replaces a holder's roles in a fabric. From then on the holder has only its roles
@@ -173,7 +173,7 @@ func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, ro
 	if err := b.system.Require(ctx, feature.Roles); err != nil {
 		return err
 	}
-	target, distinct := b.fabrics.current(h.Tenant, fabricName), []string{}
+	distinct := []string{}
 	for _, name := range roles {
 		if slices.Contains(distinct, name) {
 			continue
@@ -183,11 +183,7 @@ func (b *rolebook) SetRoles(ctx context.Context, h Holder, fabricName string, ro
 		}
 		distinct = append(distinct, name)
 	}
-	stored, err := b.findPrivileges(h)
-	if err != nil {
-		return err
-	}
-	return b.patchHolder(ctx, h, target.assignmentPatch(stored, distinct, nil)...)
+	return b.assign(ctx, h, fabricName, distinct, nil)
 }
 
 func field(name string, v value.Value) value.Member { return value.Member{Name: name, Value: v} }

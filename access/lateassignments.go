@@ -1,11 +1,16 @@
 package access
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/selvedge-db/selvedge/clock"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/fabric/changelog"
+	"github.com/selvedge-db/selvedge/fabric/reserved"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/region"
 	"github.com/selvedge-db/selvedge/value"
@@ -24,12 +29,16 @@ const markerPrefix = "assigned:"
 
 // fabricMarker is one marker in the document of a holder or role.
 type fabricMarker struct {
-	member    string // its name in the document
-	creations []string
-	// hasRoles and grantCount tell what the holder had in the fabric after the write.
-	hasRoles   bool
-	grantCount int
+	member    string   // its name in the document
+	creations []string // empty if the write was made after the drop
+	// origin and droppedAt are set only in a tombstone: the marker that a drop leaves where it has removed roles or grants. Those
+	// removals can arrive late as well, and lift a restriction in the new fabric.
+	origin    clock.Origin
+	droppedAt int64 // Unix milliseconds
 }
+
+// tombstoneMargin is the time that a drop may need to commit its tombstones.
+const tombstoneMargin = time.Minute
 
 // fabricMarkersOf returns the markers in a document by fabric.
 func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
@@ -38,8 +47,9 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 		if strings.HasPrefix(m.Name, markerPrefix) {
 			name := text(m.Value, "fabric")
 			creations, _ := m.Value.Get(creationsMember)
-			grants, _ := m.Value.Get(grantsMember)
-			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), flag(m.Value, rolesMember), int(grants.Float64())})
+			origin, _ := m.Value.Get("origin")
+			droppedAt, _ := m.Value.Get("droppedAt")
+			markers[name] = append(markers[name], fabricMarker{m.Name, stringList(creations), clock.Origin(origin.Float64()), int64(droppedAt.Float64())})
 		}
 	}
 	return markers
@@ -57,64 +67,98 @@ func markerRemovals(markers []fabricMarker) (patch []value.Member) {
 type fabricDirectory struct {
 	system *fabric.Fabric
 	random random
-	lookup func(tenant, name string) []string // Config.FabricCreations
+	lookup func(tenant, name string) (creations []string, listed bool, err error) // Config.FabricCreations
 }
 
-// current returns the fabric that has a name now.
-func (d fabricDirectory) current(tenant, name string) currentFabric {
-	f := currentFabric{directory: d, name: name}
-	if d.lookup != nil {
-		f.creations = d.lookup(tenant, name)
+// changesFabrics reports whether a group of commits has changed the directory entry of a fabric. It ignores regions, which have the
+// roles of their parent.
+func changesFabrics(r *changelog.Record) bool {
+	for i := range r.Transactions {
+		for k := range r.Transactions[i].Changes {
+			if c := &r.Transactions[i].Changes[k]; c.Name == reserved.Fabrics {
+				_, name, _ := strings.Cut(c.Key, ":") // after the tenant, which may contain dots
+				if _, regionName := region.SplitFabric(name); regionName == "" {
+					return true
+				}
+			}
+		}
 	}
-	return f
+	return false
 }
 
-// isRegionListing reports whether a key of the directory, TENANT:FABRIC:…, belongs to a region. Regions have the roles of their parent.
-func isRegionListing(key string) bool {
-	_, rest, _ := strings.Cut(key, ":")
-	_, name := region.SplitFabric(rest)
-	return name != ""
+// current looks up the fabric that has a name now.
+func (d fabricDirectory) current(tenant, name string) (f currentFabric, err error) {
+	f = currentFabric{directory: d, name: name}
+	if d.lookup != nil {
+		f.creations, f.listed, err = d.lookup(tenant, name)
+	}
+	return f, err
+}
+
+// isStale reports whether a document with these markers has received a write for an earlier fabric of the name.
+func (d fabricDirectory) isStale(tenant, name string, markers map[string][]fabricMarker) (bool, error) {
+	if len(markers[name]) == 0 {
+		return false, nil
+	}
+	f, err := d.current(tenant, name)
+	return f.isStale(markers), err
+}
+
+// marker returns a new marker. It returns none while an older location would leave it behind when it recreates the fabric.
+func (d fabricDirectory) marker(name string, members ...value.Member) []value.Member {
+	if feature.Lacks(d.system.FeatureLevel(), feature.AssignmentMarkers) {
+		return nil
+	}
+	return []value.Member{field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))}
+}
+
+// tombstonePatch returns the members that give a holder the tombstone of a fabric. They also remove tombstones that every location
+// has received, unless their name has been reused: from then on, a creation of that name sees the drop whole.
+func (d fabricDirectory) tombstonePatch(tenant, name string, held *privileges) (patch []value.Member, err error) {
+	self, members := d.system.Membership()
+	alone, stable := len(members.Remaining())+len(members.Leaving()) == 1, d.system.Core().Stable()
+	mayBeNeeded := func(m fabricMarker) bool {
+		return m.origin == 0 || !alone && stable.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
+	}
+	for _, other := range slices.Sorted(maps.Keys(held.markers)) {
+		if other == name || slices.ContainsFunc(held.markers[other], mayBeNeeded) {
+			continue
+		}
+		stale, err := d.isStale(tenant, other, held.markers)
+		if err != nil {
+			return nil, err
+		}
+		if !stale {
+			patch = append(patch, markerRemovals(held.markers[other])...)
+		}
+	}
+	if alone {
+		return patch, nil
+	}
+	droppedAt := d.system.Seen().At(self).Millis() // the drop has just been committed here
+	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt)))...), nil
 }
 
 // currentFabric is the result of one lookup, so that the check and the new marker of a write refer to the same fabric.
 type currentFabric struct {
 	directory fabricDirectory
 	name      string
-	creations []string // empty if no fabric has the name
+	listed    bool     // a fabric has or had the name
+	creations []string // empty if no fabric has it now
 }
 
-// newMarker returns the marker of a write. It returns none if the fabric does not exist yet, or if an older location would leave
-// the marker behind when it drops the fabric.
-func (f currentFabric) newMarker(hasRoles bool, grantCount int) []value.Member {
-	if len(f.creations) == 0 || feature.Lacks(f.directory.system.FeatureLevel(), feature.AssignmentMarkers) {
+// newMarker returns the marker of a write. A write for a name that was never used gets none, and applies to its first fabric.
+func (f currentFabric) newMarker() []value.Member {
+	if !f.listed {
 		return nil
 	}
-	return []value.Member{field(markerPrefix+f.directory.random.text(creationIDBytes), value.Object(
-		field("fabric", value.String(f.name)), field(creationsMember, stringArray(f.creations)),
-		field(rolesMember, value.Bool(hasRoles)), field(grantsMember, value.Int(int64(grantCount)))))}
+	return f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))
 }
 
-// anyForeign reports whether one of the markers is meant for an earlier fabric of the name.
-func (f currentFabric) anyForeign(markers []fabricMarker) bool {
+func (f currentFabric) isStale(markers map[string][]fabricMarker) bool {
 	isCurrent := func(id string) bool { return slices.Contains(f.creations, id) }
-	return len(f.creations) > 0 && slices.ContainsFunc(markers, func(m fabricMarker) bool { return !slices.ContainsFunc(m.creations, isCurrent) })
-}
-
-// isStaleRole reports whether a role's document has received a write for an earlier fabric.
-func (f currentFabric) isStaleRole(doc value.Value) bool {
-	return f.anyForeign(fabricMarkersOf(doc)[f.name])
-}
-
-// isStale reports whether a holder's roles and grants in the fabric have received a write for an earlier one.
-func (f currentFabric) isStale(held *privileges) bool {
-	markers := held.markers[f.name]
-	if f.anyForeign(markers) {
-		return true
-	}
-	// A late drop of the earlier fabric leaves no marker, but it can remove a restriction in this one. With several markers, a
-	// concurrent revocation explains the loss as well.
-	_, hasRoles := held.roles[f.name]
-	return len(markers) == 1 && held.limited() && (markers[0].hasRoles && !hasRoles || len(held.grants[f.name]) < markers[0].grantCount)
+	isForeign := func(m fabricMarker) bool { return !slices.ContainsFunc(m.creations, isCurrent) }
+	return len(f.creations) > 0 && slices.ContainsFunc(markers[f.name], isForeign)
 }
 
 // assignmentPatch returns the patch that sets a holder's roles in the fabric, unless roles is nil, and its levels there by resource.
@@ -123,40 +167,49 @@ func (f currentFabric) isStale(held *privileges) bool {
 // A stale holder is shown as having no roles and the level none. The patch stores that state first, so that the holder gains only
 // what the administrator assigns now.
 func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels map[string]Level) []value.Member {
-	_, hasRoles := held.roles[f.name]
 	changes := map[string]Level{}
-	if f.isStale(held) {
-		if roles == nil && hasRoles {
+	if f.isStale(held.markers) {
+		if _, hasRoles := held.roles[f.name]; hasRoles && roles == nil {
 			roles = []string{}
 		}
 		for resource := range held.grants[f.name] {
 			changes[resource] = ""
 		}
-		if len(held.grants) > 0 || countGrants(levels) > 0 {
+		grants := slices.ContainsFunc(slices.Collect(maps.Values(levels)), func(l Level) bool { return l != "" })
+		if grants || len(held.grants) > 0 {
 			changes[""] = NoAccess
 		}
 	}
 	maps.Copy(changes, levels)
 
-	patch := markerRemovals(held.markers[f.name])
+	patch := append(markerRemovals(held.markers[f.name]), f.newMarker()...)
 	if roles != nil {
 		patch = append(patch, field(rolesMember, rolesValue(map[string][]string{f.name: roles})))
 	}
 	if len(changes) > 0 {
 		patch = append(patch, field(grantsMember, value.Object(field(f.name, levelsPatch(changes)))))
 	}
-	remaining := map[string]Level{}
-	maps.Copy(remaining, held.grants[f.name])
-	maps.Copy(remaining, changes)
-	return append(patch, f.newMarker(hasRoles || roles != nil, countGrants(remaining))...)
+	return patch
 }
 
-// countGrants counts the levels that are not revocations.
-func countGrants(levels map[string]Level) (n int) {
-	for _, l := range levels {
-		if l != "" {
-			n++
-		}
+// assign changes the roles and levels of a holder in one fabric; see assignmentPatch.
+func (b *rolebook) assign(ctx context.Context, h Holder, fabricName string, roles []string, levels map[string]Level) error {
+	target, err := b.fabrics.current(h.Tenant, fabricName)
+	if err != nil {
+		return err
 	}
-	return n
+	held, err := b.findPrivileges(h)
+	if err != nil {
+		return err
+	}
+	return b.patchHolder(ctx, h, target.assignmentPatch(held, roles, levels)...)
+}
+
+// StaleIn reports whether a holder has no access to a fabric because it has received a write for an earlier one of that name.
+func (b *rolebook) StaleIn(h Holder, fabricName string) (bool, error) {
+	held, err := b.findPrivileges(h)
+	if err != nil {
+		return false, err
+	}
+	return b.fabrics.isStale(h.Tenant, fabricName, held.markers)
 }

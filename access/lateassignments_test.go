@@ -3,22 +3,24 @@ package access
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/fabric/reserved"
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
 // withDirectory lets a location look up fabrics in a simplified directory, which listShop writes.
-func withDirectory(t *testing.T, a *Access) *Access {
-	a.fabrics.lookup = func(tenant, name string) []string {
-		doc, _, err := a.read(reserved.Fabrics, tenant+":"+name)
-		noError(t, err)
+func withDirectory(a *Access) *Access {
+	a.fabrics.lookup = func(tenant, name string) ([]string, bool, error) {
+		doc, listed, err := a.read(reserved.Fabrics, tenant+":"+name)
 		creations, _ := doc.Get("creations")
-		return stringList(creations)
+		return stringList(creations), listed, err
 	}
 	return a
 }
@@ -33,15 +35,22 @@ func listShop(t *testing.T, a *Access, creations ...string) {
 
 // cutShop returns two locations that have the user ann and the fabric shop, and no link.
 func cutShop(t *testing.T, beforeCut func(*Access)) (a, b *Access) {
-	a = withDirectory(t, openWithUsers(t, "ann"))
+	a = withDirectory(openWithUsers(t, "ann"))
 	listShop(t, a, "first")
 	beforeCut(a)
-	return a, withDirectory(t, partitionedReplica(t, a))
+	return a, withDirectory(partitionedReplica(t, a))
+}
+
+func dropShop(t *testing.T, a *Access) {
+	t.Helper()
+	listShop(t, a)
+	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
 }
 
 func recreateShop(t *testing.T, a *Access) {
 	t.Helper()
-	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
+	dropShop(t, a)
+	noError(t, a.ForgetFabricWhile(t.Context(), "t", "shop", func() bool { return true }))
 	listShop(t, a, "second")
 }
 
@@ -97,14 +106,10 @@ func TestLateAssignmentDoesNotOpenANewFabric(t *testing.T) {
 				noError(t, c.late(b))
 				if !lateWins {
 					writeAfter(t, b, a)
-					noError(t, a.ForgetFabric(ctx, "t", "shop"))
+					recreateShop(t, a)
 					noError(t, c.assign(a))
 				}
 				heal(t, a, b)
-				if name == "second drop" && !lateWins { // nothing of the late write is left
-					expectOrders(t, annHolder, "shop", ReadOnly, a, b)
-					return
-				}
 				expectOrders(t, annHolder, "shop", NoAccess, a, b)
 				expectOrders(t, annHolder, "other", ReadOnly, a, b)
 				if roles, _, err := a.RolesOf(annHolder, "shop"); len(roles) > 0 || err != nil {
@@ -162,6 +167,10 @@ func TestLateRoleDoesNotApplyInANewFabric(t *testing.T) {
 	if _, err := a.Role("t", "shop", "clerk"); !errors.Is(err, ErrRoleNotFound) || slices.ContainsFunc(roles, func(r Role) bool { return r.Name == "clerk" }) {
 		t.Errorf("the role is shown: %v, %v", roles, err)
 	}
+	guest := Guest{Tenant: "t", Name: "bob", Create: true, Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {"clerk"}, "other": {RoleRead}}}
+	if _, _, err := a.Admit(ctx, guest); err != nil {
+		t.Errorf("a stale role refuses a sign-in: %v", err)
+	}
 	noError(t, a.SetRole(ctx, "t", "shop", clerk("read")))
 	heal(t, a, b)
 	expectOrders(t, annHolder, "shop", ReadOnly, a, b)
@@ -188,7 +197,7 @@ func TestConcurrentAssignmentsInOneFabricMerge(t *testing.T) {
 	if len(held.markers["shop"]) != 1 {
 		t.Errorf("markers pile up: %v", held.markers)
 	}
-	noError(t, a.ForgetFabric(ctx, "t", "shop"))
+	recreateShop(t, a)
 	if held, err = a.findPrivileges(annHolder); err != nil || len(held.markers) > 0 {
 		t.Errorf("markers outlive the fabric: %v, %v", held, err)
 	}
@@ -196,7 +205,7 @@ func TestConcurrentAssignmentsInOneFabricMerge(t *testing.T) {
 
 func TestOlderLocationCanReuseAFabricName(t *testing.T) {
 	t.Parallel()
-	a := withDirectory(t, open(t, systemAtLevel(t, func() uint32 { return feature.AssignmentMarkers - 1 }), nil))
+	a := withDirectory(open(t, systemAtLevel(t, func() uint32 { return feature.AssignmentMarkers - 1 }), nil))
 	_, err := a.Bootstrap(t.Context(), Root{Tenant: "t", Password: "pw"})
 	noError(t, err)
 	createAnn(t, a)
@@ -206,19 +215,67 @@ func TestOlderLocationCanReuseAFabricName(t *testing.T) {
 	expectOrders(t, annHolder, "shop", ReadOnly, a)
 }
 
-func TestLateDropDoesNotLiftOneOfSeveralRestrictions(t *testing.T) {
+// The drop replaces the last grant of a holder, which must not raise the rights that it has got concurrently.
+func TestLateDropRaisesNoRights(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	hideOrders := func(at *Access) {
-		noError(t, at.SetGrant(ctx, annHolder, Subject{Fabric: "shop", Kind: KindCollection, Name: "orders"}, NoAccess))
-	}
-	a, b := cutShop(t, hideOrders)
+	a, b := cutShop(t, func(a *Access) { noError(t, a.SetGrant(ctx, annHolder, wholeShop, NoAccess)) })
 	recreateShop(t, a)
-	hideOrders(a)
+	expectOrders(t, annHolder, "other", ReadWrite, a)
+	noError(t, errors.Join(a.Unrestrict(ctx, annHolder), a.SetGrant(ctx, annHolder, wholeShop, NoAccess), a.SetRoles(ctx, annHolder, "other", []string{RoleRead})))
 	writeAfter(t, a, b)
-	noError(t, b.ForgetFabric(ctx, "t", "shop"))
-	writeAfter(t, b, a)
-	noError(t, a.SetGrant(ctx, annHolder, wholeShop, ReadOnly))
+	dropShop(t, b)
+	deliver(t, b, a)
+	listShop(t, a, "second") // the real directory keeps a concurrent creation
+	expectOrders(t, annHolder, "shop", NoAccess, a)
+	expectOrders(t, annHolder, "other", ReadOnly, a)
+	expectOrders(t, annHolder, "third", NoAccess, a)
+}
+
+func TestAssignmentAfterADropIsStaleUntilASignIn(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	a, b := cutShop(t, func(a *Access) { dropShop(t, a) })
+	recreateShop(t, a)
+	noError(t, b.SetRoles(ctx, annHolder, "shop", []string{RoleAdmin}))
 	heal(t, a, b)
 	expectOrders(t, annHolder, "shop", NoAccess, a, b)
+	_, _, err := a.Admit(ctx, Guest{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"shop": {RoleRead}}})
+	noError(t, err)
+	expectOrders(t, annHolder, "shop", ReadOnly, a)
+}
+
+func TestConcurrentUnrestrictMakesNobodyStale(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	a, b := cutShop(t, func(a *Access) { noError(t, a.SetRoles(ctx, annHolder, "shop", []string{RoleRead})) })
+	noError(t, a.Unrestrict(ctx, annHolder))
+	writeAfter(t, a, b)
+	noError(t, b.SetGrant(ctx, annHolder, Subject{Fabric: "shop", Kind: KindCollection, Name: "orders"}, ReadWrite))
+	heal(t, a, b)
+	expectOrders(t, annHolder, "shop", ReadWrite, a, b)
+}
+
+func TestTombstonesGoOnceAllLocationsHaveThem(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		a, _ := cutShop(t, func(*Access) {})
+		drop := func(name string, want ...string) {
+			t.Helper()
+			noError(t, errors.Join(a.SetRoles(ctx, annHolder, name, []string{RoleRead}), a.ForgetFabric(ctx, "t", name)))
+			held, err := a.findPrivileges(annHolder)
+			noError(t, err)
+			if got := slices.Sorted(maps.Keys(held.markers)); !slices.Equal(got, want) {
+				t.Errorf("after the drop of %s there are markers for %v, want %v", name, got, want)
+			}
+		}
+		drop("one", "one")
+		drop("shop", "one", "shop") // the directory still lists it, as if the name had been reused
+		noError(t, env.Sleep(ctx, env.RealClock(), 2*tombstoneMargin))
+		drop("two", "one", "shop", "two")
+		a.system.SetStable(a.system.Seen())
+		synctest.Wait()
+		drop("three", "shop", "three", "two")
+	})
 }

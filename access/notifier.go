@@ -12,7 +12,7 @@ import (
 // caller's rights again.
 const minNotifyInterval = time.Second
 
-// changeNotifier wakes long-lived requests when users, keys or roles change at this location.
+// changeNotifier wakes long-lived requests when users, keys, roles or fabrics change at this location.
 type changeNotifier struct {
 	changed chan struct{} // buffered, so that changes coalesce
 	mu      sync.Mutex
@@ -56,7 +56,7 @@ func (a *changeNotifier) run(ctx context.Context, clock env.Clock) {
 	}
 }
 
-// UntilChange returns a context that is cancelled within a second after users, keys or roles
+// UntilChange returns a context that is cancelled within a second after users, keys, roles or fabrics
 // change at this location. Get the context before checking a caller's rights, so that no
 // change is missed.
 func UntilChange(a *Access) context.Context {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -97,10 +98,12 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	}
 	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held // held has the stored roles, grants and attributes
-	current := b.fabrics.current(id.Tenant, fabric)
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
-		if err != nil || k == nil || current.isStale(&k.held) {
+		if err != nil || k == nil {
+			return entitlements{}, err
+		}
+		if stale, err := b.fabrics.isStale(id.Tenant, fabric, k.held.markers); stale || err != nil {
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
@@ -108,9 +111,12 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 			effective = &k.held
 		}
 	}
+	if effective == &u.held {
+		if stale, err := b.fabrics.isStale(id.Tenant, fabric, u.held.markers); stale || err != nil {
+			return entitlements{}, err
+		}
+	}
 	switch {
-	case current.isStale(effective):
-		return entitlements{}, nil
 	case !effective.limited():
 		entitled.unrestricted = true
 	default:
@@ -208,8 +214,6 @@ func rightsWithLevels(roles []policy.Role, levels map[string]Level, attributes v
 	return policy.Make(roles, attributes)
 }
 
-var errStaleRole = errors.New("the role has received a write for a dropped fabric of the same name")
-
 // loadRole reads and parses a role, and reports whether it exists.
 func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, error) {
 	if r, builtin := policy.Builtin(name); builtin {
@@ -219,8 +223,8 @@ func (b *rolebook) loadRole(tenant, fabric, name string) (policy.Role, bool, err
 	if err != nil || !found {
 		return policy.Role{}, false, err
 	}
-	if b.fabrics.current(tenant, fabric).isStaleRole(doc) {
-		return policy.Role{}, false, errStaleRole
+	if stale, err := b.fabrics.isStale(tenant, fabric, fabricMarkersOf(doc)); stale || err != nil {
+		return policy.Role{}, false, cmp.Or(err, errStaleRole)
 	}
 	r, err := policy.ParseRole(roleOf(doc).Rules)
 	if err != nil {

@@ -1,8 +1,8 @@
 package access
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,7 +74,11 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 		}
 	}
 	doc := value.Object(field("tenant", value.String(tenant)), field("fabric", value.String(fabricName)), field("role", value.String(r.Name)), field("rules", rules.Value()))
-	for _, m := range b.fabrics.current(tenant, fabricName).newMarker(false, 0) { // the write replaces the earlier markers
+	target, err := b.fabrics.current(tenant, fabricName)
+	if err != nil {
+		return err
+	}
+	for _, m := range target.newMarker() { // the write replaces the earlier markers
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)
@@ -113,11 +117,20 @@ func (b *rolebook) Role(tenant, fabricName, name string) (Role, error) {
 		return Role{Name: name, Rules: builtInRules(name)}, nil
 	}
 	doc, found, err := b.read(rolesCollection, roleKey(tenant, fabricName, name))
-	if err == nil && (!found || b.fabrics.current(tenant, fabricName).isStaleRole(doc)) {
-		err = fmt.Errorf("%w: %s", ErrRoleNotFound, name)
+	if err != nil {
+		return Role{}, err
+	}
+	if !found {
+		return Role{}, fmt.Errorf("%w: %s", ErrRoleNotFound, name)
+	}
+	stale, err := b.fabrics.isStale(tenant, fabricName, fabricMarkersOf(doc))
+	if stale {
+		return Role{}, fmt.Errorf("%w: %s %w", ErrRoleNotFound, name, errStaleRole)
 	}
 	return roleOf(doc), err
 }
+
+var errStaleRole = errors.New("has received a write for a dropped fabric of the same name, so its holders have no access; set the role again")
 
 // Roles returns the built-in roles and then the fabric's own, sorted by name.
 func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
@@ -125,9 +138,12 @@ func (b *rolebook) Roles(tenant, fabricName string) ([]Role, error) {
 	for _, name := range []string{RoleRead, RoleWrite, RoleAdmin} {
 		out = append(out, Role{Name: name, Rules: builtInRules(name)})
 	}
-	current := b.fabrics.current(tenant, fabricName)
-	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
-		if !current.isStaleRole(doc) {
+	current, err := b.fabrics.current(tenant, fabricName)
+	if err != nil {
+		return nil, err
+	}
+	err = b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
+		if !current.isStale(fabricMarkersOf(doc)) {
 			out = append(out, roleOf(doc))
 		}
 	})
@@ -161,7 +177,7 @@ func (b *rolebook) DropRole(ctx context.Context, tenant, fabricName, name string
 	if IsBuiltInRole(name) {
 		return fmt.Errorf("%w: every fabric has the role %s", ErrBadArgument, name)
 	}
-	if _, err := b.Role(tenant, fabricName, name); err != nil {
+	if _, err := b.Role(tenant, fabricName, name); err != nil && !errors.Is(err, errStaleRole) {
 		return err
 	}
 	err := b.CheckRoleUnused(tenant, fabricName, name)
@@ -189,59 +205,4 @@ func (b *rolebook) eachHolder(tenant string, visit func(Holder, *privileges)) er
 		stored := privilegesOf(doc)
 		visit(Holder{Tenant: tenant, Name: text(doc, "keyid"), Key: true}, &stored)
 	})
-}
-
-// ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of
-// that name does not inherit them. A holder that had roles only there is left with none. A
-// holder that had grants only there stays restricted.
-func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) error {
-	return b.ForgetFabricWhile(ctx, tenant, fabricName, func() bool { return true })
-}
-
-// ForgetFabricWhile is ForgetFabric for a name that another location may be reusing. It calls dropped after it has read the roles
-// and grants, and stops if that returns false: they may then belong to the new fabric.
-func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName string, dropped func() bool) error {
-	var writes []fabric.Write
-	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
-		w := fabric.NewWrite(fabric.Remove, rolesCollection, roleKey(tenant, fabricName, text(doc, "role")), value.Null())
-		w.IgnoreAbsent = true
-		writes = append(writes, w)
-	})
-	if err != nil {
-		return err
-	}
-	var markerErr error
-	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
-		patch := markerRemovals(stored.markers[fabricName])
-		if _, ok := stored.roles[fabricName]; ok {
-			patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
-		}
-		if _, ok := stored.grants[fabricName]; ok {
-			grantsPatch := []value.Member{field(fabricName, value.Null())}
-			if stored.roles == nil && len(stored.grants) == 1 { // a holder without any grant would become unrestricted
-				grantsPatch = append(grantsPatch, field(Default, value.Object(field(fabricMember, value.String(string(ReadWrite))))))
-				marker, err := b.holderMarker(h) // this grant could raise the level of a later user of the name
-				patch, markerErr = append(patch, marker...), cmp.Or(markerErr, err)
-			}
-			patch = append(patch, field(grantsMember, value.Object(grantsPatch...)))
-		}
-		if patch != nil {
-			collection, key := h.documentKey()
-			w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
-			w.KeepNull = false
-			writes = append(writes, w)
-		}
-	})
-	if err := cmp.Or(err, markerErr); err != nil {
-		return err
-	}
-	for batch := range slices.Chunk(writes, 1000) {
-		if !dropped() {
-			break
-		}
-		if err := b.commitExisting(ctx, batch); err != nil { // a holder may have been removed since the scan
-			return err
-		}
-	}
-	return nil
 }

@@ -20,7 +20,7 @@ type Tenant struct {
 	Active             bool   // credentials of an inactive tenant are refused
 	Contact, Metadata  value.Value
 	CreatedAt          int64 // Unix milliseconds; zero for the planet's own tenant
-	RootSuspended      bool  // not stored, and not set by Tenancy: descriptions for the operator take it from Access.RootSuspended
+	RootSuspended      bool  // its user root is suspended; only replies to the operator set it, from Access.RootSuspended
 }
 
 // TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.

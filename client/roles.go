@@ -88,6 +88,8 @@ func (c *Client) RemoveRole(ctx context.Context, name string) error {
 type HeldRoles struct {
 	Roles     []string `json:"result"`
 	Unlimited bool     `json:"unlimited"`
+	// Stale means that it has no access to this fabric, because a change for a dropped fabric of the same name has arrived late.
+	Stale bool `json:"stale,omitempty"`
 }
 
 func (c *Client) heldRoles(ctx context.Context, method, path string, body any) (HeldRoles, error) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 
@@ -30,38 +31,56 @@ func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing 
 	return r.resolve(func(visit func(fabric.Document, value.Value)) {
 		v := r.system.View()
 		defer func() { _ = v.Close() }()
-		eachGeneration(v, name, visit)
+		_ = eachGeneration(v, name, visit) // like Node.latest, this leaves out what it cannot read
 		if ref := refOf(name.tenant, name.name); ref.Region != "" {
-			eachGeneration(v, fabricName{ref.Tenant, ref.Fabric}, visit)
+			_ = eachGeneration(v, fabricName{ref.Tenant, ref.Fabric}, visit)
 		}
 	})
 }
 
-// fabricCreations implements access.Config.FabricCreations.
-func (d *regionDirectory) fabricCreations(tenant, name string) []string {
-	key := fabricName{tenant, name}
-	return d.reader().latestOf(key)[key].Creations()
+// fabricCreations implements access.Config.FabricCreations. It runs in checks of rights, so unlike resolve it never waits for the sequencer.
+func (r listingReader) fabricCreations(tenant, name string) (creations []string, listed bool, err error) {
+	v := r.system.View()
+	defer func() { _ = v.Close() }()
+	var latest listing.Listing
+	err = eachGeneration(v, fabricName{tenant, name}, func(d fabric.Document, doc value.Value) {
+		l := listing.Of(d.Key, doc)
+		onlyMetadata := name == systemID && l.Generation() == 0
+		if !onlyMetadata && (!listed || listing.Newer(l, latest) > 0) {
+			latest, listed = l, true
+		}
+	})
+	return latest.Creations(), listed, err
 }
 
 // eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new listing. It visits
 // nothing until the directory has been copied to this location.
-func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) {
+func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) error {
+	var decodeErr error
 	decode := func(d fabric.Document) {
-		if doc, err := d.Value(); err == nil {
+		doc, err := d.Value()
+		if decodeErr = cmp.Or(decodeErr, err); err == nil {
 			visit(d, doc.Clone())
 		}
 	}
 	key := name.tenant + ":" + name.name
-	if d, found, err := v.Get(fabricsCollection, key); found && err == nil { // the key format of earlier versions
+	d, found, err := v.Get(fabricsCollection, key) // the key format of earlier versions
+	switch code := fabric.CodeOf(err); {
+	case code == fabric.CollectionNotFound, code == fabric.BadKey:
+		return nil
+	case err != nil:
+		return err
+	case found:
 		decode(d)
 	}
-	_ = v.Each(fabricsCollection, key+":", false, func(d fabric.Document) bool {
+	err = v.Each(fabricsCollection, key+":", false, func(d fabric.Document) bool {
 		if !strings.HasPrefix(d.Key, key+":") {
 			return false
 		}
 		decode(d)
 		return true
 	})
+	return cmp.Or(err, decodeErr)
 }
 
 // find returns the current listing of a fabric, as Node.listings would. It returns false if the fabric was dropped or replaced.

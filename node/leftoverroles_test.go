@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/selvedge-db/selvedge/access"
@@ -79,6 +80,10 @@ func TestLateRoleDoesNotOpenARecreatedFabric(t *testing.T) {
 	awaitLevel(fra, "_system", access.ReadOnly) // so the earlier write of syd has arrived too
 	awaitLevel(fra, "shop", access.NoAccess)
 	awaitLevel(syd, "shop", access.NoAccess)
+
+	if _, text := sendRequest(t, fra, "apikey "+key, "GET", "/_fabric/shop/_api/user/ann/roles", ""); !strings.Contains(text, `"stale":true`) {
+		t.Errorf("the roles are shown as %s", text)
+	}
 
 	must(syd.Access().SetRoles(ctx, ann, "shop", []string{access.RoleWrite}))
 	awaitLevel(fra, "shop", access.ReadWrite)

@@ -439,7 +439,7 @@ func (n *Node) openAccess(ctx context.Context) error {
 	}
 	n.access, err = access.Open(access.Config{System: system.fabric, Clock: n.env.Clock, Rand: n.env.Rand,
 		Open: n.shared.open, OpenTenant: cmp.Or(n.shared.isolatedTenant, n.tenant), Home: system.reg.Tenant, Operations: operation.Denials(),
-		FabricCreations: n.regions.fabricCreations, CheapHashes: n.cfg.Fixture != nil})
+		FabricCreations: n.regions.reader().fabricCreations, CheapHashes: n.cfg.Fixture != nil})
 	if err != nil || !n.cfg.Mesh.Create || n.db.ReadOnly() != nil {
 		return err
 	}

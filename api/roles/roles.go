@@ -3,6 +3,7 @@
 package roles
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -90,20 +91,24 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 	return errcode.OrNil(v.service.Access().DropRole(ctx, c.Tenant, c.FabricName, name))
 }
 
-// RolesOf lists the roles of a user or API key in the fabric. unrestricted is true if it has no roles or grants in any fabric, and so may do
-// everything.
-func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (roles []string, unrestricted bool, err error) {
+// Assigned is what a user or API key has in one fabric.
+type Assigned struct {
+	Roles        []string
+	Unrestricted bool // it has no roles or grants in any fabric, and so may do everything
+	Stale        bool // it has no access to this fabric, because it has received a write for a dropped one of the same name
+}
+
+// RolesOf lists the roles of a user or API key in the fabric.
+func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (Assigned, error) {
 	if !v.service.Owns(c, h) {
 		if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
-			return nil, false, err
+			return Assigned{}, err
 		}
 	}
-	roles, _, err = v.service.Access().RolesOf(h, c.FabricName)
-	if err != nil {
-		return nil, false, api.AsError(err)
-	}
-	limited, err := v.service.Access().Limited(h)
-	return roles, !limited, errcode.OrNil(err)
+	roles, _, rolesErr := v.service.Access().RolesOf(h, c.FabricName)
+	limited, limitedErr := v.service.Access().Limited(h)
+	stale, staleErr := v.service.Access().StaleIn(h, c.FabricName)
+	return Assigned{roles, !limited, stale}, errcode.OrNil(cmp.Or(rolesErr, limitedErr, staleErr))
 }
 
 // SetRoles gives a user or API key exactly these roles in the fabric. Only root may give the first role, because that removes the holder's

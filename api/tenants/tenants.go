@@ -54,7 +54,7 @@ func (v Verbs) Get(_ context.Context, c *api.Call, name string) (Tenant, error) 
 	return v.forOperator(v.tenancy().Get(name))
 }
 
-// forOperator adds to the result of a read or a change whether the tenant's root is suspended.
+// forOperator sets RootSuspended in a tenant, unless the call that returned the tenant has failed.
 func (v Verbs) forOperator(t Tenant, err error) (Tenant, error) {
 	if err == nil {
 		t.RootSuspended, err = v.service.Access().RootSuspended(t.Name)

@@ -286,22 +286,33 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 			if err != nil {
 				return fmt.Errorf("roles of %s: %w", args[0], err)
 			}
-			return a.print(map[string]any{"roles": assigned.Roles, "unlimited": assigned.Unlimited}, func(w io.Writer) {
-				switch {
-				case assigned.Unlimited:
-					fmt.Fprintf(w, "%s has no roles in any fabric, which leaves all rights\n", args[0])
-				case len(assigned.Roles) == 0:
-					fmt.Fprintf(w, "%s has no roles in %s\n", args[0], a.flags.fabric)
-				default:
-					fmt.Fprintln(w, strings.Join(assigned.Roles, "\n"))
-				}
-			})
+			result := map[string]any{"roles": assigned.Roles, "unlimited": assigned.Unlimited}
+			if assigned.Stale {
+				result["stale"] = true
+			}
+			return a.print(result, func(w io.Writer) { fmt.Fprintln(w, describeHeldRoles(args[0], a.flags.fabric, assigned)) })
 		},
 	})
 	attributes.bind(c, "region=eu; others stay")
 	c.Flags().BoolVar(&none, "none", false, "remove the roles in this fabric")
 	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics, which restores all rights")
 	return c
+}
+
+func describeHeldRoles(holder, fabric string, held client.HeldRoles) string {
+	switch {
+	case held.Stale:
+		repair := "assign its roles or grants again"
+		if held.Unlimited {
+			repair = "restore its rights with --unlimited"
+		}
+		return fmt.Sprintf("%s has no access to %s, because a change for a dropped fabric of that name arrived late; %s", holder, fabric, repair)
+	case held.Unlimited:
+		return holder + " has no roles in any fabric, which leaves all rights"
+	case len(held.Roles) == 0:
+		return fmt.Sprintf("%s has no roles in %s", holder, fabric)
+	}
+	return strings.Join(held.Roles, "\n")
 }
 
 func (a *app) ticketCommand() *cobra.Command {

@@ -81,11 +81,15 @@ func (q *request) holder() api.Holder { return q.call.HolderOf(q.path.at(1), q.p
 
 // getAssignedRoles answers GET /user/NAME/roles and GET /key/ID/roles.
 func (q *request) getAssignedRoles() error {
-	roles, unlimited, err := roles.Of(q.server.service).RolesOf(q.ctx, &q.call, q.holder())
+	assigned, err := roles.Of(q.server.service).RolesOf(q.ctx, &q.call, q.holder())
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", textArray(roles)), member("unlimited", value.Bool(unlimited)))
+	reply := []value.Member{member("result", textArray(assigned.Roles)), member("unlimited", value.Bool(assigned.Unrestricted))}
+	if assigned.Stale {
+		reply = append(reply, member("stale", value.Bool(true)))
+	}
+	return q.ok(http.StatusOK, reply...)
 }
 
 // setAssignedRoles answers PUT /user/NAME/roles and PUT /key/ID/roles.

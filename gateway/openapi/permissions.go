@@ -14,7 +14,7 @@ const (
 // roles lists the operations on a fabric's roles and on their holders (users
 // and API keys).
 func roles() []Operation {
-	const rolesReply = `200 {...Ok, result: [string], unlimited: boolean}`
+	const rolesReply = `200 {...Ok, result: [string], unlimited: boolean, stale?: boolean}`
 	const review = `implied?: {collections?: <[string]>, operations?: {deny: [string]}}, warnings?: [string]`
 	return append([]Operation{
 		{Method: "GET", Path: "/role", ID: "listRoles", Summary: "Lists the roles of the fabric.", Replies: `200 {...Ok, result: [{...Role, ` + review + `}]}`},
