@@ -1,7 +1,9 @@
 package pipelinerunner_test
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -36,7 +38,8 @@ type location struct {
 	service *api.Service
 	streams *partition.Coordinator
 	limits  atomic.Pointer[api.TenantLimits]
-	stop    func() // stops the runner, and waits for it
+	log     *slog.Logger // of the next start; nil for the default
+	stop    func()       // stops the runner, and waits for it
 }
 
 // atLocation runs a test in a synctest bubble, which provides virtual time and fails the test if a goroutine leaks.
@@ -113,7 +116,9 @@ func (l *location) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var runner sync.WaitGroup
 	runner.Go(func() {
-		pipelines.Of(l.service).Run(ctx, functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams))
+		runnerEnv := functions.RunnerEnv(l.service, "demo", api.SystemFabric, l.fabric, l.streams)
+		runnerEnv.Log = cmp.Or(l.log, runnerEnv.Log)
+		pipelines.Of(l.service).Run(ctx, runnerEnv)
 	})
 	l.stop = func() { cancel(); runner.Wait() }
 }

@@ -126,6 +126,9 @@ func (r *pipelineRun) sendOutbox(ctx context.Context) {
 		Consumer: r.Consumer(d.Name+OutboxSuffix, d.outboxSubscription(), d.Name+FaultsSuffix, d.outboxStart()), Inputs: r.program.plan.Inputs,
 		AddSources: func(ctx context.Context) error { return AddSources(ctx, r.Fabric, d.Name, r.program.plan.Program) }}
 	compute.Retry(ctx, r.Clock, retryPolicy(), sender.Run, func(err error) {
+		if _, exists := r.Fabric.Collection(d.Name + OutboxSuffix); !exists && len(outboxSinks(r.program.plan)) == 0 {
+			return // only former sinks are left, so their stream may be dropped
+		}
 		r.Log.Warn("the outbox sender of a pipeline failed and will retry", "pipeline", d.Name, "error", err)
 	})
 }

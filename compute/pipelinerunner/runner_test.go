@@ -2,6 +2,7 @@ package pipelinerunner_test
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -160,6 +161,26 @@ func TestFormerSinksAreRetired(t *testing.T) {
 		l.advance(3 * time.Minute)
 		if d, err := pipelinerunner.Find(l.fabric, "p"); err != nil || d.HasOutbox() || l.outboxSubscriptions() != 0 {
 			l.t.Errorf("the pipeline still has an outbox: %+v, %v", d, err)
+		}
+	})
+}
+
+func TestOutboxOfFormerSinksCanBeDroppedQuietly(t *testing.T) {
+	t.Parallel()
+	atLocation(t, func(l *location) {
+		l.saveQuery("add", `RETURN @v`)
+		l.deploy(querySink)
+		l.stop()
+		l.deploy(`CREATE STREAM s (v STRING); INSERT INTO out SELECT v FROM s;`)
+		_, err := l.service.DropCollection(l.t.Context(), l.rootCall(), "p"+pipelinerunner.OutboxSuffix)
+		l.check(err)
+		var warnings strings.Builder
+		l.log = slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		l.start()
+		l.advance(90 * time.Second)
+		l.stop()
+		if warnings.Len() > 0 {
+			l.t.Error(warnings.String())
 		}
 	})
 }
