@@ -75,12 +75,25 @@ func (b *broker) wantKeys(want ...string) {
 	defer cancel()
 	c := b.connect(kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
 	var got []string
+	var errs []kgo.FetchError
 	for ctx.Err() == nil && !slices.Contains(got, want[len(want)-1]) {
-		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Key)) })
+		fetched := c.PollFetches(ctx)
+		fetched.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Key)) })
+		errs = append(errs, fetched.Errors()...)
 	}
 	if !slices.Equal(got, want) {
-		b.t.Fatalf("the topic has the keys %v, want %v", got, want)
+		b.t.Fatalf("the topic has the keys %v, want %v; the consumer's errors are %v, and the log is %v", got, want, errs, b.rawLog())
 	}
+}
+
+// rawLog describes the topic "out" with its open and aborted transactions, which tells a row that was never sent from one that was never committed.
+func (b *broker) rawLog() (entries []string) {
+	ctx, cancel := context.WithTimeout(b.t.Context(), 5*time.Second)
+	defer cancel()
+	b.connect(kgo.ConsumeTopics("out"), kgo.KeepControlRecords()).PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+		entries = append(entries, fmt.Sprintf("epoch %d: %q", r.ProducerEpoch, r.Key)) // the key of a marker ends in 0 for an abort, and in 1 for a commit
+	})
+	return entries
 }
 
 // sourceProgram returns a program that copies the topic "in" to the stream "out".

@@ -28,6 +28,9 @@ func newNetworkedLocation(t *testing.T, networks ...netip.Prefix) *location {
 		Delivery: func(_, _ string) (*partition.Coordinator, error) { return l.streams, nil }})
 	l.start()
 	t.Cleanup(func() {
+		if _, deployed := l.fabric.Collection("p-faults"); t.Failed() && deployed {
+			t.Logf("the faults are %.300s", l.messages("p-faults"))
+		}
 		l.stop()
 		l.streams.Stop()
 		l.service.Close()
