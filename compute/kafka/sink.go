@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/selvedge-db/selvedge/internal/env"
 )
 
 // idHeader lets consumers recognise a record that a sink without transactions has repeated.
@@ -104,6 +107,25 @@ func (s *Sink) produce(ctx context.Context, records []Record) error {
 	}
 	if err := results.FirstErr(); err != nil {
 		return fmt.Errorf("writing to the topic %s: %w", s.client.cfg.Topic, err)
+	}
+	if s.client.cfg.NoTransactions {
+		return nil
+	}
+	return s.awaitPartitions(ctx, out)
+}
+
+// awaitPartitions waits until the client lists the partitions of records that it has written. It can write the first records of a
+// topic before it lists them. EndTransaction would then find nothing to commit, and report success while the transaction stays open.
+func (s *Sink) awaitPartitions(ctx context.Context, written []*kgo.Record) error {
+	for _, r := range written {
+		for {
+			if leader, _, err := s.client.PartitionLeader(r.Topic, r.Partition); leader >= 0 || err != nil { // an error comes from a listed partition
+				break
+			}
+			if err := env.Sleep(ctx, s.client.cfg.Clock, time.Millisecond); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
