@@ -52,7 +52,7 @@
 //   - A user is inactive once it has received a change of credentials or permissions for an earlier user of the same name, or if it was
 //     created for an earlier tenant of the same name, unless an older version made that write, or created both users or tenants.
 //   - Roles and grants that were written for a dropped fabric give no access to a later one of that name, once all locations have
-//     feature.AssignmentMarkers.
+//     feature.AssignmentMarkers. Roles from a sign-in are exempt, because its mapping names fabrics only by name.
 //   - A ticket is redeemed within TicketLife for the purpose that it names, and is no credential for anything else. What
 //     was redeemed ends with the credential that the ticket was made with.
 //   - A location gives no e-mail address to two users, of whatever tenants.

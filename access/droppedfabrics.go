@@ -9,24 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// inertResource names the grant that replaces the last one of a holder when its fabric is dropped, because a holder without any
-// grant is unrestricted. No resource has this kind, so the grant changes no level, whatever concurrent writes it merges with.
+// inertResource names the grant that a holder without roles gets when a drop removes its grants. They may be its last ones, also
+// through a concurrent drop, and a holder without any is unrestricted. No resource has this kind, so the grant changes no level.
 const inertResource = "restricted/" + Default
 
-// ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of
-// that name does not inherit them. A holder that had roles only there is left with none. A
-// holder that had grants only there stays restricted.
+// ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of that name does not inherit them. A holder
+// that had roles only there is left with none, and one that had grants only there stays restricted. It stops if the name has been
+// reused, because what it has read may then belong to the new fabric.
 func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) error {
-	return b.forget(ctx, tenant, fabricName, true, func() bool { return true })
-}
-
-// ForgetFabricWhile prepares the reuse of a name: it removes what ForgetFabric has left or missed. Another location may be reusing
-// the name too. So it calls dropped after it has read the roles and grants, and stops if that returns false.
-func (b *rolebook) ForgetFabricWhile(ctx context.Context, tenant, fabricName string, dropped func() bool) error {
-	return b.forget(ctx, tenant, fabricName, false, dropped)
-}
-
-func (b *rolebook) forget(ctx context.Context, tenant, fabricName string, tombstones bool, dropped func() bool) error {
 	var writes []fabric.Write
 	err := b.scanPrefix(rolesCollection, roleKey(tenant, fabricName, ""), func(doc value.Value) {
 		w := fabric.NewWrite(fabric.Remove, rolesCollection, roleKey(tenant, fabricName, text(doc, "role")), value.Null())
@@ -39,27 +29,24 @@ func (b *rolebook) forget(ctx context.Context, tenant, fabricName string, tombst
 	var markerErr error
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
 		patch := stored.removalPatch(fabricName)
-		if stored.hasOnlyGrantsIn(fabricName) { // the inert grant would restrict a later user of the name
+		if patch == nil && !slices.ContainsFunc(stored.markers[fabricName], fabricMarker.isAssignment) {
+			return
+		}
+		if stored.needsInertGrant(fabricName) { // that grant would restrict a later user of the name
 			marker, err := b.holderMarker(h)
 			patch, markerErr = append(patch, marker...), cmp.Or(markerErr, err)
 		}
-		if patch != nil && tombstones {
-			tombstone, err := b.fabrics.tombstonePatch(tenant, fabricName, stored)
-			patch, markerErr = append(patch, tombstone...), cmp.Or(markerErr, err)
-		}
-		if patch = append(patch, markerRemovals(stored.markers[fabricName])...); patch != nil {
-			collection, key := h.documentKey()
-			w := fabric.NewWrite(fabric.Update, collection, key, value.Object(patch...))
-			w.KeepNull = false
-			writes = append(writes, w)
-		}
+		collection, key := h.documentKey()
+		w := fabric.NewWrite(fabric.Update, collection, key, value.Object(append(patch, b.fabrics.tombstonePatch(fabricName, stored)...)...))
+		w.KeepNull = false
+		writes = append(writes, w)
 	})
 	if err := cmp.Or(err, markerErr); err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(writes, 1000) {
-		if !dropped() {
-			break
+		if current, err := b.fabrics.current(tenant, fabricName); err != nil || len(current.creations) > 0 {
+			return err
 		}
 		if err := b.commitExisting(ctx, batch); err != nil { // a holder may have been removed since the scan
 			return err
@@ -68,9 +55,9 @@ func (b *rolebook) forget(ctx context.Context, tenant, fabricName string, tombst
 	return nil
 }
 
-// hasOnlyGrantsIn reports whether nothing but its grants in one fabric restricts the holder.
-func (h *privileges) hasOnlyGrantsIn(fabricName string) bool {
-	return h.roles == nil && len(h.grants) == 1 && h.grants[fabricName] != nil
+// needsInertGrant reports whether the drop of a fabric could leave the holder unrestricted.
+func (h *privileges) needsInertGrant(fabricName string) bool {
+	return h.roles == nil && h.grants[fabricName] != nil
 }
 
 // removalPatch returns the members that remove the holder's roles and grants in a fabric, or nil if it has none.
@@ -80,10 +67,33 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	}
 	if _, ok := h.grants[fabricName]; ok {
 		grants := value.Object(field(fabricName, value.Null()))
-		if h.hasOnlyGrantsIn(fabricName) {
+		if h.needsInertGrant(fabricName) {
 			grants = grants.With(Default, levelsPatch(map[string]Level{inertResource: ReadWrite}))
 		}
 		patch = append(patch, field(grantsMember, grants))
 	}
 	return patch
+}
+
+// revokesLastGrant reports whether a change of the levels in a fabric leaves only the inert grant, which then goes too: revoking the
+// last grant of a holder ends its restriction. The inert grant alone counts as the level of all fabrics.
+func (g Grants) revokesLastGrant(fabricName string, changes map[string]Level) bool {
+	if g[Default][inertResource] == "" {
+		return false
+	}
+	for name, levels := range g {
+		for resource := range levels {
+			if _, changed := changes[resource]; resource != inertResource && (name != fabricName || !changed) {
+				return false
+			}
+		}
+	}
+	revokes := false
+	for resource, l := range changes {
+		if l != "" {
+			return false
+		}
+		revokes = revokes || g[fabricName][resource] != "" || fabricName == Default && resource == ""
+	}
+	return revokes
 }

@@ -88,6 +88,7 @@ func (g Grants) levelsIn(fabric string, defaultReadWrite bool) map[string]Level 
 		out[""] = l
 	}
 	maps.Copy(out, g[fabric])
+	delete(out, inertResource)
 	return out
 }
 

@@ -37,6 +37,8 @@ type fabricMarker struct {
 	droppedAt int64 // Unix milliseconds
 }
 
+func (m fabricMarker) isAssignment() bool { return m.origin == 0 }
+
 // tombstoneMargin is the time that a drop may need to commit its tombstones.
 const tombstoneMargin = time.Minute
 
@@ -112,31 +114,24 @@ func (d fabricDirectory) marker(name string, members ...value.Member) []value.Me
 	return []value.Member{field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))}
 }
 
-// tombstonePatch returns the members that give a holder the tombstone of a fabric. They also remove tombstones that every location
-// has received, unless their name has been reused: from then on, a creation of that name sees the drop whole.
-func (d fabricDirectory) tombstonePatch(tenant, name string, held *privileges) (patch []value.Member, err error) {
+// tombstonePatch returns the members that replace a holder's markers for a fabric by a tombstone. They also remove the tombstones of
+// other fabrics that every location has received, because no assignment can be concurrent with those any more.
+func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []value.Member) {
 	self, members := d.system.Membership()
 	alone, stable := len(members.Remaining())+len(members.Leaving()) == 1, d.system.Core().Stable()
 	mayBeNeeded := func(m fabricMarker) bool {
-		return m.origin == 0 || !alone && stable.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
+		return m.isAssignment() || !alone && stable.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
 	}
 	for _, other := range slices.Sorted(maps.Keys(held.markers)) {
-		if other == name || slices.ContainsFunc(held.markers[other], mayBeNeeded) {
-			continue
-		}
-		stale, err := d.isStale(tenant, other, held.markers)
-		if err != nil {
-			return nil, err
-		}
-		if !stale {
+		if other == name || !slices.ContainsFunc(held.markers[other], mayBeNeeded) {
 			patch = append(patch, markerRemovals(held.markers[other])...)
 		}
 	}
 	if alone {
-		return patch, nil
+		return patch
 	}
-	droppedAt := d.system.Seen().At(self).Millis() // the drop has just been committed here
-	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt)))...), nil
+	droppedAt := d.system.Seen().At(self).Millis() // the last commit here, usually the drop itself
+	return append(patch, d.marker(name, field("origin", value.Int(int64(self))), field("droppedAt", value.Int(droppedAt)))...)
 }
 
 // currentFabric is the result of one lookup, so that the check and the new marker of a write refer to the same fabric.
@@ -155,10 +150,11 @@ func (f currentFabric) newMarker() []value.Member {
 	return f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))
 }
 
+// isStale ignores tombstones that stand alone: without an assignment, there was no restriction for a late removal to lift.
 func (f currentFabric) isStale(markers map[string][]fabricMarker) bool {
 	isCurrent := func(id string) bool { return slices.Contains(f.creations, id) }
 	isForeign := func(m fabricMarker) bool { return !slices.ContainsFunc(m.creations, isCurrent) }
-	return len(f.creations) > 0 && slices.ContainsFunc(markers[f.name], isForeign)
+	return len(f.creations) > 0 && slices.ContainsFunc(markers[f.name], isForeign) && slices.ContainsFunc(markers[f.name], fabricMarker.isAssignment)
 }
 
 // assignmentPatch returns the patch that sets a holder's roles in the fabric, unless roles is nil, and its levels there by resource.
@@ -187,7 +183,12 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 		patch = append(patch, field(rolesMember, rolesValue(map[string][]string{f.name: roles})))
 	}
 	if len(changes) > 0 {
-		patch = append(patch, field(grantsMember, value.Object(field(f.name, levelsPatch(changes)))))
+		grants := value.Object(field(f.name, levelsPatch(changes)))
+		if held.grants.revokesLastGrant(f.name, changes) {
+			all, _ := grants.Get(Default)
+			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{inertResource: ""}), all))
+		}
+		patch = append(patch, field(grantsMember, grants))
 	}
 	return patch
 }
@@ -211,5 +212,6 @@ func (b *rolebook) StaleIn(h Holder, fabricName string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	fabricName, _ = region.SplitFabric(fabricName) // a region has the roles of its parent
 	return b.fabrics.isStale(h.Tenant, fabricName, held.markers)
 }

@@ -20,16 +20,32 @@ func withDirectory(a *Access) *Access {
 	a.fabrics.lookup = func(tenant, name string) ([]string, bool, error) {
 		doc, listed, err := a.read(reserved.Fabrics, tenant+":"+name)
 		creations, _ := doc.Get("creations")
-		return stringList(creations), listed, err
+		var ids []string
+		for _, m := range creations.Members() {
+			if m.Value.Bool() {
+				ids = append(ids, m.Name)
+			}
+		}
+		return ids, listed, err
 	}
 	return a
 }
 
+// listShop replaces the creations that a location knows. As in the real directory, concurrent ones survive.
 func listShop(t *testing.T, a *Access, creations ...string) {
 	t.Helper()
 	noError(t, a.collections(t.Context(), reserved.Fabrics))
-	w := fabric.NewWrite(fabric.Upsert, reserved.Fabrics, "t:shop", value.Object(field("creations", stringArray(creations))))
-	_, err := a.system.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}})
+	known, _, err := a.fabrics.lookup("t", "shop")
+	noError(t, err)
+	patch := value.Object()
+	for _, id := range known {
+		patch = patch.With(id, value.Bool(false))
+	}
+	for _, id := range creations {
+		patch = patch.With(id, value.Bool(true))
+	}
+	w := fabric.NewWrite(fabric.UpsertPatch, reserved.Fabrics, "t:shop", value.Object(field("creations", patch)))
+	_, err = a.system.Commit(t.Context(), fabric.Transaction{Writes: []fabric.Write{w}})
 	noError(t, err)
 }
 
@@ -50,8 +66,9 @@ func dropShop(t *testing.T, a *Access) {
 func recreateShop(t *testing.T, a *Access) {
 	t.Helper()
 	dropShop(t, a)
-	noError(t, a.ForgetFabricWhile(t.Context(), "t", "shop", func() bool { return true }))
-	listShop(t, a, "second")
+	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
+	origin, _ := a.system.Membership()
+	listShop(t, a, fmt.Sprint(origin, " ", a.system.Seen().At(origin)))
 }
 
 // writeAfter moves the clock of later past all writes of earlier, so that its next write wins.
@@ -90,7 +107,12 @@ func TestLateAssignmentDoesNotOpenANewFabric(t *testing.T) {
 		"grant beside role": {byRole, func(b *Access) error { return b.SetGrant(ctx, annHolder, orders, ReadWrite) }},
 		"role beside grant": {byGrant, func(b *Access) error { return b.SetRoles(ctx, annHolder, "shop", []string{RoleAdmin}) }},
 		"revocation":        {byGrant, func(b *Access) error { return b.SetGrant(ctx, annHolder, wholeShop, "") }},
-		"second drop":       {byGrant, func(b *Access) error { return b.ForgetFabric(ctx, "t", "shop") }},
+		"second drop":       {byGrant, func(b *Access) error { dropShop(t, b); return nil }},
+		"second creation":   {byGrant, func(b *Access) error { recreateShop(t, b); return nil }},
+		"revocation and drop": {byGrant, func(b *Access) error {
+			defer dropShop(t, b)
+			return b.SetGrant(ctx, annHolder, wholeShop, "")
+		}},
 	} {
 		for _, lateWins := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, " ", lateWins), func(t *testing.T) {
@@ -198,7 +220,7 @@ func TestConcurrentAssignmentsInOneFabricMerge(t *testing.T) {
 		t.Errorf("markers pile up: %v", held.markers)
 	}
 	recreateShop(t, a)
-	if held, err = a.findPrivileges(annHolder); err != nil || len(held.markers) > 0 {
+	if held, err = a.findPrivileges(annHolder); err != nil || slices.ContainsFunc(held.markers["shop"], fabricMarker.isAssignment) {
 		t.Errorf("markers outlive the fabric: %v, %v", held, err)
 	}
 }
@@ -226,7 +248,6 @@ func TestLateDropRaisesNoRights(t *testing.T) {
 	writeAfter(t, a, b)
 	dropShop(t, b)
 	deliver(t, b, a)
-	listShop(t, a, "second") // the real directory keeps a concurrent creation
 	expectOrders(t, annHolder, "shop", NoAccess, a)
 	expectOrders(t, annHolder, "other", ReadOnly, a)
 	expectOrders(t, annHolder, "third", NoAccess, a)
@@ -271,11 +292,47 @@ func TestTombstonesGoOnceAllLocationsHaveThem(t *testing.T) {
 			}
 		}
 		drop("one", "one")
-		drop("shop", "one", "shop") // the directory still lists it, as if the name had been reused
+		drop("shop", "one", "shop") // it is still listed, so its assignment stays
 		noError(t, env.Sleep(ctx, env.RealClock(), 2*tombstoneMargin))
 		drop("two", "one", "shop", "two")
 		a.system.SetStable(a.system.Seen())
 		synctest.Wait()
 		drop("three", "shop", "three", "two")
 	})
+}
+
+// The drop and its removals are two commits, and another location can reuse the name between their arrivals.
+func TestQuickRecreationElsewhereKeepsDefaultRights(t *testing.T) {
+	t.Parallel()
+	a, b := cutShop(t, func(a *Access) { noError(t, a.SetGrant(t.Context(), annHolder, wholeShop, ReadOnly)) })
+	listShop(t, a)
+	deliver(t, a, b)
+	recreateShop(t, b)
+	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
+	heal(t, a, b)
+	expectOrders(t, annHolder, "shop", ReadWrite, a, b)
+}
+
+func TestOnlyARevocationEndsARestrictionByGrants(t *testing.T) {
+	t.Parallel()
+	ctx, other, third := t.Context(), Subject{Fabric: "other"}, Subject{Fabric: "third"}
+	a, b := cutShop(t, func(a *Access) {
+		noError(t, errors.Join(a.SetGrant(ctx, annHolder, wholeShop, ReadOnly), a.SetGrant(ctx, annHolder, other, ReadOnly)))
+	})
+	expectLimited := func(want bool, after string) {
+		t.Helper()
+		if got, err := a.Limited(annHolder); got != want || err != nil {
+			t.Errorf("after %s: limited is %t, %v", after, got, err)
+		}
+	}
+	dropShop(t, a)
+	noError(t, b.ForgetFabric(ctx, "t", "other"))
+	heal(t, a, b)
+	expectLimited(true, "concurrent drops")
+	noError(t, a.SetGrant(ctx, annHolder, third, ""))
+	expectLimited(true, "the revocation of a grant that it lacks")
+	noError(t, errors.Join(a.SetGrant(ctx, annHolder, third, ReadOnly), a.SetGrant(ctx, annHolder, third, "")))
+	expectLimited(false, "the revocation of the last grant")
+	noError(t, errors.Join(a.SetGrant(ctx, annHolder, third, ReadOnly), a.ForgetFabric(ctx, "t", "third"), a.SetGrant(ctx, annHolder, Subject{Fabric: Default}, "")))
+	expectLimited(false, "the revocation of the level on all fabrics")
 }

@@ -43,7 +43,8 @@ func TestForgetFabricSparesAReusedName(t *testing.T) {
 	t.Parallel()
 	a := openWithUsers(t, "ann")
 	ann := grant(t, a, "shop=ro")
-	noError(t, a.ForgetFabricWhile(t.Context(), "t", "shop", func() bool { return false }))
+	listShop(t, withDirectory(a), "second")
+	noError(t, a.ForgetFabric(t.Context(), "t", "shop"))
 	if got, err := a.Level(ann, Subject{Fabric: "shop"}); got != ReadOnly {
 		t.Errorf("level %q, %v, want ro", got, err)
 	}

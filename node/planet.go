@@ -129,8 +129,7 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 		h.dropNow() // it was dropped elsewhere; this notes the identity that must not be used again
 	}
 	if old.Key != "" && !l.IsRegion() { // a crash during the drop, or a concurrent assignment, can have left roles and grants
-		dropped := func() bool { return !directory.latestOf(key)[key].Lives() }
-		if err := n.access.ForgetFabricWhile(ctx, tenant, name, dropped); err != nil {
+		if err := n.access.ForgetFabric(ctx, tenant, name); err != nil {
 			return fmt.Errorf("removing the roles and grants of the dropped fabric %q: %w", name, err)
 		}
 	}
