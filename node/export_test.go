@@ -209,6 +209,12 @@ func (n *Node) Crash(tenant, name string) error {
 	if err != nil {
 		return err
 	}
+	// Reconciliation would find the closed fabric missing and open it too. After a real crash it starts only when all fabrics are open.
+	if err := n.awaitAdopted(n.ctx, h.reg.ID); err != nil {
+		return err
+	}
+	_, allowJoin := n.HoldJoin(tenant, name)
+	defer allowJoin()
 	reg := *h.registered.Load()
 	reg.Joining = true
 	if err := errors.Join(h.close(), n.registry.set(reg)); err != nil {
