@@ -185,7 +185,7 @@ func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) e
 			return err
 		}
 	}
-	if !hasAnyRole(merged) && len(current.grants) == 0 {
+	if !hasAnyRole(merged) && !current.grants.hasLevels() {
 		return g.errNoRole()
 	}
 	return nil

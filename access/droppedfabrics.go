@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -26,22 +25,17 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 	if err != nil {
 		return err
 	}
-	var markerErr error
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
 		patch := stored.removalPatch(fabricName)
 		if patch == nil && !slices.ContainsFunc(stored.markers[fabricName], fabricMarker.isAssignment) {
 			return
-		}
-		if stored.needsInertGrant(fabricName) { // that grant would restrict a later user of the name
-			marker, err := b.holderMarker(h)
-			patch, markerErr = append(patch, marker...), cmp.Or(markerErr, err)
 		}
 		collection, key := h.documentKey()
 		w := fabric.NewWrite(fabric.Update, collection, key, value.Object(append(patch, b.fabrics.tombstonePatch(fabricName, stored)...)...))
 		w.KeepNull = false
 		writes = append(writes, w)
 	})
-	if err := cmp.Or(err, markerErr); err != nil {
+	if err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(writes, 1000) {
@@ -55,9 +49,10 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 	return nil
 }
 
-// needsInertGrant reports whether the drop of a fabric could leave the holder unrestricted.
-func (h *privileges) needsInertGrant(fabricName string) bool {
-	return h.roles == nil && h.grants[fabricName] != nil
+// hasLevels reports whether there is a grant other than the inert one.
+func (g Grants) hasLevels() bool {
+	onlyInert := len(g) == 1 && len(g[Default]) == 1 && g[Default][inertResource] != ""
+	return len(g) > 0 && !onlyInert
 }
 
 // removalPatch returns the members that remove the holder's roles and grants in a fabric, or nil if it has none.
@@ -67,7 +62,7 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	}
 	if _, ok := h.grants[fabricName]; ok {
 		grants := value.Object(field(fabricName, value.Null()))
-		if h.needsInertGrant(fabricName) {
+		if h.roles == nil && h.grants[Default] == nil { // no drop removes a grant on all fabrics
 			grants = grants.With(Default, levelsPatch(map[string]Level{inertResource: ReadWrite}))
 		}
 		patch = append(patch, field(grantsMember, grants))

@@ -202,9 +202,43 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	if err != nil {
 		return err
 	}
+	if h.Key && stored.limited() {
+		if err := b.revokeKeyPrivileges(ctx, h); err != nil {
+			return err
+		}
+	}
 	patch := []value.Member{field(rolesMember, value.Null()), field(grantsMember, value.Null())}
 	for _, name := range slices.Sorted(maps.Keys(stored.markers)) {
 		patch = append(patch, markerRemovals(stored.markers[name])...)
+	}
+	return b.patchHolder(ctx, h, patch...)
+}
+
+// revokeKeyPrivileges removes each list of roles and each level of a key, if they may exceed the rights of its user. Removing only
+// the objects around them is not final: a concurrent write to one member, such as the drop of a fabric, restores all the others.
+// It needs a commit of its own, because a commit replicates only its net change.
+func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
+	k, err := b.findKey(h.Tenant, h.Name)
+	if err != nil || k == nil {
+		return err
+	}
+	if u, err := b.findUser(h.Tenant, k.User); err != nil || u == nil || !u.held.limited() {
+		return err
+	}
+	var roles, grants []value.Member
+	for _, name := range slices.Sorted(maps.Keys(k.held.roles)) {
+		roles = append(roles, field(name, value.Null()))
+	}
+	for _, name := range slices.Sorted(maps.Keys(k.held.grants)) {
+		revoked := map[string]Level{}
+		for resource := range k.held.grants[name] {
+			revoked[resource] = ""
+		}
+		grants = append(grants, field(name, levelsPatch(revoked)))
+	}
+	patch := []value.Member{field(grantsMember, value.Object(grants...))}
+	if roles != nil { // an empty object of roles would take all rights away
+		patch = append(patch, field(rolesMember, value.Object(roles...)))
 	}
 	return b.patchHolder(ctx, h, patch...)
 }

@@ -118,7 +118,7 @@ func (d fabricDirectory) marker(name string, members ...value.Member) []value.Me
 // other fabrics that every location has received, because no assignment can be concurrent with those any more.
 func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []value.Member) {
 	self, members := d.system.Membership()
-	alone, stable := len(members.Remaining())+len(members.Leaving()) == 1, d.system.Core().Stable()
+	alone, stable := len(members.Counted()) == 1, d.system.Core().Stable()
 	mayBeNeeded := func(m fabricMarker) bool {
 		return m.isAssignment() || !alone && stable.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
 	}

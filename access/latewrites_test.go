@@ -176,7 +176,8 @@ func TestLateDropOfAFabricDoesNotRaiseANewUser(t *testing.T) {
 	changeLater(t, a, b, func(n string) error { return changeUser(t, b, "t", "ann", UserChange{DisplayName: &n}) })
 	noError(t, b.ForgetFabric(ctx, "t", "dropped"))
 	heal(t, a, b)
-	expectActive(t, "t", "ann", false, a, b)
+	expectActive(t, "t", "ann", true, a, b)
+	expectOrders(t, ann, "other", NoAccess, a, b)
 }
 
 func TestUserOfARemovedTenantDoesNotTakeOverItsNamesake(t *testing.T) {

@@ -98,6 +98,7 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 	}
 	entitled := entitlements{attributes: overlay(value.Object(field("user", value.String(id.User))), u.held.attributes)}
 	effective := &u.held // held has the stored roles, grants and attributes
+	inheritsFromUser := true
 	if id.KeyID != "" {
 		k, err := b.findKey(id.Tenant, id.KeyID)
 		if err != nil || k == nil {
@@ -107,11 +108,13 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
-		if k.held.limited() { // a key's own roles or grants replace those of its user
+		// A key's own roles or grants replace those of its user. The inert grant can arrive late, so it may only restrict.
+		inheritsFromUser = k.held.roles == nil && !k.held.grants.hasLevels()
+		if !inheritsFromUser || !u.held.limited() {
 			effective = &k.held
 		}
 	}
-	if effective == &u.held {
+	if inheritsFromUser {
 		if stale, err := b.fabrics.isStale(id.Tenant, fabric, u.held.markers); stale || err != nil {
 			return entitlements{}, err
 		}

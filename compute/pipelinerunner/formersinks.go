@@ -93,7 +93,7 @@ func (r Retirement) drained(d *Definition) bool {
 // isAlone reports whether no other location can commit to a fabric.
 func isAlone(f *fabric.Fabric) bool {
 	_, members := f.Membership()
-	return len(members.Remaining())+len(members.Leaving()) == 1
+	return len(members.Counted()) == 1
 }
 
 // retireWhileAlone removes the former sinks from the stored definition once the outbox is empty, if the fabric has no other location.

@@ -1,0 +1,75 @@
+package access
+
+import (
+	"errors"
+	"testing"
+)
+
+// One location removes the grants of a key, so that it has its user's rights, while another drops a fabric of those grants.
+func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
+	t.Parallel()
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	create := func(a *Access) error {
+		_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
+		return err
+	}
+	for _, second := range []Subject{wholeShop, {Fabric: "stock"}, {Fabric: Default}} {
+		for name, removeGrants := range map[string]func(*Access) error{
+			"unrestricted": func(a *Access) error { return a.Unrestrict(ctx, key) },
+			"recreated":    func(a *Access) error { return errors.Join(a.DropKey(ctx, "t", key.Name), create(a)) },
+			"revoked": func(a *Access) error {
+				return errors.Join(a.SetGrant(ctx, key, wholeShop, ""), a.SetGrant(ctx, key, second, ""))
+			},
+		} {
+			t.Run(second.Fabric+" "+name, func(t *testing.T) {
+				a, b := cutShop(t, func(a *Access) {
+					noError(t, errors.Join(a.SetRoles(ctx, annHolder, "other", []string{RoleRead}), create(a)))
+					noError(t, errors.Join(a.SetGrant(ctx, key, wholeShop, ReadOnly), a.SetGrant(ctx, key, second, ReadOnly)))
+				})
+				noError(t, removeGrants(a))
+				writeAfter(t, a, b)
+				dropShop(t, b)
+				heal(t, a, b)
+				expectOrders(t, key, "payroll", NoAccess, a, b)
+				expectOrders(t, key, "other", ReadOnly, a, b)
+			})
+		}
+	}
+}
+
+func TestLateDropRestoresNoRemovedRole(t *testing.T) {
+	t.Parallel()
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	a, b := cutShop(t, func(a *Access) {
+		_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
+		noError(t, errors.Join(err, a.SetRoles(ctx, annHolder, "other", []string{RoleRead})))
+		noError(t, errors.Join(a.SetRoles(ctx, key, "shop", []string{RoleRead}), a.SetRoles(ctx, key, "payroll", []string{RoleAdmin})))
+	})
+	noError(t, a.Unrestrict(ctx, key))
+	writeAfter(t, a, b)
+	dropShop(t, b)
+	heal(t, a, b)
+	expectOrders(t, key, "payroll", NoAccess, a, b)
+}
+
+func TestKeyOfRootStaysRestrictedAfterItsLastFabric(t *testing.T) {
+	t.Parallel()
+	a, ctx, key := openWithUsers(t), t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	_, err := Assignment{}.CreateKey(ctx, a, "t", RootUser, key.Name)
+	noError(t, errors.Join(err, a.SetGrant(ctx, key, wholeShop, ReadOnly), a.ForgetFabric(ctx, "t", "shop")))
+	expectOrders(t, key, "other", ReadWrite, a)
+	if rights, err := a.Rights(Identity{Tenant: "t", User: RootUser, KeyID: key.Name}, "other"); rights == nil {
+		t.Errorf("the key is unrestricted; %v", err)
+	}
+}
+
+func TestGrantsOfDroppedFabricsAllowNoSignIn(t *testing.T) {
+	t.Parallel()
+	a, ctx := openWithUsers(t, "ann"), t.Context()
+	noError(t, errors.Join(a.SetGrant(ctx, annHolder, wholeShop, ReadOnly), a.ForgetFabric(ctx, "t", "shop")))
+	noError(t, a.SetRoles(ctx, annHolder, "other", []string{RoleRead}))
+	guest := Guest{Tenant: "t", Name: "ann", Account: Account{"issuer", "client", "1"}, Roles: map[string][]string{"other": {}}}
+	if _, _, err := a.Admit(ctx, guest); err == nil || err.Error() != guest.errNoRole().Error() {
+		t.Errorf("got %v, want %v", err, guest.errNoRole())
+	}
+}
