@@ -119,7 +119,8 @@ func (s *Sink) produce(ctx context.Context, records []Record) error {
 func (s *Sink) awaitPartitions(ctx context.Context, written []*kgo.Record) error {
 	for _, r := range written {
 		for {
-			if leader, _, err := s.client.PartitionLeader(r.Topic, r.Partition); leader >= 0 || err != nil { // an error comes from a listed partition
+			// An error proves nothing: it can be left from the time before the broker created the topic.
+			if leader, _, _ := s.client.PartitionLeader(r.Topic, r.Partition); leader >= 0 {
 				break
 			}
 			if err := env.Sleep(ctx, s.client.cfg.Clock, time.Millisecond); err != nil {
