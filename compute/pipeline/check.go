@@ -185,6 +185,7 @@ func (c *checker) check() {
 	if c.err == nil {
 		c.markInputsAndOutputs()
 		c.checkDroppedOptions(c.fieldless)
+		c.checkWrittenEventTimes()
 		c.checkTopicSources()
 	}
 	if c.LocalState && c.Placement != ByOrigin && c.Placement != Everywhere {

@@ -16,7 +16,7 @@ type Declaration struct {
 func Declarations() []Declaration { return slices.Clone(declarations) }
 
 var declarations = []Declaration{
-	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads it or only writes it. One that the program both writes and reads is internal, unless it is `CREATE STREAM GLOBAL`."},
+	{formStream, "CREATE STREAM readings (machine STRING, temperature DOUBLE)", "A stream of the fabric, if the program only reads it or only writes it. One that the program both writes and reads is internal. With `CREATE STREAM GLOBAL` its rows are also published, but the program still reads only its own."},
 	{formSource, "CREATE SOURCE sales WITH (type = 'database') (_key STRING, sum DOUBLE)", "A stream that is only read, or the changes of a collection: each write gives a row with the new document, and a removal gives none. The collection publishes its [events](../guides/change-feeds.md#every-change-with-the-document-before-it) from then on."},
 	{formSink, "CREATE SINK lines WITH (type = 'log') (machine STRING)", "A stream that is only written, or another destination for rows."},
 	{formTable, "CREATE TABLE machines (_key STRING, most DOUBLE)", "A collection. Each row is a document; a field `_key` is its key, and a row with the same key replaces it."},

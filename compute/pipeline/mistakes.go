@@ -39,6 +39,17 @@ func (p *Program) checkDroppedOptions(fieldless []*Stream) {
 	}
 }
 
+// checkWrittenEventTimes reports event.time on a stream that the program writes. Only inputs have watermarks of their own, so a row
+// keeps the time that its query gave it. The results are still right if the field holds that time.
+func (p *Program) checkWrittenEventTimes() {
+	for _, s := range p.Streams {
+		if s.written && s.timeName != "" {
+			p.reportMistake(s.at, false, "event.time has no effect on "+s.Name+", because this program writes it",
+				"leave the option out, or read the stream with it in a second pipeline")
+		}
+	}
+}
+
 // checkSessionKey reports a query that reads a named session window without grouping by its key. Version 1 of the language
 // applies that key only to the first such query.
 func (p *Program) checkSessionKey(s *statement) {
