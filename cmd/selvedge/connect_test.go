@@ -398,7 +398,7 @@ func TestMadeElsewhere(t *testing.T) {
 	of.flags.fabric = "shop"
 	for code, want := range map[string]string{
 		"collection-not-found": "selvedge status --wait --fabric shop waits", "graph-not-found": "selvedge status --wait --fabric shop waits",
-		"fabric-not-found": "selvedge status --wait --fabric _system waits", // its own is the one that is not there
+		"fabric-not-found": "selvedge status --wait --fabric NAME, at the location that created it, waits",
 	} {
 		if got := of.afterRefusal(&client.Error{Code: code}); !strings.Contains(got, want) || !strings.Contains(got, "lists what there is") {
 			t.Errorf("%s: %s", code, got)

@@ -160,7 +160,7 @@ func (a *app) afterRefusal(e *client.Error) string {
 		case "collection-not-found", "graph-not-found":
 			next += "; " + madeElsewhere(a.inFabric(noun))
 		case "fabric-not-found":
-			next += "; " + madeElsewhere(" --fabric "+client.SystemFabric)
+			next += "; " + madeElsewhere(" --fabric NAME, at the location that created it,")
 		}
 		return next
 	}

@@ -31,7 +31,7 @@ func (a *app) statusCommand() *cobra.Command {
 			"With --wait it asks all the locations and says in a line when each of them has what any had committed at the\n" +
 			"beginning; when that takes longer than --timeout, it fails and says which location lacks what. With --all-links or\n" +
 			"--output json it also shows the state then. The word that something has arrived takes its time to come back, so lags\n" +
-			"need not be zero.\n\n" +
+			"need not be zero. It waits for one fabric; users, keys and roles are in the fabric _system.\n\n" +
 			"The exit code is 0 whenever the location answers. With --check it is 1 if a location or link is not up, a lag is over a\n" +
 			"minute, or the location that is asked reports a problem of its own, such as a machine that is down.",
 		Example: "  selvedge status\n  selvedge status --check\n  selvedge status --watch --all-links\n  selvedge status --wait --timeout 1m\n  selvedge status --output json",
@@ -389,8 +389,18 @@ func membersOf(mesh client.Mesh, c *client.Client) (all []waited, unknown string
 
 func (w *waited) look(ctx context.Context) error {
 	mesh, err := w.client.Mesh(ctx)
+	cause := "has not answered"
+	for client.NumOf(err) == client.NumFabricNotFound { // a new member opens the fabric when the reply to its join arrives
+		cause = "has not opened the fabric, or gives the caller no access to it"
+		select {
+		case <-time.After(lookEvery):
+			mesh, err = w.client.Mesh(ctx)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return late("location " + w.name + " has not answered")
+		return late("location " + w.name + " " + cause)
 	}
 	if err != nil {
 		return fmt.Errorf("location %s: %w", w.name, err)
