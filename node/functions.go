@@ -98,5 +98,5 @@ func functionRunner(n *Node) api.FunctionRunner {
 		return p
 	}
 	n.trusted = sandbox.NewPool(n.env.Clock, quickjs.DefaultLimits())
-	return sandbox.HybridRunner{Process: p, Pool: n.trusted, Owners: trusted}
+	return sandbox.HybridRunner{Process: p, Pool: n.trusted, Tenants: trusted}
 }

@@ -67,7 +67,7 @@ a stream ` + "`payments`" + `, and a secret ` + "`shop-key`" + ` of 12 character
 		{"processor time of a call, without the database", limits.Time}, {"memory", bytesText(limits.Memory)}, {"event, result, and arguments of one method", bytesText(limits.Result)},
 		{"result of a call with an `Idempotency-Key`", bytesText(maxReplyBytes)}, {"what one method returns", bytesText(maxHostResultBytes)}, {"calls of methods", limits.HostCalls},
 		{"requests to other servers of a transaction", fmt.Sprint(maxRequests, ", with ", bytesText(requests.MaxBodyBytes), " each")}, {"rows of a query", maxFunctionRows},
-		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerOwner, "; more wait")},
+		{"calls at once at a location, for all fabrics of a tenant", fmt.Sprint(sandbox.MaxCallsPerTenant, "; more wait")},
 		{"log of a call", fmt.Sprint(quickjs.MaxLogLines, " lines, ", bytesText(quickjs.MaxLogBytes))}, {"code", fmt.Sprint(bytesText(function.MaxSourceBytes), "; of a bundle ", bytesText(function.MaxBundleBytes), "; of a module in WebAssembly ", bytesText(program.MaxModuleBytes))},
 		{"[actions](../guides/actions.md) at once on a machine, for all fabrics of a tenant", fmt.Sprint(action.MaxCalls, ", with ", bytesText(action.MaxBytes), " together; more get 503")},
 		{"`fetch` of an action", fmt.Sprint(action.MaxFetches, " requests; ", action.MaxConnections, " are sent at once, and more wait")},

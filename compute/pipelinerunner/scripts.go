@@ -51,7 +51,7 @@ func attachScripts(ctx context.Context, env *compute.Env, name string, program *
 func scriptFunction(env *compute.Env, pipelineName string, script *pipeline.Script) *sandbox.Function {
 	source := "const run = new Function('data', " + value.String(script.Body).String() + ")\nexport default (...data) => run(data) ?? null"
 	return &sandbox.Function{Key: fmt.Sprintf("%s/%s/pipeline/%s/%s/%x", env.Tenant, env.Name, pipelineName, script.Name, sha256.Sum256([]byte(source))),
-		Name: script.Name + ".js", Owner: env.Tenant, Export: "default", Source: func() (string, error) { return source, nil }}
+		Name: script.Name + ".js", Tenant: env.Tenant, Export: "default", Source: func() (string, error) { return source, nil }}
 }
 
 // call implements flow.Step.Script.

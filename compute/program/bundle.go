@@ -47,7 +47,7 @@ type parsedMap struct {
 var recentMaps [8]atomic.Pointer[parsedMap]
 
 func (p *Program) bundleMap(ctx context.Context) (*typescript.BundleMap, error) {
-	key := p.Owner + "/" + p.mapDigest
+	key := p.Tenant + "/" + p.mapDigest
 	slot := &recentMaps[crc32.ChecksumIEEE([]byte(key))%uint32(len(recentMaps))]
 	if cached := slot.Load(); cached != nil && cached.key == key {
 		return cached.sourceMap, nil

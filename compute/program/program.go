@@ -30,7 +30,7 @@ type Program struct {
 
 // New returns the program of a version of a function in a fabric. code loads the source, which only a new instance needs.
 func New(tenant, fabric string, fn *function.Function, code func(ctx context.Context) (function.Code, error)) Program {
-	return Program{Function: sandbox.Function{Key: tenant + "/" + fabric + "/" + fn.Key(), Name: moduleName(fn), Owner: tenant, Options: quickjs.Options{Strict: fn.Strict, Action: fn.Action}},
+	return Program{Function: sandbox.Function{Key: tenant + "/" + fabric + "/" + fn.Key(), Name: moduleName(fn), Tenant: tenant, Options: quickjs.Options{Strict: fn.Strict, Action: fn.Action}},
 		language: fn.Language, mapDigest: fn.MapDigest, code: code}
 }
 

@@ -23,7 +23,7 @@ func (wait waitingHost) Ask(method string, _ []byte) []byte {
 
 func TestWaitingActionsHoldNoSlot(t *testing.T) {
 	t.Parallel()
-	const count = sandbox.MaxCallsPerOwner + 2
+	const count = sandbox.MaxCallsPerTenant + 2
 	p, action := newProcess(t), jsFunction("action", `export default () => new Promise(resolve => setTimeout(resolve, 1, 'woken'))`)
 	action.Action = true
 	var waiting, calls sync.WaitGroup
@@ -44,7 +44,7 @@ func TestWaitingActionsHoldNoSlot(t *testing.T) {
 func TestActionSurvivesStuckCodeOfOthers(t *testing.T) {
 	t.Parallel()
 	p, action := newProcess(t), jsFunction("action", `export default () => new Promise(resolve => setTimeout(resolve, 1))`)
-	action.Action, action.Owner = true, "ada"
+	action.Action, action.Tenant = true, "ada"
 	for _, c := range []struct {
 		stuck string
 		want  error

@@ -9,8 +9,8 @@ import (
 var EngineFolder string
 
 // KillProcessesOf kills the child processes in which a tenant's function and its action would run, as the watchdog does for stuck ones.
-func (p *Process) KillProcessesOf(owner string) {
-	forActions, leave := p.acquireActionProcess(owner)
+func (p *Process) KillProcessesOf(tenant string) {
+	forActions, leave := p.acquireActionProcess(tenant)
 	defer leave()
 	for _, process := range []*Process{p, forActions} {
 		process.mu.Lock()

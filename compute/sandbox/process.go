@@ -35,7 +35,7 @@ type Process struct {
 	clock   env.Clock
 	log     *slog.Logger
 	slots   callSlots
-	actions []*actionProcess // they use the slots above; mu guards their calls and lastOwner
+	actions []*actionProcess // they use the slots above; mu guards their calls and lastTenant
 
 	mu         sync.Mutex
 	active     *subprocess // nil if no process runs
@@ -260,8 +260,8 @@ func (p *Process) Run(ctx context.Context, f *Function, event []byte, host quick
 }
 
 // Compile translates a TypeScript module to JavaScript.
-func (p *Process) Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error) {
-	r, err := p.invoke(ctx, kindCompile, &Function{Name: name, Owner: owner}, []byte(source), nil)
+func (p *Process) Compile(ctx context.Context, tenant, name, source string) (typescript.Compiled, error) {
+	r, err := p.invoke(ctx, kindCompile, &Function{Name: name, Tenant: tenant}, []byte(source), nil)
 	if err != nil {
 		return typescript.Compiled{}, err
 	}
@@ -271,10 +271,10 @@ func (p *Process) Compile(ctx context.Context, owner, name, source string) (type
 // invoke acquires a slot and runs a call in the active process.
 func (p *Process) invoke(ctx context.Context, frameKind kind, f *Function, content []byte, host quickjs.Host) (quickjs.Result, error) {
 	if !f.Nested {
-		if err := p.slots.acquire(ctx, f.Owner); err != nil {
+		if err := p.slots.acquire(ctx, f.Tenant); err != nil {
 			return quickjs.Result{}, err
 		}
-		defer p.slots.release(f.Owner)
+		defer p.slots.release(f.Tenant)
 	}
 	r, pending, err := p.begin()
 	if err != nil {

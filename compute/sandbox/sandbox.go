@@ -1,6 +1,6 @@
 // Package sandbox runs functions with the engines of packages quickjs and wasi. A Pool runs
 // them in this process and reuses instances. A Process runs them in a child process, which
-// can be killed. The owner of a function is its tenant. An action is a function that runs
+// can be killed. An action is a function that runs
 // several transactions, and may wait for other servers between them.
 //
 // # Guarantees
@@ -8,8 +8,8 @@
 //   - Only calls of functions with the same key share an instance, one after another.
 //   - A Process answers within its limits whatever a function does: a function that ignores a stop is killed with the process.
 //     Other functions that ran in it get ErrLost: they have returned no result, and can be called again in a new process.
-//   - An action shares its process only with actions, and owners share one only when more than four run actions at once.
-//   - Owners of functions get call slots in a Process in turn, so none keeps others from running. An action that waits holds no slot.
+//   - An action shares its process only with actions, and tenants share one only when more than four run actions at once.
+//   - Tenants get call slots in a Process in turn, so none keeps others from running. An action that waits holds no slot.
 //   - A function that nobody has called for 30 seconds has no instance. A Process that nobody has called for a minute has ended.
 //
 // # Frames
@@ -33,9 +33,9 @@ import (
 
 // Function is code that can be called.
 type Function struct {
-	Key    string                 // identifies the code and its owner
+	Key    string                 // identifies the code and its tenant
 	Name   string                 // the module name in errors
-	Owner  string                 // call slots are shared fairly among owners
+	Tenant string                 // call slots are shared fairly among tenants
 	Export string                 // the export to call with a JSON array of arguments; empty for the default export
 	Module bool                   // the code is WebAssembly instead of JavaScript
 	Nested bool                   // a nested call, which needs no slot of its own

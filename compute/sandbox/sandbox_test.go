@@ -23,7 +23,7 @@ import (
 // functionRunner is the common interface of sandbox.Pool and sandbox.Process.
 type functionRunner interface {
 	Run(ctx context.Context, f *sandbox.Function, event []byte, host quickjs.Host) (quickjs.Result, error)
-	Compile(ctx context.Context, owner, name, source string) (typescript.Compiled, error)
+	Compile(ctx context.Context, tenant, name, source string) (typescript.Compiled, error)
 	Close()
 }
 

@@ -9,32 +9,32 @@ import (
 const (
 	// maxCalls bounds the concurrent calls of a process, and thereby its memory.
 	maxCalls = 32
-	// MaxCallsPerOwner bounds the concurrent calls of one owner (tenant), so that other owners soon get a slot.
-	MaxCallsPerOwner = maxCalls * 3 / 4
+	// MaxCallsPerTenant bounds the concurrent calls of one tenant, so that other tenants soon get a slot.
+	MaxCallsPerTenant = maxCalls * 3 / 4
 )
 
-// callSlots shares the concurrent calls fairly: the next slot goes to the owner that holds the fewest.
+// callSlots shares the concurrent calls fairly: the next slot goes to the tenant that holds the fewest.
 type callSlots struct {
 	mu      sync.Mutex
-	taken   map[string]int // slots by owner; has no zero entries
+	taken   map[string]int // slots by tenant; has no zero entries
 	total   int
 	waiting []waiter // in order of arrival
 }
 
 type waiter struct {
-	owner   string
+	tenant  string
 	granted chan struct{} // closed when the waiter has a slot
 }
 
 // acquire waits for a slot. The caller holds none after an error.
-func (p *callSlots) acquire(ctx context.Context, owner string) error {
+func (p *callSlots) acquire(ctx context.Context, tenant string) error {
 	p.mu.Lock()
-	if len(p.waiting) == 0 && p.total < maxCalls && p.taken[owner] < MaxCallsPerOwner {
-		p.admit(owner)
+	if len(p.waiting) == 0 && p.total < maxCalls && p.taken[tenant] < MaxCallsPerTenant {
+		p.admit(tenant)
 		p.mu.Unlock()
 		return nil
 	}
-	w := waiter{owner, make(chan struct{})}
+	w := waiter{tenant, make(chan struct{})}
 	p.waiting = append(p.waiting, w)
 	p.grant()
 	p.mu.Unlock()
@@ -53,12 +53,12 @@ func (p *callSlots) acquire(ctx context.Context, owner string) error {
 }
 
 // release frees a slot.
-func (p *callSlots) release(owner string) {
+func (p *callSlots) release(tenant string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.total--
-	if p.taken[owner]--; p.taken[owner] == 0 {
-		delete(p.taken, owner)
+	if p.taken[tenant]--; p.taken[tenant] == 0 {
+		delete(p.taken, tenant)
 	}
 	p.grant()
 }
@@ -68,7 +68,7 @@ func (p *callSlots) grant() {
 	for p.total < maxCalls {
 		best := -1
 		for i, w := range p.waiting {
-			if taken := p.taken[w.owner]; taken < MaxCallsPerOwner && (best < 0 || taken < p.taken[p.waiting[best].owner]) {
+			if taken := p.taken[w.tenant]; taken < MaxCallsPerTenant && (best < 0 || taken < p.taken[p.waiting[best].tenant]) {
 				best = i
 			}
 		}
@@ -77,15 +77,15 @@ func (p *callSlots) grant() {
 		}
 		w := p.waiting[best]
 		p.waiting = slices.Delete(p.waiting, best, best+1)
-		p.admit(w.owner)
+		p.admit(w.tenant)
 		close(w.granted)
 	}
 }
 
-func (p *callSlots) admit(owner string) {
+func (p *callSlots) admit(tenant string) {
 	if p.taken == nil {
 		p.taken = map[string]int{}
 	}
-	p.taken[owner]++
+	p.taken[tenant]++
 	p.total++
 }

@@ -8,18 +8,18 @@ import (
 	"testing/synctest"
 )
 
-// One owner (tenant) cannot take all call slots, and a freed slot goes to the waiting owner that holds the fewest.
+// One tenant cannot take all call slots, and a freed slot goes to the waiting tenant that holds the fewest.
 func TestCallSlotsAreSharedFairly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var p callSlots
 		ctx, cancel := context.WithCancel(t.Context())
 		got := make(chan string, 100)
-		wait := func(owner string, times int) {
+		wait := func(tenant string, times int) {
 			for range times {
 				go func() {
-					if err := p.acquire(ctx, owner); err == nil {
-						got <- owner
+					if err := p.acquire(ctx, tenant); err == nil {
+						got <- tenant
 					} else if !errors.Is(err, context.Canceled) {
 						t.Error(err)
 					}
@@ -35,17 +35,17 @@ func TestCallSlotsAreSharedFairly(t *testing.T) {
 			return out
 		}
 		wait("greedy", maxCalls)
-		if n := len(admitted()); n != MaxCallsPerOwner {
-			t.Errorf("one owner has %d slots, want %d", n, MaxCallsPerOwner)
+		if n := len(admitted()); n != MaxCallsPerTenant {
+			t.Errorf("one tenant has %d slots, want %d", n, MaxCallsPerTenant)
 		}
-		wait("modest", maxCalls-MaxCallsPerOwner+2)
-		if all := admitted(); len(all) != maxCalls-MaxCallsPerOwner || slices.Contains(all, "greedy") {
+		wait("modest", maxCalls-MaxCallsPerTenant+2)
+		if all := admitted(); len(all) != maxCalls-MaxCallsPerTenant || slices.Contains(all, "greedy") {
 			t.Errorf("the remaining slots go to %v", all)
 		}
 		p.release("greedy")
 		p.release("modest")
 		if next := admitted(); !slices.Equal(next, []string{"modest", "modest"}) {
-			t.Errorf("the next slots go to %v, want the owner that has fewer", next)
+			t.Errorf("the next slots go to %v, want the tenant that has fewer", next)
 		}
 		cancel()
 		synctest.Wait()

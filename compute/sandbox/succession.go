@@ -23,7 +23,7 @@ func (r *subprocess) keepForWarmup(f *Function, source string) {
 		return
 	}
 	r.loadedBytes += len(source)
-	r.loaded = append(r.loaded, Function{Key: f.Key, Name: f.Name, Owner: f.Owner, Options: f.Options, Source: func() (string, error) { return source, nil }})
+	r.loaded = append(r.loaded, Function{Key: f.Key, Name: f.Name, Tenant: f.Tenant, Options: f.Options, Source: func() (string, error) { return source, nil }})
 }
 
 // warmUp loads the functions of a process into its successor.
