@@ -21,6 +21,7 @@ func (f *Fabric) FeatureLevel() uint32 {
 }
 
 // Require fails with UpgradeNeeded unless every member has at least the given feature level. Call it before declaring the feature.
+// Roles and Topics also pass while the level of a member is unknown, so that rights can be revoked during an outage.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)
@@ -36,10 +37,11 @@ func (f *Fabric) JoinLevel() uint32 {
 		return ok
 	}
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
+	hasLevels := f.cfg.Feature != nil // without it, all members count as running this version
 	switch {
-	case f.Scope.Region != "" || f.Schema().HasPlaced(): // the fabric is a geo-partition, or has geo-partitioned collections
+	case f.Scope.Region != "" || f.Schema().HasPlaced(): // the fabric is a region (geo-partition), or has collections whose rows are stored in regions
 		return feature.Regions
-	case f.cfg.Feature != nil && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
+	case hasLevels && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
 		return feature.Cells // a member may have begun to write state tables, even if no such write has arrived here
 	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees // logs are relayed through other members
@@ -49,7 +51,7 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Materialized
 	case has(PartitionsCollection):
 		return feature.GlobalSubscriptions // subscriptions that all locations share
-	case f.Core().streams.strippable.Load() && f.cfg.Feature != nil: // the flag stays set after all streams are dropped
+	case f.Core().streams.strippable.Load() && hasLevels: // the flag stays set after all streams are dropped
 		return feature.Strippable // the log may have entries from which expired messages can be removed
 	}
 	level := streamsLevel(streams)

@@ -186,7 +186,7 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	// ties the region to its parent, so that dropping the parent drops it too.
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
 	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
-		return listing.BindTo(old.Expose(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
+		return listing.BindTo(old.ExposurePatch(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
 	})
 	if err != nil && api.AsError(err).Code == api.FabricExists {
 		return regional.Exists(c.ref)
@@ -227,7 +227,7 @@ func (d *regionDirectory) Update(ctx context.Context, ref regional.Ref, change r
 	// Store the new access rules, and add the requested locations to the listing without removing any.
 	patch, listed := value.Object(), value.Object()
 	if c.Outside != nil || c.Public != nil {
-		patch = r.Expose(c.applyTo(r.Exposure()), n.env.Rand.Uint64())
+		patch = r.ExposurePatch(c.applyTo(r.Exposure()), n.env.Rand.Uint64())
 	}
 	for _, name := range c.Locations {
 		listed = listed.With(name, value.Bool(true))

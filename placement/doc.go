@@ -2,11 +2,11 @@
 // one within a latency limit.
 //
 // Guarantees: the same request gives the same plan. Round trips come from the model of
-// package mesh. Among choices that serve equally many users, Make prefers the nearer one;
-// package cover describes the quality of the choice. It chooses no location that adds no
-// users.
+// package mesh. Among choices that serve equally many users, Make prefers locations that
+// are nearer to their users; package cover describes the quality of the choice. Make chooses
+// no location that adds no users.
 //
 // Not guaranteed: a user's real network may be slower than the model.
 //
-// A request with more than MaxPoints places of users is solved with nearby places merged.
+// A request with more than MaxPoints distinct user coordinates is solved with nearby ones merged.
 package placement

@@ -22,7 +22,7 @@ const (
 	methodState = "definition-state"
 	// maxConcurrentCalls bounds the regions that one request asks at a time.
 	maxConcurrentCalls = 32
-	// describeTimeout is how long a description waits for regions. One that has not answered counts as pending.
+	// describeTimeout is how long Describe waits for regions. One that has not answered counts as pending.
 	describeTimeout = 2 * time.Second
 )
 

@@ -10,14 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The listing of a region, whose name is PARENT.REGION, also has:
+// A listing is the entry of a fabric in the replicated catalog. A founder is a location that created the fabric, named by its replica
+// id (origin). The listing of a region, whose name is PARENT.REGION, has two more members; TOKEN is the random id of one write:
 //
 //	parents:  {FOUNDER: "ID ORIGIN ORIGIN ...", ...}   the id and the founders of the parent, as each founder of the region knew them
 //	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
 const policyVersion = 1
 
-// Exposure says what locations outside a region may read of its rows. It is stored under "policies" in the region's listing,
-// its entry in the replicated catalog of fabrics.
+// Exposure says what locations outside a region may read of its rows. It is stored under "policies" in the region's listing.
 type Exposure struct {
 	Outside region.Policy // whether rows, only aggregates or nothing may leave the region
 	Public  []string      // the fields by which those locations may group aggregates
@@ -61,8 +61,8 @@ func decodeExposure(v value.Value) (e Exposure) {
 	return e
 }
 
-// Expose returns the patch that replaces the policies in this listing. The token must be random.
-func (l Listing) Expose(e Exposure, token uint64) value.Value {
+// ExposurePatch returns the patch that replaces the policies in this listing. The token must be random.
+func (l Listing) ExposurePatch(e Exposure, token uint64) value.Value {
 	policies := value.Object()
 	for _, m := range l.policies.Members() {
 		policies = policies.With(m.Name, value.Null())

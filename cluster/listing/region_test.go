@@ -30,9 +30,9 @@ func regionWith(t *testing.T, patches ...value.Value) Listing {
 // Concurrent changes to what may leave a region merge to the strictest policy and the intersection of the public fields.
 func TestConcurrentPoliciesExposeTheLeast(t *testing.T) {
 	t.Parallel()
-	open := regionWith(t).Expose(Exposure{region.Forward, []string{"c.a", "c.b"}}, 1)
-	strict := regionWith(t).Expose(Exposure{region.Aggregates, []string{"c.b", "c.c"}}, 2)
-	later := regionWith(t, open, strict).Expose(Exposure{Outside: region.Forward}, 3)
+	open := regionWith(t).ExposurePatch(Exposure{region.Forward, []string{"c.a", "c.b"}}, 1)
+	strict := regionWith(t).ExposurePatch(Exposure{region.Aggregates, []string{"c.b", "c.c"}}, 2)
+	later := regionWith(t, open, strict).ExposurePatch(Exposure{Outside: region.Forward}, 3)
 	future := value.Lazy([]byte(`{"policies":{"x":{"outside":"forward","v":2}}}`))
 	for want, patches := range map[string][]value.Value{"{aggregates [c.a]}": nil, "{forward [c.a c.b]}": {open},
 		"{aggregates [c.b]}": {strict, open}, "{forward []}": {open, strict, later}, "{refuse []}": {future}} {

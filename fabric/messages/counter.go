@@ -22,10 +22,10 @@ func KeyGroup(key []byte) int {
 
 // Selection is a subset of the messages of a stream. The zero value has all.
 type Selection struct {
-	Origin clock.Origin // the publishing location; 0 for any
-	Keyed  bool         // only the keys of Group
-	Group  int
-	After  clock.Vector // only the batches that this version vector does not cover
+	Origin  clock.Origin // the publishing location; 0 for any
+	ByGroup bool         // only the keys of Group
+	Group   int
+	After   clock.Vector // only the batches that this version vector does not cover
 }
 
 const (
@@ -42,10 +42,10 @@ type Counter struct {
 	Log       Log
 	Truncated clock.Stamp // earlier batches do not count
 
-	spans       map[span]*summary
-	first       uint64 // spans before this number are forgotten
-	timesLoaded bool   // loadSpanTimes has run
-	keyed       bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
+	spans        map[span]*summary
+	first        uint64 // spans before this number are forgotten
+	timesLoaded  bool   // loadSpanTimes has run
+	countsGroups bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
 }
 
 // span is a range of batch numbers. Its size is a power of fanout, and divides from.
@@ -89,7 +89,7 @@ func (s *Selection) matches(o clock.Origin, t clock.Time) bool {
 
 // isIntact reports whether retention and compaction have deleted nothing of a span.
 func (h *Head) isIntact(s span) bool {
-	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number)
+	return s.from >= h.First && (h.Since == 0 || s.from > h.Compacted.Number) // Since is 0 in a stream without compaction
 }
 
 // Count returns how many messages match each selection, in the batches numbered from and higher.
@@ -102,8 +102,8 @@ func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int
 	if err != nil {
 		return nil, err
 	}
-	if !c.keyed && slices.ContainsFunc(selections, func(s Selection) bool { return s.Keyed }) {
-		c.keyed, c.spans, c.timesLoaded = true, nil, false
+	if !c.countsGroups && slices.ContainsFunc(selections, func(s Selection) bool { return s.ByGroup }) {
+		c.countsGroups, c.spans, c.timesLoaded = true, nil, false
 	}
 	if head.First < c.first { // after a repair of the head, the cached sums lack the earlier batches
 		c.first, c.spans, c.timesLoaded = head.First, nil, false
@@ -171,8 +171,9 @@ func (w *countWalk) visit(s span) *summary {
 		return &summary{counted: true}
 	}
 	if known := w.spans[s]; known != nil && whole {
+		// The cached counts still hold if the head has not moved, or nothing of this span was deleted.
 		known.counted = known.counted && (known.head == w.head || known.head.isIntact(s) && w.head.isIntact(s))
-		if w.countFrom(known) {
+		if w.tryCountFrom(known) {
 			return known
 		}
 	}
@@ -194,8 +195,9 @@ func (w *countWalk) visit(s span) *summary {
 	return sum
 }
 
-// countFrom counts from a summary, and reports whether that is possible: no selection may begin within it.
-func (w *countWalk) countFrom(sum *summary) bool {
+// tryCountFrom counts from a summary, and reports whether that is possible: no selection may begin within the span, or
+// need counts that the summary lacks.
+func (w *countWalk) tryCountFrom(sum *summary) bool {
 	for i := range sum.origins {
 		o := &sum.origins[i]
 		for k := range w.selections {
@@ -214,7 +216,7 @@ func (w *countWalk) count(o *originSummary) {
 	for i := range w.selections {
 		switch s := &w.selections[i]; {
 		case !s.matches(o.origin, o.oldest):
-		case s.Keyed:
+		case s.ByGroup:
 			w.counts[i] += o.messages[s.Group]
 		default:
 			for _, n := range o.messages {
@@ -251,7 +253,7 @@ func (c *Counter) summarize(b *Batch) originSummary {
 		return known.origins[0]
 	}
 	o, r, m := summaryOf(b.Stamp), codec.ReadMessages(b.Data), codec.Message{}
-	if !c.keyed {
+	if !c.countsGroups {
 		o.messages[0] = int64(r.Messages)
 		return o
 	}

@@ -82,7 +82,7 @@ func (l *testLog) expire(h Head) {
 }
 
 func (l *testLog) randomSelection() Selection {
-	s := Selection{Origin: clock.Origin(l.rng.IntN(3)), Keyed: l.rng.IntN(2) == 0, Group: l.rng.IntN(KeyGroups)}
+	s := Selection{Origin: clock.Origin(l.rng.IntN(3)), ByGroup: l.rng.IntN(2) == 0, Group: l.rng.IntN(KeyGroups)}
 	for o := range clock.Origin(l.rng.IntN(4)) {
 		s.After.Raise(o+1, 1+clock.Time(l.rng.Int64N(int64(l.newest.At(o+1)))))
 	}
@@ -108,7 +108,7 @@ func TestCounterAgreesWithAScan(t *testing.T) {
 		l.check(l.log.Each(l, from, func(b *Batch) bool {
 			for r, m := codec.ReadMessages(b.Data), (codec.Message{}); r.Next(&m) && !b.Stamp.Less(c.Truncated); {
 				for i, s := range selections {
-					if !s.After.Covers(b.Stamp) && (s.Origin == 0 || s.Origin == b.Stamp.Origin) && (!s.Keyed || s.Group == KeyGroup(m.Key)) {
+					if !s.After.Covers(b.Stamp) && (s.Origin == 0 || s.Origin == b.Stamp.Origin) && (!s.ByGroup || s.Group == KeyGroup(m.Key)) {
 						want[i]++
 					}
 				}
@@ -149,7 +149,7 @@ func TestCounterDecodesMessagesOnlyForKeyGroups(t *testing.T) {
 		l.check(err)
 		return counts
 	}
-	c, both := &Counter{Log: l.log}, []Selection{{}, {Keyed: true, Group: 1}}
+	c, both := &Counter{Log: l.log}, []Selection{{}, {ByGroup: true, Group: 1}}
 	want := count(&Counter{Log: l.log}, both...)
 	if got := count(c, Selection{}); got[0] != want[0] {
 		t.Errorf("%d messages, want %d", got[0], want[0])

@@ -64,7 +64,7 @@ const linkPattern = "%016x-after-%016x-%d"
 type link struct {
 	Object
 	generation uint64
-	after      segmentID // follows the last segment of the other generation
+	after      segmentID // one past the last segment of the other generation
 	stale      bool      // a third generation ran in between, so the link comes from an old copy of the store
 }
 
@@ -90,6 +90,7 @@ func (c *catalog) resolveLinks() {
 	}
 }
 
+// lastStart returns the index in c.starts of the latest starting point in a generation, or -1.
 func (c *catalog) lastStart(generation uint64) (index int) {
 	for i, s := range slices.Backward(c.starts) {
 		if s.next.generation == generation {

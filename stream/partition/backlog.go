@@ -50,7 +50,7 @@ func countBacklogs(v *fabric.View, coll *fabric.Collection, all []Partition, che
 		if p.groups != 0 && p.groups != messages.KeyGroups {
 			return nil, fmt.Errorf("a subscription has %d key groups, want %d", p.groups, messages.KeyGroups)
 		}
-		uncovered.Selections = append(uncovered.Selections, messages.Selection{Origin: p.Origin, Keyed: p.groups != 0, Group: int(p.group), After: checkpoints[i].Done})
+		uncovered.Selections = append(uncovered.Selections, messages.Selection{Origin: p.Origin, ByGroup: p.groups != 0, Group: int(p.group), After: checkpoints[i].Done})
 		for _, run := range checkpoints[i].Pending {
 			pending[run.Stamp] = true
 		}
