@@ -62,7 +62,7 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	}
 	if _, ok := h.grants[fabricName]; ok {
 		grants := value.Object(field(fabricName, value.Null()))
-		if h.roles == nil && h.grants[Default] == nil { // no drop removes a grant on all fabrics
+		if h.roles == nil {
 			grants = grants.With(Default, levelsPatch(map[string]Level{inertResource: ReadWrite}))
 		}
 		patch = append(patch, field(grantsMember, grants))

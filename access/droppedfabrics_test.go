@@ -32,6 +32,9 @@ func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
 				heal(t, a, b)
 				expectOrders(t, key, "payroll", NoAccess, a, b)
 				expectOrders(t, key, "other", ReadOnly, a, b)
+				if limited, err := a.Limited(key); limited || err != nil {
+					t.Errorf("the key counts as limited, so others than root could give it a first grant; %v", err)
+				}
 			})
 		}
 	}
@@ -42,14 +45,31 @@ func TestLateDropRestoresNoRemovedRole(t *testing.T) {
 	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
 	a, b := cutShop(t, func(a *Access) {
 		_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
-		noError(t, errors.Join(err, a.SetRoles(ctx, annHolder, "other", []string{RoleRead})))
-		noError(t, errors.Join(a.SetRoles(ctx, key, "shop", []string{RoleRead}), a.SetRoles(ctx, key, "payroll", []string{RoleAdmin})))
+		noError(t, errors.Join(err, a.SetRoles(ctx, key, "shop", []string{RoleRead}), a.SetRoles(ctx, key, "payroll", []string{RoleAdmin})))
 	})
-	noError(t, a.Unrestrict(ctx, key))
+	noError(t, errors.Join(a.Unrestrict(ctx, key), a.SetRoles(ctx, annHolder, "other", []string{RoleRead})))
 	writeAfter(t, a, b)
 	dropShop(t, b)
 	heal(t, a, b)
 	expectOrders(t, key, "payroll", NoAccess, a, b)
+	expectOrders(t, key, "other", NoAccess, a, b) // the drop has restored an empty object of roles
+	noError(t, a.Unrestrict(ctx, key))
+	expectOrders(t, key, "other", ReadOnly, a)
+}
+
+func TestDropBesideARevocationLeavesAKeyOfRootRestricted(t *testing.T) {
+	t.Parallel()
+	ctx, key, all := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}, Subject{Fabric: Default}
+	a, b := cutShop(t, func(a *Access) {
+		_, err := Assignment{}.CreateKey(ctx, a, "t", RootUser, key.Name)
+		noError(t, errors.Join(err, a.SetGrant(ctx, key, wholeShop, ReadOnly), a.SetGrant(ctx, key, all, ReadOnly)))
+	})
+	noError(t, a.SetGrant(ctx, key, all, ""))
+	dropShop(t, b)
+	heal(t, a, b)
+	if limited, err := a.Limited(key); !limited {
+		t.Errorf("the key is unrestricted; %v", err)
+	}
 }
 
 func TestKeyOfRootStaysRestrictedAfterItsLastFabric(t *testing.T) {

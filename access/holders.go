@@ -78,6 +78,9 @@ func privilegesOf(doc value.Value) privileges {
 // limited reports whether roles or grants restrict the holder.
 func (h *privileges) limited() bool { return h.roles != nil || len(h.grants) > 0 }
 
+// hasOwnRights is limited without the inert grant that a dropped fabric leaves.
+func (h *privileges) hasOwnRights() bool { return h.roles != nil || h.grants.hasLevels() }
+
 func stringList(list value.Value) []string {
 	out := make([]string, 0, list.Len())
 	for _, v := range list.Items() {
@@ -130,10 +133,22 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	return err
 }
 
-// Limited reports whether a user or key has roles or grants, and therefore less than all rights.
+// Limited reports whether roles or grants of its own determine the rights of a user or key. Otherwise a user has all rights, and a
+// key has those of its user.
 func (b *rolebook) Limited(h Holder) (bool, error) {
 	stored, err := b.findPrivileges(h)
-	return err == nil && stored.limited(), err
+	if err != nil || !stored.limited() {
+		return false, err
+	}
+	if !h.Key || stored.hasOwnRights() {
+		return true, nil
+	}
+	k, err := b.findKey(h.Tenant, h.Name)
+	if err != nil || k == nil {
+		return false, err
+	}
+	u, err := b.findUser(h.Tenant, k.User)
+	return u != nil && !u.held.limited(), err // the inert grant applies only to the key of an unrestricted user
 }
 
 // HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A version below
@@ -214,15 +229,12 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	return b.patchHolder(ctx, h, patch...)
 }
 
-// revokeKeyPrivileges removes each list of roles and each level of a key, if they may exceed the rights of its user. Removing only
+// revokeKeyPrivileges removes each list of roles and each level of a key, which may exceed those of any user but root. Removing only
 // the objects around them is not final: a concurrent write to one member, such as the drop of a fabric, restores all the others.
 // It needs a commit of its own, because a commit replicates only its net change.
 func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 	k, err := b.findKey(h.Tenant, h.Name)
-	if err != nil || k == nil {
-		return err
-	}
-	if u, err := b.findUser(h.Tenant, k.User); err != nil || u == nil || !u.held.limited() {
+	if err != nil || k == nil || k.User == RootUser {
 		return err
 	}
 	var roles, grants []value.Member

@@ -109,7 +109,7 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
 		// A key's own roles or grants replace those of its user. The inert grant can arrive late, so it may only restrict.
-		inheritsFromUser = k.held.roles == nil && !k.held.grants.hasLevels()
+		inheritsFromUser = !k.held.hasOwnRights()
 		if !inheritsFromUser || !u.held.limited() {
 			effective = &k.held
 		}
