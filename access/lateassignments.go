@@ -57,6 +57,22 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 	return markers
 }
 
+// HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
+// ignore. It does not while a member is known to run such a version.
+func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
+	if feature.Lacks(system.FeatureLevel(), feature.AssignmentMarkers) {
+		return false, nil
+	}
+	r := records{system: system}
+	for _, collection := range []string{rolesCollection, usersCollection, keysCollection} {
+		err := r.scan(collection, "", func(doc value.Value) { found = found || len(fabricMarkersOf(doc)) > 0 })
+		if found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
+}
+
 // markerRemovals returns the members of a patch that removes markers.
 func markerRemovals(markers []fabricMarker) (patch []value.Member) {
 	for _, m := range markers {

@@ -43,6 +43,15 @@ func storeCode(fn function.Function, source string) storeFeature {
 	}
 }
 
+func storeWithSecret(fn function.Function, secret string) storeFeature {
+	return func(ctx context.Context, f *fabric.Fabric) error {
+		if _, err := function.SetSecret(ctx, f, &function.Secret{Name: fn.Secrets[0], Value: secret}); err != nil {
+			return err
+		}
+		return storeFunction(fn)(ctx, f)
+	}
+}
+
 func storePipeline(text string) storeFeature {
 	return func(ctx context.Context, f *fabric.Fabric) error {
 		if err := reserved.Ensure(ctx, f, reserved.Pipelines); err != nil {
@@ -104,6 +113,9 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		{"a pipeline that reads topics", storePipeline("CREATE SOURCE s WITH (topic.field = 't') (t STRING); INSERT INTO o SELECT t FROM s;"), feature.Topics},
 		{"a function that signs", storeCode(sender, "export default (e, db) => db.request(e.url, { sign: 'key' })"), feature.Webhooks},
 		{"a function that does not sign", storeCode(sender, "export default (e, db, c) => ({ design: c.secrets.sign('key', '') })"), feature.Functions},
+		{"a secret that URLs escape", storeWithSecret(sender, "two words"), feature.SecretEncodings},
+		{"a secret with only legacy forms", storeWithSecret(sender, "abc+def"), feature.Functions},
+		{"a secret that is never sent", storeWithSecret(function.Function{Secrets: sender.Secrets}, "two words"), feature.Functions},
 		{"a sink that signs", storePipeline("CREATE STREAM s (k STRING); CREATE SINK web WITH (type = 'http', publisher.url = 'https://shop.example/', " +
 			"sign.secret = 'key') (k STRING); INSERT INTO web SELECT k FROM s;"), feature.Webhooks},
 		{"a pipeline with a macro", storePipeline("CREATE TRIGGER t WITH (expression = '@daily'); INSERT INTO days SELECT triggered_time AS at FROM t;"), feature.TimeZones},
@@ -155,4 +167,27 @@ func TestJoinNeedsTheLevelOfRoles(t *testing.T) {
 	if err := askToJoin(t, fra.LetIn("demo", "_system"), feature.Roles-1); err != nil {
 		t.Errorf("after the last roles were taken away: %v", err)
 	}
+}
+
+func TestJoinNeedsTheLevelOfAssignmentMarkers(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra", t.TempDir())
+	defer closeDev(t, d)
+	fra, ann := d.Node("fra"), access.Holder{Tenant: "demo", Name: "ann"}
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	join := func() error { return askToJoin(t, fra.LetIn("demo", "_system"), feature.AssignmentMarkers-1) }
+	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
+	check(fra.Access().SetRole(within(t), "demo", "shop", access.Role{Name: "clerk", Rules: value.Object()}))
+	wantRefusal(t, "a role", join(), feature.AssignmentMarkers)
+	check(fra.Access().DropRole(within(t), "demo", "shop", "clerk"))
+	check(fra.Access().CreateUser(within(t), access.User{Tenant: ann.Tenant, Name: ann.Name, Active: true}, "a long password"))
+	check(fra.Access().SetRoles(within(t), ann, "shop", []string{access.RoleRead}))
+	wantRefusal(t, "an assignment", join(), feature.AssignmentMarkers)
+	check(fra.Access().Unrestrict(within(t), ann))
+	check(join())
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/selvedge-db/selvedge/compute/schedule"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -53,6 +54,33 @@ func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
 		}
 		if option.MatchString(code.Source) {
 			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// HasEscapedSecrets reports whether an active function of the fabric can queue requests that need feature.SecretEncodings: it has
+// hosts, and a secret to which a URL gives a form that older versions lack.
+func HasEscapedSecrets(fab *fabric.Fabric) (bool, error) {
+	if feature.Lacks(fab.FeatureLevel(), feature.SecretEncodings) { // such requests are not written yet
+		return false, nil
+	}
+	all, err := All(fab)
+	if err != nil {
+		return false, err
+	}
+	for i := range all {
+		if len(all[i].Hosts) == 0 {
+			continue
+		}
+		for _, name := range all[i].Secrets {
+			secret, err := ReadSecret(context.Background(), fab, name)
+			if err != nil && !errors.Is(err, ErrNoSecret) {
+				return false, err
+			}
+			if needsNewerEncoding(secret) {
+				return true, nil
+			}
 		}
 	}
 	return false, nil
