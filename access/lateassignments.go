@@ -58,9 +58,9 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 }
 
 // HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
-// ignore. It does not while a member is known to run such a version.
+// ignore. It does not while a member may run such a version: that member must be able to return from its backup.
 func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
-	if feature.Lacks(system.FeatureLevel(), feature.AssignmentMarkers) {
+	if system.FeatureLevel() < feature.AssignmentMarkers {
 		return false, nil
 	}
 	r := records{system: system}

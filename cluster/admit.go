@@ -76,6 +76,8 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 		return doneWithReply(a.Reply)
 	case r.Replaces != m.Origin && !replyLost:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
+	case r.Feature < a.Needs: // a request that will be refused must not end the membership
+		return a.refuseVersion()
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
@@ -85,8 +87,7 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 func (a *Admit) admit(members member.Table) Effect {
 	r := a.Request
 	if r.Feature < a.Needs {
-		return refuse(CodeRefused, "fabric %s has %s, which the version at location %s does not know: upgrade that location first, then it can join",
-			r.Fabric, feature.Name(a.Needs), r.Name)
+		return a.refuseVersion()
 	}
 	if refusal := a.checkMeshLimit(len(members.Remaining())); refusal != nil { // the plan omits members that are leaving
 		return refusal
@@ -103,6 +104,11 @@ func (a *Admit) admit(members member.Table) Effect {
 		return Remember{Name: r.Name, Admission: Admission{Nonce: r.Nonce, Origin: origin}}
 	}
 	return Append{Change: member.Change{Kind: member.Join, Origin: origin, Name: r.Name, Address: r.Address, Latitude: r.Latitude, Longitude: r.Longitude}}
+}
+
+func (a *Admit) refuseVersion() Effect {
+	return refuse(CodeRefused, "fabric %s has %s, which the version at location %s does not know: upgrade that location first, then it can join",
+		a.Request.Fabric, feature.Name(a.Needs), a.Request.Name)
 }
 
 // checkMeshLimit refuses to grow beyond a full mesh while any location's version lacks the sparse topology of replication/plan.

@@ -197,6 +197,15 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
+func TestRefusedRejoinEvictsNobody(t *testing.T) {
+	t.Parallel()
+	p := newFakeFabric(t, "fra", "syd")
+	a := Admit{Fabric: p, Request: JoinRequest{Name: "syd", Nonce: "1", Replaces: 2, Feature: 5}, Listed: true, Needs: 6}
+	if got := p.runProtocol(t, a.Next); strings.Contains(got, "evict") || !strings.Contains(got, "upgrade that location first") {
+		t.Errorf("got %s, want only a refusal", got)
+	}
+}
+
 func TestMoveAnchor(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -70,6 +70,12 @@ func askToJoin(t *testing.T, handleJoin func(context.Context, cluster.JoinReques
 	return err
 }
 
+// awaitLevel waits until replication has reported the feature level of the members.
+func awaitLevel(t *testing.T, f *fabric.Fabric) {
+	t.Helper()
+	eventually(t, "the feature level", func() bool { return f.FeatureLevel() == feature.Current })
+}
+
 func wantRefusal(t *testing.T, what string, err error, level uint32) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), feature.Name(level)) || !strings.Contains(err.Error(), "upgrade that location first") {
@@ -127,6 +133,7 @@ func TestJoinNeedsTheLevelOfStoredFeatures(t *testing.T) {
 		if err := c.store(within(t), at(t, d, "fra", name)); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
+		awaitLevel(t, at(t, d, "fra", name))
 		if c.level > 0 {
 			wantRefusal(t, c.name, askToJoin(t, fra.LetIn("demo", name), c.level-1), c.level)
 		}
@@ -181,6 +188,7 @@ func TestJoinNeedsTheLevelOfAssignmentMarkers(t *testing.T) {
 		}
 	}
 	join := func() error { return askToJoin(t, fra.LetIn("demo", "_system"), feature.AssignmentMarkers-1) }
+	awaitLevel(t, at(t, d, "fra", "_system"))
 	check(fra.CreateFabric(within(t), "demo", api.FabricSpec{Name: "shop"}))
 	check(fra.Access().SetRole(within(t), "demo", "shop", access.Role{Name: "clerk", Rules: value.Object()}))
 	wantRefusal(t, "a role", join(), feature.AssignmentMarkers)

@@ -62,7 +62,7 @@ func HasSignedRequests(fab *fabric.Fabric) (bool, error) {
 // HasEscapedSecrets reports whether an active function of the fabric can queue requests that need feature.SecretEncodings: it has
 // hosts, and a secret to which a URL gives a form that older versions lack.
 func HasEscapedSecrets(fab *fabric.Fabric) (bool, error) {
-	if feature.Lacks(fab.FeatureLevel(), feature.SecretEncodings) { // such requests are not written yet
+	if fab.FeatureLevel() < feature.SecretEncodings { // Redactor writes no such references now
 		return false, nil
 	}
 	all, err := All(fab)
