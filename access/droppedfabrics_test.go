@@ -15,8 +15,7 @@ func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
 	}
 	for _, second := range []Subject{wholeShop, {Fabric: "stock"}, {Fabric: Default}} {
 		for name, removeGrants := range map[string]func(*Access) error{
-			"unrestricted": func(a *Access) error { return a.Unrestrict(ctx, key) },
-			"recreated":    func(a *Access) error { return errors.Join(a.DropKey(ctx, "t", key.Name), create(a)) },
+			"recreated": func(a *Access) error { return errors.Join(a.DropKey(ctx, "t", key.Name), create(a)) },
 			"revoked": func(a *Access) error {
 				return errors.Join(a.SetGrant(ctx, key, wholeShop, ""), a.SetGrant(ctx, key, second, ""))
 			},
@@ -36,6 +35,34 @@ func TestLateDropDoesNotRaiseAKeyAboveItsUser(t *testing.T) {
 					t.Errorf("the key counts as limited, so others than root could give it a first grant; %v", err)
 				}
 			})
+		}
+	}
+}
+
+func TestLateWriteOpensNoFabricToAnUnrestrictedKey(t *testing.T) {
+	t.Parallel()
+	ctx, key := t.Context(), Holder{Tenant: "t", Name: "k", Key: true}
+	for _, late := range []func(*Access){
+		func(b *Access) { dropShop(t, b) },
+		func(b *Access) { noError(t, b.SetGrant(ctx, key, wholeShop, ReadWrite)) },
+	} {
+		for _, second := range []Subject{wholeShop, {Fabric: "payroll"}, {Fabric: Default}} {
+			a, b := cutShop(t, func(a *Access) {
+				_, err := Assignment{}.CreateKey(ctx, a, "t", "ann", key.Name)
+				noError(t, errors.Join(err, a.SetRoles(ctx, annHolder, "other", []string{RoleRead})))
+				noError(t, errors.Join(a.SetGrant(ctx, key, wholeShop, ReadOnly), a.SetGrant(ctx, key, second, ReadOnly)))
+			})
+			noError(t, a.Unrestrict(ctx, key))
+			expectOrders(t, key, "other", ReadOnly, a)
+			writeAfter(t, a, b)
+			late(b)
+			heal(t, a, b)
+			expectOrders(t, key, "payroll", NoAccess, a, b)
+
+			// After the repair, a first grant has its usual meaning: the level none does not return.
+			noError(t, errors.Join(a.Unrestrict(ctx, key), a.SetGrant(ctx, key, Subject{Fabric: "stock"}, ReadOnly)))
+			heal(t, a, b)
+			expectOrders(t, key, "payroll", ReadWrite, a, b)
 		}
 	}
 }

@@ -248,11 +248,9 @@ func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 		}
 		grants = append(grants, field(name, levelsPatch(revoked)))
 	}
-	patch := []value.Member{field(grantsMember, value.Object(grants...))}
-	if roles != nil { // an empty object of roles would take all rights away
-		patch = append(patch, field(rolesMember, value.Object(roles...)))
-	}
-	return b.patchHolder(ctx, h, patch...)
+	// A concurrent grant restores this level too. Without it, that grant would give the key rw on all other fabrics.
+	closed := value.Object(field(Default, levelsPatch(map[string]Level{"": NoAccess})))
+	return b.patchHolder(ctx, h, field(rolesMember, value.Object(roles...)), field(grantsMember, value.MergePatch(value.Object(grants...), closed, true, true)))
 }
 
 // Attributes returns the attributes of a holder as an object.
