@@ -169,7 +169,7 @@ func (m *planetOfProcesses) killOnce(r *recorder, round, victim int, pause time.
 		m.t.Fatalf("round %d: only %d writes were acknowledged", round, r.count()-before)
 	}
 	m.processes[victim].kill()
-	burst.Store(false)
+	burst.Store(round == 1) // one recovery runs under full load
 	wait(pause / 2)
 	m.launch(victim)
 	select {

@@ -170,6 +170,26 @@ func TestMQTTSubscribers(t *testing.T) {
 	}
 }
 
+// No acknowledgement slows a publisher with QoS 0, and its messages must still be stored completely and in order.
+func TestMQTTBurstWithoutAcknowledgements(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t, nil)
+	m.files, m.names, m.processes = m.files[:1], m.names[:1], m.processes[:1]
+	m.launch(0)
+	m.processes[0].waitReady()
+	const messages = 3000
+	reader, writer := newDevice(t, m.port, "reader"), newDevice(t, m.port, "writer")
+	reader.subscribe("burst")
+	for n := range messages {
+		writer.publish("burst", fmt.Sprint(n), 0, 0)
+	}
+	for n := range messages {
+		if got := reader.next(); string(got.Payload) != fmt.Sprint(n) {
+			t.Fatalf("message %d is %s", n, got.Payload)
+		}
+	}
+}
+
 // TestMQTTWill checks that a will is published when the connection drops or another client takes over its id, but not after a normal DISCONNECT.
 func TestMQTTWill(t *testing.T) {
 	t.Parallel()

@@ -39,6 +39,9 @@ func TestDialects(t *testing.T) {
 		{name: "empty lines of one column", in: "a\nx\n\n\ny\n\n", rows: `{"a":"x"} {"a":""} {"a":""} {"a":"y"}`, wantMessages: "line 6 has no values"},
 		{name: "Markdown", in: "| a | b |\n|---|--:|\n| 1 | x |\n| 2 | y |\n", rows: two, wantMessages: "line 2 has no values"},
 		{name: "a surplus field", in: "a,b\n1,x,\n2,y\n", rows: `2! {"a":2,"b":"y"}`, wantMessages: "3 fields, want 2"},
+		{name: "all digits stay", in: "a\n12345678901234567890\n-0.10\n1E3\n", options: "types=auto", rows: `{"a":12345678901234567890} {"a":-0.10} {"a":1E3}`},
+		{name: "booleans beside numbers", in: "a\ntrue\n1\n", options: "types=auto", rows: `{"a":"true"} {"a":"1"}`},
+		{name: "a rejected row decides no type", in: "a,b\n1,2\nx\n3,4\n", options: "types=auto", rows: `{"a":1,"b":2} 3! {"a":3,"b":4}`, wantMessages: "want 2"},
 		{name: "JSON as CSV", in: `{"a":1,"b":2}`, options: "format=csv", rows: "!", wantMessages: "is JSON"},
 		{name: "binary", in: "\x01\x02\x00\x00\x00\x00\x03,\x04\n", rows: "!", wantMessages: "binary data"},
 	})
@@ -51,6 +54,7 @@ func TestHeaders(t *testing.T) {
 		{name: "a title above words", in: "Customers March,,\nid,name,city\nC1,Ana,Bonn\n", rows: `{"id":"C1","name":"Ana","city":"Bonn"}`, wantMessages: "line 2 has the names"},
 		{name: "titles", in: "Sales\n\n\"As of 1 May, all shops\"\n,,\n" + table, rows: rows, wantMessages: "line 5 has the names"},
 		{name: "a title with a comma", in: "Sales, 2025\na;b\nx;1,5\ny;2,5\n", rows: `{"a":"x","b":1.5} {"a":"y","b":2.5}`, wantMessages: "line 2 has the names"},
+		{name: "a title above a quoted delimiter", in: "Sales\nNo,\"City, land\"\n-1,Bonn\n", rows: `{"No":-1,"City, land":"Bonn"}`, wantMessages: "line 2 has the names"},
 		{name: "comments", in: "# one, two, three, four\n# five\n" + table, rows: rows, wantMessages: "line 3 has the names"},
 		{name: "details above", in: "Exported,2025-03-16\nSource,shop\n\n" + table, rows: rows, wantMessages: "line 4 has the names"},
 		{name: "years below a title", in: "Sales;;\ncity;2023;2024\nBonn;1;2\n", rows: `{"city":"Bonn","2023":1,"2024":2}`, wantMessages: "line 2 has the names"},

@@ -90,14 +90,26 @@ test('an import waits for an overloaded location, and can be cancelled', async (
   await id(page, 'data-import-file').setInputFiles({ name: 'rows.jsonl', mimeType: 'text/plain', buffer: Buffer.from('{"_key":"x"}\n') })
   await id(page, 'data-import-preview').waitFor()
   let sent = 0
+  let refused = 1
   await page.route(/\/import\?/, async (route) => {
     sent += 1
-    if (sent === 1) await route.fulfill({ status: 503, headers: { 'Retry-After': '1' }, contentType: 'application/json', body: '{"error":true,"code":503,"errorNum":30001,"errorMessage":"overloaded","errorCode":"overloaded"}' })
-    else await id(page, 'data-import-cancel').click()
+    if (sent === refused) await route.fulfill({ status: 503, headers: { 'Retry-After': '1' }, contentType: 'application/json', body: '{"error":true,"code":503,"errorNum":30001,"errorMessage":"overloaded","errorCode":"overloaded"}' })
+    else if (sent === 2) await id(page, 'data-import-cancel').click()
+    else await route.continue()
   })
   await id(page, 'data-import-start').click()
   await id(page, 'data-import-cancelled').getByText('Rows that were written stay').waitFor()
   assert.equal(sent, 2)
+
+  // Without a cancellation, the retry writes the row.
+  await open('data/cancelled?tab=import')
+  await id(page, 'data-import-file').setInputFiles({ name: 'rows.jsonl', mimeType: 'text/plain', buffer: Buffer.from('{"_key":"y"}\n') })
+  await id(page, 'data-import-preview').waitFor()
+  refused = sent + 1 // the preview has used the same route
+  await id(page, 'data-import-start').click()
+  await id(page, 'data-import-done').waitFor()
+  assert.equal(sent, refused + 1)
+  assert.equal((await api('GET', '/document/cancelled/y'))._key, 'y')
 })
 
 test('an export is a file with all digits, and a filter exports what it finds', async ({ page, open }) => {
