@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/selvedge-db/selvedge/api"
 	"github.com/selvedge-db/selvedge/fabric"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -66,7 +67,11 @@ func TestBulkCallsAgreeWithSingleWrites(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			bulk, single := newWorld(t), newWorld(t)
+			var limits api.Limits
+			if !test.repeatKeys {
+				limits.Parallel = 1 // a background commit can send items from a shared commit to single ones, which would then race
+			}
+			bulk, single := limitedWorld(t, limits), newWorld(t)
 			for _, w := range []*world{bulk, single} {
 				w.good(200, "POST", base+"/collection", `{"name":"c",`+test.spec+`}`)
 				if test.name == "local" {
@@ -146,12 +151,15 @@ func TestBulkItemsReferToEarlierOnes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.good(200, "POST", base+"/collection", `{"name":"c","invariants":{"reference":{"parent":"c"}}}`)
-	items := []string{`{"_key":"k0"}`}
-	for i := 1; i < 40; i++ {
-		items = append(items, fmt.Sprintf(`{"_key":"k%d","parent":"k%d"}`, i, i-1))
+	restricted := w.caller("rows", `{"fabric":["read","write"],"rows":{"c":"d._key != 'hidden'"}}`)
+	for chain, header := range [][]string{nil, restricted} {
+		items := []string{fmt.Sprintf(`{"_key":"k%d"}`, chain*40)}
+		for i := chain*40 + 1; len(items) < 40; i++ {
+			items = append(items, fmt.Sprintf(`{"_key":"k%d","parent":"k%d"}`, i, i-1))
+		}
+		w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]", header...)
+		w.expectCount("c", fmt.Sprint((chain+1)*40))
 	}
-	w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]")
-	w.expectCount("c", "40")
 }
 
 // The lookup of an earlier attempt must not make a write wait for the commits of others.
