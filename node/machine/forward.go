@@ -59,6 +59,9 @@ func (c *clientRouter) forward(w http.ResponseWriter, hr *http.Request, to *peer
 	case errors.Is(err, gateway.ErrBadBody):
 		writeError(w, errcode.Fail(errcode.BadParameter, "%v", err))
 	case err != nil:
+		if hr.Context().Err() == nil { // otherwise the client has given up
+			c.cfg.Log.Warn("the outcome of a forwarded request is unknown", "to", nameOf(to.member.ID), "error", err)
+		}
 		writeInDoubt(w)
 	}
 	return true

@@ -35,19 +35,33 @@ func newPeers(ctx context.Context, cfg *Config, s *state, l *link) *peers {
 func (ps *peers) set(members []replicated.Member) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	for id, p := range ps.byID {
-		if m, listed := memberByID(members, id); !listed || m.Address != p.member.Address {
-			p.close()
-			delete(ps.byID, id)
-		}
-	}
+	maps.DeleteFunc(ps.byID, func(id string, _ *peer) bool {
+		_, listed := memberByID(members, id)
+		return !listed
+	})
 	for _, m := range members {
-		if ps.byID[m.ID] == nil && m.ID != ps.state.load().self.ID && ps.ctx.Err() == nil {
-			p := newPeer(ps.ctx, ps.link, m)
-			ps.byID[m.ID] = p
-			ps.pollers.Go(func() { ps.watch(p) })
-		}
+		ps.addLocked(m)
 	}
+}
+
+// add polls one more member, or polls a known one at its new address.
+func (ps *peers) add(m replicated.Member) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.addLocked(m)
+}
+
+func (ps *peers) addLocked(m replicated.Member) {
+	if p := ps.byID[m.ID]; p != nil && p.member.Address == m.Address || m.ID == ps.state.load().self.ID || ps.ctx.Err() != nil {
+		return
+	}
+	p := newPeer(ps.ctx, ps.link, m)
+	ps.byID[m.ID] = p
+	ps.pollers.Go(func() {
+		defer p.close()
+		ps.watch(p)
+		_ = env.Sleep(p.ctx, ps.cfg.Env.Clock, ps.cfg.handoverTimeout()) // a removed machine still answers the requests that it has taken
+	})
 }
 
 // close waits for the pollers, whose context has ended.
@@ -56,14 +70,21 @@ func (ps *peers) close() {
 	ps.pollers.Wait()
 }
 
+// watch polls a peer for as long as it is listed.
 func (ps *peers) watch(p *peer) {
-	for wasUp := false; p.ctx.Err() == nil; _ = env.Sleep(p.ctx, ps.cfg.Env.Clock, pollInterval) {
-		sentAt := ps.cfg.Env.Clock.Monotonic()
+	clock := ps.cfg.Env.Clock
+	answeredAt := clock.Monotonic()
+	for wasUp := false; p.ctx.Err() == nil && ps.get(p.member.ID) == p; _ = env.Sleep(p.ctx, clock, pollInterval) {
+		sentAt := clock.Monotonic()
 		r := p.poll(p.ctx)
+		if r != nil {
+			answeredAt = clock.Monotonic()
+		}
 		switch {
-		case r == nil && ps.owner(ps.state.load()) != p:
+		// One refused poll is no reason to disconnect: the last replies of a machine that has just stopped may still be unread.
+		case r == nil && clock.Monotonic()-answeredAt >= pollTimeout && ps.owner(ps.state.load()) != p:
 			p.disconnect()
-		case r != nil && r.ClockTrusted && (ps.cfg.Env.Clock.Monotonic()-sentAt).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
+		case r != nil && r.ClockTrusted && (answeredAt-sentAt).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
 			ps.compareClock(r.WallMs)
 		}
 		if wasUp && r == nil && p.ctx.Err() == nil {

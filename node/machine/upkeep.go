@@ -44,7 +44,9 @@ func (u *maintenance) syncMembers(ctx context.Context) error {
 		leader = u.state.report()
 	}
 	if leader == nil {
-		u.pollNewLeader()
+		if elected := u.replica.Leader(); elected.ID != "" {
+			u.peers.add(elected) // it may have joined or moved since this machine last got a list
+		}
 		return nil
 	}
 	u.peers.set(leader.Members)
@@ -60,14 +62,6 @@ func (u *maintenance) syncMembers(ctx context.Context) error {
 		return err
 	}
 	return u.stores.saveMembers(leader.Members)
-}
-
-// pollNewLeader learns of a leader that has joined or moved while this machine was away.
-func (u *maintenance) pollNewLeader() {
-	leader := u.replica.Leader()
-	if p := u.peers.get(leader.ID); leader.ID != "" && (p == nil || p.member.Address != leader.Address) {
-		u.peers.set([]replicated.Member{leader})
-	}
 }
 
 // checkDamaged keeps view.damaged set until an operator deletes DamagedFolder, because the repair itself ends too soon to trigger an alert.
