@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -115,6 +116,34 @@ func TestMachinesRestartWithoutAFailedRequest(t *testing.T) {
 		writeDuring(func() { g.stop(i); g.start(i) }, (i+1)%3, (i+2)%3)
 	}
 	g.wantCount(0, max(written.Load(), 1))
+}
+
+func TestStoppingMachineWaitsForAWriteOnItsWay(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1, 2)
+	owner := g.awaitOwner(0, 1, 2)
+	sender := (owner + 1) % 3
+	g.must(g.machines[owner].Members().Drain(within(t), g.configs[sender].Machine.Name)) // it forwards everything, and does not take over
+	g.createCollection(sender)                                                           // leaves an idle connection to the owner
+
+	const padding = 1000 // makes the request's header larger than a poll
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopOwner := g.machines[owner].Close
+	g.beforeWrite.Store(new(func(from string, bytes int) {
+		if from == g.configs[sender].Machine.Listen && bytes > padding && g.beforeWrite.Swap(nil) != nil {
+			stopping.Go(func() { _ = stopOwner(context.Background()) })
+			<-time.After(time.Second) // a machine that does not wait has stopped by then
+		}
+	}))
+	if status, text := g.send(sender, rootAuth, "POST", "/_api/document/c?padding="+strings.Repeat("x", padding), "{}"); status >= http.StatusMultipleChoices {
+		t.Fatalf("%d %s", status, text)
+	}
+	if g.beforeWrite.Load() != nil {
+		t.Fatal("the write was not delayed")
+	}
+	g.wantCount(sender, 1)
 }
 
 func TestPartitionedLeaderServesNoStaleData(t *testing.T) {

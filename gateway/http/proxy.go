@@ -27,18 +27,48 @@ var (
 
 // Proxy forwards the requests of a Front to another machine of the location, including WebSockets and streamed replies.
 type Proxy struct {
-	transport *http.Transport
+	transport *drainableTransport
 	clock     env.Clock
 	buffers   copyBuffers
 }
 
 // NewProxy makes a proxy to the machine that dial reaches.
 func NewProxy(dial func(context.Context) (net.Conn, error)) *Proxy {
-	return &Proxy{clock: env.RealClock(), transport: &http.Transport{
+	return &Proxy{clock: env.RealClock(), transport: &drainableTransport{inFlight: new(sync.WaitGroup), pool: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 1024, ExpectContinueTimeout: time.Second,
 		// The other end closes an unused connection after headerTimeout, which could race with a new request.
-		IdleConnTimeout: headerTimeout / 2}}
+		IdleConnTimeout: headerTimeout / 2}}}
+}
+
+// Drain makes later requests use new connections, and waits until each earlier request has failed or its reply has begun.
+// The other end can then close its idle connections without breaking a request that is on its way.
+func (p *Proxy) Drain() { p.transport.drain() }
+
+// drainableTransport is an HTTP transport whose pool of connections can be replaced.
+type drainableTransport struct {
+	mu       sync.Mutex
+	pool     *http.Transport
+	inFlight *sync.WaitGroup // the round trips that use pool
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *drainableTransport) RoundTrip(hr *http.Request) (*http.Response, error) {
+	t.mu.Lock()
+	pool, inFlight := t.pool, t.inFlight
+	inFlight.Add(1)
+	t.mu.Unlock()
+	defer inFlight.Done()
+	return pool.RoundTrip(hr)
+}
+
+func (t *drainableTransport) drain() {
+	t.mu.Lock()
+	pool, inFlight := t.pool, t.inFlight
+	t.pool, t.inFlight = pool.Clone(), new(sync.WaitGroup)
+	t.mu.Unlock()
+	inFlight.Wait()
+	pool.CloseIdleConnections()
 }
 
 // Forward sends a request with additional headers, and copies the reply. After an error no reply has been written.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -50,6 +51,47 @@ func TestProxyKeepsTheRequest(t *testing.T) {
 		if reply.Body.Close(); err != nil || string(got) != "fra.example.org /a%2Fb?q=1;2 [by the proxy] [192.0.2.1] body\n" {
 			t.Errorf("%s: %q, %v", reply.Proto, got, err)
 		}
+	}
+}
+
+func TestDrainedProxyKeepsRepliesAndReusesNoConnection(t *testing.T) {
+	t.Parallel()
+	finish := make(chan struct{})
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
+		if hr.URL.Path == "/feed" {
+			_ = http.NewResponseController(w).Flush()
+			<-finish
+			fmt.Fprint(w, "event")
+		}
+	}))
+	defer backend.Close()
+	var refusing atomic.Bool
+	proxy := NewProxy(func(context.Context) (net.Conn, error) {
+		if refusing.Load() {
+			return nil, net.ErrClosed
+		}
+		return net.Dial("tcp", backend.Listener.Addr().String())
+	})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) { _ = proxy.Forward(w, hr, nil) }))
+	defer front.Close()
+	feed, err := front.Client().Get(front.URL + "/feed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer feed.Body.Close()
+	write := func() error { return proxy.Forward(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil), nil) }
+	if err := write(); err != nil {
+		t.Error(err)
+	}
+
+	refusing.Store(true)
+	proxy.Drain()
+	if err := write(); !errors.Is(err, ErrRepeatable) {
+		t.Errorf("a write after the drain: %v", err)
+	}
+	close(finish)
+	if got, err := io.ReadAll(feed.Body); err != nil || string(got) != "event" {
+		t.Errorf("the open reply ends with %q, %v", got, err)
 	}
 }
 

@@ -14,11 +14,12 @@ import (
 // The paths of the control requests between the machines of a location. All but copyPath are answered with the machine's status report.
 const (
 	reportPath = "/report"
-	joinPath   = "/join"  // a joinRequest, to the leader
-	drainPath  = "/drain" // true drains the machine, and false ends that
-	stopPath   = "/end"   // stops the machine; the body is the text of a fatal error from Config.Final
-	copyPath   = "/copy"  // streams a full copy of the store
-	purgePath  = "/purge" // a PurgeRequest, which removes deleted data from the machine's files
+	joinPath   = "/join"   // a joinRequest, to the leader
+	drainPath  = "/drain"  // true drains the machine, and false ends that
+	stopPath   = "/end"    // stops the machine; the body is the text of a fatal error from Config.Final
+	copyPath   = "/copy"   // streams a full copy of the store
+	purgePath  = "/purge"  // a PurgeRequest, which removes deleted data from the machine's files
+	goAwayPath = "/goaway" // the ID of a stopping member; the reply waits for the requests that were forwarded to it
 )
 
 type joinRequest struct {
@@ -33,6 +34,12 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 	mux.Handle(purgePath, controlCall(s, s.purge))
 	mux.Handle(drainPath, controlCall(s, func(_ context.Context, drained bool) error {
 		s.update(func(v *view) { v.drained = drained })
+		return nil
+	}))
+	mux.Handle(goAwayPath, controlCall(s, func(_ context.Context, id string) error {
+		if p := members.peers.get(id); p != nil {
+			p.proxy.Drain()
+		}
 		return nil
 	}))
 	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {

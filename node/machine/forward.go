@@ -6,9 +6,11 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync"
 
 	"github.com/selvedge-db/selvedge/errcode"
 	gateway "github.com/selvedge-db/selvedge/gateway/http"
+	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
 // These headers are trusted only on a stream from another machine.
@@ -45,6 +47,19 @@ func (m *Machine) ForwardMQTT(ctx context.Context, conn net.Conn, machine string
 	}
 	m.state.awaitChange(ctx, m.state.load(), recheckInterval)
 	return false
+}
+
+// sendGoAway returns when no forwarded request is on its way to this machine, or ctx ends. HTTP/1.1 has no GOAWAY frame, so a
+// connection that looks idle here may already carry a write, and closing it would leave the sender in doubt.
+func (m *Machine) sendGoAway(ctx context.Context) {
+	var calls sync.WaitGroup
+	for _, address := range m.link.refuseHTTP() {
+		// The call fails if that machine is down, or its version does not know the path. This machine stops anyway.
+		calls.Go(func() {
+			_, _ = m.peers.callAt(ctx, replicated.Member{Address: address}, goAwayPath, m.state.load().self.ID)
+		})
+	}
+	calls.Wait()
 }
 
 // forward lets another machine answer a request. It returns false if the request can be routed again.

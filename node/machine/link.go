@@ -92,6 +92,8 @@ type link struct {
 	queues sync.Map // streamKind to *connQueue
 	// callers gets the addresses of machines that look for an earlier member with this machine's name.
 	callers chan string
+	// forwarders has the addresses of the machines that have opened an httpStream, as keys. A removed machine may be among them.
+	forwarders sync.Map
 }
 
 func newLink(cfg *Config, s *state) *link {
@@ -103,6 +105,15 @@ func (l *link) listen(kind streamKind) net.Listener {
 	q := newConnQueue(l.cfg.Listeners.Machines.Addr())
 	l.queues.Store(kind, q)
 	return q
+}
+
+// refuseHTTP refuses new streams for forwarded requests, and returns the addresses of the machines that may still have one.
+func (l *link) refuseHTTP() (addresses []string) {
+	l.queues.Delete(httpStream)
+	for address := range l.forwarders.Range {
+		addresses = append(addresses, address.(string))
+	}
+	return addresses
 }
 
 func (l *link) dial(ctx context.Context, to replicated.Member, h hello) (*tls.Conn, error) {
@@ -157,6 +168,9 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (net.Conn, *connQueu
 		return nil, nil, err
 	}
 	conn, err := h.wrap(secured)
+	if h.Kind == httpStream {
+		l.forwarders.Store(h.From, nil) // before the lookup, so that refuseHTTP misses no accepted stream
+	}
 	queue, served := l.queues.Load(h.Kind)
 	switch {
 	case h.To != "" && h.To != l.state.load().self.ID:

@@ -204,13 +204,9 @@ func (m *Machine) Members() *Membership { return m.members }
 // handoverTimeout is how long a stopping machine waits for the leadership transfer, and then again for its proxied requests.
 func (c *Config) handoverTimeout() time.Duration { return max(2*time.Second, c.silenceTimeout()) }
 
-// forwardingGrace is how long a stopping machine still passes on the requests of other machines.
-const forwardingGrace = 250 * time.Millisecond
-
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
 func (m *Machine) Close(ctx context.Context) error {
 	m.closing.Do(func() {
-		wasTarget := m.state.load().runsServices() && len(m.peers.all()) > 0
 		m.state.update(func(v *view) { v.stopping = true })
 		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
 			m.state.awaitChange(ctx, v, recheckInterval)
@@ -221,13 +217,11 @@ func (m *Machine) Close(ctx context.Context) error {
 		holding, stopHolding := context.WithTimeout(drain, m.cfg.handoverTimeout()/2)
 		defer stopHolding()
 		context.AfterFunc(holding, func() { m.state.update(func(v *view) { v.refusing = true }) })
-		m.clients.direct.Shutdown(drain)
-		if wasTarget {
-			// Another machine may have chosen this one just before the route changed. If its connection were closed under the request,
-			// it would have to report a write as in doubt.
-			_ = env.Sleep(drain, m.cfg.Env.Clock, forwardingGrace)
-		}
+		var direct sync.WaitGroup
+		direct.Go(func() { m.clients.direct.Shutdown(drain) })
+		m.sendGoAway(holding)
 		m.clients.forwarded.Shutdown(drain)
+		direct.Wait()
 		_ = m.control.Close() // its listener cannot fail to close
 		m.stop()
 		m.work.Wait()

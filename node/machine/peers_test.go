@@ -35,6 +35,7 @@ func withPeer(t *testing.T, test func(t *testing.T, ps *peers, p *peer, streams 
 }
 
 func TestAddingAPeerKeepsTheOthers(t *testing.T) {
+	t.Parallel()
 	withPeer(t, func(t *testing.T, ps *peers, p *peer, _ context.Context) {
 		ps.add(replicated.Member{ID: "b/1", Address: "other"})
 		ps.add(p.member)
@@ -46,6 +47,7 @@ func TestAddingAPeerKeepsTheOthers(t *testing.T) {
 }
 
 func TestConnectionsToAPeerEndAfterADelay(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*peers){
 		"stopped": func(*peers) {},
 		"removed": func(ps *peers) { ps.set(nil) },
