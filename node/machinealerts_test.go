@@ -123,6 +123,7 @@ func (m *monitoredMachines) damageCopy() {
 	m.expect("a copy is damaged", "selvedge_machine_damaged", []float64{0, 0, 1}, "SelvedgeMachineDamage")
 	m.must(os.RemoveAll(filepath.Join(m.configs[2].Data, machine.DamagedFolder)))
 	m.await("the damaged files are deleted", "selvedge_machine_damaged", []float64{0, 0, 0})
+	eventually(m.t, "the machine has a new copy", func() bool { return m.ready(2) })
 }
 
 func (m *monitoredMachines) hangOwner() {

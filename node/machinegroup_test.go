@@ -26,10 +26,10 @@ type machineGroup struct {
 	t           testing.TB
 	configs     [4]node.Config
 	machines    [4]*node.Machine
-	clockSkewMs [4]atomic.Int64                              // how far each machine's wall clock is ahead
-	replyBytes  atomic.Int64                                 // bytes that machines have received on connections that they dialled
-	isolated    atomic.Pointer[string]                       // the address of a machine that is cut off from the others
-	beforeWrite atomic.Pointer[func(from string, bytes int)] // runs before a machine writes to a connection that it dialled
+	clockSkewMs [4]atomic.Int64                                // how far each machine's wall clock is ahead
+	replyBytes  atomic.Int64                                   // bytes that machines have received on connections that they dialled
+	isolated    atomic.Pointer[string]                         // the address of a machine that is cut off from the others
+	beforeWrite atomic.Pointer[func(from string, data []byte)] // runs before a machine writes to a connection that it dialled
 }
 
 func newMachineGroup(t testing.TB, change func(*node.Config)) *machineGroup {
@@ -218,7 +218,7 @@ func (c isolatingConn) Read(into []byte) (int, error) {
 
 func (c isolatingConn) Write(data []byte) (int, error) {
 	if hook := c.net.group.beforeWrite.Load(); hook != nil {
-		(*hook)(c.net.from, len(data))
+		(*hook)(c.net.from, data)
 	}
 	if cut := c.net.group.isolated.Load(); cut != nil && (*cut == c.to || *cut == c.net.from) {
 		return len(data), nil

@@ -127,12 +127,13 @@ func TestStoppingMachineWaitsForAWriteOnItsWay(t *testing.T) {
 	g.must(g.machines[owner].Members().Drain(within(t), g.configs[sender].Machine.Name)) // it forwards everything, and does not take over
 	g.createCollection(sender)                                                           // leaves an idle connection to the owner
 
-	const padding = 1000 // makes the request's header larger than a poll
+	const padding = 1000          // makes the request's header larger than a poll
+	const tlsApplicationData = 23 // the first byte of a record that is no handshake
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	stopOwner := g.machines[owner].Close
-	g.beforeWrite.Store(new(func(from string, bytes int) {
-		if from == g.configs[sender].Machine.Listen && bytes > padding && g.beforeWrite.Swap(nil) != nil {
+	g.beforeWrite.Store(new(func(from string, data []byte) {
+		if from == g.configs[sender].Machine.Listen && data[0] == tlsApplicationData && len(data) > padding && g.beforeWrite.Swap(nil) != nil {
 			stopping.Go(func() { _ = stopOwner(context.Background()) })
 			<-time.After(time.Second) // a machine that does not wait has stopped by then
 		}
@@ -144,6 +145,22 @@ func TestStoppingMachineWaitsForAWriteOnItsWay(t *testing.T) {
 		t.Fatal("the write was not delayed")
 	}
 	g.wantCount(sender, 1)
+}
+
+func TestRemovedMachineGivesItsFabricsBackFirst(t *testing.T) {
+	t.Parallel()
+	g := newMachineGroup(t, nil)
+	g.start(0, 1, 2)
+	g.createFabric("shop")
+	owner := g.awaitOwner(0, 1, 2)
+	delegate, other := (owner+1)%3, (owner+2)%3
+	g.moveFabric("shop", delegate)
+	defer keepWriting(t, g.client(owner).InFabric("shop"), g.client(other).InFabric("shop"))()
+	g.must(client.Machines{Client: g.client(delegate)}.Remove(within(t), g.configs[delegate].Machine.Name))
+	if at := g.machineOf("shop", owner); at < 0 {
+		t.Error("no remaining machine runs the fabric")
+	}
+	g.stop(delegate)
 }
 
 func TestPartitionedLeaderServesNoStaleData(t *testing.T) {

@@ -27,33 +27,33 @@ var (
 
 // Proxy forwards the requests of a Front to another machine of the location, including WebSockets and streamed replies.
 type Proxy struct {
-	transport *drainableTransport
+	transport *rotatingTransport
 	clock     env.Clock
 	buffers   copyBuffers
 }
 
 // NewProxy makes a proxy to the machine that dial reaches.
 func NewProxy(dial func(context.Context) (net.Conn, error)) *Proxy {
-	return &Proxy{clock: env.RealClock(), transport: &drainableTransport{inFlight: new(sync.WaitGroup), pool: &http.Transport{
+	return &Proxy{clock: env.RealClock(), transport: &rotatingTransport{inFlight: new(sync.WaitGroup), pool: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 1024, ExpectContinueTimeout: time.Second,
 		// The other end closes an unused connection after headerTimeout, which could race with a new request.
 		IdleConnTimeout: headerTimeout / 2}}}
 }
 
-// Drain makes later requests use new connections, and waits until each earlier request has failed or its reply has begun.
+// RetireConnections makes later requests use new connections, and waits until each earlier request has failed or its reply has begun.
 // The other end can then close its idle connections without breaking a request that is on its way.
-func (p *Proxy) Drain() { p.transport.drain() }
+func (p *Proxy) RetireConnections() { p.transport.rotate() }
 
-// drainableTransport is an HTTP transport whose pool of connections can be replaced.
-type drainableTransport struct {
+// rotatingTransport is an HTTP transport whose pool of connections can be replaced.
+type rotatingTransport struct {
 	mu       sync.Mutex
 	pool     *http.Transport
 	inFlight *sync.WaitGroup // the round trips that use pool
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *drainableTransport) RoundTrip(hr *http.Request) (*http.Response, error) {
+func (t *rotatingTransport) RoundTrip(hr *http.Request) (*http.Response, error) {
 	t.mu.Lock()
 	pool, inFlight := t.pool, t.inFlight
 	inFlight.Add(1)
@@ -62,7 +62,7 @@ func (t *drainableTransport) RoundTrip(hr *http.Request) (*http.Response, error)
 	return pool.RoundTrip(hr)
 }
 
-func (t *drainableTransport) drain() {
+func (t *rotatingTransport) rotate() {
 	t.mu.Lock()
 	pool, inFlight := t.pool, t.inFlight
 	t.pool, t.inFlight = pool.Clone(), new(sync.WaitGroup)

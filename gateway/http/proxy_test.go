@@ -54,7 +54,7 @@ func TestProxyKeepsTheRequest(t *testing.T) {
 	}
 }
 
-func TestDrainedProxyKeepsRepliesAndReusesNoConnection(t *testing.T) {
+func TestRetiredProxyConnectionsOnlyFinishTheirReplies(t *testing.T) {
 	t.Parallel()
 	finish := make(chan struct{})
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
@@ -85,9 +85,9 @@ func TestDrainedProxyKeepsRepliesAndReusesNoConnection(t *testing.T) {
 	}
 
 	refusing.Store(true)
-	proxy.Drain()
+	proxy.RetireConnections()
 	if err := write(); !errors.Is(err, ErrRepeatable) {
-		t.Errorf("a write after the drain: %v", err)
+		t.Errorf("a later write: %v", err)
 	}
 	close(finish)
 	if got, err := io.ReadAll(feed.Body); err != nil || string(got) != "event" {

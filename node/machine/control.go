@@ -36,12 +36,7 @@ func controlHandler(cfg *Config, s *state, members *Membership, fail func(error)
 		s.update(func(v *view) { v.drained = drained })
 		return nil
 	}))
-	mux.Handle(goAwayPath, controlCall(s, func(_ context.Context, id string) error {
-		if p := members.peers.get(id); p != nil {
-			p.proxy.Drain()
-		}
-		return nil
-	}))
+	mux.Handle(goAwayPath, controlCall(s, members.peers.handleGoAway))
 	mux.Handle(stopPath, controlCall(s, func(_ context.Context, text string) error {
 		s.update(func(v *view) { v.stopping = true })
 		for _, final := range cfg.Final {

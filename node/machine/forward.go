@@ -64,7 +64,7 @@ func (m *Machine) sendGoAway(ctx context.Context) {
 
 // forward lets another machine answer a request. It returns false if the request can be routed again.
 func (c *clientRouter) forward(w http.ResponseWriter, hr *http.Request, to *peer, hops int, fromOwner bool) bool {
-	if to == nil || hops >= maxHops {
+	if to == nil || to.goingAway.Load() || hops >= maxHops {
 		return false
 	}
 	err := to.proxy.Forward(w, hr, http.Header{clientHeader: {hr.RemoteAddr}, hopsHeader: {strconv.Itoa(hops + 1)}, viaOwnerHeader: {strconv.FormatBool(fromOwner)}})

@@ -202,30 +202,44 @@ func (m *Machine) Failed() <-chan error { return m.failed }
 func (m *Machine) Members() *Membership { return m.members }
 
 // handoverTimeout is how long a stopping machine waits for the leadership transfer, and then again for its proxied requests.
+// Requests that were forwarded to a removed machine get as long.
 func (c *Config) handoverTimeout() time.Duration { return max(2*time.Second, c.silenceTimeout()) }
 
 // Close hands the location over if this machine owns it, lets the requests under way end, and stops.
 func (m *Machine) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		m.state.update(func(v *view) { v.stopping = true })
-		for v := m.state.load(); v.runsServices() && ctx.Err() == nil; v = m.state.load() {
-			m.state.awaitChange(ctx, v, recheckInterval)
-		}
-		drain, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
-		defer cancel()
-		// This machine may not know the new leader yet. Hold requests briefly, and then refuse them, which is better than breaking their connections.
-		holding, stopHolding := context.WithTimeout(drain, m.cfg.handoverTimeout()/2)
-		defer stopHolding()
-		context.AfterFunc(holding, func() { m.state.update(func(v *view) { v.refusing = true }) })
-		var direct sync.WaitGroup
-		direct.Go(func() { m.clients.direct.Shutdown(drain) })
-		m.sendGoAway(holding)
-		m.clients.forwarded.Shutdown(drain)
-		direct.Wait()
+		m.finishRequests(ctx)
 		_ = m.control.Close() // its listener cannot fail to close
 		m.stop()
 		m.work.Wait()
 		m.peers.close()
 	})
 	return nil
+}
+
+// finishRequests waits until a stopping machine has given up its services, and has answered or passed on its requests.
+func (m *Machine) finishRequests(ctx context.Context) {
+	holding, stopHolding := context.WithCancel(ctx)
+	defer stopHolding()
+	// From here on the other machines hold new requests themselves. One that passed through this machine would end with it.
+	m.state.awaitView(ctx, func(v *view) bool { return v.location == nil && v.follower == nil })
+	var goAway, direct sync.WaitGroup
+	goAway.Go(func() { m.sendGoAway(holding) })
+	m.state.awaitView(ctx, func(v *view) bool { return !v.runsServices() })
+
+	limit, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
+	defer cancel()
+	// This machine may not know the new leader yet, and requests may be on their way to it. It waits for both for half of the
+	// time, and then refuses requests, which is better than breaking their connections.
+	half, cancelHalf := context.WithTimeout(limit, m.cfg.handoverTimeout()/2)
+	defer cancelHalf()
+	context.AfterFunc(half, func() {
+		m.state.update(func(v *view) { v.refusing = true })
+		stopHolding()
+	})
+	direct.Go(func() { m.clients.direct.Shutdown(limit) })
+	goAway.Wait()
+	m.clients.forwarded.Shutdown(limit)
+	direct.Wait()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/internal/env"
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
@@ -253,8 +254,27 @@ func (ms *Membership) Remove(ctx context.Context, name string) error {
 		if up := len(slices.DeleteFunc(others, func(r *report) bool { return !r.isReplicating() })); 2*up <= voters {
 			return refuse("without %s only %d of %d machines would be up, which is no majority: start or remove those that are down first", name, up, voters)
 		}
-		return replica.Remove(ctx, m)
+		return ms.drainAndRemove(ctx, replica, m)
 	})
+}
+
+// drainAndRemove lets a follower give its fabrics back before it is removed, because their writes wait for the shared log.
+func (ms *Membership) drainAndRemove(ctx context.Context, replica *replicated.Replica, m replicated.Member) error {
+	p, before := ms.peers.get(m.ID), ms.peers.reportOf(m.ID)
+	if p == nil || !before.isReplicating() {
+		return replica.Remove(ctx, m)
+	}
+	draining, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r, _ := p.call(draining, drainPath, true) // a machine that fails now is removed like one that is down
+	for r != nil && r.RunsServices && env.Sleep(draining, ms.cfg.Env.Clock, recheckInterval) == nil {
+		r = p.poll(draining)
+	}
+	err := replica.Remove(ctx, m)
+	if err != nil && !before.Drained {
+		_, _ = p.call(p.ctx, drainPath, false) // if this fails too, the list of machines shows the drain
+	}
+	return err
 }
 
 // changeMember finds a member, and polls the other voters. The report of one that does not answer is nil.

@@ -28,6 +28,7 @@ type peer struct {
 	proxy     *gateway.Proxy
 	current   atomic.Pointer[report] // nil while it does not answer
 	lastKnown atomic.Pointer[report] // nil if it has never answered
+	goingAway atomic.Bool            // it refuses forwarded requests until it restarts, so each attempt would waste a TLS handshake
 
 	mu            sync.Mutex
 	streamsCtx    context.Context // the lifetime of the current connections
@@ -151,6 +152,9 @@ func (p *peer) poll(ctx context.Context) *report {
 	r, _ := p.call(limited, reportPath, nil)
 	if r != nil {
 		p.lastKnown.Store(r)
+	}
+	if r != nil && !r.Stopping {
+		p.goingAway.Store(false)
 	}
 	if r != nil || ctx.Err() == nil {
 		p.current.Store(r)

@@ -21,6 +21,7 @@ type peers struct {
 	state      *state
 	link       *link
 	pollers    sync.WaitGroup
+	open       sync.Map // has each *peer that may have connections as a key, also one that is no longer listed
 	clockCheck atomic.Pointer[clockCheck]
 
 	mu   sync.Mutex
@@ -52,16 +53,30 @@ func (ps *peers) add(m replicated.Member) {
 }
 
 func (ps *peers) addLocked(m replicated.Member) {
-	if p := ps.byID[m.ID]; p != nil && p.member.Address == m.Address || m.ID == ps.state.load().self.ID || ps.ctx.Err() != nil {
+	known := ps.byID[m.ID] != nil && ps.byID[m.ID].member.Address == m.Address
+	if known || m.ID == ps.state.load().self.ID || ps.ctx.Err() != nil {
 		return
 	}
 	p := newPeer(ps.ctx, ps.link, m)
 	ps.byID[m.ID] = p
+	ps.open.Store(p, nil)
 	ps.pollers.Go(func() {
+		defer ps.open.Delete(p)
 		defer p.close()
 		ps.watch(p)
-		_ = env.Sleep(p.ctx, ps.cfg.Env.Clock, ps.cfg.handoverTimeout()) // a removed machine still answers the requests that it has taken
+		_ = env.Sleep(p.ctx, ps.cfg.Env.Clock, ps.cfg.handoverTimeout()) // lets the requests end that were forwarded to it
 	})
+}
+
+// handleGoAway forwards no more requests to a stopping member, and waits for those that are on their way to it.
+func (ps *peers) handleGoAway(_ context.Context, id string) error {
+	for key := range ps.open.Range {
+		if p := key.(*peer); p.member.ID == id {
+			p.goingAway.Store(true)
+			p.proxy.RetireConnections()
+		}
+	}
+	return nil
 }
 
 // close waits for the pollers, whose context has ended.

@@ -56,6 +56,9 @@ func TestConnectionsToAPeerEndAfterADelay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withPeer(t, func(t *testing.T, ps *peers, p *peer, streams context.Context) {
 				change(ps)
+				if err := ps.handleGoAway(t.Context(), p.member.ID); err != nil || !p.goingAway.Load() {
+					t.Errorf("the peer's notice of its stop was ignored: %v", err)
+				}
 				if <-time.After(pollTimeout - pollInterval); streams.Err() != nil {
 					t.Error("the connections were closed before their requests could end")
 				}

@@ -103,6 +103,13 @@ func (s *state) awaitChange(ctx context.Context, v *view, limit time.Duration) {
 	}
 }
 
+// awaitView waits until a view meets a condition, or ctx ends.
+func (s *state) awaitView(ctx context.Context, condition func(*view) bool) {
+	for v := s.load(); !condition(v) && ctx.Err() == nil; v = s.load() {
+		s.awaitChange(ctx, v, recheckInterval)
+	}
+}
+
 // holdTimeout is how long a client waits for an owner before it is refused.
 const holdTimeout = 10 * time.Second
 
@@ -132,6 +139,8 @@ type report struct {
 	Started      bool                `json:"started"`
 	Leader       bool                `json:"leader"`
 	Serving      bool                `json:"serving"`
+	Stopping     bool                `json:"stopping"`
+	RunsServices bool                `json:"runsServices"` // of an owner or of a follower
 	Copying      bool                `json:"copying"`
 	Drained      bool                `json:"drained"`
 	Hanging      bool                `json:"hanging"` // a write to its disk makes no progress
@@ -148,7 +157,7 @@ func (r *report) isReplicating() bool { return r != nil && len(r.Members) > 0 &&
 func (s *state) report() *report {
 	v := s.load()
 	r := &report{About: s.cfg.About, Self: v.self, Group: v.group, Started: v.started, Serving: v.location != nil, Copying: v.copying, Drained: v.drained,
-		Damaged: v.damaged, Unfit: v.unfitReason()}
+		Stopping: v.stopping, RunsServices: v.runsServices(), Damaged: v.damaged, Unfit: v.unfitReason()}
 	if v.replica != nil {
 		r.Members, r.Index, r.Leader = v.replica.Members(), v.replica.Index(), v.replica.IsLeader()
 		if r.Hanging = v.replica.IsDiskStalled(); r.Hanging {
@@ -158,7 +167,7 @@ func (s *state) report() *report {
 	if usage, err := s.cfg.FS.GetDiskUsage(s.cfg.Data); err == nil {
 		r.FreeBytes = int64(usage.AvailBytes)
 	}
+	r.WallMs = s.cfg.Env.Clock.WallMs() // read first, so that the check covers this reading
 	r.ClockTrusted = r.Serving && v.location.ClockTrusted()
-	r.WallMs = s.cfg.Env.Clock.WallMs()
 	return r
 }
