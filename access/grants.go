@@ -155,6 +155,17 @@ func levelAt(levels map[string]Level, s Subject) Level {
 	return NoAccess
 }
 
+// HasImplicitDefault reports whether a holder has neither roles nor a level on the fabric Default. Its first role then ends the
+// ReadWrite that it has on all fabrics without a level.
+func (b *rolebook) HasImplicitDefault(h Holder) (bool, error) {
+	stored, err := b.findPrivileges(h)
+	if err != nil {
+		return false, err
+	}
+	_, explicit := stored.grants[Default][""]
+	return stored.roles == nil && !explicit, nil
+}
+
 // Level returns a holder's effective level on a subject, from roles or grants.
 func (b *rolebook) Level(h Holder, s Subject) (Level, error) {
 	id := Identity{Tenant: h.Tenant, User: h.Name}

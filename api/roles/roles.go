@@ -94,7 +94,7 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 // Assigned is what a user or API key has in one fabric.
 type Assigned struct {
 	Roles        []string
-	Unrestricted bool // it has no roles or grants in any fabric, and so may do everything
+	Unrestricted bool // it has no roles or grants in any fabric: a user may do everything, and a key what its user may
 	Stale        bool // it has no access to this fabric, because it has received a write for a dropped one of the same name
 }
 
@@ -111,8 +111,7 @@ func (v Verbs) RolesOf(_ context.Context, c *api.Call, h api.Holder) (Assigned, 
 	return Assigned{roles, !limited, stale}, errcode.OrNil(cmp.Or(rolesErr, limitedErr, staleErr))
 }
 
-// SetRoles gives a user or API key exactly these roles in the fabric. Only root may give the first role, because that removes the holder's
-// rights in all other fabrics.
+// SetRoles gives a user or API key exactly these roles in the fabric.
 func (v Verbs) SetRoles(ctx context.Context, c *api.Call, h api.Holder, roles []string) error {
 	if err := v.requireFabricAdmin(c, c.FabricName); err != nil {
 		return err
@@ -120,7 +119,21 @@ func (v Verbs) SetRoles(ctx context.Context, c *api.Call, h api.Holder, roles []
 	if err := v.checkRestrictionChange(c, h, false); err != nil {
 		return err
 	}
+	if err := v.checkFirstRole(ctx, c, h); err != nil {
+		return err
+	}
 	return errcode.OrNil(v.service.Access().SetRoles(ctx, h, c.FabricName, roles))
+}
+
+// checkFirstRole keeps a restricted caller from giving a first role that ends the holder's access to other fabrics.
+func (v Verbs) checkFirstRole(ctx context.Context, c *api.Call, h api.Holder) error {
+	if implicit, err := v.service.Access().HasImplicitDefault(h); err != nil || !implicit {
+		return errcode.OrNil(err)
+	}
+	if _, unrestricted, err := v.service.FabricsSeen(ctx, c); err != nil || unrestricted {
+		return err
+	}
+	return api.Fail(api.Forbidden, "%s has only access levels, and a first role would end its access to other fabrics: set a level instead, or ask the user root", h)
 }
 
 // checkRestrictionChange lets only root restrict an unrestricted holder, or make a holder unrestricted. The latter happens when the last grant of a holder
@@ -137,14 +150,14 @@ func (v Verbs) checkRestrictionChange(c *api.Call, h api.Holder, clears bool) er
 	case c.Identity.Root():
 		return nil
 	case !limited:
-		return api.Fail(api.Forbidden, "%s has no roles yet, and so has all rights in all fabrics: only the user root may restrict it", h)
+		return api.Fail(api.Forbidden, "%s has no roles or levels yet, and the first one affects all fabrics: only the user root may restrict it", h)
 	case clears && !hasRoles:
 		return api.Fail(api.Forbidden, "%s has only access levels, and would have all rights without them: only the user root may clear one; set another level instead", h)
 	}
 	return nil
 }
 
-// Unrestrict removes all roles and grants from a user or API key, which may then do everything in all fabrics.
+// Unrestrict removes all roles and grants from a user or API key. A user may then do everything, and a key what its user may.
 func (v Verbs) Unrestrict(ctx context.Context, c *api.Call, h api.Holder) error {
 	if err := c.RequireRoot(); err != nil {
 		return err

@@ -253,7 +253,7 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 		Use:   "roles " + argument + " [ROLE...]",
 		Short: "Show or set the roles of " + holder + " in the fabric",
 		Long: "Show the roles of " + holder + " in the fabric, or set exactly those that are named. Once any role is assigned, only roles grant rights, in\n" +
-			"all fabrics; --unlimited takes all roles away and gives all rights back. --attribute sets a value for the conditions of roles:\n" +
+			"all fabrics; --unlimited takes all roles away. --attribute sets a value for the conditions of roles:\n" +
 			"with region=eu, @region is 'eu'. It sets a text, which no number equals or exceeds; --attribute-json sets other values.",
 		Example: fmt.Sprintf("  selvedge %[1]s roles %[2]s read\n  selvedge %[1]s roles %[2]s read --attribute region=eu\n  selvedge %[1]s roles %[2]s\n  selvedge %[1]s roles %[2]s --unlimited", parent, example),
 		Args:    cobra.MinimumNArgs(1),
@@ -295,7 +295,7 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 	})
 	attributes.bind(c, "region=eu; others stay")
 	c.Flags().BoolVar(&none, "none", false, "remove the roles in this fabric")
-	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics, which restores all rights")
+	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics: a user then has all rights, and a key those of its user")
 	return c
 }
 

@@ -81,6 +81,40 @@ func TestAccessLevels(t *testing.T) {
 	}
 }
 
+func TestFabricAdminCannotCloseOtherFabricsWithAFirstRole(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.good(201, "POST", base+"/database", `{"name":"shop"}`)
+	shopAdmin, unrestricted := w.createUser("ann"), w.createUser("bob")
+	w.good(200, "PUT", "/_fabric/shop/_api/user/ann/roles", `["admin"]`)
+	w.createUser("kim")
+	w.good(201, "POST", "/_api/key", `{"keyid":"till"}`)
+	for _, holder := range []string{"/_api/user/kim", "/_api/apikey/till"} {
+		roles := "/_fabric/shop" + holder + "/roles"
+		grantOnly := func(fabric string) {
+			w.good(200, "DELETE", roles, "")
+			w.good(200, "PUT", holder+"/database/"+fabric, `{"grant":"ro"}`)
+		}
+		wantSystemLevel := func(want string) {
+			t.Helper()
+			if got := field(t, w.good(200, "GET", holder+"/database/_system", ""), "result").Str(); got != want {
+				t.Errorf("%s has %s on _system, want %s", holder, got, want)
+			}
+		}
+		grantOnly("shop")
+		w.bad(403, 11, "PUT", roles, `["read"]`, shopAdmin...)
+		w.bad(403, 11, "PUT", roles, `[]`, shopAdmin...)
+		wantSystemLevel("rw")
+		w.good(200, "PUT", roles, `["read"]`, unrestricted...)
+		wantSystemLevel("none")
+		w.good(200, "PUT", roles, `[]`, shopAdmin...)
+
+		grantOnly("*") // a role leaves an explicit default as it is
+		w.good(200, "PUT", roles, `["read"]`, shopAdmin...)
+		wantSystemLevel("ro")
+	}
+}
+
 // Queries can ask for the attributes of the user, the API key and the ticket.
 func TestAttributesInQueries(t *testing.T) {
 	t.Parallel()
