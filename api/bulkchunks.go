@@ -96,20 +96,10 @@ func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 			b.failPending(err)
 		}
 	}
-	if coll, ok := c.Fabric.Collection(b.collection); ok && slices.ContainsFunc(coll.References, b.linksPendingItems) {
+	if coll, ok := c.Fabric.Collection(b.collection); ok && refersToItself(coll) && b.pending.DependsOnOrder(c.Fabric, coll) {
 		return 1
 	}
 	return lanes
-}
-
-// linksPendingItems reports whether a pending item refers to an earlier one through a foreign key.
-func (b *bulkWrite) linksPendingItems(f *schema.ForeignKey) bool {
-	keys := map[string]bool{}
-	return f.To.Number == f.From.Number && slices.ContainsFunc(b.pending.Writes, func(w fabric.Write) bool {
-		keys[w.Key] = true
-		target, ok := f.Target(w.Document)
-		return ok && target != w.Key && keys[target]
-	})
 }
 
 func refersToItself(coll *fabric.Collection) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 	"github.com/selvedge-db/selvedge/internal/feature"
 	"github.com/selvedge-db/selvedge/rows"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // Independent writes can share one commit. Each is prepared as a transaction of its own, by the code that prepares every
@@ -33,6 +34,38 @@ type Chunk struct {
 	Idempotency string    // the request's idempotency key; ItemKey gives the key for a write that is committed alone
 	Async       bool      // as in Transaction
 	Turn        rows.Turn // the caller's share of the processor, released while it waits
+}
+
+// DependsOnOrder reports whether a foreign key of the chunk's collection could refuse a write that overtakes an earlier one: the
+// write refers to an earlier document, or removes one that an earlier removal still refers to.
+func (c *Chunk) DependsOnOrder(f *Fabric, coll *Collection) bool {
+	v := f.View()
+	defer func() { _ = v.Close() }()
+	written, released := map[string]bool{}, map[string]bool{}
+	for _, w := range c.Writes {
+		doc := w.Document
+		if w.Op == Remove {
+			stored, found, err := v.Get(coll.Name, w.Key)
+			if err != nil || !found { // the removal itself reports that
+				continue
+			}
+			if released[w.Key] {
+				return true
+			}
+			doc = value.Lazy(stored.Text)
+		}
+		for _, reference := range coll.References {
+			switch target, ok := reference.Target(doc); {
+			case !ok || reference.To.Number != coll.Number:
+			case w.Op == Remove:
+				released[target] = true
+			case written[target]:
+				return true
+			}
+		}
+		written[w.Key] = true
+	}
+	return false
 }
 
 // Outcome is the result of one write of a chunk. The zero value means that the write was deferred: nothing was written, and the

@@ -160,6 +160,14 @@ func TestBulkItemsReferToEarlierOnes(t *testing.T) {
 		w.call("POST", base+"/document/c", "["+strings.Join(items, ",")+"]", header...)
 		w.expectCount("c", fmt.Sprint((chain+1)*40))
 	}
+	for chain, header := range [][]string{nil, restricted} { // removals need the opposite order
+		var keys []string
+		for i := chain*40 + 39; len(keys) < 40; i-- {
+			keys = append(keys, fmt.Sprintf(`"k%d"`, i))
+		}
+		w.call("DELETE", base+"/document/c", "["+strings.Join(keys, ",")+"]", header...)
+		w.expectCount("c", fmt.Sprint(40-chain*40))
+	}
 }
 
 // The lookup of an earlier attempt must not make a write wait for the commits of others.
