@@ -227,7 +227,7 @@ func nextSteps() map[string]string {
 		"read-only":              "selvedge location show tells why the location takes no writes",
 		"misdirected":            "the location does not go by this host name: use localhost, an IP address, or a name that its configuration lists",
 		"internal":               "the log of the location has the cause",
-		"shutting-down":          "the location is ending: selvedge status --url of another location shows the planet",
+		"shutting-down":          "the location is starting, stopping or without a majority of its machines: /health/ready gives the reason; repeat the command, or use --url of another location",
 	}
 }
 
