@@ -101,8 +101,11 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	}
 	// listed waits for the directory here to catch up, or for the fabric to close, and then looks for this location in the listing.
 	listed := func() bool {
-		system := n.fabricByID(systemID)
-		return system != nil && system.fabric.Await(h.lasts, seen) == nil && n.listings()[h.reg.ID].Locations[n.cfg.Location.Name]
+		if system := n.fabricByID(systemID); system == nil || system.fabric.Await(h.lasts, seen) != nil {
+			return false
+		}
+		found, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+		return err == nil && found
 	}
 	h.fabric.RefuseWrites(unlistedGate, delistedText)
 	n.go_(func(context.Context) {
@@ -128,8 +131,8 @@ func (h *hosted) depart(ctx context.Context) error {
 		n.changed.Add(1) // if the location stays, reconciliation must allow writes again
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
-		l, exists := n.listings()[h.reg.ID]
-		return exists && l.Locations[n.cfg.Location.Name] && !h.departure.sent.Load() // it was listed again during the drain
+		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+		return (listed || err != nil) && !h.departure.sent.Load() // it may have been listed again during the drain
 	}}
 	_, err := h.run(ctx, l.Next)
 	return err
@@ -143,7 +146,10 @@ func (n *Node) SetFabricLocations(ctx context.Context, tenant, name string, loca
 	if err != nil {
 		return err
 	}
-	l, ok := n.listings()[h.reg.ID]
+	l, ok, err := n.regions.reader().find(h.reg)
+	if err != nil {
+		return err
+	}
 	if !ok || name == systemID {
 		return api.Fail(api.BadParameter, "fabric %q lives at every location", name)
 	}
@@ -217,8 +223,10 @@ func (h *hosted) tryHandover(ctx context.Context, location string) bool {
 	err := h.requestLeave(ctx, location, methodLeaveForced)
 	if err != nil {
 		n.log.Info("taken off a fabric's list without handing over", "fabric", h.reg.ID, "location", location, "error", err)
+		return false
 	}
-	return err == nil && !n.listings()[h.reg.ID].Locations[location]
+	listed, err := n.regions.reader().listsLocation(h.reg, location)
+	return err == nil && !listed
 }
 
 // removeLocation takes a location off a fabric's list after its handover. With force, it
@@ -253,10 +261,11 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 			}
 		}
 	}
-	if l := n.listings()[h.reg.ID]; l.Locations[location] {
-		return n.placement().delist(ctx, l, location)
+	l, _, err := n.regions.reader().find(h.reg)
+	if err != nil || !l.Locations[location] {
+		return err
 	}
-	return nil
+	return n.placement().delist(ctx, l, location)
 }
 
 // describeUnsent describes, for an error message, the acknowledged writes that may exist

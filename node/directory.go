@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -97,45 +98,51 @@ func (n *Node) announce(ctx context.Context) error {
 }
 
 // everyOf visits the documents of a collection of the directory.
-func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc value.Value)) {
+func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc value.Value)) error {
 	system := n.fabricByID(systemID)
 	if system == nil {
-		return
+		return nil
 	}
 	v := system.fabric.View()
 	defer func() { _ = v.Close() }()
-	// An error means that the collection has not come here yet: then there is nothing to visit.
-	_ = v.Each(collection, "", false, func(d fabric.Document) bool {
-		if doc, err := d.Value(); err == nil {
+	var decodeErr error
+	err := v.Each(collection, "", false, func(d fabric.Document) bool {
+		doc, err := d.Value()
+		if decodeErr = cmp.Or(decodeErr, err); err == nil {
 			visit(d, doc.Clone())
 		}
 		return true
 	})
+	if fabric.CodeOf(err) == fabric.CollectionNotFound { // it has not been copied here yet
+		return nil
+	}
+	return cmp.Or(err, decodeErr)
 }
 
 func (n *Node) places() map[string]place {
 	out := map[string]place{}
-	n.everyOf(locationsCollection, func(_ fabric.Document, doc value.Value) {
+	_ = n.everyOf(locationsCollection, func(_ fabric.Document, doc value.Value) { // an unreadable location counts as not yet announced
 		p := placeOf(doc)
 		out[p.Name] = p
 	})
 	return out
 }
 
-// listings lists the fabrics that exist, by id.
-func (n *Node) listings() map[string]listing.Listing {
+// listings lists the fabrics that exist, by id. After an error the list is incomplete, so a missing fabric need not be dropped.
+func (n *Node) listings() (map[string]listing.Listing, error) {
 	out := map[string]listing.Listing{}
-	for _, l := range n.latest() {
+	latest, err := n.latest()
+	for _, l := range latest {
 		if l.Lives() {
 			out[l.ID] = l
 		}
 	}
-	return out
+	return out, err
 }
 
 // latest gives of each name the fabric that exists, or the last one that was dropped.
-func (n *Node) latest() map[fabricName]listing.Listing {
-	return n.regions.reader().resolve(func(visit func(fabric.Document, value.Value)) { n.everyOf(fabricsCollection, visit) })
+func (n *Node) latest() (map[fabricName]listing.Listing, error) {
+	return n.regions.reader().resolve(func(visit func(fabric.Document, value.Value)) error { return n.everyOf(fabricsCollection, visit) })
 }
 
 // everywhere names the locations of the planet.
@@ -161,10 +168,14 @@ func (n *Node) unlisted(ctx context.Context, old listing.Listing) (listing.Listi
 	}
 	write := fabric.NewWrite(fabric.Update, fabricsCollection, old.Key, value.Object(value.Member{Name: "locations", Value: value.Object(gone...)}))
 	write.KeepNull, write.IfRev = false, old.Rev
-	if _, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}}); err != nil {
-		return old, taken(old.Name, n.latest()[fabricName{old.Tenant, old.Name}].Lives(), err)
+	_, err := n.fabricByID(systemID).fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{write}})
+	last, readErr := n.regions.reader().byName(fabricName{old.Tenant, old.Name})
+	if err != nil {
+		return old, taken(old.Name, last.Lives(), err)
 	}
-	last := n.latest()[fabricName{old.Tenant, old.Name}]
+	if readErr != nil {
+		return old, readErr
+	}
 	if last.Lives() {
 		return old, existing(old.Name)
 	}
@@ -295,13 +306,16 @@ func (h *hosted) meet(l listing.Listing) {
 }
 
 // wasDropped tells whether all creations of what a fabric holds here were dropped.
-func (h *hosted) wasDropped() bool {
+func (h *hosted) wasDropped() (bool, error) {
 	n := h.node
 	here := listing.Listing{Key: h.reg.ID, Tenant: h.reg.Tenant, Name: h.reg.Name}.Generation()
-	latest := n.latest()
+	latest, err := n.latest()
+	if err != nil {
+		return false, err
+	}
 	dropped := here == 0 || latest[fabricName{h.reg.Tenant, h.reg.Name}].Generation() > here // the next one took its place
 	members := h.fabric.Status().Members
-	n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+	err = n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		if l.ID != h.reg.ID {
 			return
@@ -317,12 +331,12 @@ func (h *hosted) wasDropped() bool {
 			dropped = dropped && members.StateOf(o) == 0
 		}
 	})
-	return dropped
+	return dropped, err
 }
 
 // systemListing has the metadata of the system fabric, when somebody has given it some.
 func (n *Node) systemListing(tenant string) (l listing.Listing) {
-	n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) {
+	_ = n.everyOf(fabricsCollection, func(d fabric.Document, doc value.Value) { // reconciliation reports the error
 		if one := listing.Of(d.Key, doc); one.Name == systemID && one.Tenant == tenant && one.Generation() == 0 {
 			l = one
 		}
@@ -340,8 +354,8 @@ func (n *Node) setSystemMetadata(ctx context.Context, tenant string, metadata va
 
 // directoryOf lists the locations that a fabric should have, its anchor first.
 func (n *Node) directoryOf(reg registration) []mesh.Peer {
-	l, ok := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
-	if !ok {
+	l, ok, err := n.regions.reader().find(named{ID: reg.ID, Tenant: reg.Tenant, Name: reg.Name})
+	if err != nil || !ok {
 		return nil
 	}
 	places := n.places()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"strings"
 
@@ -27,15 +28,22 @@ func (d *regionDirectory) reader() listingReader {
 }
 
 // latestOf is like Node.latest, but returns only the newest listings of one fabric and its parent. Its cost does not depend on the number of fabrics.
-func (r listingReader) latestOf(name fabricName) map[fabricName]listing.Listing {
-	return r.resolve(func(visit func(fabric.Document, value.Value)) {
+func (r listingReader) latestOf(name fabricName) (map[fabricName]listing.Listing, error) {
+	return r.resolve(func(visit func(fabric.Document, value.Value)) error {
 		v := r.system.View()
 		defer func() { _ = v.Close() }()
-		_ = eachGeneration(v, name, visit) // like Node.latest, this leaves out what it cannot read
-		if ref := refOf(name.tenant, name.name); ref.Region != "" {
-			_ = eachGeneration(v, fabricName{ref.Tenant, ref.Fabric}, visit)
+		err := eachGeneration(v, name, visit)
+		if ref := refOf(name.tenant, name.name); err == nil && ref.Region != "" {
+			err = eachGeneration(v, fabricName{ref.Tenant, ref.Fabric}, visit)
 		}
+		return err
 	})
+}
+
+// byName returns the newest listing of a name, which may be that of a dropped fabric. It is zero if the name was never listed.
+func (r listingReader) byName(name fabricName) (listing.Listing, error) {
+	latest, err := r.latestOf(name)
+	return latest[name], err
 }
 
 // fabricCreations implements access.Config.FabricCreations. It runs in checks of rights, so unlike resolve it never waits for the sequencer.
@@ -84,26 +92,32 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 }
 
 // find returns the current listing of a fabric, as Node.listings would. It returns false if the fabric was dropped or replaced.
-func (r listingReader) find(f named) (_ listing.Listing, exists bool) {
-	name := fabricName{f.Tenant, f.Name}
-	if l := r.latestOf(name)[name]; l.ID == f.ID && l.Lives() {
-		return l, true
+func (r listingReader) find(f named) (_ listing.Listing, exists bool, err error) {
+	l, err := r.byName(fabricName{f.Tenant, f.Name})
+	if err != nil || l.ID != f.ID || !l.Lives() {
+		return listing.Listing{}, false, err
 	}
-	return listing.Listing{}, false
+	return l, true, nil
+}
+
+// listsLocation reports whether a fabric exists, and its listing names a location.
+func (r listingReader) listsLocation(f named, location string) (bool, error) {
+	l, _, err := r.find(f)
+	return l.Locations[location], err
 }
 
 // resolve picks the latest listing of each name among the documents that the iterator each yields. If they include a region,
 // they must include its parent too.
-func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value))) map[fabricName]listing.Listing {
+func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value)) error) (map[fabricName]listing.Listing, error) {
 	out := map[fabricName]listing.Listing{}
 	if r.system == nil {
-		return out
+		return out, nil
 	}
 	everywhere, allMembers := map[string]bool{}, r.system.Status().Members.Remaining()
 	for _, m := range allMembers {
 		everywhere[m.Name] = true
 	}
-	each(func(d fabric.Document, doc value.Value) {
+	err := each(func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
 		l.Rev, l.Stamp = d.Rev(), d.Stamp
 		l.Resolve(allMembers) // fills in the locations of a fabric that is replicated everywhere
@@ -124,5 +138,8 @@ func (r listingReader) resolve(each func(visit func(fabric.Document, value.Value
 			out[name] = l
 		}
 	}
-	return out
+	if err != nil {
+		return out, fmt.Errorf("reading the directory of fabrics: %w", err)
+	}
+	return out, nil
 }

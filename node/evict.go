@@ -90,8 +90,7 @@ type evictionStep struct {
 }
 
 // fabricsInScope returns the fabrics to examine: regions (child fabrics) before their parent, and the system fabric last.
-func (e *evictor) fabricsInScope() (fabrics []listing.Listing) {
-	listings := e.node.listings()
+func (e *evictor) fabricsInScope(listings map[string]listing.Listing) (fabrics []listing.Listing) {
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
 		l, only := listings[id], listings[e.fabricID]
 		if e.fabricID == "" || e.fabricID == id || l.Tenant == only.Tenant && refOf(l.Tenant, l.Name).Fabric == only.Name {
@@ -115,7 +114,11 @@ func (e *evictor) fabricsInScope() (fabrics []listing.Listing) {
 // because no other location has a complete copy, or Blocked by an obstacle such as an unreachable coordinator. If plan refuses
 // the eviction, the error names every obstacle, and every fabric that would be lost.
 func (e *evictor) plan(ctx context.Context) error {
-	fabrics := e.fabricsInScope()
+	listings, err := e.node.listings()
+	if err != nil {
+		return err
+	}
+	fabrics := e.fabricsInScope(listings)
 	survey := e.survey(ctx, fabrics)
 	reasons := survey.Objections()
 	refused := len(reasons) > 0

@@ -20,7 +20,7 @@ func (n *Node) ProbeInterval() time.Duration {
 
 // IsListed reports whether the directory, the replicated catalogue of fabrics, says that location should hold a fabric.
 func (n *Node) IsListed(tenant, name, location string) bool {
-	return n.latest()[fabricName{tenant, name}].Locations[location]
+	return mustRead(n.latest())[fabricName{tenant, name}].Locations[location]
 }
 
 // EvictUnchecked evicts a location without first checking that the fabric's anchor (membership coordinator) is reachable.
@@ -29,7 +29,7 @@ func (n *Node) EvictUnchecked(ctx context.Context, tenant, name, location string
 	if err != nil {
 		return err
 	}
-	step := evictionStep{eviction.Step{Outcome: eviction.Evicted, Executor: anchorOf(h.fabric.Status().Members)}, n.listings()[h.reg.ID]}
+	step := evictionStep{eviction.Step{Outcome: eviction.Evicted, Executor: anchorOf(h.fabric.Status().Members)}, mustRead(n.listings())[h.reg.ID]}
 	return (&evictor{node: n, tenant: tenant, request: api.Eviction{Locations: []string{location}}, steps: []evictionStep{step}}).run(ctx)
 }
 
@@ -61,7 +61,7 @@ func (n *Node) EvictWithPause(ctx context.Context, location string, pause func()
 
 // PauseDrop blocks the drop of a fabric until resume is called, at the point where the fabric is no longer served but still registered.
 func (n *Node) PauseDrop(tenant, name string) (resume func()) {
-	h := n.fabricByID(n.latest()[fabricName{tenant, name}].ID)
+	h := n.fabricByID(mustRead(n.latest())[fabricName{tenant, name}].ID)
 	resumed := make(chan struct{})
 	h.owner.mu.Lock()
 	defer h.owner.mu.Unlock()
@@ -71,7 +71,7 @@ func (n *Node) PauseDrop(tenant, name string) (resume func()) {
 
 // TryAdopt joins a fabric that the directory assigns to this location, as reconciliation would, and waits for the outcome.
 func (n *Node) TryAdopt(ctx context.Context, tenant, name string) error {
-	l := n.latest()[fabricName{tenant, name}]
+	l := mustRead(n.latest())[fabricName{tenant, name}]
 	comparison{node: n}.adopt(ctx, l)
 	return n.awaitAdopted(ctx, l.ID)
 }

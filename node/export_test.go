@@ -197,7 +197,7 @@ func (n *Node) AdoptLate(ctx context.Context, tenant, name string) (twice bool, 
 	if err := n.registry.set(reg); err != nil {
 		return false, err
 	}
-	comparison{node: n}.adopt(n.ctx, n.listings()[h.reg.ID])
+	comparison{node: n}.adopt(n.ctx, mustRead(n.listings())[h.reg.ID])
 	err = n.awaitAdopted(ctx, h.reg.ID)
 	return n.fabricByID(h.reg.ID) != h, err
 }
@@ -285,7 +285,7 @@ func (n *Node) Delist(ctx context.Context, tenant, name, location string) error 
 	if err != nil {
 		return err
 	}
-	return n.placement().delist(ctx, n.listings()[h.reg.ID], location)
+	return n.placement().delist(ctx, mustRead(n.listings())[h.reg.ID], location)
 }
 
 // Answer answers a call as if another location had made it.

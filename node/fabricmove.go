@@ -214,7 +214,11 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	if err := cmp.Or(system.fabric.WritesRefused(), h.fabric.WritesRefused()); err != nil {
 		return err.Error()
 	}
-	l := n.directory.get(system, n.listings)[h.reg.ID]
+	listings, err := n.directory.get(system, n.listings)
+	if err != nil {
+		return err.Error()
+	}
+	l := listings[h.reg.ID]
 	unsent, _, err := firstUnsent(n.db, h.reg.ID)
 	switch {
 	// A join or rejoin is unfinished: data is still arriving, requests are still forwarded to other locations, or unreplicated writes of
@@ -249,7 +253,7 @@ type listingCache struct {
 	listings map[string]listing.Listing
 }
 
-func (c *listingCache) get(system *hosted, read func() map[string]listing.Listing) map[string]listing.Listing {
+func (c *listingCache) get(system *hosted, read func() (map[string]listing.Listing, error)) (map[string]listing.Listing, error) {
 	if system == nil || system.node.routes == nil || !system.fabric.Here() { // no caching on a single machine, where readers see commits before the version vector has them
 		return read()
 	}
@@ -257,7 +261,11 @@ func (c *listingCache) get(system *hosted, read func() map[string]listing.Listin
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !seen.Equal(c.version) {
-		c.version, c.listings = seen, read()
+		listings, err := read()
+		if err != nil {
+			return nil, err
+		}
+		c.version, c.listings = seen, listings
 	}
-	return c.listings
+	return c.listings, nil
 }

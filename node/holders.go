@@ -16,7 +16,10 @@ func holders(n *Node, tenant, name string) ([]api.Near, error) {
 	if h, err := n.find(tenant, name); err == nil {
 		list = n.locationsOf(h)
 	} else {
-		l := n.latest()[fabricName{tenant, name}] // the fabric's newest entry in the directory of all fabrics
+		l, err := n.regions.reader().byName(fabricName{tenant, name}) // the fabric's newest entry in the directory of all fabrics
+		if err != nil {
+			return nil, err
+		}
 		if !l.Lives() {
 			return nil, api.Fail(api.FabricNotFound, "fabric %q is at no location", name)
 		}

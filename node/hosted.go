@@ -119,7 +119,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	} else {
 		h.serve()
 	}
-	if l, listed := n.regions.reader().find(h.reg); listed && !l.Locations[n.cfg.Location.Name] {
+	if l, listed, err := n.regions.reader().find(h.reg); err == nil && listed && !l.Locations[n.cfg.Location.Name] {
 		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
 	}
 	refusals := n.guard.apply(h.fabric, nil)

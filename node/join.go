@@ -324,7 +324,10 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 	if err != nil {
 		return nil, h.orGone(err)
 	}
-	l, lives := n.regions.reader().find(h.reg)
+	l, lives, err := n.regions.reader().find(h.reg)
+	if err != nil {
+		return nil, err
+	}
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: needed,
 		Mesh: n.shared.plans.Mesh(), Knows: h.levelOfAll(),
 		Reply: cluster.JoinReply{Tenant: h.reg.Tenant, Founding: h.registered.Load().Founding}}

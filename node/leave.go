@@ -56,7 +56,10 @@ func (n *Node) Leave(ctx context.Context, tenant, name string, force bool) error
 	if err := n.sendAll(ctx, []*hosted{h}); err != nil {
 		return err
 	}
-	l, listed := n.listings()[h.reg.ID]
+	l, listed, err := n.regions.reader().find(h.reg)
+	if err != nil {
+		return err
+	}
 	if !listed {
 		return nil // it was dropped by then
 	}
@@ -131,9 +134,13 @@ func (n *Node) handOver(ctx context.Context, h *hosted) error {
 
 // delistAll takes this location off the list of every fabric: a write to the system fabric, for which it opens once more.
 func (n *Node) delistAll(ctx context.Context, system *hosted) error {
+	listings, err := n.listings()
+	if err != nil {
+		return err
+	}
 	system.fabric.AllowWrites(leavingGate)
 	here := n.cfg.Location.Name
-	for _, l := range n.listings() {
+	for _, l := range listings {
 		lost := len(l.Locations) == 1 && n.fabricByID(l.ID) == nil // it stays listed, so that a backup can bring it back
 		if !l.Locations[here] || lost {
 			continue

@@ -89,7 +89,11 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 	if r.Fabric != systemID || r.Feature >= everywhereLevel {
 		return nil
 	}
-	for _, l := range p.node.listings() {
+	listings, err := p.node.listings()
+	if err != nil {
+		return err
+	}
+	for _, l := range listings {
 		if l.Everywhere {
 			return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s lives at all locations, which the version at location %s does not know: "+
 				"upgrade that location first, then it can join", l.ID, r.Name)}
@@ -151,7 +155,8 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fabricJoinTimeout)
 	defer cancel()
-	for id, l := range n.listings() {
+	listings, _ := n.listings() // reconciliation reports the error, and joins the fabrics later
+	for id, l := range listings {
 		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil {
 			if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {
 				n.log.Warn("the location starts without a fabric that it has not joined yet", "fabric", id)
@@ -164,7 +169,10 @@ func (p placement) awaitFabrics(ctx context.Context) {
 // dropLost drops a fabric that lists this location but of which no location has a copy. It reports whether that was the case.
 func (p placement) dropLost(ctx context.Context, tenant, name string) (lost bool, err error) {
 	n := p.node
-	l := n.latest()[fabricName{tenant, name}]
+	l, err := n.regions.reader().byName(fabricName{tenant, name})
+	if err != nil {
+		return false, err
+	}
 	if !l.Lives() || !l.Locations[n.cfg.Location.Name] { // Lives is false for a dropped or unknown fabric
 		return false, nil
 	}

@@ -62,7 +62,7 @@ func (n *Node) find(tenant, name string) (*hosted, error) {
 
 // ListFabrics lists a tenant's fabrics here.
 func (n *Node) ListFabrics(tenant string) []api.FabricInfo {
-	listings := n.listings()
+	listings, _ := n.listings() // the open fabrics are listed even if their metadata cannot be read
 	listings[systemID] = n.systemListing(tenant)
 	var out []api.FabricInfo
 	for _, h := range n.all() {
@@ -112,13 +112,16 @@ func (n *Node) CreateFabric(ctx context.Context, tenant string, spec api.FabricS
 func (p placement) create(ctx context.Context, l listing.Listing, amend func(self clock.Origin, old listing.Listing) value.Value) error {
 	n, tenant, name := p.node, l.Tenant, l.Name
 	key, directory := fabricName{tenant, name}, n.regions.reader()
-	if n.delegator != nil && directory.latestOf(key)[key].Lives() {
+	if old, err := directory.byName(key); err == nil && n.delegator != nil && old.Lives() {
 		return existing(name) // without recalling it
 	}
 	defer n.delegator.pin(tenant, name)()
 	n.making.Lock()
 	defer n.making.Unlock()
-	old := directory.latestOf(key)[key]
+	old, err := directory.byName(key)
+	if err != nil {
+		return err
+	}
 	if old.Lives() || name == systemID && tenant == n.fabricByID(systemID).reg.Tenant {
 		return existing(name)
 	}
@@ -133,7 +136,7 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 			return fmt.Errorf("removing the roles and grants of the dropped fabric %q: %w", name, err)
 		}
 	}
-	old, err := n.unlisted(ctx, old)
+	old, err = n.unlisted(ctx, old)
 	if err != nil {
 		return err
 	}
@@ -155,7 +158,8 @@ func (p placement) create(ctx context.Context, l listing.Listing, amend func(sel
 	// The caller's deadline does not end this commit: with its outcome unknown the fabric could be listed and gone.
 	if _, err := n.fabricByID(systemID).fabric.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: writes}); err != nil {
 		h.dropNow()
-		return taken(name, directory.latestOf(key)[key].Lives(), err)
+		rival, readErr := directory.byName(key)
+		return taken(name, readErr == nil && rival.Lives(), err)
 	}
 	h.founding.creating.Store(false)
 	if l.IsRegion() { // the shards of a collection share the next poll
@@ -201,7 +205,7 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	defer n.delegator.pin(tenant, name)()
 	h, err := n.find(tenant, name)
 	if err != nil {
-		if lost, err := n.placement().dropLost(ctx, tenant, name); lost {
+		if lost, err := n.placement().dropLost(ctx, tenant, name); lost || err != nil {
 			return err
 		}
 		return err
@@ -209,7 +213,11 @@ func (n *Node) DropFabric(ctx context.Context, tenant, name string) error {
 	if h.reg.ID == systemID {
 		return api.Fail(api.BadParameter, "the system fabric cannot be dropped")
 	}
-	if l, listed := n.listings()[h.reg.ID]; listed {
+	l, listed, err := n.regions.reader().find(h.reg)
+	if err != nil {
+		return err
+	}
+	if listed {
 		return n.placement().drop(ctx, l)
 	}
 	n.drop(h)
@@ -221,7 +229,11 @@ func dropAll(ctx context.Context, n *Node, tenant string) error {
 	if tenant == n.fabricByID(systemID).reg.Tenant {
 		return api.Fail(api.BadParameter, "the planet's own tenant cannot be dropped")
 	}
-	for _, l := range n.listings() {
+	listings, err := n.listings()
+	if err != nil {
+		return err
+	}
+	for _, l := range listings {
 		if l.Tenant != tenant {
 			continue
 		}
@@ -246,7 +258,10 @@ func (n *Node) SetFabricMetadata(ctx context.Context, tenant, name string, metad
 	if h.reg.ID == systemID {
 		return n.setSystemMetadata(ctx, tenant, metadata)
 	}
-	l, ok := n.listings()[h.reg.ID]
+	l, ok, err := n.regions.reader().find(h.reg)
+	if err != nil {
+		return err
+	}
 	if !ok {
 		return api.Fail(api.FabricNotFound, "fabric %q was dropped", name)
 	}
@@ -283,7 +298,8 @@ func (n *Node) AllLocations() []api.Location {
 func (n *Node) locationsOf(h *hosted) []api.Location {
 	status := h.fabric.Status()
 	if status.Members.IsZero() && h.reg.ID != systemID {
-		return listedLocations(n, n.listings()[h.reg.ID])
+		l, _, _ := n.regions.reader().find(h.reg) // reconciliation reports the error
+		return listedLocations(n, l)
 	}
 	places, heard := n.places(), h.heard()
 	var out []api.Location
@@ -328,7 +344,8 @@ func (n *Node) MeshState(tenant, name string) (api.MeshState, error) {
 	self, _ := status.Members.ByOrigin(status.Self)
 	out := api.MeshState{Location: n.cfg.Location.Name, Incarnation: self.Incarnation, Locations: n.locationsOf(h),
 		Anchor: anchorOf(status.Members), Vector: status.Vector, Stable: status.Stable, Watermark: status.Watermark, Names: map[clock.Origin]string{}}
-	for name := range n.listings()[h.reg.ID].Locations {
+	l, _, _ := n.regions.reader().find(h.reg) // the status must stay available on a damaged store
+	for name := range l.Locations {
 		if _, joined := status.Members.ByName(name); !joined && (!status.Members.IsZero() || name == out.Location) {
 			out.Joining = append(out.Joining, name)
 		}

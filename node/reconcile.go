@@ -62,7 +62,11 @@ func compare(n *Node) (c comparison, whole bool) {
 		}
 	}
 	c.stable = system.fabric.Status().Stable
-	c.listings = n.listings()
+	var err error
+	if c.listings, err = n.listings(); err != nil {
+		n.log.Warn("no fabric joins or leaves this location until the directory can be read", "error", err)
+		return c, false
+	}
 	return c, system.holdsAll() // it may have been emptied since, to be copied again
 }
 
@@ -162,11 +166,14 @@ func (h *hosted) evicted() bool {
 // discard takes a fabric away that is not in the directory. When it was not dropped there either, its creation was lost,
 // with the location that made it, and what was written here is salvaged.
 func (h *hosted) discard(ctx context.Context) {
-	if h.wasDropped() {
+	switch dropped, err := h.wasDropped(); {
+	case err != nil:
+		h.node.log.Warn("an unlisted fabric stays until the directory can be read", "fabric", h.reg.ID, "error", err)
+	case dropped:
 		h.node.drop(h)
-		return
+	default:
+		h.salvageAndDrop(ctx, 0)
 	}
-	h.salvageAndDrop(ctx, 0)
 }
 
 // salvageAndDrop takes a fabric away from this location once its own log after a time is salvaged.

@@ -327,3 +327,43 @@ func TestFabricsWithSameNumberRecover(t *testing.T) {
 		same(t, at(t, d, "fra", name), f)
 	}
 }
+
+// A fabric whose entry in the directory cannot be read must not pass for one that was dropped.
+func TestUnreadableDirectoryDiscardsNoFabric(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, "fra", t.TempDir())
+	defer closeDev(t, d)
+	fra, spec := d.Node("fra"), api.FabricSpec{Name: "shop"}
+	if err := fra.CreateFabric(within(t), "demo", spec); err != nil {
+		t.Fatal(err)
+	}
+	shop := at(t, d, "fra", "shop")
+	makeCollection(t, shop, "c")
+	put(t, shop, "c", "kept", 1)
+	repair, err := fra.DamageListing("demo:shop:g1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if fra.Reconcile() {
+		t.Error("reconciliation reports success")
+	}
+	if _, err := fra.Fabric("demo", "shop"); err != nil {
+		t.Fatalf("reconciliation has discarded the fabric: %v", err)
+	}
+	for request, err := range map[string]error{
+		"create":        fra.CreateFabric(within(t), "demo", spec),
+		"drop":          fra.DropFabric(within(t), "demo", "shop"),
+		"set locations": fra.SetFabricLocations(within(t), "demo", "shop", []string{"fra"}, false),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "reading the directory") {
+			t.Errorf("%s: %v", request, err)
+		}
+	}
+	if err := repair(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "reconciliation succeeds again", fra.Reconcile)
+	if !has(t, at(t, d, "fra", "shop"), "c", "kept") {
+		t.Error("the document is gone")
+	}
+}

@@ -114,7 +114,11 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 
 // checkedParent returns the listing of the parent, after checking that every requested location holds the parent.
 func (c regionChange) checkedParent() (listing.Listing, error) {
-	parent := c.node.regions.parentIn(c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric}), c.ref)
+	latest, err := c.node.regions.reader().latestOf(fabricName{c.ref.Tenant, c.ref.Fabric})
+	if err != nil {
+		return listing.Listing{}, err
+	}
+	parent := c.node.regions.parentIn(latest, c.ref)
 	if !parent.Lives() {
 		return parent, api.Fail(api.FabricNotFound, "fabric %q was dropped", c.ref.Fabric)
 	}

@@ -130,7 +130,11 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	_, c.planet = system.fabric.Known()
-	d.fillCatalog(c)
+	latest, err := d.node.latest()
+	d.fillCatalog(c, latest)
+	if err != nil { // regions may be missing, so the last complete catalog is better, and the next call reads again
+		return cmp.Or(d.cached.Load(), c)
+	}
 	d.cached.Store(c)
 	return c
 }
@@ -144,9 +148,9 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 }
 
 // fillCatalog adds each region that has not been dropped to c, indexed by its own name and by its parent's.
-func (d *regionDirectory) fillCatalog(c *regionCatalog) {
+func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]listing.Listing) {
 	n := d.node
-	latest, places := n.latest(), sync.OnceValue(n.places) // the directory's listings and location records
+	places := sync.OnceValue(n.places) // the directory's location records
 	for _, l := range latest {
 		ref := refOf(l.Tenant, l.Name)
 		if ref.Region == "" || !l.Lives() {

@@ -53,8 +53,8 @@ func (p *parentLink) resolve() *hosted {
 	name := fabricName{child.reg.Tenant, child.reg.Name}
 	// Read the entries of the region and its parent straight from the directory of all fabrics, because the cached catalog is rebuilt
 	// after each new region. Keep the last parent if this region has been dropped, even if one of the same name was created since.
-	latest := p.directory.reader().latestOf(name)
-	if l := latest[name]; !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
+	latest, err := p.directory.reader().latestOf(name)
+	if l := latest[name]; err != nil || !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
 		return last
 	}
 	// Switch to the parent that the directory names, once a complete copy of it is open on this machine.

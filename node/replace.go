@@ -27,8 +27,8 @@ func (n *Node) replaceNow(h *hosted, r replication.Rejected) (err error) {
 	ctx := h.lasts // what is dropped meanwhile is not joined again
 	x := replacing{hosted: h, reg: *h.registered.Load()}
 	run := cluster.Replace{Fabric: fabricView{h}, Reason: r.Reason, Planet: h.reg.ID == systemID, Listed: func() bool {
-		l, lives := n.listings()[h.reg.ID]
-		return lives && l.Locations[n.cfg.Location.Name]
+		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
+		return listed || err != nil // an unlisted fabric is deleted here
 	}, Join: func() *cluster.Join {
 		x.join = n.joinAs(x.reg)
 		return x.join
@@ -110,9 +110,13 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 // retire notes that this location has no identity in the fabric.
 func (x *replacing) retire() error {
 	n := x.node
+	l, _, err := n.regions.reader().find(x.hosted.reg)
+	if err != nil && x.reg.ID != systemID { // the system fabric has no founders
+		return err
+	}
 	x.reg.Self, x.reg.Replaces, x.reg.Joining = 0, x.reg.Self, true
 	x.reg.Nonce, x.reg.Peers = fmt.Sprintf("%016x", n.env.Rand.Uint64()), n.peers()
-	x.reg.Founders = n.listings()[x.reg.ID].LiveFounders()
+	x.reg.Founders = l.LiveFounders()
 	asking := x.reg
 	x.registered.Store(&asking)
 	return n.registry.set(x.reg)
