@@ -132,7 +132,7 @@ func (h *hosted) depart(ctx context.Context) error {
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
 		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
-		return (listed || err != nil) && !h.departure.sent.Load() // it may have been listed again during the drain
+		return err == nil && listed && !h.departure.sent.Load() // it was listed again during the drain
 	}}
 	_, err := h.run(ctx, l.Next)
 	return err

@@ -107,9 +107,9 @@ func (n *Node) everyOf(collection string, visit func(d fabric.Document, doc valu
 	defer func() { _ = v.Close() }()
 	var decodeErr error
 	err := v.Each(collection, "", false, func(d fabric.Document) bool {
-		doc, err := d.Value()
+		doc, err := decodeEntry(d)
 		if decodeErr = cmp.Or(decodeErr, err); err == nil {
-			visit(d, doc.Clone())
+			visit(d, doc)
 		}
 		return true
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/api/regional"
 	"github.com/selvedge-db/selvedge/cluster/listing"
 	"github.com/selvedge-db/selvedge/fabric"
+	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/value"
 )
 
@@ -66,9 +67,9 @@ func (r listingReader) fabricCreations(tenant, name string) (creations []string,
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) error {
 	var decodeErr error
 	decode := func(d fabric.Document) {
-		doc, err := d.Value()
+		doc, err := decodeEntry(d)
 		if decodeErr = cmp.Or(decodeErr, err); err == nil {
-			visit(d, doc.Clone())
+			visit(d, doc)
 		}
 	}
 	key := name.tenant + ":" + name.name
@@ -89,6 +90,15 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 		return true
 	})
 	return cmp.Or(err, decodeErr)
+}
+
+// decodeEntry returns the content of a document of the directory. The result stays valid after the visit.
+func decodeEntry(d fabric.Document) (value.Value, error) {
+	doc, err := d.Value()
+	if err != nil {
+		return value.Null(), fmt.Errorf("%w: entry %s: %v", kv.ErrCorrupt, d.Key, err) // wrapping err would blame the JSON of the request
+	}
+	return doc.Clone(), nil
 }
 
 // find returns the current listing of a fabric, as Node.listings would. It returns false if the fabric was dropped or replaced.

@@ -325,7 +325,7 @@ func (h *hosted) letIn(ctx context.Context, request cluster.JoinRequest) ([]byte
 		return nil, h.orGone(err)
 	}
 	l, lives, err := n.regions.reader().find(h.reg)
-	if err != nil {
+	if err != nil && h.reg.ID != systemID { // the system fabric needs no listing
 		return nil, err
 	}
 	a := cluster.Admit{Fabric: fabricView{h}, Request: request, Listed: !lives || l.Locations[request.Name], Needs: needed,

@@ -38,6 +38,9 @@ func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 			return nil, api.Fail(api.FabricNotFound, "fabric %q is still being copied to this location", name)
 		}
 	}
+	if err := n.regions.checkComplete(h.fabric); err != nil {
+		return nil, err
+	}
 	return h.fabric, nil
 }
 

@@ -64,7 +64,7 @@ func compare(n *Node) (c comparison, whole bool) {
 	c.stable = system.fabric.Status().Stable
 	var err error
 	if c.listings, err = n.listings(); err != nil {
-		n.log.Warn("no fabric joins or leaves this location until the directory can be read", "error", err)
+		n.log.Warn("this location cannot follow changes of fabrics; if that lasts, "+damageAdvice, "error", err)
 		return c, false
 	}
 	return c, system.holdsAll() // it may have been emptied since, to be copied again

@@ -36,8 +36,9 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 }
 
 // holdsRegionOf reports whether a region of parent is open here, and has not sent all its commits to the other members yet.
+// It is also true if that cannot be ruled out.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
-	return slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
+	return d.catalog().err != nil || slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
 		h := d.node.fabricByID(r.ID)
 		return h != nil && !h.departure.sent.Load()
 	})
@@ -60,6 +61,9 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 
 // checkRemaining refuses a change of a fabric's locations that leaves a region without any.
 func (d *regionDirectory) checkRemaining(parent named, stays func(location string) bool) error {
+	if err := d.catalog().err; err != nil {
+		return err
+	}
 	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
 		locations, name := slices.Sorted(maps.Keys(r.Locations)), refOf(r.Tenant, r.Name).Region
 		if !slices.ContainsFunc(locations, stays) && slices.ContainsFunc(locations, r.inParent) {
@@ -97,8 +101,11 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 
 // checkJoin keeps older versions out of regions and their parents, where they would store regional rows globally.
 func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
-	if r.Feature >= feature.Regions || target.ref().Region == "" && len(d.List(target.Tenant, target.Name)) == 0 {
+	if r.Feature >= feature.Regions {
 		return nil
+	}
+	if target.ref().Region == "" && len(d.List(target.Tenant, target.Name)) == 0 {
+		return d.catalog().err
 	}
 	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
 		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}

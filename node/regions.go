@@ -45,7 +45,11 @@ type regionCatalog struct {
 	planet   member.Table // all locations of the installation
 	byParent map[fabricName][]regional.Info
 	regions  map[regional.Ref]*listedRegion
+	err      error         // the directory could not be read whole, so regions may be missing
+	retryAt  time.Duration // monotonic; when a catalog with an error is read again
 }
+
+const catalogRetryInterval = time.Second
 
 // listedRegion is the listing of a region, with that of its parent.
 //
@@ -132,8 +136,8 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	_, c.planet = system.fabric.Known()
 	latest, err := d.node.latest()
 	d.fillCatalog(c, latest)
-	if err != nil { // regions may be missing, so the last complete catalog is better, and the next call reads again
-		return cmp.Or(d.cached.Load(), c)
+	if err != nil {
+		c.err, c.retryAt = err, d.node.env.Clock.Monotonic()+catalogRetryInterval
 	}
 	d.cached.Store(c)
 	return c
@@ -141,6 +145,9 @@ func (d *regionDirectory) catalog() *regionCatalog {
 
 func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 	if c == nil || c.version != d.version.Load() {
+		return false
+	}
+	if c.err != nil && d.node.env.Clock.Monotonic() >= c.retryAt {
 		return false
 	}
 	_, planet := d.system.Load().fabric.Known()
@@ -208,10 +215,26 @@ func (d *regionDirectory) URLs(ref regional.Ref) []string {
 }
 
 func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
-	if r := d.catalog().regions[ref]; r != nil {
+	c := d.catalog()
+	if r := c.regions[ref]; r != nil {
 		return r, nil
 	}
+	if c.err != nil {
+		return nil, c.err
+	}
 	return nil, regional.NotFound(ref)
+}
+
+// checkComplete refuses a fabric with placed collections while regions may be missing from the catalog, because its queries
+// would silently leave their rows out. It runs for every request, so it reads the directory only after a failure.
+func (d *regionDirectory) checkComplete(f *fabric.Fabric) error {
+	if c := d.cached.Load(); c == nil || c.err == nil {
+		return nil
+	}
+	if !slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool { return c.Placement != nil }) {
+		return nil
+	}
+	return d.catalog().err
 }
 
 // regionsOf returns the listings of a fabric's regions.

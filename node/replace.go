@@ -110,10 +110,7 @@ func (x *replacing) do(ctx context.Context, e cluster.Effect) error {
 // retire notes that this location has no identity in the fabric.
 func (x *replacing) retire() error {
 	n := x.node
-	l, _, err := n.regions.reader().find(x.hosted.reg)
-	if err != nil && x.reg.ID != systemID { // the system fabric has no founders
-		return err
-	}
+	l, _, _ := n.regions.reader().find(x.hosted.reg) // nothing would retry the rejoin, which also works without founders
 	x.reg.Self, x.reg.Replaces, x.reg.Joining = 0, x.reg.Self, true
 	x.reg.Nonce, x.reg.Peers = fmt.Sprintf("%016x", n.env.Rand.Uint64()), n.peers()
 	x.reg.Founders = l.LiveFounders()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	iofs "io/fs"
 	"path/filepath"
 	"slices"
 
@@ -61,6 +62,8 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
 	if names, err := fs.List(r.Data); err == nil && len(withoutLostAndFound(names)) > 0 {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
+	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) { // a failed restore empties the folder
+		return nil, fmt.Errorf("checking that data folder %s is empty: %w", r.Data, err)
 	}
 	if r.Progress == nil {
 		r.Progress = func(int64, int64) {}

@@ -51,7 +51,7 @@ func (m *machineCommands) command() *cobra.Command {
 	remove := m.withAction(m.remove, &cobra.Command{
 		Use:   "remove MACHINE",
 		Short: "Take a machine out of the location",
-		Long: "Take a machine out of the location; the owner is drained first. A majority of the remaining machines must be up.\n" +
+		Long: "Take a machine out of the location; it is drained first. A majority of the remaining machines must be up.\n" +
 			"The machine keeps its data folder, and passes clients on until you stop it.",
 		Example: "  selvedge machine remove c",
 		Args:    cobra.ExactArgs(1),

@@ -270,6 +270,9 @@ func (ms *Membership) drainAndRemove(ctx context.Context, replica *replicated.Re
 	for r != nil && r.RunsServices && env.Sleep(draining, ms.cfg.Env.Clock, recheckInterval) == nil {
 		r = p.poll(draining)
 	}
+	if r == nil || r.RunsServices {
+		ms.cfg.Log.Warn("a machine is removed before its drain has ended; requests for its fabrics may fail", "other", nameOf(m.ID))
+	}
 	err := replica.Remove(ctx, m)
 	if err != nil && !before.Drained {
 		_, _ = p.call(p.ctx, drainPath, false) // if this fails too, the list of machines shows the drain

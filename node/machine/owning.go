@@ -134,7 +134,7 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 		return false
 	}
 	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
-	// Until the successor serves, other machines may still send their clients here. One that has many fabrics to open needs a while.
+	// Until the successor serves, the requests that this machine holds cannot be passed on. One with many fabrics to open needs a while.
 	ctx, cancel = context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
 	for r := next.poll(ctx); r != nil && !r.Serving && r.Unfit == "" && (r.Leader || transfer.Err() == nil); r = next.poll(ctx) {
