@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -303,22 +304,35 @@ func (b *rolebook) ClearAttributes(ctx context.Context, h Holder) error {
 // QueryAttributes returns the attributes of the user and the API key that queries can read.
 // A ticket's attributes override the user's. A user whose attributes were never set has the
 // members of User.Extra, as in earlier versions.
-func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value) {
+func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value, err error) {
 	user, key = value.Object(), value.Object()
-	if u, err := b.findUser(id.Tenant, id.User); err == nil && u != nil {
+	u, err := b.findUser(id.Tenant, id.User)
+	if err != nil {
+		return user, key, err
+	}
+	if u == nil && id.User != EndUser && id.User != "" { // end users and anonymous callers have no document
+		return user, key, fmt.Errorf("%w: the user does not exist", ErrUnauthorized)
+	}
+	if u != nil {
 		if user = u.held.attributes; user.IsNull() {
 			user = u.Extra
 		}
 	}
 	if id.KeyID != "" {
-		if all, err := b.Attributes(Holder{Tenant: id.Tenant, Name: id.KeyID, Key: true}); err == nil {
-			key = all
+		key, err = b.Attributes(Holder{Tenant: id.Tenant, Name: id.KeyID, Key: true})
+		if errors.Is(err, ErrKeyNotFound) {
+			err = fmt.Errorf("%w: the API key does not exist", ErrUnauthorized)
+		}
+		if err != nil {
+			return user, key, err
 		}
 	}
 	if id.Scope != "" { // the caller has a ticket, a short-lived token with its own attributes
-		if s, err := parseScope(id.Scope); err == nil {
-			user = overlay(user, s.Attributes)
+		s, err := parseScope(id.Scope)
+		if err != nil {
+			return user, key, err
 		}
+		user = overlay(user, s.Attributes)
 	}
-	return user, key
+	return user, key, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/selvedge-db/selvedge/access/policy"
@@ -12,6 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/compute/circuitrunner"
 	"github.com/selvedge-db/selvedge/compute/livequery"
 	"github.com/selvedge-db/selvedge/compute/scope"
+	"github.com/selvedge-db/selvedge/query"
 	"github.com/selvedge-db/selvedge/rows"
 	"github.com/selvedge-db/selvedge/value"
 )
@@ -28,7 +28,7 @@ func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.
 		return nil, Fail(BadParameter, "every is %s, the minimum is 1s; changes of the data are reported without it", every)
 	}
 	r.Options.Stream, r.Options.Count = true, false
-	caller := &liveCaller{service: s, call: c, callerCtx: ctx, rights: c.Rights, request: *r, usesIdentity: strings.Contains(strings.ToUpper(r.Text), "CURRENT_")}
+	caller := &liveCaller{service: s, call: c, callerCtx: ctx, rights: c.Rights, request: *r, usesIdentity: query.MayReadIdentity(r.Text)}
 	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, Every: every}), nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,8 +67,8 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 		out.Store = strongStore{state.store}
 	}
 	out.Store = guard.Region(c.Fabric.Scope.Region).Store(out.Store, c.Rights)
-	if asksAttributes(r.Text) {
-		out.UserAttributes, out.KeyAttributes = s.access.QueryAttributes(c.Identity)
+	if query.MayReadIdentity(r.Text) {
+		out.UserAttributes, out.KeyAttributes, out.AttributesErr = s.access.QueryAttributes(c.Identity)
 	}
 	out.Turn = c.work.Turn(!c.InFunction) // a throttled function would hold its sandbox
 	if called := scriptsOf(s, c, r.Text); called != nil {
@@ -79,21 +78,6 @@ func (s *Service) asked(c *Call, r *QueryRequest, access func(collection string,
 		out.Transaction = guard.Region(c.Fabric.Scope.Region).Transaction(&writing{Transaction: c.joined.state}, c.Rights)
 	}
 	return out
-}
-
-// asksAttributes tells whether a query may call CURRENT_USER_ATTRIBUTE: for the others nobody reads the user.
-func asksAttributes(text string) bool {
-	const name = "_ATTRIBUTE"
-	for {
-		at := strings.IndexByte(text, '_')
-		if at < 0 || len(text)-at < len(name) {
-			return false
-		}
-		if strings.EqualFold(text[at:at+len(name)], name) {
-			return true
-		}
-		text = text[at+1:]
-	}
 }
 
 // writing is a transaction as a query in it sees it: it knows whether the query has written.

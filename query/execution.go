@@ -93,6 +93,9 @@ func (x *Execution) phase(name string) {
 // start does what Start promises.
 func (x *Execution) start(ctx context.Context) error {
 	x.phase("initializing")
+	if x.r.AttributesErr != nil {
+		return x.r.AttributesErr
+	}
 	if x.r.Transaction != nil {
 		return x.within(ctx, x.r.Transaction)
 	}

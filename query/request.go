@@ -41,6 +41,7 @@ type Request struct {
 	Bearer                        string // who may see the query in lists and end it: of one user there may be several
 	Worker                        string // for lists: the saved query that this is, if any
 	UserAttributes, KeyAttributes value.Value
+	AttributesErr                 error // fails the query, which would otherwise compare its rows with null
 }
 
 // Scripts are functions in JavaScript, with names like shop::price. Several goroutines may use them at once.

@@ -337,6 +337,10 @@ func TestWhatIsKeptIsItsUsers(t *testing.T) {
 			if got := w.good(201, "POST", base+"/cursor", `{"query":"RETURN [CURRENT_USER(), CURRENT_USER_ATTRIBUTE('team')]"}`, one.header...); rowsOf(t, got) != one.want {
 				t.Errorf("%s, want %s", got, one.want)
 			}
+			const indirect = `{"query":"RETURN [CALL(@f), APPLY(@g, ['team'])]","bindVars":{"f":"CURRENT_USER","g":"CURRENT_USER_ATTRIBUTE"}}`
+			if got := w.good(201, "POST", base+"/cursor", indirect, one.header...); rowsOf(t, got) != one.want {
+				t.Errorf("through CALL and APPLY: %s, want %s", got, one.want)
+			}
 		}
 	}
 	cursor := base + "/cursor/" + field(t, w.good(201, "POST", base+"/cursor", `{"query":"FOR x IN 1..5 RETURN x","batchSize":2}`), "id").Str()

@@ -15,7 +15,9 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/selvedge-db/selvedge/access"
 	"github.com/selvedge-db/selvedge/internal/env"
+	"github.com/selvedge-db/selvedge/value"
 )
 
 // liveRows is a client's copy of the result of a live query, which sends its result and then each change of it.
@@ -254,4 +256,25 @@ func TestIncrementalLiveQueryKeepsToItsRole(t *testing.T) {
 		}
 	}
 	t.Error("the query did not become incremental")
+}
+
+// Callers with equal rights share a live query, unless it may ask who they are.
+func TestLiveQueryIsNotSharedIfItComputesAFunctionName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	address := w.listen()
+	for _, name := range []string{"ann", "bob"} {
+		if err := w.access.CreateUser(t.Context(), access.User{Tenant: "demo", Name: name, Active: true, Extra: value.Object()}, "password"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := w.access.CreateKey(t.Context(), "demo", name, name, "secret"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"ann", "bob"} {
+		feed, _ := openLiveQuery(t, address, "demo."+name+".secret", url.Values{"query": {"RETURN CALL(@f)"}, "bindVars": {`{"f":"CURRENT_USER"}`}}.Encode())
+		if _, got := event(t, feed); got != `{"result":["`+name+`"]}` {
+			t.Errorf("%s gets %s", name, got)
+		}
+	}
 }
