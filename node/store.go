@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/selvedge-db/selvedge/internal/env/disk"
 	"github.com/selvedge-db/selvedge/node/backup"
+	"github.com/selvedge-db/selvedge/node/machine"
 	"github.com/selvedge-db/selvedge/store/kv"
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 	"github.com/selvedge-db/selvedge/store/replicated"
@@ -19,7 +21,7 @@ type store struct {
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
 	purging   chan struct{}   // a semaphore, held while the files are purged; nil in a location of several machines
-	folder    *handoffFolder  // nil in a location of several machines
+	folder    *handoffFolder  // keeps handoff across restarts; nil in a location of several machines
 }
 
 // of returns the store that a fabric writes to.
@@ -76,10 +78,19 @@ func openOwnStore(n *Node) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A damaged table does not keep a single machine from serving the other tables.
-	if position, _ := replicated.PositionOf(db); position.Group != 0 {
+	if isReplica(db, n.shared.fs, n.cfg.Data) {
 		return nil, errors.Join(fmt.Errorf("%w: machine.name: missing: data folder %s belongs to a location of several machines; "+
 			"to go on without them, use `selvedge restore %[2]s --data NEW`", ErrConfiguration, n.cfg.Data), db.Close())
 	}
 	return &store{DB: db, writer: db, handoff: folder.take(fingerprintBeforeOpen), folder: folder, purging: make(chan struct{}, 1)}, nil
+}
+
+// isReplica reports whether a store belongs to a location of several machines. If its raft position is unreadable, the presence of a
+// raft log decides, because a damaged table must not keep a single machine from serving the other tables.
+func isReplica(db kv.Reader, fs disk.FS, data string) bool {
+	if position, err := replicated.PositionOf(db); err == nil {
+		return position.Group != 0
+	}
+	hasLog, err := disk.Exists(fs, fs.PathJoin(data, machine.LogFolder))
+	return hasLog || err != nil
 }
