@@ -37,18 +37,18 @@ func (s *Scopes) Placed(c *Call, name string) *PlacedRows {
 }
 
 // Regions lists the regions that can hold rows.
-func (p *PlacedRows) Regions() (names []string) {
+func (p *PlacedRows) Regions() (names []string, err error) {
 	for i := range p.resolver.Regions {
 		if name := p.resolver.Regions[i].Name; p.Placement.Includes(name) {
 			names = append(names, name)
 		}
 	}
-	return names
+	return names, p.resolver.ListErr
 }
 
 // MayStore reports whether this location holds every region that Regions lists, so that any row may touch its disk.
 func (p *PlacedRows) MayStore() bool {
-	return !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
+	return p.resolver.ListErr == nil && !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
 }
 
 // Admit fails if the call would take rows outside the region's locations, and the region's policy forbids that.

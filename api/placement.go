@@ -29,7 +29,10 @@ func place(ctx context.Context, spec *fabric.CollectionSpec, p *region.Placement
 	if err := (Regions{s, c}).EnsureShards(ctx, p.Shards); err != nil {
 		return err
 	}
-	regions := Regions{s, c}.List()
+	regions, err := Regions{s, c}.List()
+	if err != nil {
+		return err
+	}
 	for _, name := range p.Here { // the regions that the placement names
 		if !slices.ContainsFunc(regions, func(r regional.Info) bool { return r.Name == name }) {
 			return Fail(RegionNotFound, "%s; create it before the collection", quote(name))

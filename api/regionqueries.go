@@ -26,12 +26,17 @@ func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit b
 	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
 		return nil, nil
 	}
-	return q.coordinator(0).Route(ctx, &r, preferSplit)
+	coordinator, err := q.coordinator(0)
+	if err != nil {
+		return nil, err
+	}
+	return coordinator.Route(ctx, &r, preferSplit)
 }
 
-func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
+func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, error) {
 	s, c := q.service, q.call
-	regions := slices.Clone(s.Scopes.list(c))
+	listed, err := s.Scopes.list(c.Tenant, c.FabricName)
+	regions := slices.Clone(listed)
 	for i := range regions {
 		// This location counts as a member only if the reply passes through no location outside the region.
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
@@ -41,7 +46,7 @@ func (q regionQueries) coordinator(ttl time.Duration) *scatter.Coordinator {
 		Caller:             func() []byte { return s.Scopes.EncodeCaller(c) },
 		OutsideRegionError: func(info regional.Info) error { return s.Scopes.OutsideError(c, info) },
 		IsFieldHidden:      func(collection, field string) bool { return c.Rights.Collection(collection).Hides(value.Path{field}) },
-	}
+	}, err
 }
 
 // involvesRegions reports whether the call runs in a region, names one, or uses a fabric with placed collections.
@@ -102,10 +107,14 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *qu
 	case r.export && r.Options.Partial:
 		return nil, Fail(BadParameter, "an export cannot warn of a missing region: leave out partial, or use a cursor")
 	}
+	coordinator, err := q.coordinator(r.TTL)
+	if err != nil {
+		return nil, err
+	}
 	work := &q.call.work
 	began := work.Now()
 	defer func() { work.Exclude(work.Now() - began) }() // the regions' locations charge their own time
-	return q.coordinator(r.TTL).Open(ctx, route.Plan, request)
+	return coordinator.Open(ctx, route.Plan, request)
 }
 
 // maySpeculate reports whether a read replica may try a query; see package offload.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -31,21 +32,17 @@ func (r Regions) admin() (regional.Admin, error) {
 }
 
 // List returns the regions by name. The caller must not change the result.
-func (r Regions) List() []regional.Info {
-	if r.Service.Regions == nil {
-		return nil
-	}
-	return r.Service.Regions.List(r.Call.Tenant, r.ref("").Fabric)
+func (r Regions) List() ([]regional.Info, error) {
+	return r.Service.Scopes.list(r.Call.Tenant, r.Call.FabricName)
 }
 
 // Get returns one region.
 func (r Regions) Get(name string) (regional.Info, error) {
-	for _, info := range r.List() {
-		if info.Name == name {
-			return info, nil
-		}
+	all, err := r.List()
+	if i := slices.IndexFunc(all, func(info regional.Info) bool { return info.Name == name }); i >= 0 {
+		return all[i], err
 	}
-	return regional.Info{}, regional.NotFound(r.ref(name))
+	return regional.Info{}, cmp.Or[error](err, regional.NotFound(r.ref(name)))
 }
 
 // URLs returns the addresses of the members of a listed region, the nearest first.
@@ -102,7 +99,11 @@ func (r Regions) check(settings regional.Change, added int) (regional.Admin, err
 	if added == 0 {
 		return r.admin()
 	}
-	if total := len(r.List()) + added; total > regional.MaxRegions {
+	existing, err := r.List()
+	if err != nil {
+		return nil, err
+	}
+	if total := len(existing) + added; total > regional.MaxRegions {
 		return nil, Fail(BadParameter, "the fabric would have %d regions and shards: at most %d; drop some, or use a number of shards that another collection has", total, regional.MaxRegions)
 	}
 	if err := checkCountLimit(s, r.Call, "fabrics", func() int64 { return fabricsOf(s.planet, r.Call.Tenant) + int64(added) - 1 }); err != nil {

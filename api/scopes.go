@@ -30,32 +30,35 @@ func parentName(fabricName string) string {
 	return parent
 }
 
-// list returns the regions of the call's parent.
-func (s *Scopes) list(c *Call) []regional.Info {
+// list returns the regions of a fabric, or of its parent if it is a region.
+func (s *Scopes) list(tenant, fabricName string) ([]regional.Info, error) {
 	if s.service.Regions == nil {
-		return nil
+		return nil, nil
 	}
-	return s.service.Regions.List(c.Tenant, parentName(c.FabricName))
+	return s.service.Regions.List(tenant, parentName(fabricName))
 }
 
 func (s *Scopes) ref(c *Call, name string) regional.Ref {
 	return regional.Ref{Tenant: c.Tenant, Fabric: parentName(c.FabricName), Region: name}
 }
 
-// HasRegions reports whether a fabric has regions. An empty tenant means any tenant.
-func (s *Scopes) HasRegions(tenant, fabricName string) bool {
-	return s.service.Regions != nil && len(s.service.Regions.List(tenant, parentName(cmp.Or(fabricName, SystemFabric)))) > 0
+// mayHaveRegions is false only if the fabric is known to have no regions. An empty tenant means any tenant.
+func (s *Scopes) mayHaveRegions(tenant, fabricName string) bool {
+	regions, err := s.list(tenant, cmp.Or(fabricName, SystemFabric))
+	return err != nil || len(regions) > 0
 }
 
 // Find returns a region of the call's parent.
 func (s *Scopes) Find(c *Call, name string) (regional.Info, error) {
-	return regional.Resolver{Regions: s.list(c)}.Find(name)
+	regions, err := s.list(c.Tenant, c.FabricName)
+	return regional.Resolver{Regions: regions, ListErr: err}.Find(name)
 }
 
 // Resolver returns the mapping from rows to regions for a call in a parent.
 func (s *Scopes) Resolver(c *Call) regional.Resolver {
 	f := c.Fabric
-	return regional.Resolver{Regions: s.list(c), Location: cmp.Or(c.via, s.location), Placement: func(name string) (*region.Placement, bool) {
+	regions, err := s.list(c.Tenant, c.FabricName)
+	return regional.Resolver{Regions: regions, ListErr: err, Location: cmp.Or(c.via, s.location), Placement: func(name string) (*region.Placement, bool) {
 		coll, ok := f.Collection(name)
 		if !ok || c.open(name) != nil {
 			return nil, false

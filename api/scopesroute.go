@@ -58,7 +58,7 @@ func (e *Envelope) scopeName() string {
 // needsRouting reports whether the request names a region, or could run in one of its fabric's regions.
 func (s scopeRouter) needsRouting() bool {
 	r := s.request
-	return r.Envelope.Region != "" || (r.Operation.Regional != operation.InParent || r.Target.Region != "") && s.HasRegions(r.Call.Tenant, r.Envelope.Fabric)
+	return r.Envelope.Region != "" || (r.Operation.Regional != operation.InParent || r.Target.Region != "") && s.mayHaveRegions(r.Call.Tenant, r.Envelope.Fabric)
 }
 
 // checkRegionHeader refuses a region for an operation that cannot run in one.
@@ -315,8 +315,9 @@ func (s scopeRouter) needsMember(err error) bool {
 // receiver could be outside that region.
 func (s scopeRouter) mayRelay() bool {
 	c := s.request.Call
+	regions, err := s.list(c.Tenant, c.FabricName)
 	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName ||
-		!slices.ContainsFunc(s.list(c), func(info regional.Info) bool { return info.Outside != region.Forward })
+		err == nil && !slices.ContainsFunc(regions, func(info regional.Info) bool { return info.Outside != region.Forward })
 }
 
 // forward runs the request at a member of its region, and writes the reply.
@@ -344,7 +345,7 @@ func (s *Scopes) NeedsRedaction(r *Request, tenant, fabricName string) bool {
 	switch {
 	case r.scope.region != "":
 		return true
-	case r.scope.global, !s.HasRegions(cmp.Or(tenant, r.Call.Tenant), fabricName):
+	case r.scope.global, !s.mayHaveRegions(cmp.Or(tenant, r.Call.Tenant), fabricName):
 		return false
 	case op == nil, op.Regional == operation.ByPath, op.Regional == operation.ByParts: // the path or a nested request may name a region
 		return true

@@ -70,7 +70,7 @@ func (o *outboxTest) enqueue(owner string, content export.Content, docs ...strin
 func (o *outboxTest) sender() *export.Sender {
 	skipAwaitCopy := func(context.Context, clock.Vector) error { return nil }
 	return &export.Sender{Fabric: o.eu, ID: "eu1", Location: "fra", Clock: env.RealClock(), AwaitCopy: skipAwaitCopy,
-		Region:      func() region.Region { return region.Region{Name: "eu", Outside: o.outside} },
+		Region:      func() (region.Region, error) { return region.Region{Name: "eu", Outside: o.outside}, nil },
 		OwnerExists: func(owner export.Owner) (bool, error) { return owner.Name != "dropped", nil },
 		Send: func(ctx context.Context, b *export.Batch) (export.Position, error) {
 			return export.Receive(ctx, o.parent, b, skipAwaitCopy)

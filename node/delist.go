@@ -254,7 +254,11 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 				location, h.reg.Name, err, h.describeUnsent(location))
 		}
 	}
-	for _, r := range n.regions.regionsOf(h.reg.Tenant, h.reg.Name) {
+	regions, err := n.regions.regionsOf(h.reg.Tenant, h.reg.Name)
+	if err != nil && !joined {
+		return err
+	}
+	for _, r := range regions {
 		if !joined && r.Locations[location] { // a location that is gone, or runs an old version, never removes itself from a region's list
 			if err := n.placement().delist(ctx, r.Listing, location); err != nil {
 				return err

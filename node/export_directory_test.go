@@ -33,6 +33,11 @@ func (n *Node) DamageListing(id string) (repair func() error, err error) {
 	return func() error { return store(record) }, store(record[:4])
 }
 
+// EmptySystemFabric leaves the location as it is before the system fabric is copied to it again.
+func (n *Node) EmptySystemFabric() error {
+	return (&replacing{hosted: n.fabricByID(systemID)}).empty()
+}
+
 // mustRead unwraps a read of the directory, which fails only in a test that damages it.
 func mustRead[T any](result T, err error) T {
 	if err != nil {

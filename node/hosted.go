@@ -122,6 +122,7 @@ func (n *Node) host(reg registration, joining bool, known []string, first ...fun
 	if l, listed, err := n.regions.reader().find(h.reg); listed && !l.Locations[n.cfg.Location.Name] {
 		h.fabric.RefuseWrites(delistedGate, delistedText) // before the restart it may have asked to be evicted
 	} else if err != nil && h.reg.ID != systemID && len(h.fabric.Status().Members.Counted()) > 1 {
+		n.log.Error("a fabric refuses writes until its entry in the directory can be read", "fabric", h.reg.ID, "error", err)
 		h.fabric.RefuseWrites(delistedGate, "this location cannot read whether it still belongs to the fabric; its log says why")
 	}
 	refusals := n.guard.apply(h.fabric, nil)

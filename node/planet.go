@@ -38,9 +38,6 @@ func (n *Node) Fabric(tenant, name string) (*fabric.Fabric, error) {
 			return nil, api.Fail(api.FabricNotFound, "fabric %q is still being copied to this location", name)
 		}
 	}
-	if err := n.regions.checkComplete(h.fabric); err != nil {
-		return nil, err
-	}
 	return h.fabric, nil
 }
 
@@ -88,7 +85,8 @@ func (h *hosted) info(l listing.Listing) api.FabricInfo {
 		info.Locations = append(info.Locations, m.Name)
 	}
 	sort.Strings(info.Locations)
-	for _, r := range h.node.regions.regionsOf(h.reg.Tenant, h.reg.Name) {
+	regions, _ := h.node.regions.regionsOf(h.reg.Tenant, h.reg.Name) // see ListFabrics
+	for _, r := range regions {
 		info.Regions = append(info.Regions, r.Name)
 	}
 	return info

@@ -280,11 +280,12 @@ func (d *regionDirectory) Drop(ctx context.Context, ref regional.Ref) error {
 // drop takes a fabric and its regions out of the directory in one commit, and deletes their copies here.
 func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	n := p.node
-	if err := n.regions.catalog().err; err != nil {
+	regions, err := n.regions.regionsOf(l.Tenant, l.Name)
+	if err != nil {
 		return err
 	}
 	var listings []listing.Listing
-	for _, r := range n.regions.regionsOf(l.Tenant, l.Name) {
+	for _, r := range regions {
 		listings = append(listings, r.Listing)
 	}
 	var writes []fabric.Write

@@ -277,6 +277,9 @@ func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 		return handler.(regional.Handler)(ctx, regional.Inbound{Ref: c.ref(), Fabric: parent, From: c.From, Body: c.Body})
 	}
 	r, err := d.find(c.ref())
+	if err != nil && api.AsError(err).Code != api.RegionNotFound {
+		return nil, regioncall.Declined("cannot read its list of regions")
+	}
 	if err != nil {
 		return nil, err
 	}

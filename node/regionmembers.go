@@ -38,7 +38,8 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 // holdsRegionOf reports whether a region of parent is open here, and has not sent all its commits to the other members yet.
 // It is also true if that cannot be ruled out.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
-	return d.catalog().err != nil || slices.ContainsFunc(d.regionsOf(parent.reg.Tenant, parent.reg.Name), func(r *listedRegion) bool {
+	regions, err := d.regionsOf(parent.reg.Tenant, parent.reg.Name)
+	return err != nil || slices.ContainsFunc(regions, func(r *listedRegion) bool {
 		h := d.node.fabricByID(r.ID)
 		return h != nil && !h.departure.sent.Load()
 	})
@@ -61,10 +62,11 @@ func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (
 
 // checkRemaining refuses a change of a fabric's locations that leaves a region without any.
 func (d *regionDirectory) checkRemaining(parent named, stays func(location string) bool) error {
-	if err := d.catalog().err; err != nil {
+	regions, err := d.regionsOf(parent.Tenant, parent.Name)
+	if err != nil {
 		return err
 	}
-	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
+	for _, r := range regions {
 		locations, name := slices.Sorted(maps.Keys(r.Locations)), refOf(r.Tenant, r.Name).Region
 		if !slices.ContainsFunc(locations, stays) && slices.ContainsFunc(locations, r.inParent) {
 			return api.Fail(api.Refused, "region %q of fabric %q lives only at %s, and would lose its last copy", name, parent.Name, strings.Join(locations, " and ")).
@@ -77,13 +79,17 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 // leaveAll takes this location out of the regions of a fabric, each after its handover.
 func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	n, here := d.node, d.node.cfg.Location.Name
+	regions, err := d.regionsOf(parent.Tenant, parent.Name)
+	if err != nil { // also for the system fabric, whose departure would otherwise fail after it has moved the anchors
+		return err
+	}
 	if parent.ID == systemID {
 		return nil // a location that leaves the installation hands over all its fabrics together
 	}
 	if err := d.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
 		return err
 	}
-	for _, r := range d.regionsOf(parent.Tenant, parent.Name) {
+	for _, r := range regions {
 		var err error
 		// A member with a complete copy hands the region over, unless it has done so already. Otherwise it is enough to take this
 		// location off the region's list.
@@ -104,8 +110,8 @@ func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
 	if r.Feature >= feature.Regions {
 		return nil
 	}
-	if target.ref().Region == "" && len(d.List(target.Tenant, target.Name)) == 0 {
-		return d.catalog().err
+	if regions, err := d.List(target.Tenant, target.Name); target.ref().Region == "" && len(regions) == 0 {
+		return err
 	}
 	return &mesh.CallError{Code: cluster.CodeRefused, Message: fmt.Sprintf("fabric %s has regions, which the version at location %s does not know: "+
 		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}

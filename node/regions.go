@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -128,19 +129,40 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	if c := d.cached.Load(); d.isCurrent(c) {
 		return c
 	}
-	system := d.node.fabricByID(systemID)
-	if system == nil {
-		return new(regionCatalog)
+	if !d.isPresent() {
+		return &regionCatalog{err: errNoDirectory}
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
-	_, c.planet = system.fabric.Known()
+	_, c.planet = d.system.Load().fabric.Known()
 	latest, err := d.node.latest()
+	if !d.isPresent() { // it was emptied during the read
+		return &regionCatalog{err: errNoDirectory}
+	}
 	d.fillCatalog(c, latest)
 	if err != nil {
+		d.node.log.Warn("requests for regions fail here until the directory can be read", "error", err)
 		c.err, c.retryAt = err, d.node.env.Clock.Monotonic()+catalogRetryInterval
 	}
 	d.cached.Store(c)
 	return c
+}
+
+// isPresent is false while the system fabric is being copied to this location, when its collections read as empty.
+func (d *regionDirectory) isPresent() bool {
+	system := d.node.fabricByID(systemID)
+	return system != nil && system.fabric.Here() && !system.rejoining.Load()
+}
+
+// errNoDirectory keeps callers from taking the regions of an empty system fabric for dropped.
+var errNoDirectory = errors.New("the directory of fabrics is being copied to this location")
+
+// clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.
+func (c *regionCatalog) clientError() error {
+	if c.err == nil {
+		return nil
+	}
+	return api.Fail(api.RegionUnreachable, "this location cannot read its list of regions").
+		WithHelp("Repeat the request, or send it to another location. If it keeps failing, see the log of this one.")
 }
 
 func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
@@ -202,8 +224,9 @@ func (d *regionDirectory) byDistance(planet member.Table, locations map[string]b
 }
 
 // List implements regional.Directory. If tenant is empty, it picks any tenant whose fabric of that name has regions.
-func (d *regionDirectory) List(tenant, parent string) []regional.Info {
-	return d.catalog().byParent[fabricName{tenant, parent}]
+func (d *regionDirectory) List(tenant, parent string) ([]regional.Info, error) {
+	c := d.catalog()
+	return c.byParent[fabricName{tenant, parent}], c.clientError()
 }
 
 // URLs implements regional.Directory.
@@ -216,34 +239,22 @@ func (d *regionDirectory) URLs(ref regional.Ref) []string {
 
 func (d *regionDirectory) find(ref regional.Ref) (*listedRegion, error) {
 	c := d.catalog()
+	if c.err != nil {
+		return nil, c.clientError()
+	}
 	if r := c.regions[ref]; r != nil {
 		return r, nil
-	}
-	if c.err != nil {
-		return nil, c.err
 	}
 	return nil, regional.NotFound(ref)
 }
 
-// checkComplete refuses a fabric with placed collections while regions may be missing from the catalog, because its queries
-// would silently leave their rows out. It runs for every request, so it reads the directory only after a failure.
-func (d *regionDirectory) checkComplete(f *fabric.Fabric) error {
-	if c := d.cached.Load(); c == nil || c.err == nil {
-		return nil
-	}
-	if !slices.ContainsFunc(f.Schema().All(), func(c *fabric.Collection) bool { return c.Placement != nil }) {
-		return nil
-	}
-	return d.catalog().err
-}
-
-// regionsOf returns the listings of a fabric's regions.
-func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedRegion) {
+// regionsOf returns the listings of a fabric's regions. With an error, some may be missing.
+func (d *regionDirectory) regionsOf(tenant, parent string) (regions []*listedRegion, err error) {
 	c := d.catalog()
 	for _, info := range c.byParent[fabricName{tenant, parent}] {
 		regions = append(regions, c.regions[regional.Ref{Tenant: tenant, Fabric: parent, Region: info.Name}])
 	}
-	return regions
+	return regions, c.err
 }
 
 // regionJoinTimeout is how long requests wait for a new member's copy. After that they fail at once, so that another member can answer.

@@ -19,7 +19,7 @@ func regionsApply(t *testing.T, p *regionPlanet) {
 		_, err := outsider.Apply(within(t), r)
 		return err
 	}
-	if diff, err := outsider.Diff(within(t), definition("fra", "")); err != nil || len(diff.Problems)+len(f.directory("nyc").List("demo", f.name)) > 0 {
+	if diff, err := outsider.Diff(within(t), definition("fra", "")); err != nil || len(diff.Problems)+len(f.listed("nyc")) > 0 {
 		t.Fatalf("the dry run failed or created a region: %+v, %v", diff, err)
 	}
 	f.must(apply(definition("fra", "")))

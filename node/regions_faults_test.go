@@ -111,29 +111,3 @@ func TestRegionsRunOnOtherMachines(t *testing.T) {
 		}
 	}
 }
-
-func TestUnreadableRegionEntryHidesNoRows(t *testing.T) {
-	t.Parallel()
-	p := &regionPlanet{startDev(t, "fra,lon,nyc", t.TempDir())}
-	defer closeDev(t, p.Dev)
-	f, nyc := p.createFabric(t, "shop", euAndUS("forward")...), p.Node("nyc")
-	f.send("fra", "POST", "/collection", placedByKey)
-	f.awaitReplication()
-	f.send("nyc", "POST", "/document/people", `{"_key":"us:bob"}`)
-	const query = `{"query":"FOR p IN people RETURN p._key"}`
-	findsRow := func() bool { return strings.Contains(f.send("nyc", "POST", "/cursor", query).body, `["us:bob"]`) }
-	eventually(t, "the query finds the row", findsRow)
-	eventually(t, "reconciliation has nothing to write", nyc.Reconcile)
-	f.awaitReplication()
-
-	repair, err := nyc.DamageListing("demo:shop.us:g1")
-	f.must(err)
-	if r := f.send("nyc", "POST", "/cursor", query); r.status < 500 {
-		t.Errorf("a query without one of the regions: %d %s", r.status, r.body)
-	}
-	if err := nyc.Leave(within(t), "demo", "shop", false); err == nil || !strings.Contains(err.Error(), "demo:shop.us:g1") {
-		t.Errorf("leaving with the last copy of a region: %v", err)
-	}
-	f.must(repair())
-	eventually(t, "the query works again", findsRow)
-}

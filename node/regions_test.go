@@ -106,9 +106,16 @@ func (f regionFabric) awaitReplication() {
 	}
 	awaitAllPairs("_system", "fra", "lon", "nyc")
 	awaitAllPairs(f.name, "fra", "lon", "nyc")
-	for _, r := range f.directory("fra").List("demo", f.name) {
+	for _, r := range f.listed("fra") {
 		awaitAllPairs(f.ref(r.Name).FabricName(), r.Locations...)
 	}
+}
+
+func (f regionFabric) listed(location string) []regional.Info {
+	f.t.Helper()
+	regions, err := f.directory(location).List("demo", f.name)
+	f.must(err)
+	return regions
 }
 
 func (f regionFabric) ref(region string) regional.Ref {

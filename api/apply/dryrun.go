@@ -52,7 +52,11 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	}
 	copied.regions.installPermissive(p.have) // so that objects can be copied even if their region was dropped or restricted
 	r.copyObjects(ctx)
-	copied.regions.reset(live.regions().List())
+	regions, err := live.regions().List()
+	if err != nil {
+		return err
+	}
+	copied.regions.reset(regions)
 
 	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin() // Home exempts the operator from the tenant's limits
 	t.runOperation = func(id, _ string, verb func() error) error {

@@ -50,7 +50,8 @@ func (o *oracle) placements() {
 		o.addDeclared("region", name, sortedSet(r.Locations), cmp.Or(r.Outside, "refuse"), sortedSet(r.Public))
 	}
 	regions := api.Regions{Service: o.service, Call: o.rootCall()}
-	for _, r := range regions.List() {
+	listed, _ := regions.List() // a missing region fails the comparison
+	for _, r := range listed {
 		if !isGeneratedShard(r.Name, definition.Region{}) {
 			o.addActual("region", r.Name, r.Locations, r.Outside, sortedSet(r.Public))
 		}

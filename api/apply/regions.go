@@ -18,10 +18,11 @@ func (t *target) regions() api.Regions { return api.Regions{Service: t.service, 
 
 func (t *target) readRegions(_ context.Context, c *contents) error {
 	c.Regions = map[string]definition.Region{}
-	for _, r := range t.regions().List() {
+	regions, err := t.regions().List()
+	for _, r := range regions {
 		c.Regions[r.Name] = regionOf(r.Region)
 	}
-	return nil
+	return err
 }
 
 // locations names the members of the fabric, and the locations that are joining it.

@@ -97,7 +97,8 @@ func (l *scratchLocation) AllLocations() []api.Location {
 // ListFabrics implements api.Planet, so that new regions count towards the limit of the tenant.
 func (l *scratchLocation) ListFabrics(string) []api.FabricInfo {
 	own := api.FabricInfo{Tenant: l.tenant, Name: l.name}
-	for _, r := range l.regions.List(l.tenant, l.name) {
+	regions, _ := l.regions.List(l.tenant, l.name) // the list is in memory
+	for _, r := range regions {
 		own.Regions = append(own.Regions, region.FabricName(l.name, r.Name))
 	}
 	return append(slices.DeleteFunc(slices.Clone(l.fabrics), func(f api.FabricInfo) bool { return f.Name == l.name }), own)

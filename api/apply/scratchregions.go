@@ -42,10 +42,10 @@ func (d *scratchRegions) installPermissive(c *contents) {
 }
 
 // List implements regional.Directory.
-func (d *scratchRegions) List(_, _ string) []regional.Info {
+func (d *scratchRegions) List(_, _ string) ([]regional.Info, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.list
+	return d.list, nil
 }
 
 // URLs implements regional.Directory.

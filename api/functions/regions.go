@@ -73,7 +73,11 @@ func (h *functionHost) export(stream string, m api.StreamMessage) error {
 		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), regionName)
 	}
 	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}
-	if err := row.Check(s.Exports.Region(c.Tenant, c.FabricName), stream); err != nil {
+	policy, err := s.Exports.Region(c.Tenant, c.FabricName)
+	if err != nil {
+		return err
+	}
+	if err := row.Check(policy, stream); err != nil {
 		return err
 	}
 	if !m.Properties.IsNull() {

@@ -83,7 +83,7 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		}
 	}
 	// The scope says whether the pipeline runs in the fabric itself or in its regions (geo-partitions).
-	d.Scope, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), &d, previous, plan)
+	d.Scope, err = p.chooseScope(c, &d, previous, plan)
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return Info{}, err
 	}
@@ -286,7 +286,7 @@ func setStartPositions(ctx context.Context, c *api.Call, d, previous *pipelineru
 func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) error {
 	// Each check fails if the program uses a feature that the release at some location lacks.
 	for _, require := range []func(context.Context, *fabric.Fabric, *pipeline.Program) error{
-		pipelinerunner.RequireSchedules, pipelinerunner.RequireCells, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
+		pipelinerunner.RequireSchedules, pipelinerunner.RequireStateTables, pipelinerunner.RequireTopics, pipelinerunner.RequireWebhooks} {
 		if err := require(ctx, c.Fabric, plan.Program); err != nil {
 			return api.AsError(err)
 		}
@@ -382,4 +382,13 @@ func (p Verbs) checkSinkQueries(ctx context.Context, c *api.Call, program string
 		}
 	}
 	return nil
+}
+
+// chooseScope calls pipelinerunner.ChooseScope with the regions of the call's fabric.
+func (p Verbs) chooseScope(c *api.Call, d, previous *pipelinerunner.Definition, plan *flow.Plan) (pipelinerunner.Scope, error) {
+	regions, err := p.service.Exports.Regions(c.Tenant, c.FabricName)
+	if err != nil && c.Fabric.Schema().HasPlaced() {
+		return pipelinerunner.Scope{}, err
+	}
+	return pipelinerunner.ChooseScope(c.Fabric, regions, d, previous, plan)
 }

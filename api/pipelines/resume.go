@@ -67,8 +67,8 @@ func (p Verbs) checkResume(ctx context.Context, c *api.Call, d *pipelinerunner.D
 	if err != nil {
 		return nil, err
 	}
-	// ChooseScope refuses a program that the fabric's regions (geo-partitions) cannot run, or that their policies forbid.
-	_, err = pipelinerunner.ChooseScope(c.Fabric, p.service.Exports.Regions(c.Tenant, c.FabricName), d, d, plan)
+	// chooseScope refuses a program that the fabric's regions (geo-partitions) cannot run, or that their policies forbid.
+	_, err = p.chooseScope(c, d, d, plan)
 	return plan, cmp.Or(err, d.CheckLocations())
 }
 

@@ -45,6 +45,9 @@ func New(directory regional.Directory, clock env.Clock) *Definitions {
 // Parent names a parent fabric.
 type Parent struct{ Tenant, Fabric string }
 
+// allRegions stands for the regions of a fabric when they cannot be listed. They then count as not answering.
+const allRegions = "*"
+
 type reply struct {
 	region string
 	body   []byte
@@ -56,7 +59,11 @@ func (d *Definitions) callRegions(ctx context.Context, parent Parent, collection
 	if d.directory == nil {
 		return nil
 	}
-	for _, r := range d.directory.List(parent.Tenant, parent.Fabric) {
+	regions, err := d.directory.List(parent.Tenant, parent.Fabric)
+	if err != nil {
+		return []reply{{region: allRegions, err: err}}
+	}
+	for _, r := range regions {
 		if slices.ContainsFunc(collections, func(c *fabric.Collection) bool { return c.Placement.Includes(r.Name) }) {
 			replies = append(replies, reply{region: r.Name})
 		}

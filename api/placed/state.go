@@ -91,7 +91,7 @@ func (d *Definitions) Describe(ctx context.Context, parent Parent, collections [
 	for _, r := range d.callRegions(ctx, parent, collections, methodState, request) {
 		states := r.states()
 		for _, coll := range collections {
-			if coll.Placement.Includes(r.region) {
+			if r.region == allRegions || coll.Placement.Includes(r.region) {
 				out[coll.Name].add(coll, r.region, states[coll.Key()])
 			}
 		}

@@ -35,7 +35,8 @@ type Handler func(context.Context, Inbound) ([]byte, error)
 // Directory gives the API access to regions: it lists them, opens local copies and makes RPCs to their members.
 type Directory interface {
 	// List returns the regions of a fabric sorted by name, or nil. It does not allocate, and the result must not be changed.
-	List(tenant, fabric string) []Info
+	// An error is retryable, and means that the result may lack regions.
+	List(tenant, fabric string) ([]Info, error)
 	// URLs returns the addresses of a region's members, the nearest first.
 	URLs(Ref) []string
 	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be a read replica.

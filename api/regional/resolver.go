@@ -15,6 +15,7 @@ import (
 // parent.
 type Resolver struct {
 	Regions  []Info
+	ListErr  error  // set if Regions may be incomplete; only global collections resolve then
 	Location string // the location that received the request from the client
 	Named    string // the region that the request names, or ""
 	// Placement returns the placement of a collection, which is nil for a global one. ok is false if the caller has no such collection.
@@ -23,6 +24,9 @@ type Resolver struct {
 
 // Find returns a region of the fabric.
 func (r Resolver) Find(name string) (Info, error) {
+	if r.ListErr != nil {
+		return Info{}, r.ListErr
+	}
 	if i, ok := slices.BinarySearchFunc(r.Regions, name, func(i Info, name string) int { return strings.Compare(i.Name, name) }); ok {
 		return r.Regions[i], nil
 	}
@@ -71,6 +75,9 @@ func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (s
 	if name = cmp.Or(name, r.Named); name != "" {
 		return name, r.check(name)
 	}
+	if r.ListErr != nil {
+		return "", r.ListErr
+	}
 	if local := r.localRegions(p); len(local) > 0 {
 		return local[0], nil
 	}
@@ -101,6 +108,9 @@ func (r Resolver) localRegions(p *region.Placement) (names []string) {
 func (r Resolver) OfCollection(collection string, p *region.Placement) (string, error) {
 	if r.Named != "" {
 		return r.Named, nil
+	}
+	if r.ListErr != nil {
+		return "", r.ListErr
 	}
 	if local := r.localRegions(p); len(local) == 1 {
 		return local[0], nil

@@ -43,30 +43,33 @@ func New(directory regional.Directory, location string, awaitCopy AwaitCopy) *Ex
 }
 
 // Regions returns the definitions of a fabric's regions.
-func (e *Exporter) Regions(tenant, parent string) (all []region.Region) {
-	if e.directory != nil {
-		for _, info := range e.directory.List(tenant, parent) {
-			all = append(all, info.Region)
-		}
+func (e *Exporter) Regions(tenant, parent string) (all []region.Region, err error) {
+	if e.directory == nil {
+		return nil, nil
 	}
-	return all
+	listed, err := e.directory.List(tenant, parent)
+	for _, info := range listed {
+		all = append(all, info.Region)
+	}
+	return all, err
 }
 
 // Region returns the definition of a region by the name of its fabric. An unknown region gets the policy that lets no data leave it.
-func (e *Exporter) Region(tenant, fabricName string) region.Region {
+func (e *Exporter) Region(tenant, fabricName string) (region.Region, error) {
 	parent, name := region.SplitFabric(fabricName)
-	for _, r := range e.Regions(tenant, parent) {
+	regions, err := e.Regions(tenant, parent)
+	for _, r := range regions {
 		if r.Name == name {
-			return r
+			return r, nil
 		}
 	}
-	return region.Region{Name: name, Outside: region.Refuse}
+	return region.Region{Name: name, Outside: region.Refuse}, err
 }
 
 // Run empties the outbox of a region until the context ends. id identifies the region's fabric.
 func (e *Exporter) Run(ctx context.Context, env compute.Env, id string) {
 	sender := &export.Sender{Fabric: env.Fabric, ID: id, Location: env.Location, Clock: env.Clock, AwaitCopy: env.DB.AwaitSecondCopy,
-		Region:      func() region.Region { return e.Region(env.Tenant, env.Name) },
+		Region:      func() (region.Region, error) { return e.Region(env.Tenant, env.Name) },
 		OwnerExists: func(owner export.Owner) (bool, error) { return ownerExists(ctx, env.Fabric, owner) },
 		Send:        func(ctx context.Context, b *export.Batch) (export.Position, error) { return e.send(ctx, &env, b) }}
 	e.senders.Store(env.Fabric, sender)

@@ -36,7 +36,7 @@ type Sender struct {
 	ID          string // the ID of the region's fabric; it changes if the region is recreated
 	Location    string
 	Clock       env.Clock
-	Region      func() region.Region // the current definition, with the policy on what may leave the region
+	Region      func() (region.Region, error) // the current definition, with the policy on what may leave the region
 	OwnerExists func(Owner) (bool, error)
 	Send        func(context.Context, *Batch) (Position, error) // calls Receive
 	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
@@ -80,7 +80,11 @@ func (s *Sender) BlockedError(owner Owner) error {
 	if !found || ownerOf(d.Key) != owner {
 		return err
 	}
-	if _, err := s.decodeSendable(&d, s.Region()); err != nil {
+	policy, err := s.Region()
+	if err != nil {
+		return err
+	}
+	if _, err := s.decodeSendable(&d, policy); err != nil {
 		return err
 	}
 	if failure := s.lastErr.Load(); failure != nil {
@@ -158,7 +162,11 @@ func (s *Sender) nextHead(ctx context.Context) (head *fabric.Document, err error
 		}
 		owner := ownerOf(d.Key)
 		after = owner.prefix() + "~" // skips the owner's other rows
-		switch _, blockedErr := s.decodeSendable(&d, s.Region()); {
+		policy, err := s.Region()
+		if err != nil {
+			return nil, err
+		}
+		switch _, blockedErr := s.decodeSendable(&d, policy); {
 		case blockedErr != nil:
 			if err := s.deadLetterOrphans(ctx, owner); err != nil {
 				return nil, err
@@ -218,7 +226,11 @@ func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, e
 
 // fillBatch adds the next rows of an owner to a batch, and returns the vector at which it has read them.
 func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
-	v, policy, size := s.Fabric.View(), s.Region(), 0
+	policy, err := s.Region()
+	if err != nil {
+		return clock.Vector{}, err
+	}
+	v, size := s.Fabric.View(), 0
 	defer closeView(v)
 	b.Cursor = Cursor{Version: formatVersion, ReadVector: v.Vector().String(), Sender: s.Location}
 	return v.Vector(), v.Each(reserved.Exports, owner.prefix(), false, func(d fabric.Document) bool {
@@ -235,7 +247,10 @@ func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 	s.halvings = max(0, s.halvings-1)
 	for {
-		policy := s.Region() // it may have changed during the wait for a copy
+		policy, err := s.Region() // it may have changed during the wait for a copy
+		if err != nil {
+			return err
+		}
 		for i := range b.Rows {
 			if err := b.Rows[i].Check(policy, b.Rows[i].Target); err != nil {
 				return err

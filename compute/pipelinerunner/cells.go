@@ -160,8 +160,8 @@ func (c *stateTable) markCommitted(next tableInfo) {
 	}
 }
 
-// RequireCells fails if the program needs state tables (feature.Cells) and a location of the fabric does not support them.
-func RequireCells(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
+// RequireStateTables fails if the program needs state tables (feature.Cells) and a location of the fabric does not support them.
+func RequireStateTables(ctx context.Context, f *fabric.Fabric, program *pipeline.Program) error {
 	if !program.NeedsCells() || f.Streams().Tables().Replicates() {
 		return nil
 	}

@@ -25,7 +25,7 @@ import (
 )
 
 // regionTasks implements Runner.tasks for a region: a child fabric for data that only some locations may store. The definitions
-// come from the parent fabric.
+// come from the parent fabric, and Definition.Scope says in which regions each one runs.
 func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 	all, err := ListInherited(r.cfg.Fabric)
 	r.prunePlans(all)
@@ -60,14 +60,15 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 			err = errors.Join(err, stream.Ensure(ctx, f, s.Target, false))
 		}
 	}
-	// reserved.Exports queues rows for the parent. RequireCells checks that all locations support state tables, if the program needs them.
-	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireCells(ctx, f, plan.Program)); err != nil {
+	// reserved.Exports queues rows for the parent.
+	if err := errors.Join(err, reserved.Ensure(ctx, f, reserved.Exports), RequireStateTables(ctx, f, plan.Program)); err != nil {
 		return err
 	}
 	from := StartFrom(plan, d.Scope.input)
 	if from == stream.FromLatest {
-		// Start at the time of the pipeline's first deployment, however late this region subscribes.
-		from = time.UnixMilli(d.FaultOwner().Since).UTC().Format(time.RFC3339Nano)
+		// Start at the same time in every region, however late this one subscribes.
+		firstDeployedMs := d.FaultOwner().Since
+		from = time.UnixMilli(firstDeployedMs).UTC().Format(time.RFC3339Nano)
 	}
 	if err := r.cfg.Subscribe(ctx, d, plan, from); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (r *Runner) isPipelineSubscription(id compute.SubscriptionID) bool {
 // "global" tables from a snapshot, and writes to the parent through an export queue. A nil *regionStep, used outside regions,
 // does nothing.
 type regionStep struct {
-	scope         fabric.Scope
+	scope         fabric.Scope // identifies the region and its parent
 	parent        *fabric.View
 	globalTargets map[*pipeline.Stream]export.Content
 	queue         *export.Queue
@@ -111,6 +112,7 @@ type regionStep struct {
 // because a collection can be recreated in other regions.
 func (r *pipelineRun) beginRegionStep() (*regionStep, error) {
 	d := &r.program.def
+	// Neither the pipeline nor any collection is partitioned by region.
 	if !d.Scope.Regional() && !r.Fabric.Schema().HasPlaced() {
 		return nil, nil
 	}
@@ -182,7 +184,7 @@ func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
 // moved to another region, only the row fails. Other errors fail the step.
 func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	err := s.scope.CheckSubject(v, key)
-	if err != nil && !consumer.SubjectClosed(s.scope, v, key) {
+	if err != nil && !consumer.SubjectErasedOrMoved(s.scope, v, key) {
 		s.failed = err
 	}
 	return err
@@ -206,7 +208,7 @@ func (s *regionStep) isExported(row *flow.Row) bool {
 	return global
 }
 
-// setSubject sets the data subject of the following faults (dead letters) and messages, from a key or else from a row.
+// setSubject sets the data subject of the following dead letters and messages, from a key or else from a row.
 func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 	if o.region == nil {
 		return
@@ -216,7 +218,7 @@ func (o *Output) setSubject(v *fabric.View, key, row []byte) {
 		content, _ := value.Parse(row, value.DefaultLimits) // other payloads name no subject
 		o.subject = scope.SubjectIn(name, content)
 	}
-	o.subjectErasedOrMoved = consumer.SubjectClosed(o.region.scope, v, o.subject)
+	o.subjectErasedOrMoved = consumer.SubjectErasedOrMoved(o.region.scope, v, o.subject)
 }
 
 // export adds a row for a global stream or table to the region's export queue, which carries it to the parent fabric.

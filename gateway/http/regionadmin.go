@@ -61,7 +61,11 @@ func (q regionAdminRequest) listRegions() error {
 	if err != nil {
 		return err
 	}
-	return q.ok(http.StatusOK, member("result", each(q.regions.List(), q.regionValue)), member("placements", value.Lazy(placements)))
+	regions, err := q.regions.List()
+	if err != nil {
+		return err
+	}
+	return q.ok(http.StatusOK, member("result", each(regions, q.regionValue)), member("placements", value.Lazy(placements)))
 }
 
 func (q regionAdminRequest) getRegion() error { return q.sendRegion(http.StatusOK, q.path.at(1)) }

@@ -55,26 +55,31 @@ type spreadRequest struct {
 }
 
 // newSpreadRequest prepares to split a request over regions. It returns nil if the request runs wholly in the parent fabric or in one region.
-func (r regionRelay) newSpreadRequest(q *request) *spreadRequest {
+func (r regionRelay) newSpreadRequest(q *request) (*spreadRequest, error) {
 	if q.api.Placement == nil {
-		return nil
+		return nil, nil
 	}
 	rows := r.scopes.Placed(&q.call, q.api.Target.Collection)
 	if rows == nil {
-		return nil
+		return nil, nil
 	}
 	rows.DelegateWaitsToRegions()
 	s := &spreadRequest{q: q, rows: rows, template: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
 	if s.template.Method == http.MethodHead {
 		s.template.Method = http.MethodGet
 	}
-	s.regions = spread.Collection{Regions: rows.Regions(), Send: s.send, Admit: rows.Admit}
-	return s
+	names, err := rows.Regions()
+	s.regions = spread.Collection{Regions: names, Send: s.send, Admit: rows.Admit}
+	return s, err
 }
 
 func spreadHandler(handle func(*spreadRequest) error) func(*request) error {
 	return func(q *request) error {
-		if s := q.server.regions.newSpreadRequest(q); s != nil {
+		s, err := q.server.regions.newSpreadRequest(q)
+		if err != nil {
+			return err
+		}
+		if s != nil {
 			return handle(s)
 		}
 		return q.operation.handle(q) // the collection has just been dropped

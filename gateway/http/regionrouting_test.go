@@ -12,8 +12,8 @@ import (
 // remoteRegionDirectory gives every fabric the region eu, at another location.
 type remoteRegionDirectory struct{ regional.Directory }
 
-func (remoteRegionDirectory) List(_, _ string) []regional.Info {
-	return []regional.Info{{Region: region.Region{Name: "eu", Locations: []string{"ams"}}}}
+func (remoteRegionDirectory) List(_, _ string) ([]regional.Info, error) {
+	return []regional.Info{{Region: region.Region{Name: "eu", Locations: []string{"ams"}}}}, nil
 }
 
 func (remoteRegionDirectory) URLs(regional.Ref) []string { return nil }

@@ -100,15 +100,15 @@ type worldDirectory struct {
 	location       string
 }
 
-func (d worldDirectory) List(tenant, name string) (list []regional.Info) {
+func (d worldDirectory) List(tenant, name string) (list []regional.Info, _ error) {
 	if tenant != "demo" && tenant != "" || name != api.SystemFabric {
-		return nil
+		return nil, nil
 	}
 	for _, name := range worldRegions {
 		policy, _ := d.world.policies.LoadOrStore(name, region.Forward)
 		list = append(list, regional.Info{Region: region.Region{Name: name, Locations: []string{"fra"}, Outside: policy.(region.Policy)}, Member: d.location == "fra"})
 	}
-	return list
+	return list, nil
 }
 
 func (worldDirectory) URLs(regional.Ref) []string { return []string{"http://localhost:8400"} }

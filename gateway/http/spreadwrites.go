@@ -189,7 +189,11 @@ func (s *spreadRequest) publishMessages() error {
 
 // importWriter returns nil for an import that is not split over regions.
 func (r regionRelay) importWriter(q *request) api.ImportWriter {
-	if s := r.newSpreadRequest(q); s != nil {
+	s, err := r.newSpreadRequest(q)
+	if err != nil {
+		return func(context.Context, *api.ImportRequest, []value.Value) ([]api.Item, error) { return nil, err }
+	}
+	if s != nil {
 		return s.importBatch
 	}
 	return nil
@@ -235,8 +239,8 @@ func (s *spreadRequest) importBatch(ctx context.Context, r *api.ImportRequest, d
 
 // checkDiskAllowed returns an error if this location may not store the request's rows, even in a temporary file.
 func (r regionRelay) checkDiskAllowed(q *request) error {
-	if s := r.newSpreadRequest(q); s == nil || s.rows.MayStore() {
-		return nil
+	if s, err := r.newSpreadRequest(q); err != nil || s == nil || s.rows.MayStore() {
+		return err
 	}
 	return api.Fail(api.WrongScope, "this file needs a temporary copy on disk, and this location is outside a region of the collection").
 		WithHelp("Use JSON Lines, or the commands `selvedge import` and `selvedge export`, or name one region in the header `Selvedge-Region`.")

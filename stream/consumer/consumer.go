@@ -167,17 +167,17 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 	return MarkUnavailable(err)
 }
 
-// ErasedOrMovedReason is the error text of a dead letter whose content is left out because SubjectClosed is true.
+// ErasedOrMovedReason is the error text of a dead letter whose content is left out because SubjectErasedOrMoved is true.
 const ErasedOrMovedReason = "the data subject was erased or has moved, so this fault has none of its data"
 
-// SubjectClosed reports whether the person that a key belongs to (its data subject) was erased from the region, or has moved to another.
+// SubjectErasedOrMoved reports whether the person that a key belongs to (its data subject) was erased from the region, or has moved to another.
 // A region is a child fabric for data that only some locations may store. It must not store that person's data again.
-func SubjectClosed(scope fabric.Scope, v *fabric.View, key string) bool {
+func SubjectErasedOrMoved(scope fabric.Scope, v *fabric.View, key string) bool {
 	code := fabric.CodeOf(scope.CheckSubject(v, key))
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
 }
 
-// subjectErasedOrMoved applies SubjectClosed to the key of a message. If the key names no data subject, it tries the value of each
+// subjectErasedOrMoved applies SubjectErasedOrMoved to the key of a message. If the key names no data subject, it tries the value of each
 // top-level field of the JSON payload as a key instead.
 func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage) bool {
 	if c.Fabric.Scope.Region == "" {
@@ -186,9 +186,9 @@ func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage) bool {
 	v := c.Fabric.View()
 	defer func() { _ = v.Close() }()
 	if subject, named := region.SubjectOf(string(m.Key)); named {
-		return SubjectClosed(c.Fabric.Scope, v, subject)
+		return SubjectErasedOrMoved(c.Fabric.Scope, v, subject)
 	}
-	return slices.ContainsFunc(Content(m.Payload, m.JSON).Value.Members(), func(field value.Member) bool { return SubjectClosed(c.Fabric.Scope, v, field.Value.Str()) })
+	return slices.ContainsFunc(Content(m.Payload, m.JSON).Value.Members(), func(field value.Member) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, field.Value.Str()) })
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.
