@@ -32,7 +32,7 @@ const maxTriesPerDecidedItem = 16
 
 func (b *bulkWrite) run(ctx context.Context, elements []value.Value) {
 	size := min(len(elements), fabric.ChunkItems)
-	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: turnOf(b.call)} // Turn: the call's CPU slot
+	b.pending = fabric.Chunk{Idempotency: b.call.Idempotency, Async: b.options.Sync == SyncFalse, Turn: cpuShareOf(b.call)} // Turn: the call's CPU slot
 	for first := 0; first < len(elements); first += size {
 		b.call.work.GiveWay(ctx) // let other tenants use the CPU
 		// A commit that ran into the deadline may still use the slices of its chunk.

@@ -17,6 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// This file makes reads wait until the local copy is as fresh as their consistency level requires. A collection's Promises are the
+// guarantees that it declares, such as unique constraints or linearizable ("strong") documents.
+
 // strongStore begins the transactions of queries at the consistency level strong (linearizable reads).
 type strongStore struct{ *rowset.Store }
 
@@ -50,12 +53,12 @@ func (d *readRequirement) coveredBy(other *readRequirement) bool {
 // awaitReadable waits until this location can serve the given keys of a collection, or all if there are none, at the request's consistency level. Every operation
 // that reads documents calls it before it opens a snapshot, in addition to the wait in Service.Begin.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
-	// A geo-partitioned collection must be read in one of its regions. An open transaction (c.joined) checks that against its own snapshot.
+	// A placed (geo-partitioned) collection must be read in one of its regions. An open transaction (c.joined) checks that against its own snapshot.
 	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil {
 		return err
 	}
 	if c.followed {
-		return nil // a read replica gets only the requests that need no wait
+		return nil // the call runs on a read replica, which gets only the requests that need no wait
 	}
 	if err := awaitViews(ctx, s, c, staleView(s, c, collection)); err != nil {
 		return err
@@ -93,7 +96,7 @@ func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRe
 	l := c.level
 	if !l.explicit {
 		l = defaultLevel(coll, len(keys) > 0)
-		d.maxAge, c.stable = l.maxAge, c.stable || l.stable
+		d.maxAge, c.stable = l.maxAge, c.stable || l.stable // stable holds the reply until every location has what was read
 	}
 	switch {
 	case !l.strong:
@@ -174,7 +177,7 @@ func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirem
 		}
 	}
 	if d.homeMayMove {
-		if err := c.Fabric.Promises().AwaitMembership(ctx, turnOf(c)); err != nil { // after a restart, another member must confirm that this location was not evicted
+		if err := c.Fabric.Promises().AwaitMembership(ctx, cpuShareOf(c)); err != nil { // after a restart, another member must confirm that this location was not evicted
 			return AsError(err)
 		}
 	}

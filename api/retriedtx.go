@@ -33,7 +33,7 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 			return state.Revise, nil
 		}
 		if !isRetryable(err) {
-			err = cmp.Or(state.Confirm(ctx, turnOf(c)), err) // an error caused by stale reads becomes a conflict
+			err = cmp.Or(state.Confirm(ctx, cpuShareOf(c)), err) // an error caused by stale reads becomes a conflict
 		}
 		ended := state
 		if errors.Is(err, sandbox.ErrLost) {
@@ -61,7 +61,7 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 		t.state.Tx().Position(p)
 	}
 	began := c.work.Now()
-	err := t.state.Commit(ctx, rows.CommitOptions{Turn: turnOf(c)})
+	err := t.state.Commit(ctx, rows.CommitOptions{Turn: cpuShareOf(c)})
 	c.work.Exclude(c.work.Now() - began - writeCPUEstimate) // charges the tenant an estimate of the processor time, not the wait for the disk
 	return err
 }

@@ -105,7 +105,7 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 // with the documents' homes that any write that the request refused or skipped was judged on current data. If the transaction began without
 // catching up with the homes (lagging), it checks the reads too. A document that has changed causes a write conflict.
 func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
-	err := c.joined.state.Tx().ConfirmRecent(ctx, turnOf(c), c.joined.lagging) // c.joined is the transaction that the call takes part in
+	err := c.joined.state.Tx().ConfirmRecent(ctx, cpuShareOf(c), c.joined.lagging) // c.joined is the transaction that the call takes part in
 	if err == nil {
 		return nil
 	}
@@ -119,8 +119,8 @@ func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
 	return e
 }
 
-// turnOf returns the call's share of the processor, or nil if it has none.
-func turnOf(c *Call) rows.Turn {
+// cpuShareOf returns the call's share of the processor, or nil if it has none.
+func cpuShareOf(c *Call) rows.Turn {
 	if c.work.Tenant == nil {
 		return nil
 	}

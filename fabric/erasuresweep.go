@@ -30,7 +30,7 @@ type sweep struct {
 	core     *Core
 	reader   kv.Reader
 	set      *SubjectSet
-	final    bool              // all members have applied the removals, so tombstones and derived copies without a key are deleted too
+	final    bool              // all locations have applied the removals, so tombstones and messages that name a subject only in their content are deleted too
 	closedAt clock.Time        // when the last of the subjects was marked as erased or moved
 	blocked  map[string]string // what a subject waits for, by its key in SubjectsCollection
 	cut      purgeMark         // the log position up to which entries may hold the subjects' data; the log will be truncated there
@@ -39,22 +39,22 @@ type sweep struct {
 
 // sweepScan is the progress of a sweep through the keys with a prefix.
 type sweepScan struct {
-	space   []byte
+	prefix  []byte
 	from    []byte             // the key at which the next round begins; nil at the end
 	coll    *schema.Collection // nil if the keys belong to none
 	round   func(*sweepScan) error
 	changed bool
 }
 
-func newSweepScan(space []byte, coll *schema.Collection, round func(*sweepScan) error) *sweepScan {
-	return &sweepScan{space: space, from: space, coll: coll, round: round}
+func newSweepScan(prefix []byte, coll *schema.Collection, round func(*sweepScan) error) *sweepScan {
+	return &sweepScan{prefix: prefix, from: prefix, coll: coll, round: round}
 }
 
 // visitRound visits the records of one round.
 func (s *sweep) visitRound(scan *sweepScan, visit func(key, data []byte) error) error {
 	from, records, size := scan.from, 0, 0
 	scan.from = nil
-	err := each(s.reader, from, layout.End(scan.space), func(key, data []byte) error {
+	err := each(s.reader, from, layout.End(scan.prefix), func(key, data []byte) error {
 		if records == maxSweepRecords || size >= maxSweepBytes {
 			scan.from = bytes.Clone(key)
 			return errStopScan
@@ -69,8 +69,8 @@ func (s *sweep) visitRound(scan *sweepScan, visit func(key, data []byte) error) 
 }
 
 // newRecordScan returns a scan that handles each record by itself.
-func (s *sweep) newRecordScan(space []byte, visit func(key, data []byte) error) *sweepScan {
-	return newSweepScan(space, nil, func(scan *sweepScan) error { return s.visitRound(scan, visit) })
+func (s *sweep) newRecordScan(prefix []byte, visit func(key, data []byte) error) *sweepScan {
+	return newSweepScan(prefix, nil, func(scan *sweepScan) error { return s.visitRound(scan, visit) })
 }
 
 func (s *sweep) changes() int { return len(s.work.Puts) + len(s.work.Deletes) }
@@ -132,10 +132,10 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	return list, err
 }
 
-// subjectOfMessage finds the subject of a message. A derived message (an error record, a log line, a queued request) may have no key,
+// subjectOfMessage finds the subject of a message. An error record, a log line or a queued request may have no key,
 // so the final pass also searches its content.
-func (s *sweep) subjectOfMessage(m *codec.Message, derived bool) string {
-	if derived && s.final {
+func (s *sweep) subjectOfMessage(m *codec.Message, searchContent bool) string {
+	if searchContent && s.final {
 		return s.set.OfCopy(string(m.Key), m.Key, m.Payload, m.Properties)
 	}
 	return s.set.OfKey(string(m.Key))
@@ -173,7 +173,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 }
 
 // stripEntry removes a stream's messages from a log entry that lies after the truncation point, s.cut. If it cannot, the
-// subjects wait for a later truncation.
+// subjects wait for a later truncation. The stamp identifies the entry by its commit time and the location that wrote it.
 func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subjects []string) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -185,7 +185,7 @@ func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subject
 	if err != nil {
 		return corrupt(key, err)
 	}
-	if stripped && s.core.pub.stable.Covers(stamp) { // all members have the entry
+	if stripped && s.core.pub.stable.Covers(stamp) { // all locations have the entry
 		s.put(key, record)
 		return nil
 	}
@@ -203,8 +203,8 @@ func (s *sweep) block(subject, waitsFor string) {
 	}
 }
 
-// emptyEntry removes all changes from a log entry that all members have, unless it is trimmed. The entry keeps its chain hash and lists
-// all its dependencies, so the log can begin with it. It carries the flag of codec.StripCells, so replication never sends it.
+// emptyEntry removes all changes from a log entry that all locations have, unless it has been truncated. The entry keeps its chain hash and lists
+// all its dependencies, so the log can begin with it. It is marked as stripped, so replication never sends it.
 func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -227,7 +227,7 @@ func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 }
 
 func (s *sweep) erasePoints(scan *sweepScan) error {
-	eraser := points.NewEraser(s.reader, scan.space, func(text string) bool { return s.set.OfKey(text) != "" })
+	eraser := points.NewEraser(s.reader, scan.prefix, func(text string) bool { return s.set.OfKey(text) != "" })
 	if err := s.visitRound(scan, eraser.Visit); err != nil {
 		return err
 	}
@@ -241,14 +241,14 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 		s.work.Changes = []changelog.Change{{Type: changelog.Points, Collection: scan.coll.Number, Name: scan.coll.Name}}
 	}
 	if scan.from == nil && scan.changed { // background maintenance may have moved points behind the scan
-		scan.from, scan.changed = scan.space, false
+		scan.from, scan.changed = scan.prefix, false
 	}
 	return nil
 }
 
 // eraseParkedCopy deletes a subject's message that a subscription has stored for a later delivery.
-func (s *sweep) eraseParkedCopy(key, cell []byte) error {
-	if m := parkedMessage(cell); s.subjectOfMessage(&m, true) != "" {
+func (s *sweep) eraseParkedCopy(key, data []byte) error {
+	if m := parkedMessage(data); s.subjectOfMessage(&m, true) != "" {
 		s.delete(key)
 	}
 	return nil
@@ -306,7 +306,7 @@ func (s *sweep) eraseTombstones(scan *sweepScan) error {
 				s.block(subject, "the stored results of function calls to expire")
 			}
 		}
-		key := string(dkey[len(scan.space):])
+		key := string(dkey[len(scan.prefix):])
 		subject := s.set.ofDocument(coll, key, record)
 		if subject == "" {
 			return nil
@@ -322,7 +322,7 @@ func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	})
 }
 
-// removalIsStable reports whether a record is a tombstone that all members have, and that no reference still needs.
+// removalIsStable reports whether a record is a tombstone that all locations have, and that no reference still needs.
 func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) { // it is visible, or hidden only because its parent is missing
 		return false, nil

@@ -24,11 +24,11 @@ func signUpKeys() []ConfigKey {
 			func(c *Config) any { return &c.SignUp.SMTP }},
 		{"sign-up.user", "text", "", "User at the mail server, if it wants one.",
 			func(c *Config) any { return &c.SignUp.User }},
-		{"sign-up.password", "text", "", "Password of that user. It is sent over TLS alone.",
+		{"sign-up.password", "text", "", "Password of that user. It is sent only over TLS.",
 			func(c *Config) any { return &c.SignUp.Password }},
 		{"sign-up.from", "text", "", "E-mail address of the sender.",
 			func(c *Config) any { return &c.SignUp.From }},
-		{"sign-up.plan", "text", "free", "Plan of the tenants that are made. The log has a warning at the start when there is no such plan.",
+		{"sign-up.plan", "text", "free", "Plan for new tenants. The log has a warning at the start when there is no such plan.",
 			func(c *Config) any { return &c.SignUp.Plan }},
 		{"sign-up.domains", "list", "", "Domains of the e-mail addresses that may sign up. Without it all may.",
 			func(c *Config) any { return &c.SignUp.Domains }},
@@ -44,7 +44,7 @@ func (c Config) validateSignUp(say sayer) {
 	}
 	host, port, err := net.SplitHostPort(s.SMTP)
 	say(err != nil || host == "" || port == "", "sign-up.smtp: %q: want HOST:PORT", s.SMTP)
-	say(!signup.Plausible(s.From), "sign-up.from: %q: want the e-mail address of the sender", s.From)
+	say(!signup.LooksLikeEmail(s.From), "sign-up.from: %q: want the e-mail address of the sender", s.From)
 	say(s.Password != "" && s.User == "", "sign-up.user: missing: required with sign-up.password")
 	say(c.HTTP.URL == "", "http.url: missing: the e-mails link to it (sign-up)")
 }

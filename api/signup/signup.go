@@ -6,7 +6,7 @@
 //   - Request returns at once and in the same way whether or not the address has an account; the mail is sent in the background. Nothing
 //     is stored until the link is used.
 //   - An address gets at most PerAddress mails an hour, and a caller causes at most PerCaller.
-//   - The only user input in the headers of a mail is an address that Plausible has checked.
+//   - The only user input in the headers of a mail is an address that LooksLikeEmail has checked.
 //   - Mails use TLS if the server offers it. The password for the server is sent without TLS only to a server on localhost.
 //
 // # Not guaranteed
@@ -84,8 +84,8 @@ func (m *Mailer) Close() {
 	m.work.Wait()
 }
 
-// Plausible reports whether a text can be an e-mail address. It accepts no character that has a meaning in a mail header or an SMTP command.
-func Plausible(email string) bool {
+// LooksLikeEmail reports whether a text can be an e-mail address. It accepts no character that has a meaning in a mail header or an SMTP command.
+func LooksLikeEmail(email string) bool {
 	name, domain, ok := strings.Cut(email, "@")
 	forbidden := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"'(),:;<>@[\]`, r) }
 	return ok && name != "" && domain != "" && strings.Trim(domain, ".-") == domain && len(email) <= 254 && !strings.ContainsFunc(name+domain, forbidden)
@@ -127,7 +127,7 @@ func (m *Mailer) logFailure(err error) {
 
 func (m *Mailer) isAllowed(email string) bool {
 	_, domain, _ := strings.Cut(email, "@")
-	return Plausible(email) && (len(m.cfg.Domains) == 0 || slices.ContainsFunc(m.cfg.Domains, func(d string) bool { return strings.EqualFold(d, domain) }))
+	return LooksLikeEmail(email) && (len(m.cfg.Domains) == 0 || slices.ContainsFunc(m.cfg.Domains, func(d string) bool { return strings.EqualFold(d, domain) }))
 }
 
 // takeQuota counts a mail, unless the address or the caller is at its hourly limit. A refused request adds no entry, so one caller cannot fill the

@@ -126,15 +126,15 @@ func TestOneCallerDoesNotStopOthers(t *testing.T) {
 	}
 }
 
-func TestPlausibleRejectsMalformedAddresses(t *testing.T) {
+func TestLooksLikeEmailRejectsMalformedAddresses(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{"", "kim", "@x", "kim@", "a@b@c", "kim@acme.example\r\nBcc: all@acme.example", "kim @x", "<kim@x>", "kim@x>", "k,i@x", "kim@.x", "kim@x\x00", "k\u00efm@x", strings.Repeat("a", 255) + "@x"} {
-		if Plausible(bad) {
+		if LooksLikeEmail(bad) {
 			t.Errorf("%q is accepted", bad)
 		}
 	}
 	for _, good := range []string{"kim@acme.example", "kim+test.a_b-c@x", "o!#$%&*/=?^`{|}~@x.example"} {
-		if !Plausible(good) {
+		if !LooksLikeEmail(good) {
 			t.Errorf("%q is rejected", good)
 		}
 	}

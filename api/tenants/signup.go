@@ -22,7 +22,7 @@ func (v Verbs) RequestSignUp(email, caller string) error {
 	if err != nil {
 		return err
 	}
-	if !signup.Plausible(email) {
+	if !signup.LooksLikeEmail(email) {
 		return api.Fail(api.BadParameter, "email %s is not an e-mail address", errcode.Quote(email))
 	}
 	mailer.Request(email, throttle.Network(caller))

@@ -82,7 +82,7 @@ func (v Verbs) create(ctx context.Context, t Tenant, password string) (Tenant, e
 	switch {
 	case password == "":
 		return t, api.Fail(api.BadParameter, "passwd is missing: the password of the tenant's user root")
-	case t.Email != "" && !signup.Plausible(t.Email):
+	case t.Email != "" && !signup.LooksLikeEmail(t.Email):
 		return t, api.Fail(api.BadParameter, "email %s is not an e-mail address", errcode.Quote(t.Email))
 	}
 	if err := v.tenancy().CheckNew(&t); err != nil {

@@ -80,8 +80,8 @@ func (l *sourceLink) waitForCapacity(ctx context.Context) error {
 	return l.DB.CheckStorage(ctx)
 }
 
-// backlog counts the source's unprocessed messages. If the source is not the input that the pipeline subscribes to, the count
-// covers all such other inputs.
+// backlog counts the source's unprocessed messages. A pipeline subscribes to one input. For any other source, the count
+// is the total of the remaining inputs.
 func (l *sourceLink) backlog(ctx context.Context) (int64, error) {
 	subscribed, name := l.def.SubscribedStream(l.plan), SubscriptionPrefix+l.def.Name
 	if subscribed == l.stream.Target {
@@ -124,7 +124,7 @@ func (l *sourceLink) commitBatch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, nextBatch, err := v.Bounds(coll) // the link reads nothing of its stream, so its position must not keep messages from expiring
+	_, nextBatch, err := v.Bounds(coll) // the link only writes to its stream, so its position must not keep messages from expiring
 	if closeView(v); err != nil {
 		return err
 	}

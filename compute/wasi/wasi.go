@@ -6,10 +6,10 @@
 // its log, and a nonzero exit code is a failure. It makes host calls through two imports of
 // the module "selvedge":
 //
-//	ask(what, whatBytes, arguments, argumentsBytes i32) -> i32    asks for a method or property of package binding with a JSON array, and gives the size of the answer
-//	answer(to i32)                                                writes the answer: JSON, or the description of an error after an exclamation mark
+//	ask(what, whatBytes, arguments, argumentsBytes i32) -> i32    calls a host method or reads a property (see package binding) with a JSON array of arguments, and returns the size of the answer
+//	answer(to i32)                                                writes the answer: JSON, or "!" followed by a JSON error object
 //
-// A program that returns such a description as its result fails with that error.
+// A program that returns such an error as its result fails with it.
 //
 // There is no file system, network, argument or environment.
 //

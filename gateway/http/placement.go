@@ -29,7 +29,7 @@ func (f *fields) placement() *region.Placement {
 	return p
 }
 
-// withPlacement adds a placement, unless it is nil, to the members of a description.
+// withPlacement adds a placement, unless it is nil, to the fields of a JSON reply.
 func withPlacement(p *region.Placement, members ...value.Member) []value.Member {
 	if p == nil {
 		return members
@@ -44,7 +44,7 @@ func streamPlacement(body []byte) (*region.Placement, error) {
 	if text := strings.ToLower(string(body)); !strings.Contains(text, "place") && !strings.Contains(text, "shardby") {
 		return nil, nil
 	}
-	v, _ := value.Parse(body, value.DefaultLimits) // object refuses the null of a malformed body
+	v, _ := value.Parse(body, value.DefaultLimits) // a malformed body parses as null, which is refused below
 	f := object(v)
 	p := f.placement()
 	return p, f.err

@@ -115,7 +115,7 @@ func (n *session) supersedeWills(clean bool) {
 	}
 }
 
-// releaseWill publishes the will of a connection that has ended, or starts its delay. The end of the session shortens the delay.
+// releaseWill publishes the will of a connection that has ended, or starts its delay. The delay is capped at the session expiry interval.
 func (n *session) releaseWill() {
 	w := n.will
 	if n.will = nil; w == nil || w.connectedAt == 0 {

@@ -114,7 +114,7 @@ func (s *ExactSum) AddInt(n int64) {
 	s.whole += n
 }
 
-// AddFloat adds a double. An infinity counts as a number beyond the range of doubles, and NaN as the positive one.
+// AddFloat adds a double. An infinity counts as a number beyond the range of doubles, and NaN as +Inf.
 func (s *ExactSum) AddFloat(f float64) {
 	switch size := math.Abs(f); {
 	case size < maxExactInt && float64(int64(f)) == f:
@@ -187,7 +187,7 @@ func (s *ExactSum) Float64() float64 {
 	return f
 }
 
-// Value returns the sum with all its digits if it is an integer of 64 bits, otherwise the nearest double, and null if there is none.
+// Value returns the sum with all its digits if it is an integer of 64 bits, otherwise the nearest double, and null on overflow.
 func (s *ExactSum) Value() value.Value {
 	if *s == (ExactSum{whole: s.whole}) {
 		return value.Int(s.whole)

@@ -185,7 +185,7 @@ func (c *column) appendFloat(dst, raw []byte) ([]byte, error) {
 	switch len(raw) {
 	case 2:
 		f = float16(binary.LittleEndian.Uint16(raw))
-	case 4: // the float nearest to 0.1 is 0.1, not 0.10000000149011612
+	case 4: // use the shortest decimal, so that 0.1 does not become 0.10000000149011612
 		f, _ = strconv.ParseFloat(strconv.FormatFloat(float64(math.Float32frombits(binary.LittleEndian.Uint32(raw))), 'g', -1, 32), 64)
 	default:
 		f = math.Float64frombits(binary.LittleEndian.Uint64(raw))

@@ -20,8 +20,8 @@ const (
 	leaseDuration = 200 * time.Millisecond
 )
 
-// ErrDeposed marks the errors of an Owner that has lost the leadership, and of a Delegate that has ended. They are also
-// marked kv.ErrSync, because the outcome of the last batches is unknown.
+// ErrDeposed marks the errors of an Owner that has lost the leadership, and of a Delegate (a follower that writes one
+// fabric) that has stopped. They are also marked kv.ErrSync, because the outcome of the last batches is unknown.
 var ErrDeposed = errors.New("this machine no longer owns the location")
 
 // Owner is the raft leader's handle for reading and writing the store. Its time as the writer (its epoch) begins with a claim
@@ -35,7 +35,7 @@ type Owner struct {
 	batchSeq  uint64        // sequence number of the last append
 	renewing  semaphore     // lets concurrent readers share a lease record
 	leaseEnd  atomic.Int64  // monotonic
-	grants    atomic.Uint64 // the number of the last Grant
+	grants    atomic.Uint64 // the number of the last Grant of write access to a follower
 }
 
 var _ kv.DB = (*Owner)(nil)

@@ -61,7 +61,8 @@ func Function(root, file string) (Result, error) {
 	}
 	bundled, err := b.run(&api.BuildOptions{Target: api.ES2023, Conditions: []string{"selvedge", "worker", "module"}, Sourcemap: api.SourceMapExternal,
 		SourcesContent: api.SourcesContentExclude, LegalComments: api.LegalCommentsEndOfFile})
-	// The location reports the syntax errors of a single file. Code that is bundled already may call require in branches that never run.
+	// A file without imports is sent unchanged despite err, because the server reports its syntax errors.
+	// Code that is bundled already may call require in branches that never run.
 	if !hasJSX && !b.hasImports.Load() && b.filesLoaded.Load() < 2 {
 		return r, nil
 	}

@@ -12,7 +12,7 @@ import (
 //
 //	groupSpace | scope         -> the latest session
 //	earlierSpace | scope | end -> another session that is still open
-//	expirySpace: a timer (end, scope) for each session. That of a latest session may be too early, and is set again when it fires.
+//	expirySpace: a timer (end, scope) for each session. The latest session's timer may fire early, and is then set again.
 type sessionWindow struct {
 	windowBase
 	expiry state.Timers

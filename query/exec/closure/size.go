@@ -29,7 +29,7 @@ func (e *Env) checkLargeSize(bytes int) bool {
 	return false
 }
 
-// checkRow reports whether a result row, of which some bytes are written, stays within the memory limit with the JSON of v.
+// checkRow reports whether a partly encoded result row stays within the memory limit with the JSON of v.
 // If not, it ends the query. A row is charged only after it is encoded, and other memory may be released by then, so
 // the row is compared with the whole limit.
 func (e *Env) checkRow(written int, v value.Value) bool {
@@ -51,8 +51,8 @@ func (e *Env) checked(v value.Value) value.Value {
 	return v
 }
 
-// EvalKept evaluates an expression whose value the caller keeps. It also returns how many bytes of converted text the
-// value can hold, which conversions do not charge themselves.
+// EvalKept evaluates an expression whose value the caller keeps. It also returns an upper bound on the bytes that the value
+// retains from string conversions and object copies. The caller must charge them to the memory limit.
 func (e *Env) EvalKept(eval Eval, row []value.Value) (v value.Value, converted int) {
 	before := e.convertedBytes()
 	v = eval(e, row)
