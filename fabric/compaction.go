@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the highest stamp,
-// so all locations keep the same one. Each message is compacted once, when it expires.
+// Beyond its retention period, a compacted stream keeps only the last message of each key. The last is the one with the latest
+// commit timestamp, so all locations keep the same one. Each message is compacted once, when it expires.
 
 // resetCompaction starts, restarts or ends compaction after a truncation or a change of the stream's settings. It deletes the
 // index of each key's last message, and resets the progress that head records.

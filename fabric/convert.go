@@ -110,8 +110,9 @@ func (c *Core) readStored(coll *schema.Collection, key string, get func(key []by
 	return doc, true, nil
 }
 
-// holder returns the key of the document that holds an entry of a unique index, or nil. Large neighbouring integers collide in the
-// older format, so an entry in that format is checked against its document.
+// holder returns the key of the document that holds the unique index entry r.key, or nil. r.older is the same entry in the older
+// format, if that differs. Large neighbouring integers collide in the older format, so an entry in that format is checked against
+// its document.
 func (c *Core) holder(coll *schema.Collection, r reservation, get func(key []byte) ([]byte, error)) ([]byte, error) {
 	holder, err := get(r.key)
 	if err != nil || holder != nil || r.older == nil {

@@ -71,10 +71,11 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	}
 	next, patch := current.Apply(patch)
 	if s.core.region != "" && !next.Dropped {
-		patch = current.AddScoped(patch, next, p.seen.members.Anchor(), now)
+		defaultOwner := p.seen.members.Anchor() // the location that decides on the region's membership
+		patch = current.AddScoped(patch, next, defaultOwner, now)
 		promises := next.Promises()
 		s.needsOwners = s.needsOwners || !promises.Empty()
-		// A new foreign key takes effect at the time now, which must be later than every earlier commit (as in stampNew). So p.alone is
+		// A new foreign key takes effect at the time now, which must be later than every earlier commit (as in setSince). So p.alone is
 		// set, which makes this commit conflict with every concurrent one.
 		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
 		// If a ttl index is dropped or changed, remove the documents that have expired under it, so that they do not reappear.
@@ -86,20 +87,20 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// checkReferenceScope allows a reference between two collections without placement, or to a collection that is stored in every region
+// checkReferenceRegions allows a reference between two collections without placement, or to a collection that is stored in every region
 // that stores the referring one.
-func checkReferenceScope(from, to *Collection, field string) error {
+func checkReferenceRegions(from, to *Collection, field string) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
-	var sameScopes bool
+	var colocated bool
 	switch {
 	case source == nil || target == nil:
-		sameScopes = source == nil && target == nil
+		colocated = source == nil && target == nil
 	case len(source.Here) > 0: // Here lists the regions among which the receiving location selects
-		sameScopes = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
+		colocated = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
 	default:
-		sameScopes = len(target.Here) == 0 && source.Shards == target.Shards
+		colocated = len(target.Here) == 0 && source.Shards == target.Shards
 	}
-	if sameScopes {
+	if colocated {
 		return nil
 	}
 	return failure(WrongScope, "invariants.reference: %s refers to %s, whose documents are not stored in the same regions, and a reference holds within one region: "+

@@ -53,7 +53,7 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	if promises.Strong() && len(d.coll.ReferencedBy) > 0 { // strong documents are linearizable: only one location at a time may write each
 		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.coll.ReferencedBy[0].Name())
 	}
-	if err := d.stampNew(&promises); err != nil {
+	if err := d.setSince(&promises); err != nil {
 		return err
 	}
 	w.Document = withMember(w.Document, "extra", withMember(extra, schema.ExtraPromises, value.String(promises.Text())))
@@ -107,8 +107,8 @@ func (d *referenceDeclaration) checkExpiry() error {
 
 const expiryHelp = "those that others refer to must not expire, and those that refer to others may do so only with onConflict child"
 
-// stampNew validates the new references and sets the time since which they hold.
-func (d *referenceDeclaration) stampNew(promises *schema.Promises) error {
+// setSince validates the new references and sets the time since which they hold.
+func (d *referenceDeclaration) setSince(promises *schema.Promises) error {
 	var newKeys []*schema.ForeignKey
 	for i := range promises.Reference {
 		r := &promises.Reference[i]

@@ -334,5 +334,6 @@ func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 	if len(d.collection.ReferencedBy) > 0 {
 		return canFoldRemoved(s.core, d, doc) // also checks that no foreign key needs the tombstone
 	}
-	return doc.Stable(s.core.pub.foldable(d.collection)), nil
+	appliedEverywhere := s.core.pub.foldable(d.collection)
+	return doc.Stable(appliedEverywhere), nil
 }

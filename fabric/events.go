@@ -257,7 +257,8 @@ func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (k
 	if err != nil {
 		return key, 0, false, corrupt(expiryKey, err)
 	}
-	return key, len(record), doc.Stable(c.pub.foldable(coll)), nil
+	appliedEverywhere := c.pub.foldable(coll)
+	return key, len(record), doc.Stable(appliedEverywhere), nil
 }
 
 // expiryEventsRound commits one batch of removals of expired documents. A later round retries a failure.

@@ -21,7 +21,8 @@ func (f *Fabric) FeatureLevel() uint32 {
 }
 
 // Require fails with UpgradeNeeded unless every member has at least the given feature level. Call it before declaring the feature.
-// Roles and Topics also pass while the level of a member is unknown, so that rights can be revoked during an outage.
+// The levels feature.Roles and feature.Topics also pass while the level of a member is unknown, so that permissions can be revoked
+// during an outage.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)

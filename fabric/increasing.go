@@ -14,9 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed
-// (closed to further writes). Every raise with a stamp before the earliest seal counts, wherever it was written.
-// The value is final when no such write and no earlier seal can still arrive.
+// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed (closed to
+// further writes). Every raise with a commit timestamp (stamp) before the earliest seal counts, wherever it was written. The value
+// is final when no such write and no earlier seal can still arrive.
 
 // The failures of writes to increasing fields.
 const (

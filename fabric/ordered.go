@@ -17,10 +17,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// OrderedReader delivers the transactions of all locations in stamp order, which is the same at every location. It delivers a
-// transaction once no earlier one can arrive (Fabric.Watermark has passed it) and it cannot be lost (every member
-// has it). The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it omits local
-// collections and expiry.
+// OrderedReader delivers the transactions of all locations in the order of their commit timestamps (stamps), which is the same at
+// every location. It delivers a transaction once no earlier one can arrive (Fabric.Watermark has passed it) and it cannot be lost
+// (every member has it). The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it
+// omits local collections and expiry.
 //
 // It is not safe for concurrent use.
 type OrderedReader struct {

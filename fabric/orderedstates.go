@@ -12,7 +12,8 @@ import (
 // nothing here.
 func (f *OrderedReader) IncludeStates() { f.states = &tailIndex{} }
 
-// tailIndex finds transactions by stamp in the part of the changelog that is in memory. Stamps must be requested in ascending order.
+// tailIndex finds transactions by commit timestamp (stamp) in the tail, the part of the changelog that is in memory. Stamps must
+// be requested in ascending order.
 type tailIndex struct {
 	tail        *changelog.Tail
 	indexedUpTo uint64 // the records up to this Record.Order are indexed

@@ -86,9 +86,9 @@ func StateIn(doc value.Value) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(text.Str())
 }
 
-// PublishedUpto returns a time up to which new views show all commits of an origin, or of all origins if origin is 0. That is the
-// watermark, up to which all logs are applied here. For this location's own origin it can be later: the time at or before which
-// it guarantees to commit nothing more.
+// PublishedUpto returns a time up to which a view that is opened afterwards shows all commits of an origin, or of all origins if
+// origin is 0. Normally that is the watermark, the time up to which all logs are applied here. For this location's own origin it
+// can be later: the time up to which the location has declared its log complete (Vouched).
 func (ss *Streams) PublishedUpto(origin clock.Origin) (t clock.Time) {
 	ss.fabric.pipeline.betweenGroups(func(c *Core) {
 		t = c.watermark

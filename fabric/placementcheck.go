@@ -99,7 +99,7 @@ func (d *writing) checkPlacingField(next value.Value) *Error {
 	return nil
 }
 
-// point checks a point that is given as a document.
+// point checks a time-series point that is given as a document.
 func (c placementCheck) point(doc value.Value) *Error {
 	if !c.applies() {
 		return nil

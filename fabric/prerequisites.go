@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// Some transactions have prerequisites, which show only during preparation. So the commit loop prepares a transaction, acquires
-// the first missing prerequisite, and prepares it again, because others may have written during the wait. A transaction with
-// nothing missing is queued.
+// A transaction may have to wait before it commits: for confirmation that this location was not evicted, for the ownership of a
+// single-writer document or a unique value, for a share of a bounded counter (escrow), or for an older transaction's locks. These
+// prerequisites show only when it is prepared, that is, when its writes are computed from the current state. So the commit loop
+// prepares a transaction, acquires the first missing prerequisite, and prepares it again, because others may have written during
+// the wait. A transaction with nothing missing is queued.
 //
 // HAZARD: a transaction that has had several conflicts is prepared under the lock of the sequencer
 // (request.prepareAndSequence), where nothing can wait, and may then lack a new prerequisite. That is harmless for locks. A

@@ -20,7 +20,8 @@ type Promises struct {
 
 	activations  map[uint32]*activation // by collection number
 	orphanCursor []byte                 // the last index entry that OrphanRemovals has examined
-	// pendingEscrow maps each initial escrow that this location must confirm (confirmEscrow) to the vector that all members must reach first.
+	// pendingEscrow lists the new bounded counters whose initial share this location may not spend yet. Each maps to a version vector
+	// that covers its declaration; confirmEscrow releases the share once all locations have applied that vector.
 	pendingEscrow map[schema.PendingEscrow]clock.Vector
 }
 

@@ -29,7 +29,8 @@ type Recommit struct {
 	Fabric *Fabric
 	// IsSystemCollection reports whether a collection belongs to the system.
 	IsSystemCollection func(collection string) bool
-	// Dropped counts the documents, messages and points that were left out because their data subjects have moved or were erased.
+	// Dropped counts the documents, messages and points that were left out because the persons that they belong to (data subjects)
+	// have moved to another region or were erased.
 	Dropped int
 	// recommitted holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.
@@ -153,7 +154,8 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if err != nil {
 		return nil, err
 	}
-	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: withClosed(e.Deps, members, false)}
+	seen := withClosed(e.Deps, members, false) // adds the final log positions of the members whose departure the entry had seen
+	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen}
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case isSchemaChange(ch):

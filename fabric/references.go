@@ -280,7 +280,8 @@ func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
 		}
 		return stable.Dominates(applied), nil
 	}
-	// The current vector is later than the one at the time of hiding, so the tombstone stays slightly longer than necessary.
+	// No vector is stored for the document yet. Take the current one and, unless all members have reached it, store it without a log
+	// entry for the next call. It is later than the one at the time of hiding, so the tombstone stays slightly longer than necessary.
 	applied := c.seq.Vector()
 	if stable.Dominates(applied) {
 		return true, nil

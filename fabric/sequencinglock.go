@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// sequencingLock lets one goroutine at a time build a core's group commit. Core.Durable needs only the inner lock, which is free while the store applies
-// a group. That is the longest step of a group, and the commits of the previous group are acknowledged during it.
+// sequencingLock lets one goroutine at a time build a fabric's group commit. That goroutine holds both locks, but releases the
+// inner one while the store applies the group, which is the longest step. Recording that the previous group is on disk
+// (Core.Durable) needs only the inner lock, so its commits can be acknowledged during that step.
 type sequencingLock struct{ outer, inner sync.Mutex }
 
 func (l *sequencingLock) Lock() {

@@ -100,8 +100,8 @@ func (seriesKind) estimate(v *View, coll *schema.Collection) (int64, error) {
 	return v.core.table(coll).Kept(v.reader) // a stored count, which omits the most recent points
 }
 
-// truncate removes the points of a collection, except those with later stamps. The deletions happen just before out is
-// sequenced (merging.clear).
+// truncate removes the points of a collection, except those committed after stamp, the timestamp of the truncation. It collects
+// key ranges in m.cleared, which are deleted just before out is committed.
 func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, _ clock.Vector, out *sequencer.Prepared) error {
 	c := m.core
 	if c.upkeep.pointsMoved { // the open group commit has rewritten chunks, which the reads below would miss

@@ -313,7 +313,8 @@ type storedReader struct {
 	missed bool // the round deletes a message that the reader has not passed
 }
 
-// run deletes a bounded range of batches, and reports whether more can be deleted.
+// run deletes a bounded range of batches, and reports whether more can be deleted. It keeps its progress in the stream's head, a
+// record with the number of the first remaining batch (First) and the last truncation that is completely deleted (Swept).
 //
 // Expiry deletes only a prefix of the stream, so it stops at the first batch that must stay. The deletion of truncated messages (a
 // sweep) goes on past that batch: batches are in order of arrival, so truncated ones can follow newer ones. A sweep resumes where

@@ -32,7 +32,8 @@ const (
 	ownedByCore         = 'x' // a scratch table, which lasts as long as the Core that made it
 )
 
-// SubscriptionTable names a replicated table that belongs to a global subscription. declarationKey is the result of SubscriptionKey.
+// SubscriptionTable names a replicated table that belongs to a global subscription, a stream consumer whose progress all locations
+// share. declarationKey is the result of SubscriptionKey.
 //
 // Every partition of the subscription may write the table, which lets a partition take over another's state. The caller must
 // ensure that there is only one writer at a time.
@@ -43,7 +44,8 @@ func SubscriptionTable(declarationKey, id, name string) TableID {
 }
 
 // LocalSubscriptionTable is like SubscriptionTable, but stays at this location. Evicting or restoring the location can change the
-// position of a partition but not the table. So the name should include the writer's clock.Origin, which is new after either.
+// position of a partition but not the table. So the name should include the writer's replica id (clock.Origin), which is new after
+// either.
 func LocalSubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.LocalScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }

@@ -19,8 +19,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Tables stores the state tables (package state) of a fabric, whose key-value pairs are called cells.
-// They are written with a Transaction and read through a View.
+// Tables stores the state tables of a fabric: the ordered key-value maps in which stream processors, subscriptions and incremental
+// queries keep their state (package state). A key with its value is called a cell. Tables are written with a Transaction and read
+// through a View.
 //
 // A replicated table is written only together with the position of a subscription's partition, which one location owns at a time, with handovers
 // in causal order. So all locations apply its changes in one order, without reads or merge metadata.

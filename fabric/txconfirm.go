@@ -64,9 +64,9 @@ func (s *txTargets) unchanged(writes []Write) []target {
 	return slices.DeleteFunc(slices.Clone(s.list), func(tgt target) bool { return written[[2]string{tgt.collection.Name, tgt.key}] })
 }
 
-// Confirm checks that the failure of a transaction before its commit may be reported. It returns nil if the failure comes
-// neither from a stale copy of a strong document nor from a state that a crash could undo. After Conflict the caller runs the
-// transaction again.
+// Confirm checks that the failure of a transaction before its commit may be reported. It returns nil if the failure comes neither
+// from a stale copy of a strong document nor from a state that a crash could undo. After Conflict the caller runs the transaction
+// again. turn is the caller's share of the processor, which is released while Confirm waits for other locations.
 func (t *Tx) Confirm(ctx context.Context, turn rows.Turn) error {
 	err := t.confirm(ctx, turn, t.targets.list, t.options.ConfirmReads)
 	if CodeOf(err) == BadArgument { // the transaction scanned, perhaps only to check a unique key; its own error is more useful
@@ -97,10 +97,10 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 	if t.over || len(targets) == 0 && !reads { // over: the transaction has ended
 		return nil
 	}
-	scanned := targetSet(t.view, targets)
+	readSet := targetSet(t.view, targets)
 	if reads {
 		t.ending = &txEnding{tx: t, scanned: t.readSet()}
-		scanned = &t.ending.scanned
+		readSet = &t.ending.scanned
 	}
 	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
 		if core != t.core { // a state transfer from another location has replaced the local copy since the transaction began
@@ -117,7 +117,7 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 			err = c.releaseResources()
 		}
 		// The commit validates the read set, and makes no log entry if it writes nothing.
-		c.p.Quiet, c.p.Scanned = c.p.Empty(), scanned
+		c.p.Quiet, c.p.Scanned = c.p.Empty(), readSet
 		return c.p, err
 	})
 	return err

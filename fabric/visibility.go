@@ -96,7 +96,7 @@ func (v *visibility) node(coll *schema.Collection, key string) (*visibilityNode,
 		return nil, err
 	}
 	if v.recordRead != nil {
-		v.recordRead(guard(dkey))
+		v.recordRead(guard(dkey)) // guard hashes the key for conflict detection
 	}
 	n := &visibilityNode{writing: &writing{collection: coll, key: key, dkey: dkey}}
 	if err := n.before(record); err != nil { // loads the stored state

@@ -39,7 +39,8 @@ const (
 	exactIntegersVersion = 4
 )
 
-// snapshotMark makes an old release that receives an index in a snapshot rebuild that index after its upgrade.
+// snapshotMark makes an old release that receives an index in a snapshot (another location's copy of the fabric) rebuild that
+// index after its upgrade.
 //
 // The sender sets this bit in the index's version, and a current receiver clears it. A release that knows no version above
 // lastSharedVersion stores the version with the bit, and then adds entries in its old format. After the upgrade, the bit makes

@@ -1,6 +1,5 @@
-// Package reserved is the table of system collections: their names, their
-// options, and whether API operations (verbs) can see them. The package that uses a collection
-// describes its documents, and calls Ensure before the first write.
+// Package reserved is the table of system collections: their names, their options, and whether API operations can see them. The
+// package that uses a collection describes its documents, and calls Ensure before the first write.
 //
 // Users can create any other name that begins with an underscore and has no
 // dot. A new system collection is therefore named "_system.NAME".
@@ -65,13 +64,13 @@ const (
 // collection is one row of the table.
 type collection struct {
 	name             string
-	visible          bool   // verbs and queries may read it
+	visible          bool   // API operations and queries may read it
 	local            bool   // it does not replicate
 	expires          bool   // its documents can expire
 	strong           bool   // each document has one owning location, at first the one that decides on membership
 	noModel          bool   // released versions created it with an empty Model
 	level            uint32 // the feature level that all members need before it is created
-	createdElsewhere bool   // Ensure does not create it: package fabric or a verb does
+	createdElsewhere bool   // Ensure does not create it: package fabric or an API operation does
 }
 
 var table = []collection{
@@ -119,7 +118,7 @@ func lookup(name string) (collection, bool) {
 	return table[i], true
 }
 
-// Hidden reports whether verbs and queries must treat a collection as absent.
+// Hidden reports whether API operations and queries must treat a collection as absent.
 func Hidden(name string) bool {
 	if !strings.HasPrefix(name, "_") {
 		return false
