@@ -13,7 +13,7 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Placement says in which regions the rows of a collection or stream are stored.
+// Placement says in which regions the rows of a collection or stream are stored. A region is a geo-partition of a fabric.
 type Placement = region.Placement
 
 // InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a location that stores it (a member).

@@ -88,7 +88,8 @@ func (c *Client) RemoveRole(ctx context.Context, name string) error {
 type HeldRoles struct {
 	Roles     []string `json:"result"`
 	Unlimited bool     `json:"unlimited"`
-	// Stale means that it has no access to this fabric, because a change for a dropped fabric of the same name has arrived late.
+	// Stale means that it has lost access to this fabric: a change of its permissions arrived late, and was meant for a dropped
+	// fabric of the same name.
 	Stale bool `json:"stale,omitempty"`
 }
 

@@ -39,8 +39,9 @@ func (o *pullOutcomes) fail(m *StreamMessage) {
 	}
 }
 
-// committer acknowledges the handled messages, and records in o those that it cannot acknowledge.
-type committer func(ctx context.Context, bound Stream, lease string, o *pullOutcomes)
+// committer acknowledges the handled messages, and records in o those that it cannot acknowledge. pinned calls only the location
+// that granted the lease.
+type committer func(ctx context.Context, pinned Stream, lease string, o *pullOutcomes)
 
 // consume implements Consume. If commit is set, it acknowledges the messages.
 func (s Stream) consume(ctx context.Context, subscription string, handle func(StreamMessage) error, commit committer) error {

@@ -23,10 +23,10 @@ func (s Stream) ConsumeOnce(ctx context.Context, subscription string, handle fun
 			ready = append(ready, pendingAck{m, operations})
 		}
 		return err
-	}, func(ctx context.Context, bound Stream, lease string, o *pullOutcomes) {
+	}, func(ctx context.Context, pinned Stream, lease string, o *pullOutcomes) {
 		list := ready
 		ready = nil
-		bound.commit(ctx, subscription, lease, list, o)
+		pinned.commit(ctx, subscription, lease, list, o)
 	})
 }
 

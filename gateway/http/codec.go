@@ -88,6 +88,7 @@ func (q *request) readOperation() (err error) {
 	}
 	q.api.Peer = q.address() // for the writes that arrive over a WebSocket; other requests compute it only in Describe
 	if ticket := q.query.get("ticket"); ticket != "" && op.Data {
+		// A ticket in the URL stands in for an Authorization header, which browsers cannot set on a WebSocket or an EventSource.
 		q.redeemed, err = q.api.RedeemTicket(ticket)
 	}
 	return err

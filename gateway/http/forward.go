@@ -15,20 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/api/forwarding"
 )
 
-// routing reports whether the request can be, or has been, forwarded to another location, and which cursor or transaction (its
-// Lease) it names. A portable operation can be sent to a location that stores the region (geo-partition) of its rows. Outsider
-// means that the sender does not store that region. server.region[0] is the name of this location.
+// routing reports whether the request can be, or has been, forwarded to another location. A location forwards while it is still
+// copying the fabric, or if it does not store the region (geo-partition) of the request's rows.
 func (q *request) routing() api.Routing {
 	o := q.operation
-	portable := o != nil && o.forwardable
+	canRunElsewhere := o != nil && o.forwardable
 	if q.relay != nil {
-		sent := q.relay.request
-		return api.Routing{Forwarded: sent.From != q.server.region[0], Portable: portable, From: sent.From, Regional: sent.Region != "", Outsider: sent.Outsider}
+		sent, thisLocation := q.relay.request, q.server.region[0]
+		return api.Routing{Forwarded: sent.From != thisLocation, Portable: canRunElsewhere, From: sent.From, Regional: sent.Region != "",
+			Outsider: sent.Outsider} // set if the sender does not store the region
 	}
-	if !portable {
+	if !canRunElsewhere {
 		return api.Routing{}
 	}
-	if o.leaseSegment >= 0 {
+	if o.leaseSegment >= 0 { // the path names a cursor or transaction
 		return api.Routing{Forwardable: true, Portable: true, Lease: q.path.at(o.leaseSegment)}
 	}
 	return api.Routing{Forwardable: true, Portable: true, Lease: q.transaction()}

@@ -10,6 +10,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// functions returns the service that deploys and calls a fabric's server-side functions.
 func (q *request) functions() functions.Verbs { return functions.Of(q.server.service) }
 
 // deploymentValue describes a version of a function.

@@ -8,6 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// pipelines returns the service that manages a fabric's pipelines, which are programs in streaming SQL.
 func (q *request) pipelines() pipelines.Verbs { return pipelines.Of(q.server.service) }
 
 // pipelineValue describes a pipeline. In the reply, "slices" are its partitions, and "home" is the location that runs one.

@@ -59,11 +59,11 @@ func (r regionRelay) newSpreadRequest(q *request) (*spreadRequest, error) {
 	if q.api.Placement == nil {
 		return nil, nil
 	}
-	rows := r.scopes.Placed(&q.call, q.api.Target.Collection)
+	rows := r.scopes.Placed(&q.call, q.api.Target.Collection) // nil unless the collection's rows are stored in regions
 	if rows == nil {
 		return nil, nil
 	}
-	rows.DelegateWaitsToRegions()
+	rows.DelegateWaitsToRegions() // each part waits for consistency and durability in its own region
 	s := &spreadRequest{q: q, rows: rows, template: spread.Request{Method: q.hr.Method, Query: q.hr.URL.Query()}}
 	if s.template.Method == http.MethodHead {
 		s.template.Method = http.MethodGet

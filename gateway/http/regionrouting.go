@@ -81,7 +81,7 @@ func (a rowAddress) movedLocation(q *request, movedTo string) string {
 // regionRelay carries requests to and from the locations that hold a region.
 type regionRelay struct {
 	server *Server
-	scopes *api.Scopes
+	scopes *api.Scopes // moves calls between a parent fabric and its regions
 }
 
 // serve answers a forwarded request on the machine that runs the region. ViaOwner marks that the sender has already checked the

@@ -86,7 +86,7 @@ func (q *request) getAssignedRoles() error {
 		return err
 	}
 	reply := []value.Member{member("result", textArray(assigned.Roles)), member("unlimited", value.Bool(assigned.Unrestricted))}
-	if assigned.Stale {
+	if assigned.Stale { // it has no access here, because it received a change that was meant for a dropped fabric of the same name
 		reply = append(reply, member("stale", value.Bool(true)))
 	}
 	return q.ok(http.StatusOK, reply...)

@@ -8,7 +8,7 @@ import (
 )
 
 // getTree answers GET /mesh/tree with the tree of links over which one location's log is replicated. A node's "feeder" is its
-// parent, from which it receives the log.
+// parent, from which it receives the log. "direct" means a full mesh, in which that location sends to all others itself.
 func (q *request) getTree() error {
 	tree, err := api.TreeOf(q.server.service, &q.call, q.query.get("location"))
 	if err != nil {

@@ -22,8 +22,8 @@ func (d *dispatcher) dispatchParked() error {
 		d.flights.mustSave = true
 		// Recall removes the due messages from the table. Those that no longer match a subscription are dropped.
 		err := d.record.Recall(&f.stream, d.now, func(stored *mqttstore.Message) bool {
-			if one := d.match(f, newMessage(stored, topicOf(f.stream.Name, string(stored.Key)))); one != nil {
-				d.flights.add(one)
+			if delivery := d.match(f, newMessage(stored, topicOf(f.stream.Name, string(stored.Key)))); delivery != nil {
+				d.flights.add(delivery)
 			}
 			return hasRoom()
 		})

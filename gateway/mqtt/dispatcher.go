@@ -8,11 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// dispatcher reads the sources of one session, and queues the matching messages as flights: outgoing messages that are tracked
-// until they are acknowledged. The sources are feeds (one cursor per stream), scans (paged reads of retained messages), shared
-// subscriptions and delayed messages. A delayed message is parked, which stores a copy with the session, or deferred, which
-// keeps only a reference when the table of copies is full. Positions in a stream are batch numbers; a batch is the messages of
-// one transaction. The dispatcher does a bounded amount of work in each iteration (step) of the sender.
+// dispatcher picks the next messages for one client, and queues them as flights: deliveries that are tracked until they are
+// acknowledged. The client's sender runs it once in each iteration (step) of its loop, and it does a bounded amount of work.
+//
+// It takes messages from shared subscriptions first. Next come delayed messages that are due: those that the session only refers
+// to (deferred), then those of which it stores a copy (parked). Last it reads one page of a scan of retained messages or, if no
+// scan is ready, the client's cursor (feed) in each stream. A cursor counts batches, each the messages of one transaction.
 type dispatcher struct {
 	*sources
 	flights       *flights
@@ -107,12 +108,12 @@ func (d *dispatcher) dispatchFeed(f *feed) error {
 		if m == nil {
 			break
 		}
-		switch one := d.match(f, m); {
-		case one == nil:
+		switch delivery := d.match(f, m); {
+		case delivery == nil:
 		case d.persistent && m.Due > d.now: // due times apply only to stored subscriptions
 			d.delay(f, m)
 		default:
-			d.flights.add(one)
+			d.flights.add(delivery)
 		}
 	}
 	return nil
@@ -175,8 +176,8 @@ func (d *dispatcher) dispatchDeferred() (err error) {
 		var m *message
 		m, err = d.load(&loader, &deferral.Ref)
 		if f := d.feedOf(deferral.Stream); m != nil && f != nil {
-			if one := d.match(f, m); one != nil {
-				d.flights.add(one)
+			if delivery := d.match(f, m); delivery != nil {
+				d.flights.add(delivery)
 			}
 		}
 		d.flights.changed = true
@@ -206,9 +207,9 @@ func (d *dispatcher) dispatchRetained(index int) error {
 		if start > 0 && m.Batch() >= start || !d.selects(sub, f.stream.Name, m) { // the feed delivers what was published after SUBSCRIBE
 			continue
 		}
-		one := &flight{Flight: mqttstore.Flight{Retain: true}, message: m}
-		d.applyOptions(sub, one)
-		d.flights.add(one)
+		delivery := &flight{Flight: mqttstore.Flight{Retain: true}, message: m}
+		d.applyOptions(sub, delivery)
+		d.flights.add(delivery)
 	}
 	if scan.After, d.flights.changed = next, true; next == "" {
 		d.scans = slices.Delete(d.scans, index, index+1)

@@ -116,7 +116,7 @@ func (f *feed) fill() error {
 		return size < maxReadBytes
 	})
 	if f.end, f.drained = end, errors.Is(err, mqttstore.ErrGone); f.drained {
-		return nil // the hub wakes the sender, which removes the feed
+		return nil // the stream is gone; hub.watchStreams wakes the sender, which removes the feed
 	}
 	if err == nil && !more {
 		f.end = maxPosition(end, until) // the last batches may be deleted

@@ -154,7 +154,7 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 		if i > 0 && m.Stream == t.messages[i-1].Stream && m.Key == t.messages[i-1].Key {
 			continue
 		}
-		if err := s.checkScope(r.Call, m.Stream, m.Key); err != nil {
+		if err := s.checkStreamInRegion(r.Call, m.Stream, m.Key); err != nil {
 			return err
 		}
 		if err := s.ensureDefaultStream(ctx, r, m.Stream); err != nil {

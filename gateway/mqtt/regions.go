@@ -29,7 +29,7 @@ func namedRegion(user, fabric string) string {
 func (n *session) checkWillRegion(m *api.Publication) error {
 	rows := n.server.service.Scopes.Placed(&n.call, m.Stream)
 	if rows == nil { // the stream is not placed
-		return n.server.checkScope(&n.call, m.Stream, m.Key)
+		return n.server.checkStreamInRegion(&n.call, m.Stream, m.Key)
 	}
 	name, err := rows.RegionOfMessage(m.Key)
 	if err != nil {
@@ -38,8 +38,8 @@ func (n *session) checkWillRegion(m *api.Publication) error {
 	return rows.Admit(name) // applies the region's policy on access from other locations
 }
 
-// checkScope refuses, on a connection to a region, a topic or filter whose stream is outside that region.
-func (s *Server) checkScope(c *api.Call, stream, topic string) error {
+// checkStreamInRegion refuses, on a connection to a region, a topic or filter whose stream is outside that region.
+func (s *Server) checkStreamInRegion(c *api.Call, stream, topic string) error {
 	if c.Fabric.Scope.Region == "" || stream != DefaultStream {
 		return nil
 	}

@@ -95,14 +95,14 @@ func (n *session) identify(ctx context.Context, p *packets.ConnectParams) (routi
 	if envelope.Fabric == "" {
 		envelope.Fabric = api.SystemFabric
 	}
-	scope := envelope.Fabric
+	fabricName := envelope.Fabric
 	if envelope.Region != "" {
-		scope = region.FabricName(scope, envelope.Region)
+		fabricName = region.FabricName(fabricName, envelope.Region)
 	}
 	r := api.Request{Operation: &identifyOperation, Envelope: &envelope, Call: new(api.Call), Peer: n.peer.host(), NotFoundIsRefusal: true}
 	err := n.server.service.Open(ctx, &r)
 	r.Close(err)
-	return routing.Fabric{Tenant: r.Call.Tenant, Name: scope}, err
+	return routing.Fabric{Tenant: r.Call.Tenant, Name: fabricName}, err
 }
 
 // syncAccess makes a follower machine catch up with the owner, and rechecks the client's permissions, which may just have been revoked.

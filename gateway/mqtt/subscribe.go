@@ -83,7 +83,7 @@ func (s *sources) subscribe(ctx context.Context, request *packets.Subscription) 
 		return packets.ErrQuotaExceeded
 	}
 	primaryStream, _ := n.resolveStream(filter)
-	if err := n.server.checkScope(&n.call, primaryStream, filter); err != nil { // a connection to a region (geo-partition) may use only its streams
+	if err := n.server.checkStreamInRegion(&n.call, primaryStream, filter); err != nil { // applies to connections to a region (geo-partition)
 		return err
 	}
 	if err := n.server.ensureDefaultStream(ctx, &n.request, primaryStream); err != nil {

@@ -31,7 +31,7 @@ func roles() []Operation {
 }
 
 // permissions lists the operations on access levels, attributes and access tokens. Levels exist beside roles for clients written for other
-// databases, such as those with the query language AQL (the "AQL family"). A query worker is a saved query.
+// databases, such as those with the query language AQL. A query worker is a saved query.
 func permissions() []Operation {
 	const done = `202 Ok`
 	return append(forUsersAndKeys([]Operation{

@@ -47,7 +47,7 @@ const (
 	Trees = 13
 	// Functions runs functions that use secrets, timers or WebAssembly.
 	Functions = 14
-	// Generators reads entries that name only generators: the few dependencies that imply all others.
+	// Generators reads log entries that list only the few causal dependencies (generators) that imply all others.
 	Generators = 15
 	// PackedSessions reads packed session tokens.
 	PackedSessions = 16
@@ -59,12 +59,13 @@ const (
 	TimeZones = 19
 	// Topics reads roles with topic patterns, and pipelines that read topics.
 	Topics = 20
-	// Webhooks signs requests, lets them have their own idempotency key, and keeps the key of a request that is queued again.
+	// Webhooks signs the outgoing HTTP requests of functions and pipelines, lets them have their own idempotency key, and keeps the key
+	// of a request that is queued again.
 	Webhooks = 21
 	// Cells reads log entries and snapshots with the key-value pairs (cells) of state tables, and version 2 of the pipeline language.
 	Cells = 22
-	// Applications runs actions and the newer options of functions, trusts token issuers, and enforces revocations, limits of end users
-	// and the membership lookups of roles.
+	// Applications runs actions (functions that are not one transaction) and the newer options of functions, and trusts token issuers.
+	// It enforces revocations, the limits of end users, and roles that look up a caller's attributes in a collection.
 	Applications = 23
 	// Regions keeps the rows of placed collections in their regions: child fabrics that only some locations hold.
 	Regions = 24
@@ -74,7 +75,7 @@ const (
 	LargeClasses = 26
 	// SecretEncodings resolves the secrets of a queued request in the encodings of all parts of a URL.
 	SecretEncodings = 27
-	// AssignmentMarkers keeps the markers that bind roles and grants to one fabric of a name.
+	// AssignmentMarkers keeps the markers that stop the roles and grants of a dropped fabric from applying to a later one of the same name.
 	AssignmentMarkers = 28
 
 	// Current is the level of this program.

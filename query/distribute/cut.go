@@ -59,8 +59,8 @@ func (c *cutter) staysInRegion(ops ...ast.Operation) bool {
 }
 
 // loopStaysInRegion is staysInRegion for the loop itself, without its expressions. It is true for an operation that is not a
-// loop. c.Confined means that the caller has restricted the query to one region. A loop is colocated if a filter ties its rows
-// to the region of an earlier row.
+// loop. A scan of a placed collection stays if the caller has confined the query to one region, or if a filter ties its rows to
+// the region of an earlier row (a colocated join).
 func (c *cutter) loopStaysInRegion(o ast.Operation, following []ast.Operation) bool {
 	if loop, ok := o.(*ast.For); ok {
 		return c.rowOf[loop.Var] == nil || c.Confined || c.colocated(loop, following) // rowOf is nil unless the loop scans a placed collection

@@ -55,7 +55,8 @@ type Query struct {
 	// SingleRegion is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
 	SingleRegion string
 	Writes       bool // a query that writes always has a SingleRegion
-	// ReadsLocal means that the query reads a local collection or a global materialized query. Only a final part waits for the latter to catch up.
+	// ReadsLocal means that the query reads rows that each location keeps for itself: an unreplicated collection, or a materialized
+	// query that is not placed. Only a final part waits for such a materialized query to catch up.
 	ReadsLocal bool
 
 	analysis *analysis

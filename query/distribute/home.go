@@ -110,10 +110,10 @@ func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 	return attribute(doc, name)
 }
 
-// addKey adds the region of a key, and reports whether the key determines one. It adds nothing for a locator: a field of a row
-// that the query reads, whose value determines that row's region. The read adds that region. A locator's shards is 0 if its
-// value names the region, and otherwise the number of shards that it is hashed over.
+// addKey adds the region of a key, and reports whether the key determines one.
 func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
+	// If the key is a field of a row that the query reads, and that field names the row's region (it is not hashed over shards),
+	// the read adds the region.
 	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
 		return true
 	}
