@@ -54,7 +54,8 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	}
 	for fabric, roles := range g.Roles {
 		for _, name := range roles {
-			if _, err := a.Role(g.Tenant, fabric, name); err != nil && !errors.Is(err, errStaleRole) { // a stale role closes only its own fabric
+			// A stale role has received a write for a dropped fabric of the same name. That blocks access to its fabric, but not the sign-in.
+			if _, err := a.Role(g.Tenant, fabric, name); err != nil && !errors.Is(err, errStaleRole) {
 				return "", Identity{}, fmt.Errorf("the role %s of the fabric %s, to which a group is mapped: %w", name, fabric, err)
 			}
 		}
@@ -166,7 +167,8 @@ func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) e
 		return nil
 	}
 	holder := Holder{Tenant: g.Tenant, Name: g.Name}
-	for _, fabric := range slices.Sorted(maps.Keys(g.Roles)) { // the provider's word repairs a stale holder, as an administrator's does
+	for _, fabric := range slices.Sorted(maps.Keys(g.Roles)) {
+		// A write for a dropped fabric of the same name locks the user out of the new one until its roles there are assigned again.
 		stale, err := a.fabrics.isStale(g.Tenant, fabric, current.markers)
 		if stale {
 			err = a.assign(ctx, holder, fabric, append([]string{}, g.Roles[fabric]...), nil)

@@ -43,7 +43,7 @@ func (as Assignment) documentMembers(ctx context.Context, a *Access, h Holder) (
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, target.newMarker()...)
+		out = append(out, target.newMarker()...) // keeps the roles from applying to a later fabric of the same name
 		roles[fabricName] = []string{}
 		for _, name := range names {
 			if _, err := a.Role(h.Tenant, fabricName, name); err != nil {

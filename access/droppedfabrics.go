@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// inertResource names the grant that a holder without roles gets when a drop removes its grants. They may be its last ones, also
-// through a concurrent drop, and a holder without any is unrestricted. No resource has this kind, so the grant changes no level.
+// inertResource names a placeholder grant that changes no access level, because no resource has its kind. A holder (a user or API key)
+// without roles and grants has all rights, so dropping a fabric must not remove its last grant. A holder without roles therefore gets
+// the placeholder whenever a drop removes some of its grants: a concurrent drop may remove the others.
 const inertResource = "restricted/" + Default
 
 // ForgetFabric removes the roles and grants of a dropped fabric, so that a later fabric of that name does not inherit them. A holder
@@ -26,6 +27,7 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		return err
 	}
 	err = b.eachHolder(tenant, func(h Holder, stored *privileges) {
+		// Markers record which fabric of this name the roles and grants were assigned in. The write replaces them with a tombstone.
 		patch := stored.removalPatch(fabricName)
 		if patch == nil && !slices.ContainsFunc(stored.markers[fabricName], fabricMarker.isAssignment) {
 			return
@@ -39,7 +41,7 @@ func (b *rolebook) ForgetFabric(ctx context.Context, tenant, fabricName string) 
 		return err
 	}
 	for batch := range slices.Chunk(writes, 1000) {
-		if current, err := b.fabrics.current(tenant, fabricName); err != nil || len(current.creations) > 0 {
+		if current, err := b.fabrics.current(tenant, fabricName); err != nil || len(current.creations) > 0 { // the name is in use again
 			return err
 		}
 		if err := b.commitExisting(ctx, batch); err != nil { // a holder may have been removed since the scan
@@ -55,7 +57,7 @@ func (g Grants) hasLevels() bool {
 	return len(g) > 0 && !onlyInert
 }
 
-// removalPatch returns the members that remove the holder's roles and grants in a fabric, or nil if it has none.
+// removalPatch returns the merge patch that removes the holder's roles and grants in a fabric, or nil if it has none.
 func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	if _, ok := h.roles[fabricName]; ok {
 		patch = append(patch, field(rolesMember, value.Object(field(fabricName, value.Null()))))
@@ -70,8 +72,9 @@ func (h *privileges) removalPatch(fabricName string) (patch []value.Member) {
 	return patch
 }
 
-// revokesLastGrant reports whether a change of the levels in a fabric leaves only the inert grant, which then goes too: revoking the
-// last grant of a holder ends its restriction. The inert grant alone counts as the level of all fabrics.
+// revokesLastGrant reports whether a change of the access levels in a fabric leaves only the inert grant. The caller then removes that
+// too, because revoking a holder's last grant ends its restriction. If the inert grant is already the only one, the change must revoke
+// the default level for all fabrics.
 func (g Grants) revokesLastGrant(fabricName string, changes map[string]Level) bool {
 	if g[Default][inertResource] == "" {
 		return false

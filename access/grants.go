@@ -88,7 +88,7 @@ func (g Grants) levelsIn(fabric string, defaultReadWrite bool) map[string]Level 
 		out[""] = l
 	}
 	maps.Copy(out, g[fabric])
-	delete(out, inertResource)
+	delete(out, inertResource) // a placeholder that only keeps the holder restricted after a fabric was dropped
 	return out
 }
 
@@ -155,8 +155,8 @@ func levelAt(levels map[string]Level, s Subject) Level {
 	return NoAccess
 }
 
-// HasImplicitDefault reports whether a holder has neither roles nor a level on the fabric Default. Its first role then ends the
-// ReadWrite that it has on all fabrics without a level.
+// HasImplicitDefault reports whether a holder has neither roles nor a default level for all fabrics. Such a holder has ReadWrite on
+// every fabric without a level, and loses that when it gets its first role.
 func (b *rolebook) HasImplicitDefault(h Holder) (bool, error) {
 	stored, err := b.findPrivileges(h)
 	if err != nil {

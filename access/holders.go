@@ -49,7 +49,9 @@ type privileges struct {
 	attributes value.Value         // an object, or null if never set
 	billing    Level               // empty if not set
 
-	markers map[string][]fabricMarker // by fabric
+	// markers record, by fabric name, which fabric of that name the roles and grants were written for. If one is for a dropped
+	// fabric, the holder is stale: it has no access to the new fabric until its rights there are assigned again.
+	markers map[string][]fabricMarker
 }
 
 // The members of a user's or key's document that hold its privileges.
@@ -79,7 +81,8 @@ func privilegesOf(doc value.Value) privileges {
 // limited reports whether roles or grants restrict the holder.
 func (h *privileges) limited() bool { return h.roles != nil || len(h.grants) > 0 }
 
-// hasOwnRights is limited without the inert grant that a dropped fabric leaves.
+// hasOwnRights is like limited, but ignores the inert grant: a placeholder that keeps a holder restricted after the drop of a fabric
+// has removed its grants.
 func (h *privileges) hasOwnRights() bool { return h.roles != nil || h.grants.hasLevels() }
 
 func stringList(list value.Value) []string {
@@ -119,7 +122,7 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	if err := b.refuseMonitor(h); err != nil { // the rights of a monitoring key cannot be changed
 		return err
 	}
-	marker, err := b.holderMarker(h)
+	marker, err := b.holderMarker(h) // reveals this write if it merges into a later user of the same name
 	if err != nil {
 		return err
 	}
@@ -230,9 +233,9 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	return b.patchHolder(ctx, h, patch...)
 }
 
-// revokeKeyPrivileges removes each list of roles and each level of a key, which may exceed those of any user but root. Removing only
-// the objects around them is not final: a concurrent write to one member, such as the drop of a fabric, restores all the others.
-// It needs a commit of its own, because a commit replicates only its net change.
+// revokeKeyPrivileges removes a key's role lists and levels one by one, because they may exceed its user's rights unless that is root.
+// Removing only the enclosing JSON objects is not enough: a concurrent write to one of their fields, as by the drop of a fabric, would
+// restore all the others. It needs a commit of its own, because a commit replicates only its net change.
 func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 	k, err := b.findKey(h.Tenant, h.Name)
 	if err != nil || k == nil || k.User == RootUser {
@@ -250,8 +253,9 @@ func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 		grants = append(grants, field(name, levelsPatch(revoked)))
 	}
 	// A concurrent grant restores this level too. Without it, that grant would give the key rw on all other fabrics.
-	closed := value.Object(field(Default, levelsPatch(map[string]Level{"": NoAccess})))
-	return b.patchHolder(ctx, h, field(rolesMember, value.Object(roles...)), field(grantsMember, value.MergePatch(value.Object(grants...), closed, true, true)))
+	noAccess := value.Object(field(Default, levelsPatch(map[string]Level{"": NoAccess})))
+	return b.patchHolder(ctx, h, field(rolesMember, value.Object(roles...)),
+		field(grantsMember, value.MergePatch(value.Object(grants...), noAccess, true, true)))
 }
 
 // Attributes returns the attributes of a holder as an object.

@@ -17,24 +17,24 @@ import (
 )
 
 // Roles and grants are stored under the name of their fabric. A location that has not yet learned of a drop can still write them,
-// and the name may belong to a new fabric when that write arrives. Each such write therefore adds a marker to its document, which
-// names the creations of the fabric that it is meant for, and removes the markers that it has seen. A marker has a random name, so
-// no concurrent write can overwrite it.
+// and the name may belong to a new fabric when that write arrives. Creation ids tell the two apart: a fabric has one for each location
+// that created it. Every write of roles or grants therefore adds a marker, a JSON field with the creation ids of the intended fabric,
+// and removes the markers that it has seen. A marker has a random name, so no concurrent write can overwrite it.
 //
 // The late values cannot be separated from the merged document. If a marker reveals them, the document is stale for that fabric: a
-// stale holder has no access to it, and a stale role gives its holders none, until an administrator writes them again.
+// stale holder (a user or API key) has no access to it, and a stale role gives its holders none, until an administrator writes them again.
 
-// markerPrefix begins the member names of these markers, "assigned:RANDOM".
+// markerPrefix begins the field names of these markers, "assigned:RANDOM".
 const markerPrefix = "assigned:"
 
 // fabricMarker is one marker in the document of a holder or role.
 type fabricMarker struct {
-	member    string   // its name in the document
+	fieldName string
 	creations []string // empty if the write was made after the drop
 	// origin and droppedAt are set only in a tombstone: the marker that a drop leaves where it has removed roles or grants. Those
 	// removals can arrive late as well, and lift a restriction in the new fabric.
-	origin    clock.Origin
-	droppedAt int64 // Unix milliseconds
+	origin    clock.Origin // the location that wrote the tombstone
+	droppedAt int64        // Unix milliseconds
 }
 
 func (m fabricMarker) isAssignment() bool { return m.origin == 0 }
@@ -58,7 +58,7 @@ func fabricMarkersOf(doc value.Value) map[string][]fabricMarker {
 }
 
 // HasAssignmentMarkers reports whether the system fabric relies on markers, which a version below feature.AssignmentMarkers would
-// ignore. It does not while a member may run such a version: that member must be able to return from its backup.
+// ignore. It returns false while a location may run such a version, because that location must be able to rejoin from its backup.
 func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
 	if system.FeatureLevel() < feature.AssignmentMarkers {
 		return false, nil
@@ -73,10 +73,10 @@ func HasAssignmentMarkers(system *fabric.Fabric) (found bool, err error) {
 	return false, nil
 }
 
-// markerRemovals returns the members of a patch that removes markers.
+// markerRemovals returns the patch that removes markers.
 func markerRemovals(markers []fabricMarker) (patch []value.Member) {
 	for _, m := range markers {
-		patch = append(patch, field(m.member, value.Null()))
+		patch = append(patch, field(m.fieldName, value.Null()))
 	}
 	return patch
 }
@@ -122,7 +122,8 @@ func (d fabricDirectory) isStale(tenant, name string, markers map[string][]fabri
 	return f.isStale(markers), err
 }
 
-// marker returns a new marker. It returns none while an older location would leave it behind when it recreates the fabric.
+// marker returns a new marker. It returns none while a location runs a version without markers, because that version would not
+// remove the marker when it recreates the fabric.
 func (d fabricDirectory) marker(name string, members ...value.Member) []value.Member {
 	if feature.Lacks(d.system.FeatureLevel(), feature.AssignmentMarkers) {
 		return nil
@@ -130,13 +131,13 @@ func (d fabricDirectory) marker(name string, members ...value.Member) []value.Me
 	return []value.Member{field(markerPrefix+d.random.text(creationIDBytes), value.Object(members...).With("fabric", value.String(name)))}
 }
 
-// tombstonePatch returns the members that replace a holder's markers for a fabric by a tombstone. They also remove the tombstones of
+// tombstonePatch returns the patch that replaces a holder's markers for a fabric with a tombstone. It also removes the tombstones of
 // other fabrics that every location has received, because no assignment can be concurrent with those any more.
 func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []value.Member) {
-	self, members := d.system.Membership()
-	alone, stable := len(members.Counted()) == 1, d.system.Core().Stable()
+	self, locations := d.system.Membership()
+	alone, receivedByAll := len(locations.Counted()) == 1, d.system.Core().Stable()
 	mayBeNeeded := func(m fabricMarker) bool {
-		return m.isAssignment() || !alone && stable.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
+		return m.isAssignment() || !alone && receivedByAll.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
 	}
 	for _, other := range slices.Sorted(maps.Keys(held.markers)) {
 		if other == name || !slices.ContainsFunc(held.markers[other], mayBeNeeded) {
@@ -166,7 +167,8 @@ func (f currentFabric) newMarker() []value.Member {
 	return f.directory.marker(f.name, field(creationsMember, stringArray(f.creations)))
 }
 
-// isStale ignores tombstones that stand alone: without an assignment, there was no restriction for a late removal to lift.
+// isStale reports whether a marker for this name has none of the current fabric's creation ids. Tombstones alone do not count:
+// without an assignment, there was no restriction for a late removal to lift.
 func (f currentFabric) isStale(markers map[string][]fabricMarker) bool {
 	isCurrent := func(id string) bool { return slices.Contains(f.creations, id) }
 	isForeign := func(m fabricMarker) bool { return !slices.ContainsFunc(m.creations, isCurrent) }
@@ -200,7 +202,7 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 	}
 	if len(changes) > 0 {
 		grants := value.Object(field(f.name, levelsPatch(changes)))
-		if held.grants.revokesLastGrant(f.name, changes) {
+		if held.grants.revokesLastGrant(f.name, changes) { // also remove the placeholder grant with which a drop kept the holder restricted
 			all, _ := grants.Get(Default)
 			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{inertResource: ""}), all))
 		}

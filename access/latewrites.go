@@ -10,7 +10,8 @@ import (
 
 // A location that has not yet learned of a removal can still change the removed user, or add a user to the removed tenant. If the
 // name has been reused when that write arrives, the merge applies it to the successor. The write cannot be separated from the
-// merged document, so these members only reveal it. Such a user is suspended: it counts as inactive until an administrator resets it.
+// merged document, so it can only be detected: a user gets a random id each time it is created, and the JSON members below record
+// which id a write was meant for. On a mismatch the user is suspended: it counts as inactive until an administrator resets it.
 const (
 	// changedPrefix begins the names of markers, "changed:CREATION:ORIGIN". CREATION is the id (see creationsMember) of the user
 	// that a change was meant for. ORIGIN identifies the writing location, so that no other location's marker can win over it.
@@ -18,7 +19,8 @@ const (
 	changedPrefix = "changed:"
 	// acceptedMember lists the values of the markers that the last reset has seen. A change that arrives later has another value.
 	acceptedMember = "accepted"
-	// tenantCreationsMember maps each creation id of the user to one of its tenant's root, which tells tenants of one name apart.
+	// tenantCreationsMember maps each creation id of the user to a creation id of its tenant's user root. That id tells
+	// tenants of the same name apart.
 	tenantCreationsMember = "tenantCreations"
 )
 
@@ -133,7 +135,7 @@ func (b *rolebook) changeMembers(tenant, name string, c UserChange) ([]value.Mem
 	return []value.Member{b.changeMarker(u)}, nil
 }
 
-// resetMembers returns the members that end a suspension. They also end the API keys of an earlier tenant's user, and the links to
+// resetMembers returns the members that end a suspension. They also invalidate the API keys of an earlier tenant's user, and the links to
 // accounts of identity providers, which an administrator cannot inspect.
 func (b *rolebook) resetMembers(tenant, name string) ([]value.Member, error) {
 	doc, _, err := b.read(usersCollection, tenant+":"+name)

@@ -87,7 +87,8 @@ func (b *rolebook) isFabricAdmin(tenant, fabric string, entitled entitlements) (
 	return err == nil && r.Fabric().Has(policy.Admin), err
 }
 
-// entitlementsOf resolves the roles, levels and attributes of an identity in a fabric.
+// entitlementsOf resolves the roles, levels and attributes of an identity in a fabric. They are empty if the user or key that supplies
+// them is stale: it has received a write of roles or grants that was meant for a dropped fabric of the same name.
 func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, error) {
 	if id.User == EndUser {
 		return endUserEntitlements(id, fabric)
@@ -108,7 +109,8 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
-		// A key's own roles or grants replace those of its user. The inert grant can arrive late, so it may only restrict.
+		// A key's own roles or grants replace those of its user. The placeholder grant that the drop of a fabric leaves on a key does
+		// not: it can arrive late and must never add rights, so it applies only if the user is unrestricted.
 		inheritsFromUser = !k.held.hasOwnRights()
 		if !inheritsFromUser || !u.held.limited() {
 			effective = &k.held

@@ -78,7 +78,8 @@ func (b *rolebook) SetRole(ctx context.Context, tenant, fabricName string, r Rol
 	if err != nil {
 		return err
 	}
-	for _, m := range target.newMarker() { // the write replaces the earlier markers
+	// The marker ties the role to the fabric that has the name now; in a later one the role is stale. The upsert removes earlier markers.
+	for _, m := range target.newMarker() {
 		doc = doc.With(m.Name, m.Value)
 	}
 	w := fabric.NewWrite(fabric.Upsert, rolesCollection, roleKey(tenant, fabricName, r.Name), doc)

@@ -20,7 +20,7 @@ type Tenant struct {
 	Active             bool   // credentials of an inactive tenant are refused
 	Contact, Metadata  value.Value
 	CreatedAt          int64 // Unix milliseconds; zero for the planet's own tenant
-	RootSuspended      bool  // its user root is suspended; only replies to the operator set it, from Access.RootSuspended
+	RootSuspended      bool  // root is locked out by a write meant for an earlier user of its name; set only in replies to the operator
 }
 
 // TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.
@@ -184,9 +184,9 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 // resources. It runs after all checks and just before the commit, for one
 // tenant at a time.
 //
-// Two tenants of one name would merge and share their data, so the commit also writes a strong document of that name. Only one
-// location at a time, its home, may write that document. The first home is the anchor, which coordinates membership. A location
-// that becomes the home has received any tenant that an earlier home created.
+// Two tenants of one name would merge and share their data, so the commit also writes a reservation: a document of that name which
+// only one location at a time owns and may write. The first owner is the location that coordinates membership. A location that takes
+// over the document has received any tenant that an earlier owner created.
 func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provision func() error) error {
 	a := y.access
 	if password == "" {
