@@ -56,7 +56,7 @@ func (c *Call) parseCopies(text string) error {
 	if err != nil || n < 1 {
 		return Fail(BadParameter, "Selvedge-Durability: %s; want local, or the number of locations that have a write on disk before it is acknowledged, as in 2", quote(text))
 	}
-	if _, members := c.Fabric.Membership(); n > len(members.Counted()) { // the members, including those being evicted
+	if _, members := c.Fabric.Membership(); n > len(members.Counted()) { // the fabric's locations, including those being evicted
 		return Fail(BadParameter, "Selvedge-Durability: %d; fabric %s lives at %d locations", n, quote(c.FabricName), len(members.Counted()))
 	}
 	c.copies = n

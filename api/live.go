@@ -65,7 +65,7 @@ func (l *liveCaller) CanReadAll(collection string) bool {
 }
 
 // Run executes the query once. The long-lived call holds no CPU slot, so each run uses a copy that waits for one. The copy's rights are frozen,
-// because clients with the same livequery.Scope share the result. The callback authorises each collection that the query uses.
+// because clients with the same livequery.Scope share the result. s.asked builds the engine's request; its callback authorises each collection.
 func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), onRow func(text []byte) error) (int64, error) {
 	s, call, request := l.service, *l.call, l.request
 	defer l.call.work.BeginPart(ctx, &call.work)()
@@ -75,7 +75,7 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 			return Fail(BadParameter, "a live query only reads, this one writes to %s", quote(collection))
 		}
 		onRead(collection)
-		return cmp.Or(call.reach(collection, false), l.checkScope(collection)) // reach checks the caller's access
+		return cmp.Or(call.reach(collection, false), l.checkSameLog(collection)) // reach checks the caller's access
 	}))
 	if err != nil {
 		return 0, err
@@ -96,8 +96,8 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 	}
 }
 
-// checkScope refuses a collection whose changes are in another log: the parent fabric and each of its regions have their own.
-func (l *liveCaller) checkScope(collection string) error {
+// checkSameLog refuses a collection whose changes are in another log: the parent fabric and each of its regions have their own.
+func (l *liveCaller) checkSameLog(collection string) error {
 	global, err := scope.IsInParent(l.call.Fabric, collection)
 	if global {
 		return Fail(WrongScope, "%s is global, and a live query follows one scope: open another one without a region", quote(collection))
@@ -123,6 +123,6 @@ func (l *liveCaller) CircuitEnv(collections []string) (circuitrunner.Env, bool) 
 		}}
 	return env, !slices.ContainsFunc(collections, func(name string) bool {
 		coll, exists := l.call.Fabric.Collection(name)
-		return l.call.reach(name, false) != nil || l.checkScope(name) != nil || exists && defaultLevel(coll, false).bounded
+		return l.call.reach(name, false) != nil || l.checkSameLog(name) != nil || exists && defaultLevel(coll, false).bounded
 	})
 }

@@ -69,7 +69,7 @@ func (d Declarations) describe(ctx context.Context, c *Call, v *fabric.View, inf
 			p := state.Promises[s.Name]
 			s.Active, s.Since = p.Active, p.Since
 			if c.Rights != nil && !c.Rights.Collection(info.Name).SeesAll() {
-				p.BrokenIn = nil
+				p.BrokenIn = nil // it names the regions whose documents violate the constraint
 				state.Promises[s.Name] = p
 			}
 		}

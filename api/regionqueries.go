@@ -38,7 +38,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, err
 	listed, err := s.Scopes.list(c.Tenant, c.FabricName)
 	regions := slices.Clone(listed)
 	for i := range regions {
-		// This location counts as a member only if the reply passes through no location outside the region.
+		// Member says that this location stores the region. Clear it if the reply passes through a location outside the region.
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
 	return &scatter.Coordinator{
@@ -49,13 +49,13 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, err
 	}, err
 }
 
-// involvesRegions reports whether the call runs in a region, names one, or uses a fabric with placed collections.
+// involvesRegions reports whether the call runs in a region, names one, or uses a fabric with geo-partitioned collections.
 func (q regionQueries) involvesRegions() bool {
 	c := q.call
 	return c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.Fabric.Schema().HasPlaced()
 }
 
-// start is Service.start for a query that may use placed collections, whose rows are stored in regions.
+// start is Service.start for a query that may use geo-partitioned collections, whose rows are stored in regions.
 func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query.Request) (*query.Execution, error) {
 	if !q.involvesRegions() {
 		return q.service.start(ctx, q.call, request)
@@ -160,21 +160,21 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	m := &scatter.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
-	if err := m.Admit(); err != nil { // enforces the region's policy on what may leave it
+	subquery := &scatter.Member{Request: request, Region: info.Region, Outsider: q.call.outsider}
+	if err := subquery.Admit(); err != nil { // enforces the region's policy if the reply will leave the region (Outsider)
 		return nil, err
 	}
-	b, err := q.nextPage(ctx, m, bind)
+	b, err := q.nextPage(ctx, subquery, bind)
 	page := &scatter.Page{Rows: b.Rows, Location: s.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
 		_ = s.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {
 		page.Cursor = b.ID
 	}
-	if err != nil && m.Worker != "" && !readsWorker(q.call, m.Worker) {
-		err = untoldQuery(m.Worker, AsError(err)) // hides the text of the saved query from a caller who may only run it
+	if err != nil && subquery.Worker != "" && !readsWorker(q.call, subquery.Worker) {
+		err = untoldQuery(subquery.Worker, AsError(err)) // hides the text of the saved query from a caller who may only run it
 	}
-	return m.Reply(page, err)
+	return subquery.Reply(page, err)
 }
 
 // nextPage runs or continues a subquery, and charges the tenant and the end user for the time. Only the location that received the end user's request counts it.

@@ -29,8 +29,8 @@ type Request struct {
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
 
-	Target Target // used to choose a region
-	// Placement is set by the request path if the verb must split the request over the regions of Target.Collection.
+	Target Target // used to choose a region: a geo-partition of the fabric that only some locations store
+	// Placement is set by the request path if the handler must split the request over the regions of Target.Collection.
 	Placement *region.Placement
 
 	// NotFoundIsRefusal is for protocols that answer "not authorised" when a fabric or collection is missing or hidden from the
@@ -47,7 +47,7 @@ type Request struct {
 	service       *Service
 	ctx           context.Context // the context passed to Do; it has no deadline if there is a Codec
 	started       time.Duration
-	scope         scopeChoice
+	scope         scopeChoice      // whether the request runs in the fabric itself or in one of its regions
 	permit        ratelimit.Permit // held against the rate limits of the end user or public function
 	hasFeedTicket bool             // the credential is a feed ticket: a short-lived token that only opens change feeds
 	ticketPurpose string           // the feeds that the ticket covers
@@ -61,13 +61,13 @@ type Request struct {
 type Verb func(ctx context.Context, r *Request) error
 
 // Codec lets Do read a request and write its reply in stages, so that no body is read for a caller who is refused. With a Codec the
-// verb writes the reply itself, after it has called Request.Confirm.
+// handler writes the reply itself, after it has called Request.Confirm.
 type Codec interface {
 	// ReadHeader fills in the Request and its Envelope, and starts the deadline. It is not called for public operations.
 	ReadHeader() error
 	// ReadBody is called after authorisation in a fabric and before admission, so that a slow upload holds no share of the processor.
 	ReadBody() error
-	// Context returns the context with the current deadline. Reading the body and the verb may renew it.
+	// Context returns the context with the current deadline. Reading the body and the handler may renew it.
 	Context() context.Context
 	// Object returns the body, or null if it is not a JSON object, and renews the deadline.
 	Object() (value.Value, error)
@@ -84,7 +84,7 @@ type Codec interface {
 }
 
 // Do is the request path of every gateway. It authenticates the caller, finds the fabric, authorises the operation, admits it under
-// the tenant's limits, runs the verb, waits for the durability that the caller asked for, and writes the audit log. If the fabric
+// the tenant's limits, runs the handler, waits for the durability that the caller asked for, and writes the audit log. If the fabric
 // is still being copied to this location, or the request is for a region that only others hold, it forwards the request instead.
 func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
@@ -130,7 +130,7 @@ func (r *Request) runOrForward(verb Verb) error {
 	return err
 }
 
-// Open is the part of Do before the verb, for a request that lasts as long as a connection. The caller must call Request.Close
+// Open is the part of Do before the handler, for a request that lasts as long as a connection. The caller must call Request.Close
 // even if Open fails.
 func (s *Service) Open(ctx context.Context, r *Request) error {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
@@ -168,7 +168,7 @@ func (r *Request) DoNested(op *operation.Spec, resource string, verb func() erro
 }
 
 // DoWrite runs a write that arrives over an open request, such as a message on a WebSocket, as a request of its own. The credential,
-// the rights and the limits are therefore the current ones. The verb must authorise what it writes. DoWrite may be called from any
+// the rights and the limits are therefore the current ones. The handler must authorise what it writes. DoWrite may be called from any
 // goroutine; the id and the resource are for the audit log.
 func (r *Request) DoWrite(ctx context.Context, id, resource string, verb Verb) error {
 	return r.doWrite(ctx, id, resource, false, verb)
@@ -222,7 +222,7 @@ func (r *Request) run(verb Verb) error {
 	return r.Confirm(r.ctx, !r.Operation.ReadOnly())
 }
 
-// preflight runs the checks before the verb. Their order decides which error a client gets, so it is part of the public interface.
+// preflight runs the checks before the handler. Their order decides which error a client gets, so it is part of the public interface.
 func (r *Request) preflight() error {
 	op := r.Operation
 	if op.Right == operation.Public {
@@ -236,7 +236,7 @@ func (r *Request) preflight() error {
 			return err
 		}
 	}
-	if op.Scope != operation.OfNothing {
+	if op.Scope != operation.OfNothing { // Scope is the kind of resource that the right applies to
 		if err := r.Recheck(); err != nil {
 			return err
 		}

@@ -192,7 +192,7 @@ func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) err
 	if err != nil {
 		return err
 	}
-	if others.Floor() > parent.Fabric.Watermark() { // the floor is a time that stands in for the fabrics that did not fit into the token
+	if others.Floor() > parent.Fabric.Watermark() { // the token omits fabrics for lack of room, so all writes up to its floor time are needed
 		if err := s.awaitParentFloor(ctx, parent, others); err != nil {
 			return err
 		}

@@ -86,7 +86,7 @@ func (l SubjectLimits) admit(ctx context.Context, c *Call, use ratelimit.Use) (r
 	return permit, callerLimitError("subject", key.Name, err)
 }
 
-// checkOverdrawn refuses a writing query while the caller has too many concurrent uses, such as open cursors. After the write its cursor could not be refused.
+// checkOverdrawn refuses a writing query if the caller has too many open cursors or other concurrent uses. After the write it is too late to refuse.
 func (l SubjectLimits) checkOverdrawn(c *Call) error {
 	if account, limited := c.work.Budget.(*ratelimit.Account); limited && !c.InFunction {
 		return callerLimitError("subject", c.Identity.Name(), account.CheckStreams())

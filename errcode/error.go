@@ -34,7 +34,7 @@ type Error struct {
 	InDoubt bool
 	// Function has the code and the data of a FunctionError.
 	Function value.Value
-	// Region is the region that can answer, and URLs are the addresses of its members.
+	// Region is the region that can answer, and URLs are the addresses of the locations that store it.
 	Region string
 	URLs   []string
 	// MovedTo is the new name of a data subject (a person with their rows) that has moved to another region.
