@@ -82,11 +82,11 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 // unlistedGate names the reason for refusing writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
-// refuseUntilListed refuses writes until the directory here is as new as the anchor's and lists this location. The parameter
-// is the version vector of the anchor's directory.
+// refuseUntilListed handles a join that the anchor granted although its directory, at the given version vector, did not list this
+// location. The fabric refuses writes until the directory here has reached that version and lists this location.
 //
-// A location that rejoins replays the unreplicated transactions of its earlier membership. If it did so just before it leaves again,
-// the conflict records of the transactions that fail would be deleted with the fabric.
+// This delays the replay of unreplicated transactions from an earlier membership. A transaction that fails in the replay is kept
+// only as a local conflict record, which would be deleted with the fabric if this location had to leave again.
 func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
@@ -302,7 +302,7 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 	if err != nil {
 		return err
 	}
-	var stamp cluster.Stamp
+	var stamp cluster.Stamp // the end of that location's log in the system fabric
 	if err := json.Unmarshal(data, &stamp); err != nil {
 		return fmt.Errorf("answer of %s: %w", location, err)
 	}

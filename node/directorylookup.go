@@ -47,7 +47,8 @@ func (r listingReader) byName(name fabricName) (listing.Listing, error) {
 	return latest[name], err
 }
 
-// fabricCreations implements access.Config.FabricCreations. It runs in checks of rights, so unlike resolve it never waits for the sequencer.
+// fabricCreations implements access.Config.FabricCreations. Its result distinguishes a fabric from a dropped one of the same name.
+// It runs during authorization, so unlike resolve it never waits for the commit pipeline.
 func (r listingReader) fabricCreations(tenant, name string) (creations []string, listed bool, err error) {
 	v := r.system.View()
 	defer func() { _ = v.Close() }()

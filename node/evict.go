@@ -73,9 +73,10 @@ func everJoined(members member.Table, location string) bool {
 	return slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == location })
 }
 
-// evictor removes locations from one fabric or from the whole installation. It surveys the members, plans one step per fabric,
-// and sends each step to its executor: the location that is, or takes over as, the fabric's membership coordinator (anchor). A
-// listing is a fabric's entry in the catalogue, with its desired locations.
+// evictor removes locations from one fabric or from the whole installation. It asks the locations for their view of the membership
+// (the survey), and plans one step per fabric. Only a fabric's membership coordinator, its anchor, can evict. So each step is sent
+// as an order to the anchor, or to a location that takes over that role: the step's executor. A listing is a fabric's entry in the
+// catalogue, with its desired locations.
 type evictor struct {
 	node     *Node
 	request  api.Eviction

@@ -146,13 +146,13 @@ func (s fabricScrape) collectFunctions(ctx context.Context) error {
 	if !s.call.Rights.AllowsOperation("listDeployments") || !s.call.Rights.AllowsOperation("getDeployment") {
 		return nil
 	}
-	verbs := functions.Of(s.service)
-	all, err := verbs.List(ctx, s.call)
+	deployments := functions.Of(s.service)
+	all, err := deployments.List(ctx, s.call)
 	if err != nil {
 		return err
 	}
 	for i := range all {
-		stats, err := verbs.Stats(ctx, s.call, &all[i], false)
+		stats, err := deployments.Stats(ctx, s.call, &all[i], false)
 		if err != nil {
 			return err
 		}

@@ -225,11 +225,13 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	// an earlier membership wait to be committed again.
 	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
 		return "it is being copied to this location"
-	// The membership needs work, for one of these reasons, in order. The directory does not list this location. A concurrent creation of
-	// the fabric elsewhere is not ruled out yet. This copy belongs to a dropped creation. This location was evicted or rejected, is
-	// leaving, or has handed over its data. It coordinates the membership (is the anchor), but the directory does not say so yet.
-	case !l.Locations[localName], h.registered.Load().Founding, !h.found(l, nil), h.evicted(), h.rejection.Load() != nil,
-		h.departure.inProgress.Load(), h.departure.sent.Load(), status.Self == status.Members.Anchor() && l.Anchor != localName:
+	// The membership is about to change, or the directory does not agree with it yet.
+	case !l.Locations[localName],
+		h.registered.Load().Founding, // another location may have created the fabric concurrently
+		!h.found(l, nil),             // this copy is left over from a dropped fabric with the same id
+		h.evicted(), h.rejection.Load() != nil,
+		h.departure.inProgress.Load(), h.departure.sent.Load(), // this location is leaving, or has handed over its data
+		status.Self == status.Members.Anchor() && l.Anchor != localName: // it coordinates the membership, but is not listed as doing so
 		return locationsChanging
 	}
 	// A region is a child fabric, and the machine that runs it must be able to read its parent.

@@ -40,7 +40,7 @@ const (
 
 type attachRequest struct {
 	Name  string
-	Level uint32 // the follower's feature level; see package feature
+	Level uint32 // the follower's feature level (cluster version); see package feature
 	Cores int
 }
 
@@ -61,7 +61,7 @@ type routeChange struct {
 type adoptRequest struct {
 	Registration registration
 	Token        replicated.Token // the fencing token for the follower's writes
-	Generation   uint32           // see streamMemory.reserveGeneration
+	Generation   uint32           // starts the counter of the fabric's replication runs; see streamMemory.reserveGeneration
 	WallMs       int64            // the owner's clock; the follower refuses if its own differs too much
 	Carryover    *api.Carryover   // the in-memory state that moves with the fabric
 }

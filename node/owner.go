@@ -110,7 +110,8 @@ func startTriggers(h *hosted) (stop func()) {
 	return h.startRunner(functions.Of(h.node.web.service).Run)
 }
 
-// startPipelines starts the stream processing jobs. In a region (a geo-partition) it also starts the outbox, which functions use too.
+// startPipelines starts the stream processing jobs. In a region (a geo-partition) it also starts the outbox, through which jobs
+// and functions write to the parent fabric.
 func startPipelines(h *hosted) (stop func()) {
 	service := h.node.web.service
 	return h.startRunner(func(ctx context.Context, e compute.Env) {

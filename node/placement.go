@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// everywhereLevel is the first feature level that reads listing.Listing.Everywhere.
+	// everywhereLevel is the first feature level (cluster version) that reads listing.Listing.Everywhere.
 	everywhereLevel = feature.Cells
 	// fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
 	fabricJoinTimeout = 10 * time.Second
@@ -102,9 +102,9 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 	return nil
 }
 
-// completeEvictions evicts from a tenant's _system fabric the members that the planet has evicted. That fabric has no list of locations,
-// so a running location can rejoin it while being evicted. The caller is the fabric's anchor, the member that decides on membership.
-// The result is true if there was nobody to evict.
+// completeEvictions repeats the planet's evictions in h, if h is the _system fabric of a tenant. Such a fabric is separate from
+// p.system, and has no list of locations, so a running location can rejoin it while being evicted. The caller is the fabric's
+// anchor, the member that decides on membership. The result is true if there was nobody to evict.
 func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
 	if h.reg.Name != systemID {
 		return true

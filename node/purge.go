@@ -25,10 +25,10 @@ const (
 	viewsTimeout         = 10 * time.Second // limits one wait for materialized queries
 )
 
-// regionPurger finishes the erasure of a data subject, a person with all their rows, at this location. It works on one region:
-// a child fabric that only some locations store. Replicated commits have already deleted the subject's documents (package
-// cluster/subject), but the bytes remain in logs, tombstones and store files until each location purges them. A subject that
-// has moved to another region is purged in the same way; both kinds are called closed.
+// regionPurger finishes the erasure of a data subject, a person with all their rows, at this location. It works on one region: a
+// child fabric that only some locations store. Replicated commits have already deleted the subject's documents (package
+// cluster/subject), but the bytes remain in logs, tombstones and store files until each location purges them. A subject that has
+// moved to another region is purged in the same way.
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
@@ -38,8 +38,8 @@ type regionPurger struct {
 	files    filePurger
 }
 
-// purge removes closed data subjects from all files of the location, and returns those that it has finished. It runs on the
-// machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
+// purge removes erased or moved data subjects from all files of the location, and returns those that it has finished. It runs on
+// the machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
 // subjects, and contains no user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
 	// Unsent transactions that were saved before a rejoin may hold the subjects' data, so they must be recommitted first.
@@ -65,8 +65,8 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	return pass.Done, pass.WaitsFor, nil
 }
 
-// removeDerived removes the subjects' auxiliary data, and waits for materialized queries to catch up. Both must precede the
-// first fabric.Purge of a subject, so it handles only the subjects that no purge has marked yet.
+// removeDerived removes the subjects' auxiliary data, and waits for materialized queries to catch up. Both must precede the first
+// fabric.Purge of a subject, so it handles only the subjects for which none has run yet.
 func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
@@ -89,7 +89,8 @@ func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (wait
 // removeAuxiliaryData removes what a subject has besides its documents, such as timers, messages and time-series points.
 func removeAuxiliaryData(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for {
-		// First remove the documents in collections without a placement rule, such as timers. IgnoreSubjects permits writes to closed subjects.
+		// First remove the documents of collections that are not geo-partitioned, such as timers. Without IgnoreSubjects, the fabric would
+		// refuse writes for an erased or moved subject.
 		writes, err := inView(f, func(v *fabric.View) ([]fabric.Write, error) { return e.UnplacedRemovals(v, maxRemovalsPerCommit) })
 		if err == nil && len(writes) > 0 {
 			_, err = f.Commit(ctx, fabric.Transaction{Writes: writes, IgnoreSubjects: true})

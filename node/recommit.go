@@ -22,9 +22,9 @@ import (
 //
 //	'n' 's' ID 0 ORIGIN (4 bytes) TIME (8 bytes)    INCARNATION (8 bytes) RECORD
 //
-// where INCARNATION is the time at which ORIGIN, the number of that incarnation, joined, and RECORD comes from
-// fabric.EachUnsent. The key is deleted when the transaction is committed or listed as a
-// conflict.
+// ID is the fabric's, ORIGIN is the replica id of the incarnation, and TIME is the commit timestamp; the last two form the
+// transaction's clock.Stamp. INCARNATION is the time of the join, and RECORD comes from fabric.EachUnsent. The key is deleted when
+// the transaction is committed or listed as a conflict.
 
 const (
 	recommitRetryInterval = time.Second

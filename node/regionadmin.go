@@ -21,13 +21,15 @@ import (
 
 // This file creates, changes and drops regions. A region is a child fabric for rows that only some locations of its parent may
 // store. Its listing names those locations, and is part of the directory of all fabrics, which the system fabric replicates to
-// every location. A creation goes first to the parent's anchor, which refuses concurrent creations of the same name, and then
-// to one of the region's locations, which creates the first copy.
+// every location.
+//
+// A creation goes first to the location that coordinates the parent's membership (its anchor), which refuses concurrent creations
+// of the same name. It then goes to one of the region's locations, which creates the first copy.
 
 // These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
 const (
 	methodCreateRegion = "admin.create" // at the location that received the client's request
-	methodClaimRegion  = "admin.claim"  // at the parent's anchor, the location that decides on its membership
+	methodClaimRegion  = "admin.claim"  // at the parent's anchor
 	methodFoundRegion  = "admin.found"  // at the first member
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
@@ -133,7 +135,8 @@ func (c regionChange) checkedParent() (listing.Listing, error) {
 	return parent, nil
 }
 
-// create checks the request, and passes it to the parent's anchor, or for a shard straight to the first member.
+// create checks the request, and passes it to the parent's anchor. A request without locations creates a shard: a region at all
+// locations of the parent. It skips the anchor, and does not wait for the other locations to join.
 func (c regionChange) create(ctx context.Context) error {
 	parent, err := c.checkedParent()
 	if err != nil {
@@ -146,7 +149,7 @@ func (c regionChange) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Locations) == 0 { // a shard: a region at all locations of the parent, which join it while the next shards are created
+	if len(c.Locations) == 0 { // the others join this shard while the next ones are created
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
 		return c.callNearest(ctx, methodFoundRegion, c.Locations...)
 	}

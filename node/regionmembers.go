@@ -29,8 +29,7 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
-	// The parent must be open, have its data, and stem from a creation that has not been dropped. While it moves between machines, its
-	// closed instance still counts.
+	// foundedBy rules out the copy of a dropped fabric. A parent that is closed because it moves between machines still counts.
 	h := d.node.fabricByID(r.parent.ID)
 	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
 }
@@ -80,7 +79,7 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	regions, err := d.regionsOf(parent.Tenant, parent.Name)
-	if err != nil { // also for the system fabric, whose departure would otherwise fail after it has moved the anchors
+	if err != nil { // checked for the system fabric too, so that leaving the installation does not fail halfway
 		return err
 	}
 	if parent.ID == systemID {

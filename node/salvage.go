@@ -118,8 +118,8 @@ type salvagedChange struct {
 	Number     int64           `json:"number,omitempty"`
 }
 
-// salvageWriter writes a salvage file: JSON lines with stamps. It creates no file if there is
-// nothing to save.
+// salvageWriter writes a salvage file: one line of JSON for each log entry or local document, with its commit timestamp. It
+// creates no file if there is nothing to save.
 type salvageWriter struct {
 	fs    disk.FS
 	name  string

@@ -25,7 +25,7 @@ type Config struct {
 	CheckSnapshot func(state kv.Reader) error
 	// OnSnapshot receives the time of each complete snapshot.
 	OnSnapshot func(timeMs int64)
-	// SaveGapStart stores when the shipper began to run without a complete snapshot (the gap), and 0 after a snapshot.
+	// SaveGapStart persists the time since which the shipper has been waiting for its first complete snapshot, and 0 once it has one.
 	// GapStartMs is what an earlier shipper has stored, so that the lag keeps growing across restarts.
 	SaveGapStart func(timeMs int64)
 	GapStartMs   int64
@@ -39,15 +39,15 @@ type Config struct {
 }
 
 // Shipper sends the snapshots and the log of a store to a repository. Its recorder wraps the store and copies each write batch
-// into the open segment of that log. A generation is an unbroken sequence of segments. After a gap a new generation begins,
-// which needs a new snapshot before it can be restored.
+// into the open segment of that log. A generation is an unbroken sequence of segments. If batches are lost from the log, a new
+// generation begins, which needs a new snapshot before it can be restored.
 type Shipper struct {
 	cfg          Config
 	recorder     *recorder
 	snapshotLock chan struct{} // a semaphore, held during a snapshot or pruning
 	snapshotDue  chan struct{}
 	queued       chan struct{}
-	coveredMs    atomic.Int64 // the newest time that can be restored; at first, the start of the gap
+	coveredMs    atomic.Int64 // the newest time that can be restored; at first, when the wait for a snapshot began
 	failing      atomic.Bool  // the last upload of a segment has failed
 	spare        []byte       // memory for the next segment
 	scratch      []byte       // memory for its compression
@@ -85,7 +85,8 @@ func (s *Shipper) DB() kv.DB {
 	return s.recorder
 }
 
-// Lag is the age of the newest state that can be restored. Before the first snapshot it is the age of the gap; see Config.SaveGapStart.
+// Lag is the age of the newest state that can be restored. Before the first snapshot it is the time spent waiting for one; see
+// Config.SaveGapStart.
 func (s *Shipper) Lag() time.Duration {
 	return time.Duration(max(s.cfg.Env.Clock.WallMs()-s.coveredMs.Load(), 0)) * time.Millisecond
 }
