@@ -8,11 +8,15 @@ import (
 )
 
 // Each member must learn how far the others have replicated, to decide which writes are stable: present at all members. In a
-// sparse fabric, one too large for a full mesh, members do not broadcast their version vectors for this. Instead each makes a
-// claim once a second: a compact progress report, which travels inside heartbeats down the tree that relays its log. Relays
-// forward claims unchanged and never merge them, because a merged report would have to prove that the receiver holds the logs
-// of all its authors. Claim is the form that is sent, and claim the form that the receiver keeps. An origin is the local state
-// about one member. Its field said holds that member's claims, and said.passing is the one to relay.
+// sparse fabric, one too large for a full mesh, members do not broadcast their version vectors for this. Instead each sends a
+// compact progress report, a claim, once a second. It says: "I have applied every log up to this time (the floor), except for
+// these few that lag behind."
+//
+// A claim travels inside heartbeats down the tree that relays its author's log. Relays forward claims unchanged and never merge
+// them, because a merged report would have to prove that the receiver holds the logs of all its authors.
+//
+// The type Claim is the wire form, and claim is what the receiver keeps. Both are stored in the field said of the author's origin,
+// the local state about that member and its log; said.passing is the Claim to relay.
 
 // Intervals of claims, in milliseconds.
 const (
@@ -46,8 +50,8 @@ type claims struct {
 	heard          bool        // a claim of another member has arrived
 }
 
-// completeThrough returns the time up to which a log is applied here or its author has guaranteed (vouched) that it has no further
-// entries. The lower bound is the time at which the author joined.
+// completeThrough returns the time up to which the local copy of a log lacks no entry. That is the latest of its author's closed
+// timestamp (vouched), the author's join and, in a sparse fabric, the last entry applied here.
 func completeThrough(m *Machine, o *origin) clock.Time {
 	t := max(o.said.vouched, o.joined)
 	if sparse(m) {
@@ -269,15 +273,15 @@ func (c *claim) minTime() clock.Time {
 // lowerToFloors lowers v, a candidate for the stable vector, to what every member claims to have. It rounds each time down to
 // an entry of its log, and omits the logs of members that some author may not know yet.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
-	// A claim says that its author has every log up to one time, the floor, except for the logs that it lists as lagging.
-	// Lower those logs to their listed times now. The lowest floor of all members limits every log in the next step.
-	floor, least := clock.MaxTime, clock.MaxTime
+	// Use each member's newest claim that counts towards stability: its author's own log is applied here up to the end that it names.
+	// Lower the lagging logs to their listed times now. The lowest floor of all members limits every log in the next step.
+	floor, knownToAll := clock.MaxTime, clock.MaxTime // every author knows the members that had joined by knownToAll
 	for _, o := range m.origins {
 		c := &o.said.counted
 		if !counted(o) || o.id == m.cfg.Self || c.floor == 0 {
 			continue
 		}
-		floor, least = min(floor, c.floor), min(least, c.minTime())
+		floor, knownToAll = min(floor, c.floor), min(knownToAll, c.minTime())
 		for _, lag := range c.lags {
 			i, ok := slices.BinarySearchFunc(v, lag.Origin, func(r clock.Row, id clock.Origin) int { return cmp.Compare(r.Origin, id) })
 			if ok {
@@ -296,7 +300,7 @@ func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
 			i++
 		}
 		o := m.origins[i]
-		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= least {
+		if t := o.steps.upTo(min(row.Time, floor)); t != 0 && o.joined <= knownToAll {
 			v[n] = clock.Row{Origin: row.Origin, Time: t}
 			n++
 		}

@@ -6,10 +6,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Intervals, in milliseconds, of two kinds of membership change in a fabric without a full mesh. A mark is a log entry by which
-// a member confirms that it accepts no more entries from the evicted members. The anchor, which coordinates membership, needs
-// these confirmations to choose the last entry of each evicted log. The anchor also makes a silent member a leaf of the relay
-// trees, so that logs are routed around it.
+// This file makes two kinds of membership change in a fabric that relays logs along trees instead of a full mesh (a sparse one).
+//
+// A mark is a log entry by which a member confirms that it accepts no more entries from the evicted members. The anchor, which
+// coordinates membership, needs these confirmations to choose the last entry of each evicted log.
+//
+// The anchor also makes a silent member a leaf of the relay trees, so that logs are routed around it.
+
+// Intervals in milliseconds.
 const (
 	markInterval = 1000  // between marks of one member
 	markTimeout  = 5000  // before an eviction report, sent as a message, replaces a missing mark

@@ -31,8 +31,8 @@ const Everywhere = -1
 
 // Lack is a member that a Want waits for.
 type Lack struct {
-	Origin clock.Origin
-	AgeMs  int64 // age of the local copy of its log, or -1 if unknown; only for Want.Fresh
+	Origin clock.Origin // the member's replica id, which also names its log; 0 if no member can be named
+	AgeMs  int64        // age of the local copy of its log, or -1 if unknown; only for Want.Fresh
 }
 
 // Met reports that a want holds.
@@ -141,8 +141,9 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 	if stopAtFirst && w.Copies == Everywhere {
 		return append(out, Lack{AgeMs: -1}) // naming the members would compare a vector with each of them
 	}
-	// Count the other current members that have the entries. For a number of copies, a member's newest report is enough, or the version
-	// vector in its last heartbeat. Everywhere accepts only a report that counts towards stability, as its author's log is applied here.
+	// Count the other current members that have the entries. For a number of copies, a member's newest report is enough, or the
+	// version vector in its last heartbeat. Everywhere is stricter: a report counts only once everything that its author had written
+	// by then is applied here.
 	stale := len(out)
 	copies := 1
 	for _, o := range m.origins {
@@ -224,9 +225,9 @@ func (m *Machine) claimCovers(c *claim, w clock.Vector) bool {
 	return !slices.ContainsFunc(w, func(row clock.Row) bool { return !m.claimHasEntry(c, row) })
 }
 
-// claimHasEntry reports whether the author of a claim has an entry. Vectors omit closed logs, but a
-// member has all of such a log only if it has the entry that closed it. A log is closed when
-// its writer has left or was evicted, which other members may not know yet.
+// claimHasEntry reports whether the author of a claim has an entry. When a member leaves or is evicted, a membership entry closes
+// its log, and version vectors omit that log from then on. The author may not know of that yet, so it counts as having the whole
+// log only if it has the closing entry.
 func (m *Machine) claimHasEntry(c *claim, row clock.Row) bool {
 	if claimed(m, c, row.Origin) >= row.Time {
 		return true
