@@ -75,8 +75,8 @@ func everJoined(members member.Table, location string) bool {
 
 // evictor removes locations from one fabric or from the whole installation. It asks the locations for their view of the membership
 // (the survey), and plans one step per fabric. Only a fabric's membership coordinator, its anchor, can evict. So each step is sent
-// as an order to the anchor, or to a location that takes over that role: the step's executor. A listing is a fabric's entry in the
-// catalogue, with its desired locations.
+// as an order to a member (its executor) that is the anchor, asks the anchor, or takes over that role. A listing is a fabric's
+// entry in the catalogue, with its desired locations.
 type evictor struct {
 	node     *Node
 	request  api.Eviction
