@@ -66,7 +66,8 @@ func (s *site) leave(rng *random) {
 	retry()
 }
 
-// applyGate makes a leaving location refuse requests or accept them again. For the final gate it records the location's last commit, for checkLeft.
+// applyGate makes a leaving location refuse requests or accept them again. Once the departure cannot be undone (e.Final), it
+// records the location's last commit, for checkLeft.
 func (s *site) applyGate(e cluster.Gate) {
 	switch {
 	case e.Final:

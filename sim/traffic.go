@@ -26,8 +26,8 @@ type Load struct {
 	Lost      int           // this many locations, those nearest to Frankfurt, are down during a second phase and return after it
 }
 
-// Traffic is the cost of replication under a Load. Extra delay is the time from an entry being durable at its origin until another
-// location applies it, minus the one-way delay between the two.
+// Traffic is the cost of replication under a Load. Extra delay is the time from a log entry being durable at its origin, the
+// location that committed it, until another location applies it, minus the one-way delay between the two.
 type Traffic struct {
 	Metadata    float64 // bytes of replication overhead per entry: all of a batch but the bodies
 	Copies      int     // the most neighbours to which one origin sent its log

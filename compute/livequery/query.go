@@ -58,7 +58,8 @@ type Scope struct {
 	Strong bool   // the query reads with strong consistency
 }
 
-// Query is the live query of one client. It belongs to one goroutine.
+// Query is the live query of one client. It belongs to one goroutine. Identical queries share an execution, which holds the latest
+// result. While they wait in Next, one of them at a time is the leader, and reruns the query for all.
 type Query struct {
 	registry *Registry
 	clock    env.Clock

@@ -79,7 +79,8 @@ func (q *quota) addLocked(tenant string, circuits int, bytes int64) {
 	q.total = usage{q.total.circuits + circuits, q.total.bytes + bytes}
 }
 
-// scratchSink is the circuitrunner.Sink of a live query. It has the result in memory, and the cells in a scratch table.
+// scratchSink receives the changed rows of a live query from its circuit, as a circuitrunner.Sink. It keeps the result in memory.
+// The circuit's state spills to a temporary local table, which does not survive a restart.
 type scratchSink struct {
 	fabric       *fabric.Fabric
 	quota        *quota

@@ -37,8 +37,8 @@ const (
 	retryInterval = time.Minute
 )
 
-// runRefreshes refreshes the rows whenever something that the query reads has changed. It returns nil when view.mode
-// has changed, for example to incremental.
+// runRefreshes maintains a materialized view by full refreshes: whenever something that the query reads has changed, it reruns the
+// whole query and stores the differences. It returns nil when view.mode has changed, for example to incremental.
 func (v *view) runRefreshes(ctx context.Context) error {
 	if err := v.dropCircuit(ctx); err != nil {
 		return err

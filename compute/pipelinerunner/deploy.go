@@ -184,9 +184,10 @@ func (d *Definition) advanceOutboxStart(v *fabric.View) error {
 	return err
 }
 
-// MoveLostStarts gives a stored pipeline the starts of a new one, if it has lost the subscription of its input. From the old starts
-// it would repeat the output of its other inputs, and the calls of its sinks. An outbox that still has its subscription keeps its
-// position. now is in Unix milliseconds. The result is a patch of the stored definition, or null if nothing has moved.
+// MoveLostStarts resets the start positions of a stored pipeline to those that a new pipeline would get, if it has lost the
+// subscription of its input. That subscription held its progress in all inputs. From the old start positions it would repeat the
+// output of its other inputs, and the calls of its sinks. An outbox that still has its subscription keeps its position. now is in
+// Unix milliseconds. The result is a patch of the stored definition, or null if nothing has moved.
 //
 // Dropping the input removes that subscription. So does dropping the pipeline, after which a concurrent change at another
 // location can bring the definition back.

@@ -31,10 +31,11 @@ type Retirement struct {
 	Now    int64 // Unix milliseconds
 }
 
-// BeforeReplacing forgets the former sinks of a definition that the program next is about to replace, if they have received all
-// their rows. It stores nothing.
+// BeforeReplacing clears the former sinks of d if they have received all their rows. next is the program text that is about to
+// replace d.Text. It stores nothing.
 func (r Retirement) BeforeReplacing(d *Definition, next string) {
-	// Definitions merge by field. If the text stayed, the empty list could end up beside the text of a concurrent deployment that needs it.
+	// Concurrent definitions merge field by field, so clear the list only when the text changes too. Otherwise the empty list could
+	// merge with the text of a concurrent deployment that still needs those sinks.
 	if next != d.Text && r.drained(d) {
 		d.formerSinks = ""
 	}
@@ -56,7 +57,8 @@ func (r Retirement) rowsArrived(d *Definition) bool {
 	if d.formerSinks == "" || d.Scope.Regional() || now < stopped { // each region (child fabric) has its own outbox
 		return false
 	}
-	// The commits of all locations have arrived up to completeUntil. It stands still in an idle fabric with one location, where none can be missing.
+	// The commits of all locations have arrived up to completeUntil. That time does not advance in an idle fabric with one location,
+	// but no commit can be missing there.
 	completeUntil := f.Streams().PublishedUpto(0).Millis()
 	return completeUntil >= max(stopped, now-maxRetireLag.Milliseconds()) || f.IdleAlone()
 }

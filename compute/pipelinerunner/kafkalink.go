@@ -121,6 +121,7 @@ func (l *link) tryAcquire(ctx context.Context, set *partition.Set) error {
 	home, err := l.subscription.Home(partition.Whole())
 	self, members := l.Fabric.Membership()
 	holder, _ := members.ByOrigin(home)
+	// A location that has left and rejoined has the same name but a new replica ID (Origin), so it no longer holds the partition.
 	if live, joined := members.ByName(holder.Name); err == nil && (home == self || !joined || live.Origin != home || !l.def.RunsAt(holder.Name)) {
 		set.RequestClaim(partition.Whole(), nil)
 	}

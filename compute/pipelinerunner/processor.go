@@ -24,16 +24,17 @@ const (
 // errUnreadable marks a failure to read the state table. Retrying the step would fail in the same way.
 var errUnreadable = errors.New("the state of the pipeline cannot be read")
 
-// Processor runs a program over one partition of its input, one step (transaction) at a time. A step calls Read, Run,
-// Checkpoint and, after the commit, Committed. If a commit fails, the processor is ahead of the stored state, and the caller
-// discards it. Arguments of type time.Duration are readings of a monotonic clock.
+// Processor runs a pipeline's compiled SQL program over one partition of its input. It works in steps, each of which processes a
+// batch of messages in one transaction. A step calls Read, Run, Checkpoint and, after the commit, Committed. If a commit fails,
+// the processor is ahead of the stored state, and the caller discards it. Arguments of type time.Duration are readings of a
+// monotonic clock.
 type Processor struct {
 	program *Program
 	part    partition.Partition
 	cursor  *Cursor
 	tables  StateTables
 	inputs  []*input
-	region  *regionStep // the region context of the current step; nil outside regions
+	region  *regionStep // the current step's access to the parent fabric; nil unless this fabric is a geo-partition
 
 	stored          record     // the checkpoint as last committed or inherited
 	inherits        bool       // stored was written under an earlier replica id (incarnation) of this location; see handover.go
@@ -109,8 +110,8 @@ func (p *Processor) Read(v *fabric.View, upto int64, durableEnd func(*fabric.Col
 	return p.updateHorizon(v, upto)
 }
 
-// merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by their stamps, and keeps the order within each.
-// It stops when an input with unread messages runs out, because those may come first.
+// merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by commit timestamp, and keeps the order
+// within each. It stops when an input with unread messages runs out, because those may come first.
 func (p *Processor) merge() {
 	next, times := make([]int, len(p.inputs)), make([][]int64, len(p.inputs))
 	for i, in := range p.inputs {
@@ -226,7 +227,7 @@ func (p *Processor) savepoint() (rollback func(*fabric.View) error) {
 // Checkpoint is what a step commits together with its Output.
 type Checkpoint struct {
 	Position subscription.Position // in the stream of the subscription
-	State    []byte                // the record of the partition
+	State    []byte                // the encoded positions in the other inputs, and the state or the name of its table
 	Cells    []fabric.CellsWrite
 	record   record
 }

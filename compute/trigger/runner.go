@@ -28,7 +28,8 @@ func Run(ctx context.Context, env compute.Env, log *Log) {
 		Backoff: backoff.Policy{Min: 500 * time.Millisecond, Max: 5 * time.Second}, Clock: env.Clock, Log: env.Log}).Run(ctx)
 }
 
-// runner turns the functions of a fabric into the tasks of a supervisor.
+// runner turns the user functions of a fabric into the tasks of a supervisor. A function has one trigger, with its own
+// subscription, for each stream that is consumed on its behalf: its input, its due timers and its queued HTTP requests.
 type runner struct {
 	env compute.Env
 	log *Log

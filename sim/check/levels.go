@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// CheckStaleness checks a read with bounded staleness: the location must have every write that was acknowledged at least age
-// microseconds ago.
+// CheckStaleness checks a read with bounded staleness against the simulator's record of all commits, which has one log for each
+// writing replica. The location named site must have every write that was acknowledged at least age microseconds ago.
 func (l *Ledger) CheckStaleness(site string, age int64) {
 	v := l.site(site).vector
 	for _, o := range l.origins() {
@@ -26,7 +26,7 @@ func (l *Ledger) CheckStaleness(site string, age int64) {
 	}
 }
 
-// CheckOnAllMembers checks a location's assertion that every member has all commits of the version vector v on disk.
+// CheckOnAllMembers checks a location's assertion that every current replica has all commits of the version vector v on disk.
 func (l *Ledger) CheckOnAllMembers(site string, v clock.Vector) { l.everywhere(Staleness, site, v) }
 
 // CheckCopies checks a location's assertion that a write is on the disks of at least that many locations. A disk that was rolled

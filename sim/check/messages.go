@@ -15,9 +15,10 @@ type StreamBatch struct {
 	Messages []string
 }
 
-// StreamContents compares a location's stream at vector v with the published messages, in any order of batches. No message may be lost,
-// duplicated or invented, and each producer's messages must be in order. Messages stamped at or before keptSince (Unix milliseconds) may
-// be gone, and a truncation removes those with earlier stamps.
+// StreamContents compares the stream that the location named site shows at version vector v with the published messages in l, the
+// simulator's record of all commits. The batches may be in any order. No message may be lost, duplicated or invented, and each
+// producer's messages must be in order. Messages committed at or before keptSince (Unix milliseconds) may be gone, and a
+// truncation removes those with earlier commit timestamps.
 func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, actual []StreamBatch) {
 	coll := collection{"", name, generation}
 	var truncatedAt clock.Stamp

@@ -13,12 +13,12 @@ import (
 type exclusiveRule struct {
 	collection string
 	resourceOf func(c *codec.Change) string // the document key or unique value that a change writes; "" for none
-	declared   []clock.Stamp                // one for each location that created the collection
+	declared   []clock.Stamp                // the commits that created (declared) the collection, one for each location that did so
 	last       map[string]*Entry            // the latest write of each resource
 	exempt     map[string]bool              // by value and document: assigned by a location that had not seen every declaration
 }
 
-// Strong makes the ledger check that no two writes of one document are concurrent.
+// Strong makes the ledger, the simulator's record of all commits, check that no two writes of one document are concurrent.
 func (l *Ledger) Strong(collection string) {
 	l.owned = append(l.owned, &exclusiveRule{collection: collection, last: map[string]*Entry{}, resourceOf: func(c *codec.Change) string { return c.Key }})
 }

@@ -25,8 +25,9 @@ type linkedDocument struct {
 	requiredParents []string // parents without which it is hidden
 }
 
-// CheckReferences checks all documents that a location shows in collections with references. shown maps their ids to their
-// texts.
+// CheckReferences checks the documents that the location named site shows in collections with foreign keys; shown maps their ids
+// to their JSON. No reference may dangle, and the documents must equal those computed from the recorded commits up to the version
+// vector v.
 func (l *Ledger) CheckReferences(site string, links []Link, shown map[string]string, v clock.Vector) {
 	for _, id := range slices.Sorted(maps.Keys(shown)) {
 		doc, err := value.Parse([]byte(shown[id]), value.DefaultLimits)

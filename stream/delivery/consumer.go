@@ -8,14 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Consumer receives messages of a subscription. Only one goroutine may call Next; the other methods are safe for concurrent use.
+// Consumer receives messages of a subscription. The subscription's runner queues deliveries for it, and it reports
+// acknowledgements to the runner's state machine, which decides which consumer gets which message. Only one goroutine may call Next; the
+// other methods are safe for concurrent use.
 type Consumer struct {
 	runner *runner
 	number uint64
 	ready  chan struct{} // signalled when the queue, err or caughtUp has changed
 
 	// The fields below are guarded by runner.mu.
-	window      int
+	window      int                     // the most unacknowledged messages that it may hold
 	queue       []subscription.Delivery // assigned by the subscription.Machine, not yet taken by Next
 	err         error                   // why there will be no further messages
 	joinedRound uint64                  // the value of runner.round when the consumer joined

@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// This is the layout of the state table in which a Lot stores its parked messages. Numbers in keys are big-endian, those in
-// values varints, and times Unix milliseconds.
+// A Lot parks the delayed and failed messages of a subscription: it stores them in a key-value table, with a timer for when they
+// are due. Messages that must keep the order of their key wait in one queue per key. In the layout below, a commit timestamp
+// (stamp) and an index identify a message. Numbers in keys are big-endian, those in values varints, and times Unix milliseconds.
 //
 //	h                    version | messages | queues | skipped | sequence | first timer | newest stamp
 //	m | stamp | index    the copy of a message
@@ -132,7 +133,7 @@ func queuedCell(key, sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{queuedCells}, key), sequence)
 }
 
-// View is the committed state of a Lot and its stream. Table holds the parked (delayed or failed) messages as key-value pairs,
+// View is the committed state of a Lot and its stream. Table holds the parked messages as key-value pairs,
 // called cells. The read methods record their first error, which err returns.
 type View struct {
 	Table     *state.Table // without changes

@@ -15,7 +15,7 @@ type Status struct {
 	Home       clock.Origin
 	Term       string // empty if no location has claimed it
 	Checkpoint Checkpoint
-	Overdue    parking.Summary // summary of the parked messages if one of them is due, else zero
+	Overdue    parking.Summary // summary of the delayed and failed messages if one of them is due, else zero
 }
 
 // OwnedBy reports whether a location owns the partition.
@@ -39,8 +39,8 @@ func (c *Claim) Transaction(newTerm func() string) fabric.Transaction {
 // the previous one, so a redundant claim would cause their messages to be delivered twice. The zero value is ready.
 type Claims struct{ inFlight map[string]*Claim }
 
-// Begin returns the claim that the runner has to commit and then pass to Finish, and the earlier claims that cover other wanted
-// partitions. started is nil if self owns or is claiming all of them. The runner reads the statuses after its last call of Finish.
+// Begin returns the claim that the caller has to commit and then pass to Finish, and the earlier claims that cover other wanted
+// partitions. started is nil if self owns or is claiming all of them. The caller reads the statuses after its last call of Finish.
 func (c *Claims) Begin(self clock.Origin, wanted []Status) (started *Claim, earlier []*Claim) {
 	for _, s := range wanted {
 		if claim := c.inFlight[s.Key]; claim != nil {

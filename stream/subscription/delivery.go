@@ -8,18 +8,18 @@ import (
 )
 
 // Join adds a consumer that takes up to limit messages at once.
-func (m *Machine) Join(number uint64, limit int) error {
+func (m *Machine) Join(consumerID uint64, limit int) error {
 	if m.Mode == Exclusive && len(m.consumers) > 0 {
 		return ErrTaken
 	}
-	m.consumers = append(m.consumers, &consumer{number: number, limit: limit})
+	m.consumers = append(m.consumers, &consumer{number: consumerID, limit: limit})
 	return nil
 }
 
 // Allow changes how many messages a consumer takes at once. A limit of 0 stops further deliveries; with KeyShared the consumer
 // then owns a key only while it has a message of that key in flight.
-func (m *Machine) Allow(number uint64, limit int) {
-	c := m.consumer(number)
+func (m *Machine) Allow(consumerID uint64, limit int) {
+	c := m.consumer(consumerID)
 	if c == nil {
 		return
 	}
@@ -37,8 +37,8 @@ func (m *Machine) Allow(number uint64, limit int) {
 }
 
 // Renew restarts the timeout for the messages that a consumer has.
-func (m *Machine) Renew(number uint64) {
-	c := m.consumer(number)
+func (m *Machine) Renew(consumerID uint64) {
+	c := m.consumer(consumerID)
 	for i := range m.items {
 		if it := &m.items[i]; c != nil && it.consumer == c {
 			it.deadline = m.now + m.Timeout
@@ -47,8 +47,8 @@ func (m *Machine) Renew(number uint64) {
 }
 
 // InFlight returns how many messages a consumer was sent and has not acknowledged.
-func (m *Machine) InFlight(number uint64) int {
-	if c := m.consumer(number); c != nil {
+func (m *Machine) InFlight(consumerID uint64) int {
+	if c := m.consumer(consumerID); c != nil {
 		return c.inFlight
 	}
 	return 0
@@ -64,9 +64,9 @@ func (m *Machine) Release(id ID) {
 	}
 }
 
-func (m *Machine) consumer(number uint64) *consumer {
+func (m *Machine) consumer(consumerID uint64) *consumer {
 	for _, c := range m.consumers {
-		if c.number == number {
+		if c.number == consumerID {
 			return c
 		}
 	}
@@ -75,8 +75,8 @@ func (m *Machine) consumer(number uint64) *consumer {
 
 // Leave removes a consumer, whose messages go to other consumers. After a clean exit they go at once. If the consumer crashed,
 // each counts a failed attempt, since one of them may have been the cause.
-func (m *Machine) Leave(number uint64, crashed bool) {
-	c := m.consumer(number)
+func (m *Machine) Leave(consumerID uint64, crashed bool) {
+	c := m.consumer(consumerID)
 	if c == nil {
 		return
 	}
@@ -99,7 +99,8 @@ func (m *Machine) Leave(number uint64, crashed bool) {
 	}
 }
 
-// Next returns the next delivery, or false if nothing can be delivered at the moment.
+// Next returns the next delivery, or false if nothing can be delivered at the moment. Messages for the dead-letter stream come
+// first, then requeued ones, then new ones. All are in the window, the messages in memory, which are numbered from m.first.
 func (m *Machine) Next() (d Delivery, ok bool) {
 	for len(m.dead) > 0 {
 		number := m.dead[0]
