@@ -68,7 +68,7 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 		return Flush{} // the reply must not name an entry that a crash can undo
 	case retried:
 		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: m.Incarnation, Origin: members.Anchor()}
-		for _, other := range members.Counted() {
+		for _, other := range members.Counted() { // includes those whose eviction is under way
 			if other.Origin != m.Origin {
 				a.Reply.Members = append(a.Reply.Members, mesh.Peer{Name: other.Name, Address: a.Fabric.Address(other)})
 			}
@@ -89,11 +89,11 @@ func (a *Admit) admit(members member.Table) Effect {
 	if r.Feature < a.Needs {
 		return a.refuseVersion()
 	}
-	if refusal := a.checkMeshLimit(len(members.Remaining())); refusal != nil { // the plan omits members that are leaving
+	if refusal := a.checkMeshLimit(len(members.Remaining())); refusal != nil { // the replication topology omits members that are leaving
 		return refusal
 	}
 	origin := r.Origin
-	if origin == 0 || members.StateOf(origin) != 0 {
+	if origin == 0 || members.StateOf(origin) != 0 { // the requester proposes no origin, or one that was already used
 		if a.Reply.Founding { // other anchors may be admitting members too
 			return refuse(CodeNotYet, "fabric %s may have been created at other locations too, and not all of them have responded: this location cannot get a new replica id until they do", r.Fabric)
 		}

@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Salvage saves data that may exist only here: the local log entries that some member may lack, and the collections
-// that are not replicated.
+// Salvage is the effect (a step that the caller of Next performs) that saves data that may exist only here: the local log entries
+// that some member may lack, and the collections that are not replicated.
 type Salvage struct{}
 
 // Drop removes the fabric and its data from this location.
@@ -29,8 +29,9 @@ func (Retire) effect()  {}
 func (Out) effect()     {}
 func (Empty) effect()   {}
 
-// Replace is the state machine for a local replica (an incarnation) that must not continue, for example because it was evicted.
-// It salvages the data that exists only here, and rejoins under a new identity if the fabric still belongs at this location.
+// Replace is the state machine for a local replica (an incarnation) that must not continue, for example because it was evicted. It
+// salvages the data that exists only here, and rejoins under a new identity if the fabric still belongs at this location. The
+// anchor, the member that decides on membership, cannot replace itself unless it was evicted.
 type Replace struct {
 	Fabric Fabric
 	Reason replication.Reason

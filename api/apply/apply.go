@@ -1,7 +1,7 @@
 // Package apply changes a fabric to match a definition: the declared collections, roles, functions and other objects of an application.
 //
 // It reads the fabric into a definition (read.go), brings the declared one into the same normal form (normalize.go), and plans
-// the steps between the two (plan.go). Each step calls the same API method (verb) as a client's request. A dry run on an empty
+// the steps between the two (plan.go). Each step calls the same API method as a client's request. A dry run on an empty
 // in-memory copy of the fabric (dryrun.go) comes first, so that the API's checks apply before anything changes.
 //
 // No plan is stored. Every request plans again from what the fabric holds, which also finishes an interrupted apply.
@@ -46,12 +46,12 @@ func Of(s *api.Service, r *api.Request) (*Application, error) {
 		return nil, api.Fail(api.ReadOnly, "fabric %q is still being copied to this location: wait for the copy, or use another location", r.Call.FabricName)
 	}
 	t := &target{service: s, call: r.Call}
-	t.runOperation = func(id, resource string, verb func() error) error {
+	t.runOperation = func(id, resource string, do func() error) error {
 		return r.DoNested(operation.Find(id), resource, func() error {
 			if err := t.admit(id); err != nil {
 				return err
 			}
-			return verb()
+			return do()
 		})
 	}
 	for _, id := range readOperations {

@@ -45,7 +45,7 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 		return err
 	}
 	defer copied.close()
-	t := &target{service: copied.service, call: copied.rootCall(), isDryRun: true, runOperation: func(_, _ string, verb func() error) error { return verb() }}
+	t := &target{service: copied.service, call: copied.rootCall(), isDryRun: true, runOperation: func(_, _ string, do func() error) error { return do() }}
 	r := &dryRun{plan: p, copy: t, uncopied: map[definition.Object]bool{}}
 	if p.have.usesRegions() || p.want.usesRegions() {
 		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.self.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
@@ -59,11 +59,11 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	copied.regions.reset(regions)
 
 	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin() // Home exempts the operator from the tenant's limits
-	t.runOperation = func(id, _ string, verb func() error) error {
+	t.runOperation = func(id, _ string, do func() error) error {
 		if err := live.admit(id); err != nil {
 			return err
 		}
-		return verb()
+		return do()
 	}
 	if err := r.trySteps(ctx); err != nil || len(p.problems) > 0 {
 		return err

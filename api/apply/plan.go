@@ -57,7 +57,9 @@ func (s *step) setRun(stepPhase phase, operation string, run func(context.Contex
 	s.phase, s.operation, s.run = stepPhase, operation, run
 }
 
-// plan has the steps that turn the current contents of a fabric (have) into the declared ones (want).
+// plan has the steps that turn the current contents of a fabric (have) into those that an application's definition declares
+// (want). Running them is called an apply. It may take several requests, and begins with a dry run on a copy of the fabric without
+// data.
 type plan struct {
 	target     *target
 	have, want *contents

@@ -22,14 +22,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// target is the fabric that an apply reads and changes: the real one, or the in-memory copy of a dry run.
+// target is the fabric that an apply, the deployment of an application's definition, reads and changes: the real one, or the
+// in-memory copy of a dry run.
 type target struct {
 	service  *api.Service
 	call     *api.Call
 	isDryRun bool
 	copying  bool // set while the real fabric's objects are being copied for the dry run
-	// runOperation runs an API call (verb) under an operation id, so that role denials, limits and the audit log apply to it.
-	runOperation func(id, resource string, verb func() error) error
+	// runOperation runs an API call under an operation id, so that role denials, limits and the audit log apply to it.
+	runOperation func(id, resource string, do func() error) error
 }
 
 func (t *target) migrations() functions.Migrations {

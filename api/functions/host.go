@@ -18,7 +18,8 @@ import (
 )
 
 // functionHost serves the host calls of a running function: the database methods that its code calls from the sandbox. They all
-// run in the transaction of the function call.
+// run in the transaction of the function call, unless the function is an action, which opens its own transactions. A function that
+// runs in a region (a geo-partition) can also read the collections of the parent fabric, and publish to its streams.
 type functionHost struct {
 	invocation
 	ctx      context.Context
@@ -91,7 +92,7 @@ func (h *functionHost) dispatch(method string, args []value.Value) ([]byte, erro
 			return nil, api.Fail(api.BadParameter, "%s: %s is %s, want %s", m.QualifiedName(), p.Name, k, p.Kind)
 		}
 	}
-	if err := h.checkScope(method, args); err != nil {
+	if err := h.checkScope(method, args); err != nil { // a transaction writes either one region or the parent fabric
 		return nil, err
 	}
 	switch method {
@@ -126,7 +127,7 @@ func (h *functionHost) keyValue(method string, args []value.Value) ([]byte, erro
 	switch method {
 	case "get":
 		c := h.call
-		if global, _ := scope.IsInParent(c.Fabric, collection); global { // checkScope has reported the error
+		if inParent, _ := scope.IsInParent(c.Fabric, collection); inParent { // checkScope has reported the error
 			c = h.service.Scopes.Parent(c)
 		}
 		doc, err := h.service.KVGet(h.ctx, c, collection, key)
@@ -188,7 +189,7 @@ func (h *functionHost) write(o api.Operation) ([]byte, error) {
 		e.Index = -1
 		return nil, e
 	}
-	h.recordSubject(results[0].Key)
+	h.recordSubject(results[0].Key) // in a region, notes the person whose data the call handles
 	return value.AppendJSON(nil, value.Object(value.Member{Name: "_id", Value: value.String(results[0].Collection + "/" + results[0].Key)},
 		value.Member{Name: "_key", Value: value.String(results[0].Key)})), nil
 }
@@ -216,7 +217,7 @@ func (h *functionHost) publish(stream string, content, options value.Value) erro
 		}
 	}
 	m.Properties = consumer.WithDepth(m.Properties, h.depth)
-	if global, _ := scope.IsInParent(h.call.Fabric, stream); global { // checkScope has reported the error
+	if inParent, _ := scope.IsInParent(h.call.Fabric, stream); inParent { // checkScope has reported the error
 		return h.export(stream, m)
 	}
 	_, err := api.StreamsOf(h.service).Publish(h.ctx, h.call, stream, []api.StreamMessage{m})

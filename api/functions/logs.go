@@ -46,9 +46,9 @@ type Stats struct {
 	Counts
 	Backlog       int64               // unhandled messages of its stream, across all locations
 	Partitions    []api.PartitionInfo // the partitions of its subscription, and where they are handled
-	FaultMessages int64               // messages in its fault stream, from all locations
+	FaultMessages int64               // messages in its dead-letter stream, from all locations
 	Connections   []api.Connection    // what its calls have read and written
-	BlockedReason string              // why its messages wait in the outbox of a region
+	BlockedReason string              // why the messages that it publishes from a region to the parent fabric are stuck
 }
 
 // Stats returns the statistics of a function. The backlog is optional,

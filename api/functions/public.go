@@ -28,6 +28,7 @@ func (f Verbs) CallPublic(ctx context.Context, r *api.Request, name string, read
 	if err != nil {
 		return PublicReply{}, err
 	}
+	// Confirm waits for replication to other locations, if the caller has asked for that.
 	return answer, r.Confirm(ctx, true) // a function may write with any HTTP method
 }
 

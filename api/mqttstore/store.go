@@ -124,9 +124,9 @@ func (s *Store) migrateOnce() error {
 // writeBatch is a set of changes that are committed together.
 type writeBatch struct {
 	records   []Record
-	positions []fabric.PositionWrite
-	cells     []fabric.CellsWrite
-	counts    map[string]int // changes of the number of sessions, by credential hash (head.Owner)
+	positions []fabric.PositionWrite // changes to the positions of stream subscriptions
+	cells     []fabric.CellsWrite    // changes to the tables of delayed (parked) messages
+	counts    map[string]int         // changes of the number of sessions, by credential hash (head.Owner)
 }
 
 func (w *writeBatch) put(key string, data []byte) {

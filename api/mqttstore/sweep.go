@@ -8,6 +8,8 @@ const (
 	sweepOverlapMs   = 60_000 // an expiry record can be committed some time after it was computed
 )
 
+// expiryKey returns the key prefix of the expiry records at a time. These records index MQTT sessions by the earliest time at
+// which they can expire; the session's name follows the prefix.
 func expiryKey(at int64) string {
 	return expiryPrefix + string(binary.BigEndian.AppendUint64(nil, uint64(at)))
 }
@@ -50,7 +52,7 @@ func (s *Store) sweep() error {
 			continue
 		}
 		n.head.DisconnectedAt = s.disconnectTime(&n.head) // the end of its last connection was not stored
-		n.stageHead(&w, &n.head)
+		n.stageHead(&w, &n.head)                          // rewrites the session's metadata (head), and moves its expiry record
 	}
 	if err := s.commit(&w); err != nil {
 		return err

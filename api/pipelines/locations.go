@@ -58,7 +58,8 @@ func memberNames(members member.Table) (names []string) {
 	return slices.Compact(names)
 }
 
-// localInputWarnings warns of inputs that are local streams: their messages at an unlisted location never reach the pipeline.
+// localInputWarnings warns of inputs that are local (unreplicated) streams, if the pipeline is limited to some locations. It never
+// sees the messages that are published to such a stream at the other locations.
 func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warnings []string) {
 	plan, err := pipelinerunner.Compile(d.Text)
 	if err != nil || d.Locations == "" || plan.Program.Placement != pipeline.Everywhere {

@@ -27,6 +27,8 @@ import (
 )
 
 // Verbs implements the operations on pipelines: programs in a streaming SQL that read streams, and write streams and collections.
+// A pipeline whose input is geo-partitioned is defined in the parent fabric, but runs in the regions (child fabrics) that store
+// that input. Its Scope says which those are.
 type Verbs struct{ service *api.Service }
 
 // Of returns the pipeline operations of a service.
@@ -76,7 +78,7 @@ func (p Verbs) Run(ctx context.Context, env compute.Env) {
 	runner.Run(ctx)
 }
 
-// roundTrip estimates the delay between two members from their coordinates.
+// roundTrip estimates the delay between two locations from their coordinates.
 func roundTrip(a, b *member.Member) time.Duration {
 	return mesh.RoundTrip(mesh.Place{ID: a.Name, Latitude: a.Latitude, Longitude: a.Longitude}, mesh.Place{ID: b.Name, Latitude: b.Latitude, Longitude: b.Longitude})
 }
@@ -213,7 +215,7 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	defer unlock()
 	d, err := findPipeline(c, name)
 	if err == nil {
-		err = pipelinerunner.CheckDrop(c.Fabric, d)
+		err = pipelinerunner.CheckDrop(c.Fabric, d) // fails while early results of open windows may still need to be retracted
 	}
 	if err != nil {
 		return err

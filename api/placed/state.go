@@ -19,7 +19,8 @@ type State struct {
 	Building map[string]bool // the indexes that some region has not reported as built
 }
 
-// Promise is the status of one constraint across all regions. It is not active if there are no regions.
+// Promise is the status of one constraint across all regions. Each region activates a new constraint by itself, once no unchecked
+// write can still arrive and no document violates it. Active means that all regions have done so, and that there is at least one.
 type Promise struct {
 	Active    bool
 	Since     int64    // when it became active in the last region, Unix milliseconds

@@ -16,7 +16,7 @@ import (
 type Limits struct {
 	RequestsPerSecond    int `json:"requestsPerSecond,omitempty"`
 	QueryMillisPerSecond int `json:"queryMillisPerSecond,omitempty"`
-	Streams              int `json:"streams,omitempty"`
+	Streams              int `json:"streams,omitempty"` // concurrent long-lived uses, such as feeds; for a function, calls in flight
 }
 
 // Max is the highest value of each limit.

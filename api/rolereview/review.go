@@ -36,7 +36,7 @@ func Review(f *fabric.Fabric, operations policy.Operations, roles ...access.Role
 	v := f.View()
 	defer func() { _ = v.Close() }()
 	catalog := policy.Catalog{Collections: visibleNames(v), Operations: operations, TopicsStream: stream.TopicsStream,
-		CheckMembership: func(m *policy.Membership) error {
+		CheckMembership: func(m *policy.Membership) error { // m is a list that the role looks up in a collection, such as the caller's teams
 			c, exists := v.Collection(m.Collection)
 			if !exists {
 				return nil

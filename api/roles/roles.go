@@ -95,7 +95,7 @@ func (v Verbs) DropRole(ctx context.Context, c *api.Call, name string) error {
 type Assigned struct {
 	Roles        []string
 	Unrestricted bool // it has no roles or grants in any fabric: a user may do everything, and a key what its user may
-	Stale        bool // it has no access to this fabric, because it has received a write for a dropped one of the same name
+	Stale        bool // it has no access, because a change of its roles or levels was meant for a dropped fabric of the same name
 }
 
 // RolesOf lists the roles of a user or API key in the fabric.
@@ -125,7 +125,8 @@ func (v Verbs) SetRoles(ctx context.Context, c *api.Call, h api.Holder, roles []
 	return errcode.OrNil(v.service.Access().SetRoles(ctx, h, c.FabricName, roles))
 }
 
-// checkFirstRole keeps a restricted caller from giving a first role that ends the holder's access to other fabrics.
+// checkFirstRole keeps a restricted caller from locking h out of other fabrics. A user or key with neither roles nor a default
+// access level may read and write every fabric for which it has no level, and its first role ends that.
 func (v Verbs) checkFirstRole(ctx context.Context, c *api.Call, h api.Holder) error {
 	if implicit, err := v.service.Access().HasImplicitDefault(h); err != nil || !implicit {
 		return errcode.OrNil(err)

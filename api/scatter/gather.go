@@ -97,6 +97,8 @@ func (r *restartableSource) Snapshot(ctx context.Context) (rows.Snapshot, error)
 	return r.Store.Snapshot(ctx)
 }
 
+// open fetches the first page from each region, and resets the merges. turn is the query's permission to use a processor core, or
+// nil.
 func (g *Gather) open(ctx context.Context, turn rows.Turn) error {
 	for _, s := range g.streams {
 		if s.refusal != nil && !g.mayOmit(s.refusal) {

@@ -35,7 +35,8 @@ type Config struct {
 	Clock              env.Clock
 }
 
-// Resolver finds and calls the functions of one query. It uses one version of each, and caches the results by arguments.
+// Resolver finds and calls the functions of one query. It uses one version of each, and caches the results by arguments. A
+// deployed function needs the caller's right to run it; policy.Rights calls such a function a worker.
 type Resolver struct {
 	cfg Config
 

@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Resolve computes Locations for a fabric that is replicated everywhere: all members of the cluster (planet) except the
-// excluded ones. It does nothing for other fabrics, or for a dropped one.
+// Resolve completes the catalog entry (listing) of a fabric that is replicated everywhere. It sets Locations to all members of the
+// cluster (planet) except the excluded ones. It does nothing for other fabrics, or for a dropped one.
 func (l *Listing) Resolve(planet []member.Member) {
 	if !l.Everywhere || !l.Lives() {
 		return

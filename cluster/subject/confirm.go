@@ -6,8 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Purge asks this member (a location that stores the region) to wipe an erased or moved data subject from its files. Each
-// member then writes a confirmation, and the purge is complete once all have confirmed.
+// Purge asks this member (a location that stores the region) to wipe the rows of a person, a data subject, from its files after
+// they were erased or moved. Each member then writes a confirmation, and the purge is complete once all have confirmed. The
+// subject's record is the document that tracks this progress; only one member at a time owns it and may write it.
 type Purge struct {
 	Hash  string      // region.RecordKey of the subject's name
 	Round int         // incremented by each erasure, which invalidates earlier confirmations
@@ -89,7 +90,7 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 // planCompletion returns the transaction that moves the confirmations into the subject's record. It returns nil unless this
 // member owns the record and all members have confirmed.
 func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
-	if home, err := s.ownsRecord(r.hash); err != nil || !home {
+	if owned, err := s.ownsRecord(r.hash); err != nil || !owned {
 		return nil, err
 	}
 	confirmed, missing, err := s.confirmations(r)

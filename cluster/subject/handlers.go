@@ -36,13 +36,13 @@ func Handlers() map[string]Handler {
 	}
 }
 
-func handler[Request, Reply any](verb func(*Member, context.Context, Request) (Reply, error)) Handler {
+func handler[Request, Reply any](method func(*Member, context.Context, Request) (Reply, error)) Handler {
 	return func(ctx context.Context, m *Member, body []byte) ([]byte, error) {
 		var request Request
 		if err := json.Unmarshal(body, &request); err != nil {
 			return nil, err
 		}
-		reply, err := verb(m, ctx, request)
+		reply, err := method(m, ctx, request)
 		if err != nil {
 			return nil, err
 		}

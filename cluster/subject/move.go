@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Offer carries the documents of a data subject (a person) to the region that it moves to. The source region has rewritten them
-// for the subject's new name (key prefix), so the target never sees the old one.
+// Offer carries the documents of a data subject (a person) to the region that it moves to. A region is a geo-partition of the
+// fabric that only some locations, its members, store. The source region has rewritten the documents for the subject's new name
+// (key prefix). From has only a hash of the old name, so the target never sees that name.
 type Offer struct {
 	From      Link       `json:"from"`
 	To        string     `json:"to"`
@@ -78,6 +79,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 	if r.State == region.Closed && r.To != "" { // it has already moved
 		return nil, notMovedError("it is now " + r.To + ", so move that name")
 	}
+	// Refuse a subject that was erased, or is moving to another region.
 	if err := (fabric.Scope{Region: s.region}).CheckSubject(s.view, name); err != nil {
 		return nil, err
 	}

@@ -19,8 +19,9 @@ const (
 	Dropped  = "dropped"  // the region no longer exists
 )
 
-// Part is the progress of a data subject's erasure under one of its names. A subject gets a new name (key prefix) each time it
-// moves to another region.
+// Part is one region's progress in erasing a person's rows (a data subject). The region first removes the documents. Each of its
+// locations (members) then purges their bytes from its files, and confirms that. A subject gets a new name (key prefix) each time
+// it moves to another region, so there is one Part per name; Link has the region and the hash of that name.
 type Part struct {
 	Link
 	State         string         `json:"state"`

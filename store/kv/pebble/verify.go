@@ -48,7 +48,7 @@ func Verify(ctx context.Context, dir string, o Options, progress func(done, tota
 		return r, err
 	}
 	defer func() { err = errors.Join(err, d.lock.Close()) }()
-	c, err := d.folder(dir).checkTails()
+	c, err := d.folder(dir).checkTails() // checks the ends of the newest log and the manifest
 	if err != nil {
 		return r, mark(err)
 	}
@@ -90,7 +90,7 @@ func openOffline(dir string, o Options) (*DB, error) {
 	if err != nil {
 		return nil, mark(err)
 	}
-	ring, saved, err := loadRing(o, dir, version)
+	ring, saved, err := loadRing(o, dir, version) // the data encryption keys
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ const scrubPauseRatio = 9
 
 // Scrub reads all tables of an open store once, at a tenth of the possible speed, and reports those that are damaged: see Damaged.
 func (d *DB) Scrub(ctx context.Context) error {
-	if err := d.enter(); err != nil {
+	if err := d.enter(); err != nil { // keeps the store open until leave
 		return err
 	}
 	tables, err := tablesOf(d.db)
