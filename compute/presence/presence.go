@@ -295,8 +295,9 @@ func (g *Guest) enqueue(text []byte, isMessage bool) {
 			g.countMissed(e.isMessage)
 		}
 		g.events, g.bytes, g.needsList = nil, 0, true
+		g.signal()
 	}
-	if g.needsList && g.missed > 0 {
+	if g.needsList && (!isMessage || g.missed > 0) { // the new list covers a change of guests, and counts a message as missed
 		g.countMissed(isMessage)
 		return
 	}

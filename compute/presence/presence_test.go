@@ -95,3 +95,21 @@ func TestLostFrameIsRepaired(t *testing.T) {
 		t.Errorf("sent %s", got)
 	}
 }
+
+// The event that overflows a mailbox is covered by the new list. Sent after that list, it would bring back a guest who has left.
+func TestNoStaleEventFollowsTheNewList(t *testing.T) {
+	t.Parallel()
+	r := newRooms(t)
+	slow := enter(t, r, "a", `"slow"`)
+	nextEvent(t, slow)
+	for range maxMailboxEvents/2 + 1 {
+		enter(t, r, "a", `"other"`).Leave()
+	}
+	if got := nextEvent(t, slow); !strings.Contains(got, `"guests":`) || strings.Contains(got, `"other"`) {
+		t.Errorf("received %.300s", got)
+	}
+	r.Broadcast("a", "", json.RawMessage("1"), false)
+	if got := nextEvent(t, slow); got != `{"message":1}` {
+		t.Errorf("then received %s", got)
+	}
+}
