@@ -134,7 +134,7 @@ func (s signer) epochOf(id Identity) (string, error) {
 }
 
 // epoch identifies the period between two password changes. Every stored hash has its own
-// salt, so the epoch also differs for a recreated user with the same name and password.
+// salt, so the epoch also differs for a recreated user with the same name and password. Root may have no hash, but cannot be removed.
 func epoch(secret []byte, hash string) string {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("epoch\x00" + hash))

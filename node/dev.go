@@ -119,7 +119,7 @@ func (d *Dev) share() error {
 	}
 	e := env.Real()
 	d.shared = shared{notables: newNotables(e.Clock), env: e, fs: fs, links: mesh.NewLinks(), authority: authority,
-		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages),
+		plans: replication.NewPlans(d.cfg.shape()), pages: sync.OnceValues(pages), generatePassword: d.cfg.RootPassword == nil,
 		addresses: d.address, node: d.Node, nodes: d.Nodes, open: d.cfg.RootPassword != nil && *d.cfg.RootPassword == ""}
 	if len(d.cfg.Places) > d.shared.plans.Mesh() {
 		d.tuneForLargePlanet()

@@ -76,6 +76,8 @@ type shared struct {
 	nodes      func() []*Node
 	listener   net.Listener // for clients, when it was taken before the start
 	starting   func(*Node)  // called when the location's mesh address is known, nil in serve
+	// generatePassword gives a new root user a random password. Only a dev planet sets it, because nothing else shows that password.
+	generatePassword bool
 	// rejoining is called when the location must join the planet again before it can go on, nil where nobody waits.
 	rejoining func()
 	// member is called when the location is a member of its planet, and returns when it may take part; nil where nobody waits for others.

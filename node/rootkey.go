@@ -46,7 +46,8 @@ func (n *Node) wantRootKey() error {
 // openRoot makes the first user and its key, when they are not there yet. A key or password that the operator gives at
 // a later start is made good if it is not, except a key that was removed; nothing is made up then.
 func (n *Node) openRoot(ctx context.Context) error {
-	want := access.Root{Tenant: n.tenant, Password: n.cfg.RootPassword, NoPassword: n.shared.open}
+	noPassword := n.cfg.RootPassword == "" && !n.shared.generatePassword
+	want := access.Root{Tenant: n.tenant, Password: n.cfg.RootPassword, NoPassword: n.shared.open || noPassword}
 	_, err := n.access.User(n.tenant, access.RootUser)
 	there := err == nil
 	if !there && !errors.Is(err, access.ErrUserNotFound) {
