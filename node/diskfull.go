@@ -10,8 +10,8 @@ import (
 // restarted, as does a location whose store failed on a full disk.
 
 // ErrReopen is returned by Failed when the location must be closed and restarted, in this
-// process or another, because its disk is full or has free space again.
-var ErrReopen = errors.New("the disk was full: the location has to be started again")
+// process or another, for example because its disk is full or has free space again.
+var ErrReopen = errors.New("the location has to be started again")
 
 // beReadOnly refuses writes if the store is read-only. It fails if the location has no
 // complete copy of the system fabric.
