@@ -174,7 +174,7 @@ func (c *checker) lookupFunction(e *ast.Call) *Function {
 	}
 	if f := cmp.Or(original, added); f != nil {
 		c.fail(e.Pos.Offset, f.qualifiedName()+"() has the wrong number of arguments", "write "+f.Signature())
-	} else {
+	} else if c.err == nil { // only the first error is reported, and a suggestion is costly
 		c.fail(e.Pos.Offset, "unknown function "+abbreviate(e.Name)+"()", cmp.Or(refusedFunctionHint(e.Name), suggestFunction(e.Name)))
 	}
 	return nil

@@ -49,13 +49,14 @@ var kafkaTuning = []string{
 
 var (
 	brokerRegexp      = regexp.MustCompile(`^(?:(?:\*\.)?[a-z0-9_][a-z0-9_.-]*|\[[0-9a-f:.]+\]):[1-9]\d{0,4}$`)
-	topicRegexp       = regexp.MustCompile(`^[\w.-]{1,249}$`)
+	topicRegexp       = regexp.MustCompile(`^[\w.-]+$`)
 	placeholderRegexp = regexp.MustCompile(`\{\{(.*?)\}\}`)
 )
 
 // IsKafkaTopic reports whether Kafka allows a name for a topic.
 func IsKafkaTopic(name string) bool {
-	return topicRegexp.MatchString(name) && name != "." && name != ".."
+	const maxLength = 249
+	return len(name) <= maxLength && topicRegexp.MatchString(name) && name != "." && name != ".."
 }
 
 // commaList splits a setting, and drops empty and repeated items.
