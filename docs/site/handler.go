@@ -43,20 +43,23 @@ type site struct {
 
 // answer is one file or page, as it is and compressed.
 type answer struct {
-	kind          string
-	plain, packed []byte
-	tag           string
+	kind   string
+	plain  []byte
+	packed func() []byte // compresses on first use, so that a page does not wait for all others; nil unless it is text, JSON or SVG
+	tag    string
 }
 
 func newAnswer(kind string, body []byte) *answer {
 	sum := sha256.Sum256(body)
 	a := &answer{kind: kind, plain: body, tag: base64.RawURLEncoding.EncodeToString(sum[:12])}
 	if strings.HasPrefix(kind, "text/") || strings.HasPrefix(kind, "application/json") || strings.HasPrefix(kind, "image/svg") {
-		var packed bytes.Buffer
-		z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is one that exists
-		_, _ = z.Write(body)                                       // into memory
-		_ = z.Close()
-		a.packed = packed.Bytes()
+		a.packed = sync.OnceValue(func() []byte {
+			var packed bytes.Buffer
+			z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is one that exists
+			_, _ = z.Write(body)                                       // into memory
+			_ = z.Close()
+			return packed.Bytes()
+		})
 	}
 	return a
 }
@@ -252,7 +255,7 @@ func (a *answer) send(w http.ResponseWriter, r *http.Request, status int) {
 		h.Set("Vary", "Accept-Encoding")
 		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			h.Set("Content-Encoding", "gzip")
-			body, tag = a.packed, tag+"z"
+			body, tag = a.packed(), tag+"z"
 		}
 	}
 	h.Set("Content-Type", a.kind)

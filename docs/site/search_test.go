@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/selvedge-db/selvedge/docs"
 )
 
 func consoleStyle(t *testing.T) []byte {
@@ -23,7 +21,7 @@ func consoleStyle(t *testing.T) []byte {
 
 func TestSearchIndex(t *testing.T) {
 	t.Parallel()
-	b, err := read(docs.Files())
+	b, err := readOnce()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,8 +41,8 @@ func TestSearchIndex(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a := newAnswer("application/json", whole); len(a.packed) > 256<<10 {
-		t.Errorf("the index has %d bytes, %d compressed", len(whole), len(a.packed))
+	if a := newAnswer("application/json", whole); len(a.packed()) > 256<<10 {
+		t.Errorf("the index has %d bytes, %d compressed", len(whole), len(a.packed()))
 	}
 }
 

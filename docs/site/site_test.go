@@ -18,6 +18,8 @@ import (
 // buildOnce builds the site for all tests, which only read it.
 var buildOnce = sync.OnceValues(func() (*site, error) { return build(docs.Files()) })
 
+var readOnce = sync.OnceValues(func() (*book, error) { return read(docs.Files()) })
+
 func built(t *testing.T) *site {
 	t.Helper()
 	s, err := buildOnce()
@@ -32,7 +34,7 @@ func isPage(a *answer) bool { return strings.HasPrefix(a.kind, "text/html") }
 // TestFlaws demands that the files have no mistakes.
 func TestFlaws(t *testing.T) {
 	t.Parallel()
-	b, err := read(docs.Files())
+	b, err := readOnce()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +62,8 @@ func TestPages(t *testing.T) {
 		if !strings.Contains(page, `name="description" content="`) {
 			t.Errorf("%s has no description: it begins without a paragraph", address)
 		}
-		if len(a.plain) > 1<<20 || len(a.packed) > 128<<10 {
-			t.Errorf("%s has %d bytes, %d compressed", address, len(a.plain), len(a.packed))
+		if len(a.plain) > 1<<20 || len(a.packed()) > 128<<10 {
+			t.Errorf("%s has %d bytes, %d compressed", address, len(a.plain), len(a.packed()))
 		}
 		for _, wrong := range []string{"raw HTML omitted", "<script>", " style=\"", " onclick=", "javascript:", "](", "{{"} {
 			if text := withoutCode(page); strings.Contains(text, wrong) {
@@ -229,7 +231,7 @@ func TestHandler(t *testing.T) {
 
 func TestCaching(t *testing.T) {
 	t.Parallel()
-	h := Handler()
+	h := built(t)
 	plain := get(t, h, "GET", "/docs/faq", nil)
 	packed := get(t, h, "GET", "/docs/faq", map[string]string{"Accept-Encoding": "br, gzip"})
 	if packed.Header.Get("Content-Encoding") != "gzip" || plain.Header.Get("Content-Encoding") != "" || packed.Header.Get("Vary") != "Accept-Encoding" {
@@ -260,7 +262,7 @@ func TestGuardYields(t *testing.T) {
 	t.Parallel()
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Security-Policy", "default-src 'self'")
-	Handler().ServeHTTP(w, httptest.NewRequest("GET", "/docs/", nil))
+	built(t).ServeHTTP(w, httptest.NewRequest("GET", "/docs/", nil))
 	if got := w.Result().Header.Values("Content-Security-Policy"); len(got) != 1 || got[0] != "default-src 'self'" {
 		t.Errorf("the policy is %q", got)
 	}
