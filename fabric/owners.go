@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,14 +75,15 @@ func parseResource(s *schema.Schema, name string) (t resource, ok bool) {
 	if len(parts) != 4 || len(parts[3]) != 17 {
 		return t, false
 	}
-	id := schema.Identity{Name: parts[0]}
-	var owner clock.Origin
-	if _, err := fmt.Sscanf(parts[1]+" "+parts[2]+" "+parts[3][1:], "%d %d %x", &id.Generation, &owner, &t.hash); err != nil {
+	generation, generationErr := strconv.ParseUint(parts[1], 10, 32)
+	owner, ownerErr := strconv.ParseUint(parts[2], 10, 64)
+	hash, hashErr := strconv.ParseUint(parts[3][1:], 16, 64)
+	if cmp.Or(generationErr, ownerErr, hashErr) != nil {
 		return t, false
 	}
-	t.kind = parts[3][0]
-	t.collection, ok = s.Identified(id)
-	return t, ok && t.collection.Promises.Owner == owner
+	t.kind, t.hash = parts[3][0], hash
+	t.collection, ok = s.Identified(schema.Identity{Name: parts[0], Generation: uint32(generation)})
+	return t, ok && uint64(t.collection.Promises.Owner) == owner
 }
 
 // homeResource returns the resource whose owner alone may write a strong document.

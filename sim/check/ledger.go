@@ -38,6 +38,7 @@ type Ledger struct {
 	docs      map[place][]event
 	trunc     map[collection][]event
 	batches   map[collection][]event       // of points
+	decoded   map[event][]Point            // the points of those batches, which every read needs again
 	published map[collection][]event       // batches of messages
 	ends      map[clock.Origin]clock.Time  // final ends of closed incarnations
 	members   map[clock.Origin]string      // the books of incarnations
@@ -68,7 +69,7 @@ func Book(location string, o clock.Origin) string { return location + "/" + o.St
 // NewLedger opens the books.
 func NewLedger(r *Report) *Ledger {
 	return &Ledger{Report: r, entries: map[clock.Stamp]*Entry{}, logs: map[clock.Origin][]*Entry{}, sites: map[string]*holding{},
-		docs: map[place][]event{}, trunc: map[collection][]event{}, batches: map[collection][]event{}, published: map[collection][]event{}, ends: map[clock.Origin]clock.Time{}, members: map[clock.Origin]string{}, joins: map[clock.Origin]clock.Stamp{}, closings: map[clock.Origin][]*Entry{}}
+		docs: map[place][]event{}, trunc: map[collection][]event{}, batches: map[collection][]event{}, decoded: map[event][]Point{}, published: map[collection][]event{}, ends: map[clock.Origin]clock.Time{}, members: map[clock.Origin]string{}, joins: map[clock.Origin]clock.Stamp{}, closings: map[clock.Origin][]*Entry{}}
 }
 
 func (l *Ledger) site(name string) *holding {

@@ -55,7 +55,10 @@ func (l *Ledger) Points(name string, generation uint32, v clock.Vector) []Point 
 			clear(all)
 			continue
 		}
-		for _, p := range l.points(e.entry, change.Data) {
+		if l.decoded[e] == nil {
+			l.decoded[e] = l.points(e.entry, change.Data)
+		}
+		for _, p := range l.decoded[e] {
 			all[place{p.Series, p.At}] = p
 		}
 	}

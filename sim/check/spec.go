@@ -109,7 +109,7 @@ func stateOf(l *Ledger, in collection, key string, v clock.Vector) (root *spot, 
 			all = insertEvent(all, e)
 		}
 	}
-	root = &spot{}
+	root = &spot{writes: make([]write, 0, len(all))}
 	for _, e := range all {
 		root.place(e)
 	}
