@@ -55,10 +55,10 @@ packages-tools:
 	$(GO) tool -C packaging/tools -n nfpm
 
 vet:
-	$(GO) vet ./...
+	GOGC=400 $(GO) vet ./...
 
 format:
-	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo 'gofmt these files:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
+	@test -z "$$(GOGC=400 gofmt -l $$(git ls-files '*.go'))" || { echo 'gofmt these files:'; gofmt -l $$(git ls-files '*.go'); exit 1; }
 
 # Uncached, because the rules depend on files that the test cache does not see.
 lint: vet format
