@@ -169,6 +169,7 @@ func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) e
 	holder := Holder{Tenant: g.Tenant, Name: g.Name}
 	for _, fabric := range slices.Sorted(maps.Keys(g.Roles)) {
 		// A write for a dropped fabric of the same name locks the user out of the new one until its roles there are assigned again.
+		// The identity provider's roles count as such an assignment, as an administrator's do.
 		stale, err := a.fabrics.isStale(g.Tenant, fabric, current.markers)
 		if stale {
 			err = a.assign(ctx, holder, fabric, append([]string{}, g.Roles[fabric]...), nil)

@@ -9,7 +9,7 @@ import (
 )
 
 // inertResource names a placeholder grant that changes no access level, because no resource has its kind. A holder (a user or API key)
-// without roles and grants has all rights, so dropping a fabric must not remove its last grant. A holder without roles therefore gets
+// without roles and grants is unrestricted, so dropping a fabric must not remove its last grant. A holder without roles therefore gets
 // the placeholder whenever a drop removes some of its grants: a concurrent drop may remove the others.
 const inertResource = "restricted/" + Default
 

@@ -334,6 +334,6 @@ func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
 	if len(d.collection.ReferencedBy) > 0 {
 		return canFoldRemoved(s.core, d, doc) // also checks that no foreign key needs the tombstone
 	}
-	appliedEverywhere := s.core.pub.foldable(d.collection)
-	return doc.Stable(appliedEverywhere), nil
+	appliedByAllCopies := s.core.pub.foldable(d.collection)
+	return doc.Stable(appliedByAllCopies), nil
 }

@@ -257,8 +257,8 @@ func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (k
 	if err != nil {
 		return key, 0, false, corrupt(expiryKey, err)
 	}
-	appliedEverywhere := c.pub.foldable(coll)
-	return key, len(record), doc.Stable(appliedEverywhere), nil
+	appliedByAllCopies := c.pub.foldable(coll)
+	return key, len(record), doc.Stable(appliedByAllCopies), nil
 }
 
 // expiryEventsRound commits one batch of removals of expired documents. A later round retries a failure.

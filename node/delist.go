@@ -82,8 +82,9 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 // unlistedGate names the reason for refusing writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
-// refuseUntilListed handles a join that the anchor granted although its directory, at the given version vector, did not list this
-// location. The fabric refuses writes until the directory here has reached that version and lists this location.
+// refuseUntilListed handles a rejoin that the anchor granted although its directory, at the given version vector, did not list this
+// location. If old transactions wait for replay, the fabric refuses writes until the directory here has reached that version and
+// lists this location.
 //
 // This delays the replay of unreplicated transactions from an earlier membership. A transaction that fails in the replay is kept
 // only as a local conflict record, which would be deleted with the fabric if this location had to leave again.

@@ -29,7 +29,8 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
-	// foundedBy rules out the copy of a dropped fabric. A parent that is closed because it moves between machines still counts.
+	// The parent must have its data (Here), and must not be the copy of a dropped fabric (foundedBy). One that is closed
+	// because it moves between machines still counts.
 	h := d.node.fabricByID(r.parent.ID)
 	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
 }
@@ -79,7 +80,7 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	regions, err := d.regionsOf(parent.Tenant, parent.Name)
-	if err != nil { // checked for the system fabric too, so that leaving the installation does not fail halfway
+	if err != nil { // checked for the system fabric too, or leaving the installation would fail after the anchors have moved
 		return err
 	}
 	if parent.ID == systemID {

@@ -10,11 +10,11 @@ import (
 // This file is the failure detector. It finds the members that this location reaches neither directly nor through a peer that
 // relays for them. Its verdict only ends waits early, so no guarantee depends on it.
 //
-// In a full mesh, each location's heartbeats list the members that it does not hear directly (it is deaf to them), which shows
+// In a full mesh, each location's heartbeats list the members that it has not heard directly for deafAfter (it is deaf to them), which shows
 // whether it could relay for them. In a larger (sparse) fabric, a member is reachable while its progress reports keep arriving. An
 // origin is the local state about one member, and its field said records when that member's progress reports last arrived.
 
-// Timeouts in milliseconds. deafAfter is the silence after which a location is deaf to a member.
+// Timeouts in milliseconds.
 const (
 	connectTimeout = 3000                  // after the start, for the first connection to a member
 	relayTimeout   = passAgain + deafAfter // between two relayed claims (progress summaries) of a member; a relay resends one after passAgain

@@ -19,7 +19,8 @@ import (
 
 // functionHost serves the host calls of a running function: the database methods that its code calls from the sandbox. They all
 // run in the transaction of the function call, unless the function is an action, which opens its own transactions. A function that
-// runs in a region (a geo-partition) can also read the collections of the parent fabric, and publish to its streams.
+// runs in a region (a geo-partition) can also read the global collections of the parent fabric and, if a trigger has called it, publish
+// to the parent's replicated streams.
 type functionHost struct {
 	invocation
 	ctx      context.Context

@@ -16,7 +16,7 @@ type invocation struct {
 	trigger value.Value
 	subject string           // in a region, the person whose data the call handles: the owner of the message, or else of the first key that the call uses
 	caller  *access.Identity // nil unless the call is authenticated
-	// revokedCaller is set once the call has revoked its own caller's access tokens. It is a pointer, so that all transactions of the call share it.
+	// revokedCaller is set once the call has revoked its own caller's tickets (short-lived credentials). All transactions of the call share it.
 	revokedCaller *bool
 }
 
