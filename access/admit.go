@@ -12,10 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file is the last step of single sign-on. An OpenID Connect provider has confirmed, say, that the caller is ada@example.com
+// and belongs to the group "analysts". MapGroups turns the groups into roles, and Admit signs her in as a database user with them.
+
 // Guest is a person whom an external identity provider has authenticated.
 type Guest struct {
-	Tenant             string // empty means the tenant of the installation's operator
-	Name               string // the provider's name for the person, which decides the user name; empty to look the user up by e-mail address
+	Tenant string // empty means the tenant of the installation's operator
+	// Name is the provider's name for the person, which decides the user name. If it is empty, the user is looked up by Email.
+	Name               string
 	Account            Account
 	Email, DisplayName string
 	// Roles replaces the user's roles in the listed fabrics. Other fabrics are unaffected.
@@ -23,11 +27,12 @@ type Guest struct {
 	// Create allows creating the user, provided that the guest has a role.
 	Create bool
 
-	byEmail, bySubject bool // set by Admit: Name was empty, or was Account.Subject
+	// Admit records how the person was identified: by Email, or by a Name that is the provider's account ID (Account.Subject).
+	byEmail, bySubject bool
 }
 
-// MapGroups returns the roles, by fabric, of a member of some groups. The result includes
-// every fabric in the mapping, so that a user who left a group loses its roles.
+// MapGroups returns the roles, by fabric, of a member of some groups; mapping[group][fabric] lists the roles that a group gives.
+// The result includes every fabric in the mapping, so that a user who left a group loses its roles.
 func MapGroups(mapping map[string]map[string][]string, groups []string) map[string][]string {
 	out := map[string][]string{}
 	for group, fabrics := range mapping {
@@ -54,7 +59,8 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 	}
 	for fabric, roles := range g.Roles {
 		for _, name := range roles {
-			// A stale role has received a write for a dropped fabric of the same name. That blocks access to its fabric, but not the sign-in.
+			// If a fabric is dropped and created again, a change meant for the old one can still reach a role of the new one.
+			// Such a role is stale. It blocks access to its fabric, but not the sign-in.
 			if _, err := a.Role(g.Tenant, fabric, name); err != nil && !errors.Is(err, errStaleRole) {
 				return "", Identity{}, fmt.Errorf("the role %s of the fabric %s, to which a group is mapped: %w", name, fabric, err)
 			}
@@ -88,8 +94,8 @@ func (a *Access) Admit(ctx context.Context, g Guest) (string, Identity, error) {
 // resolveUser returns the guest's user, or nil, and sets g.Name to the name of that user.
 func (g *Guest) resolveUser(a *Access) (*user, error) {
 	if g.Name != "" {
-		// A derived name is a valid user name that includes a hash. A name that already looks derived is derived again, so that it
-		// cannot claim another person's user.
+		// An invalid name is replaced by a generated one, _TEXT-HASH. So is a name that already has that form, because it could
+		// otherwise claim the user that was generated for another person.
 		if CheckUser(g.Name) != nil || isDerivedName(g.Name) {
 			g.Name = derivedName(g.Account.Issuer, g.Name)
 		}
@@ -111,7 +117,8 @@ func (g *Guest) resolveUser(a *Access) (*user, error) {
 		return nil, err
 	case known.Tenant != g.Tenant:
 		return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
-	case lowerASCII(known.Email) != lowerASCII(g.Email): // Unicode case folding equates a dotless i with i, and the Kelvin sign with k
+	case lowerASCII(known.Email) != lowerASCII(g.Email):
+		// The lookup ignores case, and so equates a dotless i with i, and the Kelvin sign with k.
 		return nil, fmt.Errorf("%w: the address %+q only resembles that of a user", ErrUnauthorized, g.Email)
 	}
 	g.Name = known.Name
@@ -161,15 +168,15 @@ func (g *Guest) provision(ctx context.Context, a *Access) error {
 	return err
 }
 
-// syncRoles gives a user the guest's roles if they differ.
+// syncRoles stores g.Roles, if set, in an existing user. It refuses the sign-in if that leaves the user without any role or direct grant.
 func (g *Guest) syncRoles(ctx context.Context, a *Access, current *privileges) error {
 	if g.Roles == nil {
 		return nil
 	}
 	holder := Holder{Tenant: g.Tenant, Name: g.Name}
 	for _, fabric := range slices.Sorted(maps.Keys(g.Roles)) {
-		// A write for a dropped fabric of the same name locks the user out of the new one until its roles there are assigned again.
-		// The identity provider's roles count as such an assignment, as an administrator's do.
+		// The user's rights are stale if some were written for a dropped fabric of the same name, which current.markers reveals.
+		// That locks the user out of the new fabric until its roles there are assigned again, by an administrator or by this sign-in.
 		stale, err := a.fabrics.isStale(g.Tenant, fabric, current.markers)
 		if stale {
 			err = a.assign(ctx, holder, fabric, append([]string{}, g.Roles[fabric]...), nil)

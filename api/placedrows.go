@@ -13,15 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PlacedRows lets a call in a parent fabric reach the rows of a placed collection, which are in its regions: child fabrics at chosen locations.
+// PlacedRows routes one API call to the rows of a geo-partitioned ("placed") collection. The client addresses one fabric, the parent,
+// but each row is stored in a region: a child fabric that only some locations replicate, such as "eu" for European customers.
 type PlacedRows struct {
 	Name      string
 	Placement *region.Placement
-	Keyless   bool // the rows are time-series points or messages
-
-	scopes   *Scopes
-	call     *Call
-	resolver regional.Resolver
+	Keyless   bool    // the rows are time-series points or messages
+	scopes    *Scopes // passes calls from the parent to its regions
+	call      *Call
+	resolver  regional.Resolver
 }
 
 // Placed returns nil unless the call is in a parent fabric that has a placed collection of that name.
@@ -46,12 +46,12 @@ func (p *PlacedRows) Regions() (names []string, err error) {
 	return names, p.resolver.ListErr
 }
 
-// MayStore reports whether this location holds every region that Regions lists, so that any row may touch its disk.
+// MayStore reports whether this location replicates all of the collection's regions, so that any row may touch its disk.
 func (p *PlacedRows) MayStore() bool {
 	return p.resolver.ListErr == nil && !slices.ContainsFunc(p.resolver.Regions, func(info regional.Info) bool { return !info.Member && p.Placement.Includes(info.Name) })
 }
 
-// Admit fails if the call would take rows outside the region's locations, and the region's policy forbids that.
+// Admit enforces data residency: rows of the named region may pass through a location outside it only if its policy is region.Forward.
 func (p *PlacedRows) Admit(name string) error {
 	info, err := p.resolver.Find(name)
 	if err == nil && p.scopes.leavesRegion(p.call, info) && info.Outside != region.Forward {
@@ -60,9 +60,9 @@ func (p *PlacedRows) Admit(name string) error {
 	return err
 }
 
-// DelegateWaitsToRegions turns off the parent's consistency and durability waits. Each part of the request waits in its region.
+// DelegateWaitsToRegions marks the call's read consistency and write concern as met in the parent. Each region enforces them for its rows.
 func (p *PlacedRows) DelegateWaitsToRegions() {
-	p.call.stable, p.call.copies, p.call.newest = false, 0, true // newest: a strong read counts as satisfied
+	p.call.stable, p.call.copies, p.call.newest = false, 0, true
 }
 
 // CheckKeyValues fails unless this is a key-value collection.
@@ -93,13 +93,13 @@ func (p *PlacedRows) RegionOfItem(op Op, item value.Value) (string, error) {
 	return p.resolver.OfNewRow(p.Placement, key, item)
 }
 
-// List is Service.List in a region. It returns nil unless this machine runs the region and has a complete copy.
+// List reads a page of rows from the local replica of the named region. It returns nil unless this machine has a complete one.
 func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing, error) {
 	s := p.scopes.service
 	if err := p.Admit(name); err != nil || !s.Routes.Runs(p.call.Tenant, region.FabricName(p.call.FabricName, name)) {
 		return nil, err
 	}
-	c, err := p.scopes.Enter(ctx, p.call, name)
+	c, err := p.scopes.Enter(ctx, p.call, name) // the same caller, now addressing the region
 	if err != nil {
 		if code := AsError(err).Code; code == OutsideRegion || code == RegionUnreachable {
 			err = nil
@@ -118,8 +118,7 @@ func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing
 	return list, nil
 }
 
-// publishMethod carries the messages of WebSockets and MQTT connections to their region.
-const publishMethod = "publish"
+const publishMethod = "publish" // the RPC from Publish to servePublish
 
 // regionalMessage is the wire form of a Publication between locations.
 type regionalMessage struct {
@@ -130,8 +129,8 @@ type regionalMessage struct {
 	Tag                 MessageTag
 }
 
-// Publish authorises messages of a connection, and commits them in their region. They share a transaction, so it refuses
-// several streams or regions; the gateway then publishes fewer at once. Only messages that are not from MQTT get ids.
+// Publish authorises messages from a WebSocket or MQTT client, and commits them in their region in one transaction. It refuses a list
+// that spans streams or regions; the gateway then publishes fewer at once. MQTT messages get no ids.
 func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []string, err error) {
 	s, c := p.scopes.service, p.call
 	if err := StreamsOf(s).MayPublish(c, p.Name); err != nil {
@@ -147,7 +146,8 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 		if target = cmp.Or(target, name); m.Stream != p.Name || err == nil && name != target {
 			return nil, Fail(WrongScope, "the messages of a transaction belong to one region")
 		}
-		if err = cmp.Or(m.CheckTopic(c), checkTriggerForm(c, p.Name, &m.StreamMessage), err, p.Admit(name)); err != nil { // checkTriggerForm refuses forged timers and schedule ticks
+		// checkTriggerForm keeps clients from forging the messages of timers and schedules.
+		if err = cmp.Or(m.CheckTopic(c), checkTriggerForm(c, p.Name, &m.StreamMessage), err, p.Admit(name)); err != nil {
 			return nil, err
 		}
 		messages[i] = regionalMessage{m.Stream, m.Key, value.AppendJSON(nil, m.Properties), m.Payload, m.EventTime, m.Due, m.JSON, m.Retain, m.Tag}
@@ -161,7 +161,7 @@ func (p *PlacedRows) Publish(ctx context.Context, list []Publication) (ids []str
 	return strings.Fields(string(reply)), orNil(err)
 }
 
-// servePublish handles PlacedRows.Publish at a location of the region. The location that holds the client's connection has already checked the caller's rights.
+// servePublish is the receiving end of PlacedRows.Publish, at a location of the region. The sender has checked the client's permissions.
 func (s *Scopes) servePublish(ctx context.Context, in regional.Inbound) ([]byte, error) {
 	c := &Call{Tenant: in.Tenant, FabricName: region.FabricName(in.Ref.Fabric, in.Region), Fabric: in.Fabric}
 	info, err := s.Find(c, in.Region)

@@ -15,7 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// subjectRecords reads the records that mark data subjects (persons) as moving, moved or erased, and remembers its first error.
+// Once a person's data has been erased, a late write must not bring it back. The keys of the person's documents and messages share
+// a prefix, which identifies the person (the data subject, as in the GDPR). An erasure, or a move to another geo-partition (region),
+// leaves a status record under the hash of that prefix, the record key. This file reads those records and filters writes by them.
+
+// subjectRecords reads the status records. It remembers its first read error, which failure returns.
 type subjectRecords struct {
 	core     *Core
 	reader   kv.Reader
@@ -46,7 +50,7 @@ func (r *subjectRecords) get(recordKey string) []byte {
 	return record
 }
 
-// state returns the code with which requests for a subject fail, or "".
+// state returns SubjectMoving, SubjectMoved or SubjectErased, or "" if the subject's data may be used.
 func (r *subjectRecords) state(recordKey string) Code {
 	if refusal := subjectRefusal(r.get(recordKey)); refusal != nil {
 		return refusal.Code
@@ -54,6 +58,7 @@ func (r *subjectRecords) state(recordKey string) Code {
 	return ""
 }
 
+// stateOfKey is state for the key of a document or message. It returns "" if the key belongs to no subject of this region.
 func (r *subjectRecords) stateOfKey(key string) Code {
 	if subject, ok := subjectIn(r.core.region, key); ok {
 		return r.state(region.RecordKey(subject))
@@ -81,8 +86,9 @@ func (r *subjectRecords) failure() *Error {
 	return failure(Failed, "reading the record of a data subject failed").from(r.err)
 }
 
-// A subscription can hold a message in memory while its subject is erased. It may later commit the message as a dead letter, or
-// park a copy for redelivery. Refusing that commit would stop the subscription, so the message is left out of the commit instead.
+// A stream's subscription can hold a message in memory while the person is erased. It may later write the message to a dead-letter
+// stream, or "park" it: store a copy of a delayed or failed message in a key-value table, for later delivery. Refusing that commit
+// would stop the subscription, so the message is left out of the commit instead.
 
 // withoutErased returns a valid batch without the messages of erased subjects, and how many are left.
 func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
@@ -90,15 +96,16 @@ func (r *subjectRecords) withoutErased(batch []byte) ([]byte, int, *Error) {
 	return batch, kept, r.failure()
 }
 
-// withoutMessages returns a batch without the messages whose keys match, and how many are left. The others keep their tags,
-// the per-message metadata that a batch stores as the name of its producer (messages.TagFormat).
+// withoutMessages returns a batch without the messages whose keys match, and how many are left. A batch packs per-message metadata
+// (tags, see messages.TagFormat) into its Producer.Name field, so that field is rebuilt for the remaining messages.
 func withoutMessages(batch []byte, drop func(key string) bool) ([]byte, int) {
 	var body, tags []byte
 	reader, m, kept := codec.ReadMessages(batch), codec.Message{}, 0
 	all := reader.Messages
 	for i := 0; reader.Next(&m); i++ {
 		if !drop(string(m.Key)) {
-			body, tags = codec.AppendMessage(body, &m), messages.AppendTags(tags, kept, messages.SliceTags(reader.Producer.Name, i, 1))
+			body = codec.AppendMessage(body, &m)
+			tags = messages.AppendTags(tags, kept, messages.SliceTags(reader.Producer.Name, i, 1))
 			kept++
 		}
 	}
@@ -116,22 +123,24 @@ func (r *subjectRecords) withoutErasedCopies(w CellsWrite) (*CellsWrite, *Error)
 	return &w, r.failure()
 }
 
-// The names by which an erasure finds parked messages: delayed or failed ones, of which a state table holds a copy for later delivery.
-// A subscription treats a message whose copy is missing as handled.
+// The prefixes by which an erasure finds parked messages. Each copy is encoded as a batch of one message. Deleting it is safe:
+// a subscription treats a message whose copy is missing as handled.
 const (
-	ParkedTablePrefix  = "parked/" // begins the name of a partition's table; a local subscription uses its PositionTable
-	ParkedCopyCells    = 'm'       // begins the key of a cell that holds a batch of one message
-	SessionTablePrefix = "mqtt/d"  // begins the name of an MQTT session's CollectionTable, in which every cell holds such a batch
+	ParkedTablePrefix  = "parked/" // begins the name of the table for one partition of a subscription
+	ParkedCopyCells    = 'm'       // begins the key of a copy in a subscription's table
+	SessionTablePrefix = "mqtt/d"  // begins the name of an MQTT session's table, which holds only copies
 )
 
+// parksMessages reports whether a table can hold parked messages. A table's owner is the object with which it is deleted.
 func (id TableID) parksMessages() bool {
-	return id.owner.kind == ownedByPosition || id.owner.kind == ownedBySubscription && strings.HasPrefix(id.Name, ParkedTablePrefix) ||
+	return id.owner.kind == ownedByPosition || // an unreplicated subscription parks them in the table of its read position
+		id.owner.kind == ownedBySubscription && strings.HasPrefix(id.Name, ParkedTablePrefix) ||
 		id.owner.kind == ownedByCollection && strings.HasPrefix(id.Name, SessionTablePrefix)
 }
 
 // copyPrefix returns the key prefix of the message copies in a table that parks messages.
 func (id TableID) copyPrefix() []byte {
-	if id.owner.kind == ownedByCollection {
+	if id.owner.kind == ownedByCollection { // an MQTT session
 		return nil
 	}
 	return []byte{ParkedCopyCells}

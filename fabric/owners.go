@@ -20,29 +20,33 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Some resources belong to one location at a time: the right to write a strong document, which is called its home, and the right
-// to use a unique value. Ownership is data of the fabric, in the collection _owners, so it changes through ordinary log entries
-// and needs no protocol of its own:
+// Locations normally accept writes independently and merge them later. That cannot keep two of them from registering the same
+// e-mail address, nor make a document linearizable ("strong"). A collection that declares such a constraint (schema.Promises) needs
+// exclusive rights, here called resources: the right to use a unique value, and the right to write a strong document (its "home").
+// A location that lacks a resource writes a request, waits for the owner to transfer the resource, and then commits.
+//
+// Requests and transfers are documents in the collection _owners. They replicate through each location's log like any other write,
+// and need no protocol of their own:
 //
 //	t:RESOURCE {"to": ORIGIN}  the owner; without a document it is the location that declared the constraint
 //	a:REQUEST  {"at": ORIGIN, "age": TIME, "until": MS, "things": [RESOURCE, ...]}  an ownership request
-//	h:ORIGIN   {"to": ORIGIN}  the successor of a closed incarnation
+//	h:ORIGIN   {"to": ORIGIN}  the successor, which inherits the resources of a departed replica
 //
-// An ORIGIN is the number of an incarnation: one period of a location's membership. It is closed when the location leaves or is evicted.
+// An ORIGIN is a replica ID. It is retired when its location leaves or is evicted; a location that rejoins gets a new one.
 //
 // Three rules give each resource at most one owner, without leases, votes or clocks.
 //
 //  1. Only the owner transfers a resource, by an entry in its own log, and it stops using the resource with that entry. The new
 //     owner starts when it has applied the entry, and with it all writes of earlier owners.
-//  2. A closed incarnation has one successor: the anchor (the member that decides on membership) that closed it. The anchor names
-//     itself in an entry once it has applied the incarnation's complete log.
+//  2. A departed replica has one successor: the membership coordinator that removed it. The coordinator names
+//     itself in an entry once it has applied that replica's complete log.
 //  3. An owner grants a resource to the oldest request, its own requests included. So two transactions that need the same
 //     resources cannot deadlock: the older one gets them all.
 //
-// A transaction uses a resource only at the moment when it is sequenced. Its read set includes the ownership document, so a
-// transfer after its preparation makes it stale.
+// A transaction uses a resource only at the moment when it takes its place in the local commit order. Its read set includes the
+// ownership document, so it fails optimistic validation if the resource was transferred after that read.
 
-// OwnersCollection records the owner of each resource. The first declared promise (constraint) creates it.
+// OwnersCollection records the owner of each resource. The first declared constraint creates it.
 const OwnersCollection = "_owners"
 
 // resource is something that one location owns at a time. A hash identifies it; a collision only makes two resources share an
@@ -54,8 +58,8 @@ type resource struct {
 }
 
 const (
-	documentHome     = 'd' // the home of one document
-	collectionHome   = 'c' // the home of all documents of a collection
+	documentHome     = 'd' // the right to write one document
+	collectionHome   = 'c' // the right to write all documents of a collection
 	uniqueValueRight = 'v' // the right to use a unique value
 )
 
@@ -63,8 +67,8 @@ func newResource(c *schema.Collection, kind byte, identity []byte) resource {
 	return resource{c, kind, xxhash.Sum64(identity)}
 }
 
-// name identifies the resource in _owners. Two locations can declare promises on one collection concurrently, each as the
-// owner. The name includes the owner, so transfers by the losing declarer have no effect after the merge.
+// name identifies the resource in _owners. Two locations can declare constraints on one collection concurrently, each as the initial
+// owner, and only one declaration survives the merge. The name includes the declarer, so the loser's transfers then have no effect.
 func (t resource) name() string {
 	return fmt.Sprintf("%s:%d:%d:%c%016x", t.collection.StoredName(), t.collection.Generation, t.collection.Promises.Owner, t.kind, t.hash)
 }
@@ -102,9 +106,10 @@ type ownershipTable struct {
 	successors map[clock.Origin]clock.Origin
 	// reserved holds the names of the unique values that have been granted to some location.
 	reserved map[string]bool
-	pins     map[string]homePin // homes that this location refuses to transfer, by name
-	wake     chan struct{}      // signals a change to the grant loop; capacity 1
-	// unconfirmed is set from the start until another member has answered (restart.go).
+	pins     map[string]homePin // write rights that this location refuses to transfer, by name
+	wake     chan struct{}      // wakes the goroutine that grants requests; capacity 1
+	// unconfirmed is set after a start until another member has answered. This location may have been evicted while it was down,
+	// and have lost its resources to a successor (restart.go).
 	unconfirmed atomic.Bool
 	// live holds the keys of the requests on which a commit of this process waits. This location's other requests date from
 	// before a restart or could not be withdrawn. They block nothing, and prepareGrants removes them.
@@ -135,12 +140,12 @@ func (o *ownershipTable) isLive(key string) bool {
 	return o.live[key]
 }
 
-// ownershipRequest is a location's request for resources and escrow.
+// ownershipRequest is a location's request for resources, and for escrow: a share of the amount by which a bounded counter may change.
 type ownershipRequest struct {
 	key        string
-	requester  clock.Origin // the origin of the requesting location
-	createdAt  uint64       // hybrid clock time; the oldest request is served first
-	deadlineMs int64        // wall time in milliseconds at which the requester stops waiting
+	requester  clock.Origin
+	createdAt  uint64 // hybrid clock time; the oldest request is served first
+	deadlineMs int64  // wall time in milliseconds at which the requester stops waiting
 	resources  []string
 	escrow     []escrowRequest // see escrowtransfer.go
 }
@@ -166,7 +171,7 @@ func (o *ownershipTable) load(c *Core) error {
 	})
 }
 
-// observe updates the table for a sequenced write. A nil record is a deletion.
+// observe updates the table for a write, in commit order. A nil record is a deletion.
 func (o *ownershipTable) observe(key, record []byte) {
 	if o.space == nil || !bytes.HasPrefix(key, o.space) { // only the calling goroutine changes space
 		return
@@ -187,20 +192,20 @@ func (o *ownershipTable) applyLocked(key string, record []byte) {
 		doc, _ = value.Parse(codec.RecordText(record), storedLimits)
 	}
 	switch kind {
-	case "t":
+	case "t": // a transfer; only those of unique values are kept in memory
 		if at := strings.LastIndexByte(rest, ':') + 1; at < len(rest) && rest[at] == uniqueValueRight {
 			if o.reserved[rest] = !doc.IsNull(); doc.IsNull() {
 				delete(o.reserved, rest)
 			}
 		}
-	case "a":
+	case "a": // a request
 		if doc.IsNull() {
 			delete(o.requests, key)
 			delete(o.live, key)
 			return
 		}
 		o.requests[key] = decodeOwnershipRequest(key, doc)
-	case "h":
+	case "h": // a successor
 		var from clock.Origin
 		if _, err := fmt.Sscanf(rest, "%d", &from); err == nil && !doc.IsNull() {
 			o.successors[from] = originIn(doc, "to")
@@ -308,11 +313,11 @@ func (ps *Promises) Home(collection, key string) (clock.Origin, error) {
 		return 0, nil
 	}
 	home := homeResource(coll, key)
-	okey := ownerKey(c, state.schema, home.name())
-	if okey == nil {
+	ownershipKey := ownerKey(c, state.schema, home.name())
+	if ownershipKey == nil {
 		return ps.owners.successor(coll.Promises.Owner), nil
 	}
-	record, _, err := c.db.Get(okey)
+	record, _, err := c.db.Get(ownershipKey)
 	if err != nil {
 		return 0, err
 	}
@@ -325,7 +330,7 @@ func isJoined(members member.Table, o clock.Origin) bool {
 	return members.StateOf(o) == member.Joined
 }
 
-// createOwners creates _owners together with the first promise.
+// createOwners creates _owners together with the first constraint.
 func createOwners(s *schema.Schema) []Write {
 	if _, exists := s.Collection(OwnersCollection); exists {
 		return nil

@@ -18,37 +18,43 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
+// Locations join and leave an installation (the "planet"), and each fabric must follow: a new location needs its replicas, and an
+// evicted one must not slip back in. A fabric's catalog entry (listing.Listing) says which locations should replicate it. The entry
+// either names them, or says "everywhere", which includes locations that join later.
+//
+// The catalog is stored in the system fabric. Every location replicates that, so its member table is also the installation's.
+// Each further tenant has a separate fabric with the same name, _system (systemID). Only the system fabric has that as its ID too.
+
 const (
-	// everywhereLevel is the first feature level (cluster version) that reads listing.Listing.Everywhere.
+	// everywhereLevel is the first cluster version that understands listing.Listing.Everywhere.
 	everywhereLevel = feature.Cells
 	// fabricJoinTimeout bounds how long a new location delays its start to be admitted to its fabrics.
 	fabricJoinTimeout = 10 * time.Second
 )
 
-// placement keeps each fabric's list of locations (listing.Listing) consistent with the membership of the whole installation
-// (the planet). A fabric that "lives everywhere" is held by all locations, including those that join later.
+// placement keeps the catalog consistent with the installation's membership.
 type placement struct {
 	node   *Node
-	system *hosted // the system fabric, which stores the listings; its members are all locations
+	system *hosted // the local replica of the system fabric
 }
 
 func (n *Node) placement() placement { return placement{n, n.fabricByID(systemID)} }
 
 // choose sets the locations of a listing to names, or to all current locations if names is empty or "*".
 func (p placement) choose(ctx context.Context, l *listing.Listing, names []string) error {
-	planet := everywhere(p.node)
+	allLocations := everywhere(p.node)
 	l.Everywhere = api.IsEverywhere(names)
 	if l.Everywhere && feature.Require(ctx, p.node.env.Clock, systemID, p.system.feature, everywhereLevel) != nil {
 		return api.Fail(api.Refused, "fabric %q cannot be declared to live everywhere: a location runs an older version, or has not been heard from since this one started; "+
 			"upgrade and start all locations, or name the locations", l.Name)
 	}
 	if l.Everywhere || len(names) == 0 {
-		l.Locations = planet
+		l.Locations = allLocations
 		return nil
 	}
 	l.Locations = map[string]bool{}
 	for _, name := range names {
-		if !planet[name] {
+		if !allLocations[name] {
 			return api.Fail(api.LocationNotFound, "location %q is not part of this planet", name)
 		}
 		l.Locations[name] = true
@@ -79,7 +85,8 @@ func (p placement) freezeLocations(ctx context.Context, l listing.Listing) error
 	return nil
 }
 
-// checkJoin refuses an evicted location, and a version too old for fabrics that live everywhere. A fabric's list catches neither case.
+// checkJoin refuses two requests that a fabric's list of locations would let through: an evicted location joining a fabric before
+// it has rejoined the installation, and a location joining the installation with a version too old for its "everywhere" entries.
 func (p placement) checkJoin(r cluster.JoinRequest) error {
 	members := p.system.fabric.Status().Members
 	// A replaced location stays listed. If its old process returns, it must not take the place of the new one.
@@ -102,24 +109,25 @@ func (p placement) checkJoin(r cluster.JoinRequest) error {
 	return nil
 }
 
-// completeEvictions repeats the planet's evictions in h, if h is the _system fabric of a tenant. Such a fabric is separate from
-// p.system, and has no list of locations, so a running location can rejoin it while being evicted. The caller is the fabric's
-// anchor, the member that decides on membership. The result is true if there was nobody to evict.
+// completeEvictions evicts from h, if it is a tenant's _system fabric, the locations that the installation has evicted. Such a
+// fabric has no list of locations to keep them out, so a running location can rejoin it while being evicted. This runs at h's
+// membership coordinator (its anchor). The result is true if there was nobody to evict.
 func (p placement) completeEvictions(ctx context.Context, h *hosted) (done bool) {
 	if h.reg.Name != systemID {
 		return true
 	}
-	status, before := h.fabric.Status(), p.system.fabric.Status()
-	if len(evictedMembers(status.Members, status.Self, before.Members)) == 0 {
+	status, systemBefore := h.fabric.Status(), p.system.fabric.Status()
+	if len(evictedMembers(status.Members, status.Self, systemBefore.Members)) == 0 {
 		return true
 	}
-	// The member may be a replacement whose join has not been replicated here yet. The anchor of the system fabric has every join,
-	// so first wait until everything that it has applied by now is applied here. If the wait fails or that anchor changes, a later call
-	// tries again.
-	anchor := before.Members.Anchor()
+	// A seemingly evicted member may be a new location of the same name, whose join has not been replicated here yet. The system
+	// fabric's coordinator has every join, so first apply all that it has applied by now. If that wait fails or the coordinator
+	// changes, a later call tries again.
+	anchor := systemBefore.Members.Anchor()
 	waiting, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
-	if anchor != before.Self && p.system.runner().Await(waiting, replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{anchor}}) != nil {
+	caughtUp := replication.Want{Fresh: true, Now: true, Whole: true, Of: []clock.Origin{anchor}}
+	if anchor != systemBefore.Self && p.system.runner().Await(waiting, caughtUp) != nil {
 		return false
 	}
 	planet := p.system.fabric.Status().Members
@@ -155,7 +163,7 @@ func (p placement) awaitFabrics(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fabricJoinTimeout)
 	defer cancel()
-	listings, _ := n.listings() // reconciliation reports the error, and joins the fabrics later
+	listings, _ := n.listings() // the background reconciliation loop reports the error, and joins the fabrics later
 	for id, l := range listings {
 		for l.Locations[n.cfg.Location.Name] && len(l.Locations) > 1 && n.fabricByID(id) == nil {
 			if env.Sleep(ctx, n.env.Clock, copyPollInterval) != nil {

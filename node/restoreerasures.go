@@ -23,15 +23,19 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// A backup is taken on Monday, a person's data is erased on Tuesday, and the backup is restored on Wednesday. The person (a data
+// subject, as in the GDPR) must not come back. Subjects are stored in regions, and identified here by the hash of their key prefix.
+//
+// A restored region that rejoins other replicas gets the erasures from them. For any other region, the restore takes them from the
+// operator's list or from the newest backup, and repeats them offline: it deletes the rows by ordinary commits, and then purges
+// their bytes from the log and the store's files.
+
 // RegionName names a region: a child fabric for rows that only some locations may store.
 type RegionName struct{ Tenant, Fabric, Region string }
 
 func (n RegionName) String() string { return n.Tenant + "." + region.FabricName(n.Fabric, n.Region) }
 
-// RestoredRegion reports how a restore has kept erased data subjects out of a region. A data subject is a person with all their
-// rows, and a backup from before the erasure still contains them. A region that rejoins other replicas gets the erasures from
-// those. In any other region the restore repeats both steps itself: it erases the rows by commits, and then purges their
-// remains from the log and the store's files.
+// RestoredRegion reports how a restore has kept erased subjects out of a region.
 type RestoredRegion struct {
 	RegionName
 	Rejoins bool // the region will copy data and erasures from its other members
@@ -42,7 +46,7 @@ type RestoredRegion struct {
 // restoredRegion is a region in an offline store.
 type restoredRegion struct {
 	name RegionName
-	reg  registration
+	reg  registration // the store's metadata about this replica
 	db   *pebble.DB
 	core *fabric.Core
 }
@@ -52,7 +56,7 @@ func regionsIn(db *pebble.DB, wanted func(registration) bool) (regions []restore
 	regs, err := newRegistry(db).fabrics()
 	for _, reg := range regs {
 		parent, name := region.SplitFabric(reg.Name)
-		if name == "" || reg.Self == 0 || !wanted(reg) {
+		if name == "" || reg.Self == 0 || !wanted(reg) { // not a region, no replica ID yet, or unwanted
 			continue
 		}
 		core, err := fabric.OpenCore(db, fabric.Options{Number: reg.Number, Region: name, Random: env.Real().Rand.Uint64})
@@ -78,15 +82,17 @@ func (g restoredRegion) erasedSubjects() ([]string, error) {
 
 // applyErasures removes erased data subjects from the regions that will not rejoin other members, and from the files of the folder.
 func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder string) error {
-	// r.isolated is set for a temporary copy of one fabric or region, which needs no other regions.
-	regions, err := regionsIn(db, func(reg registration) bool { return r.isolated == nil || reg.neededBy(*r.isolated) })
+	// A temporary copy restores only the fabric or region r.isolated, and needs no other regions.
+	temporary := r.isolated != nil
+	regions, err := regionsIn(db, func(reg registration) bool { return !temporary || reg.neededBy(*r.isolated) })
 	if err != nil {
 		return err
 	}
-	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), func(g restoredRegion) bool {
+	skipsNewestBackup := func(g restoredRegion) bool {
 		_, listed := r.Erasures[g.name]
-		return listed && r.isolated == nil || g.rejoins()
-	}))
+		return listed && !temporary || g.rejoins()
+	}
+	later, err := r.laterErasures(ctx, slices.DeleteFunc(slices.Clone(regions), skipsNewestBackup))
 	if err != nil {
 		return fmt.Errorf("read the erasures from the newest state of the backup: %w; give them with --erasures", err)
 	}
@@ -97,7 +103,7 @@ func (r Restorer) applyErasures(ctx context.Context, db *pebble.DB, folder strin
 		}
 		report := RestoredRegion{RegionName: g.name, Rejoins: g.rejoins(), Listed: listed}
 		if !report.Rejoins {
-			if report.Erased, err = g.erase(ctx, folder, hashes, r.isolated != nil); err != nil {
+			if report.Erased, err = g.erase(ctx, folder, hashes, temporary); err != nil {
 				return fmt.Errorf("apply the erasures of %s: %w", g.name, err)
 			}
 		}
@@ -126,7 +132,8 @@ func (r Restorer) laterErasures(ctx context.Context, wanted []restoredRegion) (_
 	}
 	folder := filepath.Join(r.Data, stagingFolder+"-newest")
 	defer func() { err = errors.Join(err, disk.Real().RemoveAll(folder)) }()
-	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{}) // a throwaway key: files left by a killed process are unreadable
+	// The key is never saved, so files left by a killed process are unreadable.
+	db, err := EncryptionConfig{Key: NewEncryptionKey()}.openKeyed(folder, pebble.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -151,9 +158,10 @@ func (p fabricPrefixes) filter(first, last []byte) bool {
 	return !p[string(prefix)] || !bytes.HasPrefix(last, prefix)
 }
 
-// erase erases the listed subjects and those whose erasure was in progress, purges the files, and returns the number of
-// subjects. It skips those that are purged already, unless they had moved to another region, because the record of a move still
-// holds the person's new name. For a temporary copy it skips these too, and does not purge the files.
+// erase erases the listed subjects and those whose erasure was in progress, purges the files, and returns the number of subjects.
+//
+// It skips subjects that are purged already. The exception is one purged because it moved to another region: the record of that move
+// still holds the person's new key prefix. A temporary copy makes no such exception, and its files are not purged.
 func (g restoredRegion) erase(ctx context.Context, folder string, listed []string, temporary bool) (int, error) {
 	hashes, err := g.erasedSubjects()
 	hashes = append(hashes, listed...)
@@ -178,7 +186,8 @@ func (g restoredRegion) erase(ctx context.Context, folder string, listed []strin
 	if err = errors.Join(err, f.Close()); err != nil || temporary {
 		return len(hashes), err
 	}
-	return len(hashes), purgeFolder(ctx, g.db, folder, machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes})
+	purge := machine.PurgeRequest{Ranges: rangesOf(g.reg.ID, g.reg.Number), FabricID: g.reg.ID, Region: g.name.Region, Subjects: hashes}
+	return len(hashes), purgeFolder(ctx, g.db, folder, purge)
 }
 
 // becomeSoleMember evicts all members in the backup, and joins under a new replica id, which can then write every document. The
@@ -196,13 +205,13 @@ func (g restoredRegion) becomeSoleMember(ctx context.Context, f *fabric.Fabric) 
 // eraseOffline takes all steps of an erasure in a region without other members or services.
 func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error {
 	for _, coll := range f.Schema().All() {
-		if !coll.Derived { // Derived marks the results of a materialized query
+		if !coll.Derived { // only materialized views are dropped
 			continue
 		}
 		if err := f.SchemaUpdate(ctx, fabric.DropCollection(coll.Name)); err != nil { // the rows are recomputed at startup
 			return err
 		}
-		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true} // drops the query's state table
+		drop := fabric.CellsWrite{Table: matview.TableOf(coll), Drop: true} // drops the view's intermediate state
 		if _, err := f.Commit(ctx, fabric.Transaction{Cells: []fabric.CellsWrite{drop}}); err != nil {
 			return err
 		}
@@ -211,7 +220,8 @@ func eraseOffline(ctx context.Context, f *fabric.Fabric, e fabric.Erasure) error
 	if err := (subject.Restored{Fabric: f, WallMs: env.RealClock().WallMs()}).Erase(ctx, e.Subjects); err != nil {
 		return err
 	}
-	const maxPasses = 20 // a pass ends early if background maintenance has committed since SetStable
+	// A purge pass needs the writes to be marked as fully replicated. It ends early if background maintenance has committed since SetStable.
+	const maxPasses = 20
 	for attempt := 1; ; attempt++ {
 		if err := removeAuxiliaryData(ctx, f, e); err != nil { // timers, messages, time-series points and the like
 			return err

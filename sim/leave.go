@@ -9,14 +9,18 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// leaveOne makes a location leave the fabric gracefully, usually while a network partition isolates it. With the fault
-// "anchor", it may choose the anchor, the member that decides on membership.
+// This file simulates decommissioning. A location that leaves gracefully stops taking writes, waits until the others have its
+// commits, and has itself removed from the membership. It must lose no commit, even if the network fails or it crashes on the way.
+// A world is the simulated fabric and a site is one of its locations. Times are microseconds of virtual time; chances are percentages.
+
+// leaveOne makes a random location leave, usually while a network partition isolates it. It may choose the membership coordinator
+// (the anchor) only if the run enables the fault "anchor".
 func (w *world) leaveOne(rng *random) {
 	s := w.victim(rng)
 	if anchor := w.anchor(); slices.Contains(w.cfg.faults(), "anchor") && anchor.serves() && rng.chance(30) {
 		s = anchor
 	}
-	if s == nil {
+	if s == nil { // no location can be spared now
 		w.after(500_000, func() { w.leaveOne(rng) })
 		return
 	}
@@ -34,14 +38,16 @@ const leaveTimeout = 10_000_000
 // leave makes a location leave gracefully. It tries again after a failed attempt or a restart (s.life counts the starts). Once
 // the location has left or was evicted, another one leaves, unless fault injection has ended (w.healed).
 func (s *site) leave(rng *random) {
-	w, self, triedInLife, counted := s.w, s.self, 0, false
-	w.event("leave", s.index, uint64(self), 0)
+	w, leavingID := s.w, s.self
+	triedInLife := 0 // s.life when the current attempt began, or 0 between attempts
+	counted := false // the statistics include this departure
+	w.event("leave", s.index, uint64(leavingID), 0)
 	w.member.leaves = s
 	var retry func()
 	retry = func() {
 		// The membership has ended if the location has a new replica ID, is rejected by its peers, or is gone for good.
-		if s.self != self || s.state.rejected != 0 || s.state.dead {
-			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == self }) {
+		if s.self != leavingID || s.state.rejected != 0 || s.state.dead {
+			if !counted && slices.ContainsFunc(w.member.left, func(last clock.Stamp) bool { return last.Origin == leavingID }) {
 				w.count.Leaves++ // it learned of its removal from others before the anchor's reply arrived
 			}
 			if !w.healed {
@@ -57,7 +63,8 @@ func (s *site) leave(rng *random) {
 		triedInLife = s.life
 		l := cluster.Leave{Fabric: fabricView{s}, Location: s.name, Cancelled: func() bool { return false }}
 		s.runProtocolUntil(w.now+leaveTimeout, l.Next, func(_ []byte, err error) {
-			if triedInLife = 0; err == nil {
+			triedInLife = 0
+			if err == nil {
 				counted = true
 				w.count.Leaves++
 			}
@@ -66,8 +73,8 @@ func (s *site) leave(rng *random) {
 	retry()
 }
 
-// applyGate makes a leaving location refuse requests or accept them again. Once the departure cannot be undone (e.Final), it
-// records the location's last commit, for checkLeft.
+// applyGate carries out an instruction of the cluster.Leave state machine: refuse client requests, or accept them again. Once the
+// departure cannot be undone (e.Final), it records the location's last commit, for checkLeft.
 func (s *site) applyGate(e cluster.Gate) {
 	switch {
 	case e.Final:
@@ -79,17 +86,19 @@ func (s *site) applyGate(e cluster.Gate) {
 	}
 }
 
-// checkLeft checks that the remaining members have every commit of the locations that left gracefully, and that every
-// commit of an evicted location is either with them or salvaged (set aside by that location when it returned).
+// checkLeft checks that no departure has lost commits. w.ledger.End tells up to which time the remaining members have a departed
+// replica's log. After a graceful leave, that must include its last commit. An evicted location may have later commits, but when
+// it returns it must set all of them aside ("salvage" them), without a gap.
 func (w *world) checkLeft() {
 	for _, last := range w.member.left {
 		if end, closed := w.ledger.End(last.Origin); !closed || end < last.Time {
 			w.fail(check.Durability, w.anchor(), "origin %s left gracefully with commits up to %s, but the remaining members have them only up to %s", last.Origin, last.Time, end)
 		}
 	}
-	for _, after := range w.member.salvaged {
-		if end, closed := w.ledger.End(after.Origin); !closed || end < after.Time {
-			w.fail(check.Durability, w.anchor(), "the remaining members have the commits of origin %s up to %s, but it salvaged only those after %s", after.Origin, end, after.Time)
+	for _, salvagedAfter := range w.member.salvaged {
+		if end, closed := w.ledger.End(salvagedAfter.Origin); !closed || end < salvagedAfter.Time {
+			w.fail(check.Durability, w.anchor(), "the remaining members have the commits of origin %s up to %s, but it salvaged only those after %s",
+				salvagedAfter.Origin, end, salvagedAfter.Time)
 		}
 	}
 }

@@ -6,7 +6,12 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// regionalFaults lists the faults of a run with regions (the type planet). "repeat" duplicates messages, "cut" is a network partition,
+// This file injects faults into the simulation (planet) of a geo-partitioned database: a parent fabric and its regions, child
+// fabrics that only some locations replicate. Each fabric is simulated separately, as a world in p.scopes, and each of its replicas
+// is a site. A real location hosts several of these replicas, so a partition, crash or eviction must hit all of them.
+// Times are microseconds of virtual time.
+
+// regionalFaults lists the available faults. "repeat" duplicates messages, "cut" is a network partition,
 // "slow" delays one direction of a link, and "anchor" moves the role of membership coordinator to another location.
 func regionalFaults() []string {
 	return []string{"loss", "repeat", "reorder", "cut", "slow", "crash", "evict", "anchor"}
@@ -17,8 +22,7 @@ func (p *planet) hasFault(name string) bool {
 	return !p.healed && slices.Contains(p.cfg.faults(), name)
 }
 
-// planFaults sets the error rates of the network and schedules the configured faults. Times are in microseconds. A partition,
-// crash or eviction hits all of a location's replicas: that of the parent fabric and those of its regions.
+// planFaults sets the error rates of the network, and schedules each other configured fault to recur at random intervals.
 func (p *planet) planFaults() {
 	percent := func(fault string, rate float64) float64 {
 		if p.hasFault(fault) {
@@ -29,9 +33,9 @@ func (p *planet) planFaults() {
 	for _, w := range p.scopes {
 		w.net.loss, w.net.repeat, w.net.reorder = percent("loss", 1), percent("repeat", 1), percent("reorder", 2)
 	}
-	plan := func(fault string, mean int64, run func(location string)) {
+	plan := func(fault string, meanInterval int64, run func(location string)) {
 		if p.hasFault(fault) {
-			p.repeatUntilHealed(mean, func() { run(pick(&p.rng, p.parent.sites).name) })
+			p.repeatUntilHealed(meanInterval, func() { run(pick(&p.rng, p.parent.sites).name) })
 		}
 	}
 	plan("cut", 5_000_000, func(location string) { p.isolate(location, p.rng.between(100_000, 2_000_000)) })
@@ -41,7 +45,7 @@ func (p *planet) planFaults() {
 	plan("anchor", 15_000_000, func(string) { pick(&p.rng, p.scopes).moveAnchor(&p.rng) })
 }
 
-// sitesAt lists a location's replicas, one for each scope (the parent fabric or a region) that it holds.
+// sitesAt lists a location's replicas, one for each fabric that it holds.
 func (p *planet) sitesAt(location string) (sites []*site) {
 	for _, w := range p.scopes {
 		if s := w.siteNamed(location); s != nil {
@@ -66,11 +70,12 @@ func (p *planet) crash(location string) {
 	}
 }
 
-// evict partitions a location from the network and evicts it from all its scopes. The location keeps writing, and rejoins when
+// evict partitions a location from the network and evicts it from all its fabrics. The location keeps writing, and rejoins when
 // the partition heals. Its regions are isolated lag microseconds after the parent, so they can keep changes that the parent
 // loses. evict reports whether the eviction has begun.
 func (p *planet) evict(location string, lag int64) bool {
 	sites := p.sitesAt(location)
+	// Do not evict a membership coordinator, or while a replica of the fabric is unavailable, or the same replica twice.
 	blocksEviction := func(s *site) bool {
 		return s == s.w.anchor() || len(s.w.serving()) < len(s.w.sites) || s.w.evicted(s.self)
 	}
@@ -85,8 +90,12 @@ func (p *planet) evict(location string, lag int64) bool {
 		} else {
 			p.after(lag, func() { s.w.isolate(s, isolationTime) })
 		}
-		self := s.self
-		p.after(lag+300_000, func() { s.w.evict(s, self, func() { p.pendingEvictions--; p.reconnect(s, self) }) })
+		replicaID := s.self
+		done := func() {
+			p.pendingEvictions--
+			p.reconnect(s, replicaID)
+		}
+		p.after(lag+300_000, func() { s.w.evict(s, replicaID, done) })
 	}
 	return true
 }
@@ -95,7 +104,7 @@ func (p *planet) evict(location string, lag int64) bool {
 // once per connection. The simulated network can drop it silently, whereas a real connection would break and be opened again.
 func (p *planet) reconnect(s *site, evicted clock.Origin) {
 	p.after(5_000_000, func() {
-		if s.self != evicted || s.state.dead {
+		if s.self != evicted || s.state.dead { // it has given up the evicted replica ID, or is gone for good
 			return
 		}
 		if anchor := s.w.anchor(); !s.w.net.link(anchor.index, s.index).cut {
@@ -105,9 +114,10 @@ func (p *planet) reconnect(s *site, evicted clock.Origin) {
 	})
 }
 
-// send carries an RPC or its reply between replicas of different scopes. It may be lost, or arrive again much later.
+// send carries an RPC or its reply between replicas of different fabrics. It may be lost, or arrive again much later.
 func (p *planet) send(from, to *site, arrive func()) {
 	deliver := func() {
+		// Production acts only on durable state, so drop the message if the receiver is unavailable or has unsynced commits.
 		if p.isIdle(to) {
 			arrive()
 		}

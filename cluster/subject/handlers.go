@@ -11,10 +11,18 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// The RPC methods that regions, the geo-partitions of a fabric, call on each other to move or erase a data subject: a person's
-// rows, named by their key prefix. A move imports the rows into another region under a new name. An erasure closes each name
-// that the person has had to writes, and collects the progress under each as one part of a receipt. See the package comment for
-// the protocol.
+// A person (a data subject, as in the GDPR) has rows in one region, a geo-partition that only some locations replicate. The rows
+// share a key prefix such as "eu:42", the subject's name. This file serves the requests to move or erase them.
+//
+// A move from "eu" to "asia" blocks writes to the rows and offers them to "asia", which imports them under a new name or refuses. After an
+// import, "eu" closes the old name, so that it takes no more writes, and deletes its rows. An erasure must cover every name that the
+// person has had. Each name's rows are deleted, and then purged from the files of every replica. The client gets a Receipt with
+// one Part, a progress report, per name.
+//
+// A region stores the progress for each name in a record, keyed by the name's hash; a Link is a region and such a hash. The
+// handlers write and poll these records. A Runner takes the remaining steps in the background.
+
+// The RPC methods that regions call on each other.
 const (
 	importMethod = "subject.import"
 	closeMethod  = "subject.close"
@@ -54,15 +62,17 @@ func handler[Request, Reply any](method func(*Member, context.Context, Request) 
 type MoveRequest struct {
 	Subject string `json:"subject"`
 	To      string `json:"to"` // the target region
-	ID      string `json:"id"` // the ID from an earlier reply; if that move was refused, the refusal is reported and no other move begins
+	// ID is from an earlier reply, if any. If that move was refused, the refusal is reported and no other move begins.
+	ID string `json:"id"`
 }
 
 // MoveProgress is the state of a move.
 type MoveProgress struct {
 	ID       string `json:"id"`
 	Complete bool   `json:"complete"`
-	MovedTo  string `json:"movedTo,omitempty"` // withheld until the import, because erasing that name earlier would erase nothing
-	Problem  string `json:"problem,omitempty"`
+	// MovedTo is the new name. It is withheld until the import, because erasing that name earlier would erase nothing.
+	MovedTo string `json:"movedTo,omitempty"`
+	Problem string `json:"problem,omitempty"`
 }
 
 // Move starts a move unless it is already under way, and waits a few seconds for it to finish.
@@ -85,10 +95,11 @@ func (m *Member) Move(ctx context.Context, q MoveRequest) (p MoveProgress, err e
 		if err != nil {
 			return false, err
 		}
-		if p.Problem = r.Problem; r.State == region.Closed && r.To != "" { // the target has imported the subject, so its old name is closed
+		p.Problem = r.Problem
+		if imported := r.State == region.Closed && r.To != ""; imported {
 			p.MovedTo, p.Complete = r.To, r.Removed
 		}
-		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) { // some member may still lack the record
+		if p.Problem == "" && !p.Complete && !s.Stable.Covers(r.stamp) { // some replica may still lack the record's last write
 			p.Problem = "waiting for all members of region " + s.region
 		}
 		return p.Complete, nil
@@ -106,14 +117,14 @@ func (s *State) recordUnlessRefused(hash string, to Link) (*record, error) {
 	return r, err
 }
 
-// handleImport imports or refuses an offered subject at the target region, and answers once all members have that decision.
+// handleImport imports or refuses an offered subject at the target region, and answers once all its replicas have that decision.
 func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err error) {
 	decide := func(s *State) (*fabric.Transaction, error) {
 		t, _, err := s.Import(&o)
 		return t, err
 	}
 	err = m.commit(ctx, decide)
-	if reason := Refusal(err); reason != "" {
+	if reason := Refusal(err); reason != "" { // the import failed for good, so commit a refusal instead
 		o.Refusal = reason
 		err = m.commit(ctx, decide)
 	}
@@ -121,7 +132,7 @@ func (m *Member) handleImport(ctx context.Context, o Offer) (answer *Answer, err
 		return nil, err
 	}
 	answered, err := m.await(ctx, func(s *State) (_ bool, err error) {
-		_, answer, err = s.Import(&o)
+		_, answer, err = s.Import(&o) // nil until the decision is fully replicated
 		return answer != nil, err
 	})
 	if err == nil && !answered {
@@ -140,10 +151,11 @@ type EraseRequest struct {
 func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	e := Erasure{Link: LinkTo(q.Subject), Name: q.Subject, Now: q.Now}
 	p, err := m.handleClose(ctx, e)
-	for err == nil && p.Next != (Link{}) {
+	for err == nil && p.Next != (Link{}) { // the subject has moved on from this name
 		next := Erasure{Link: p.Next, Name: p.NextName, Now: q.Now}
 		if p, err = call[Part](ctx, m, next.Region, closeMethod, next); isRegionDropped(err) {
-			e.Earlier = true // the subject ended with its region, so erase its previous name
+			// The subject moved to a region that no longer exists. Erase the name before that move: Earlier forces this.
+			e.Earlier = true
 			_, err = call[Part](ctx, m, e.Region, closeMethod, e)
 			break
 		}
@@ -152,11 +164,13 @@ func (m *Member) Erase(ctx context.Context, q EraseRequest) (Receipt, error) {
 	if err != nil {
 		return Receipt{}, err
 	}
+	// Walk back from the latest name, and ask the region of each name for its progress.
 	receipt := Collect(e.Link, func(l Link) Part {
 		ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 		defer cancel()
 		p, err := call[Part](ctx, m, l.Region, partMethod, l)
-		if p.Absent && l != e.Link { // the region was created again or restored, possibly after it was notified
+		if p.Absent && l != e.Link {
+			// The region has no record of the name: it was created again or restored, possibly after it heard of the erasure.
 			p, err = call[Part](ctx, m, l.Region, closeMethod, Erasure{Link: l, Now: q.Now})
 		}
 		if isRegionDropped(err) {

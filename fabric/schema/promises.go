@@ -12,36 +12,44 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Locations accept writes independently and merge them later, so a rule such as "no two users share an e-mail address" holds only
+// if the collection declares it. Such a constraint is called a promise. This file parses and stores the two options that declare them:
+//
+//	"strong": true
+//	"invariants": {"unique": [["email"]], "reference": {"customer": "customers"}, "increasing": ["bid"]}
+//
+// "strong" makes documents linearizable: only one location at a time, the document's home, may write it.
+
 // ExtraPromises is the key in CollectionSpec.Extra under which Promises are stored as JSON. It is one last-writer-wins
 // register, so that a merge never mixes two declarations.
 const ExtraPromises = "promises"
 
-// Promises are the constraints that a collection declares in addition to its merge rules. Users write them in two options:
-// "strong" lets only one location at a time, the home, write each document, and "invariants" has all other kinds. The zero
-// value declares nothing.
+// Promises are the constraints of one collection. The zero value declares nothing.
 type Promises struct {
-	// Owner is the location that declared the promises. It is the default owner of everything that was not transferred: the keys of
-	// absent strong documents, and unreserved unique values.
-	Owner      clock.Origin
-	Home       string      // of strong documents: HomeDocument, HomeCollection, or the field that names a location; "" when they are not strong
+	// Owner is the location that declared the constraints. The exclusive right to write a strong document, or to use a unique value,
+	// is with Owner until it is transferred. That includes keys and values that do not exist yet.
+	Owner clock.Origin
+	// Home is HomeDocument, HomeCollection, or the field in which each document names its home. It is "" unless documents are strong.
+	Home       string
 	Unique     [][]string  // the fields of each unique key
 	Check      []string    // predicates over one document
-	Reference  []Reference // sorted by field
-	Increasing []string    // fields that only grow until a write seals (freezes) them
-	// Numbers maps the name of each promise to the unique id of the Declaration that added it. A promise that is withdrawn and
-	// declared again gets a new number, so that it has to be verified again.
+	Reference  []Reference // foreign keys, sorted by field
+	Increasing []string    // fields that only grow, and can be frozen, like the top bid of an auction
+	// Numbers maps the name of each constraint to the unique id of the schema change (Declaration) that added it. A constraint that
+	// is dropped and declared again gets a new id, so the existing documents have to be verified again.
 	Numbers map[string]uint64
-	// Named maps the text of each check to the fields that it uses, so that all locations merge them alike even if they parse the text differently.
+	// Named maps each predicate in Check to the fields that it uses. Concurrent writes to those fields are merged as one unit. The list
+	// is stored, so that all locations merge alike even if they parse the predicate differently.
 	Named map[string][]string
 }
 
-// The homes that strong documents can have, besides a field.
+// The values of Promises.Home that are not field names.
 const (
-	HomeDocument   = "document"
-	HomeCollection = "collection"
+	HomeDocument   = "document"   // each document has its own home
+	HomeCollection = "collection" // all documents share one home
 )
 
-// Reference declares that a field holds the key or the id of a document of another collection.
+// Reference is a foreign key: a field that holds the key or the id of a document of another collection.
 type Reference struct {
 	Field, Collection string
 	// HideChild selects the outcome when a document is removed while another location adds a reference to it. If true, the
@@ -298,8 +306,9 @@ func UniqueName(fields []string) string {
 	return "unique:" + strings.Join(names, ",")
 }
 
-// addUniqueIndexes adds an index for the values of each unique key. The index itself is not unique, because two documents may
-// share a value until the promise is active. A promise becomes active once no stored or in-flight write violates it.
+// addUniqueIndexes adds an index for the values of each unique key. The index itself allows duplicates, because a newly declared
+// constraint is guaranteed only once no stored or in-flight write violates it. numbers supplies storage ids, and is unrelated to
+// Promises.Numbers.
 func (c *Collection) addUniqueIndexes(numbers Numbers) {
 	for _, fields := range c.Promises.Unique {
 		c.addIndex(Index{IndexSpec: IndexSpec{Name: UniqueName(fields), Type: Persistent, Fields: fields, Sparse: true}}, numbers)
