@@ -17,14 +17,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Request is one operation that a client asks for. A gateway sets the exported fields and passes it to Service.Do or Service.Open.
+// Request is one operation that a client asks for. A gateway (the server of one protocol, such as HTTP) sets the exported fields and
+// passes it to Service.Do or Service.Open. A client may connect anywhere, so the request may have to travel on: Do forwards it if
+// another location has the data, and hands it back to the gateway (see Detour) if another machine of this location must run it.
 type Request struct {
 	Operation *operation.Spec
 	Envelope  *Envelope // the credential and the options that every request carries
-	Call      *Call     // empty at first; Do fills it in for the handler (see Verb)
+	Call      *Call     // empty at first; Do fills in the caller and the open fabric for the handler
 	Codec     Codec     // nil if the gateway has decoded the whole request and writes the reply after Do
 
-	Resource    string // the fabric, collection or saved query that the right applies to
+	Resource    string // the fabric, collection or saved query for which the caller needs permission
 	Transaction string // the id of the transaction that the client names
 	Peer        string // the client's address, for the audit log
 	BodyBytes   int    // received before admission, which charges them to the tenant
@@ -37,9 +39,9 @@ type Request struct {
 	// caller. The audit log then records a refusal too.
 	NotFoundIsRefusal bool
 
-	// Visit is set by a gateway that can forward the request to another machine of the location. The gateway must call its Leave after Do.
+	// Visit tracks the request's use of the fabric on this machine. A gateway that can forward sets it, and must call its Leave after Do.
 	Visit *routing.Visit
-	// Detour is routing.ErrMoving or a *routing.WrongMachineError if Do has not run the request. Nothing is then answered, counted or audited.
+	// Detour is routing.ErrMoving or a *routing.WrongMachineError if the gateway must reroute. Nothing was answered, counted or audited.
 	Detour error
 	// Replayable says that the gateway can forward the request even after its body was read. Otherwise a Detour leaves the body unread.
 	Replayable bool
@@ -83,22 +85,21 @@ type Codec interface {
 	Describe(*AuditEntry)
 }
 
-// Do is the request path of every gateway. It authenticates the caller, finds the fabric, authorises the operation, admits it under
-// the tenant's limits, runs the handler, waits for the durability that the caller asked for, and writes the audit log. If the fabric
-// is still being copied to this location, or the request is for a region that only others hold, it forwards the request instead.
-func (s *Service) Do(ctx context.Context, r *Request, verb Verb) (err error) {
+// Do is the request path of every gateway. It authenticates the caller, finds the fabric, authorises the operation, admits it under the
+// tenant's limits, runs the handler, waits for the durability that the caller asked for, and writes the audit log.
+func (s *Service) Do(ctx context.Context, r *Request, handler Verb) (err error) {
 	r.service, r.ctx, r.started = s, ctx, s.Monotonic()
 	defer func() { r.Close(err) }()
 	r.unfinished = true
-	err = r.execute(verb)
+	err = r.execute(handler)
 	r.unfinished = false
 	return err
 }
 
-func (r *Request) execute(verb Verb) error {
-	err := r.runOrForward(verb)
+func (r *Request) execute(handler Verb) error {
+	err := r.runOrForward(handler)
 	if err != nil && r.Detour == nil && r.router().prepareRedirect(err) { // a query or script turned out to need a region
-		err = r.runOrForward(verb)
+		err = r.runOrForward(handler)
 	}
 	if err == nil || r.Detour != nil {
 		return r.Detour
@@ -109,19 +110,18 @@ func (r *Request) execute(verb Verb) error {
 	return err
 }
 
-// runOrForward runs the request here, or forwards it to another location if this one is still copying the fabric (Call.remote is then set) or does
-// not store the request's region. If another machine of this location must run it, it returns r.Detour, and the gateway forwards it.
-func (r *Request) runOrForward(verb Verb) error {
-	err := r.run(verb)
-	if err != nil && r.Call.speculative { // a query that was tried on a read replica
+// runOrForward makes one attempt at the request, here or at another location. It returns r.Detour if that gets set.
+func (r *Request) runOrForward(handler Verb) error {
+	err := r.run(handler)
+	if err != nil && r.Call.speculative { // a query failed on a read replica: reroute it to the fabric's machine
 		r.abandonSpeculative()
 	}
 	if r.Detour != nil {
 		return r.Detour
 	}
-	if err != nil && r.Call.remote != nil && r.Codec != nil {
-		if err = r.forward(); err == nil && !r.forwarded { // this location has finished copying the fabric
-			err = r.run(verb)
+	if err != nil && r.Call.remote != nil && r.Codec != nil { // this location is still copying the fabric
+		if err = r.forward(); err == nil && !r.forwarded { // the copy has finished in the meantime
+			err = r.run(handler)
 		}
 	}
 	if err != nil && r.router().needsMember(err) { // only another location can serve the request's region
@@ -153,10 +153,10 @@ func (r *Request) Close(err error) {
 }
 
 // DoNested authorises, runs and audits an operation that is part of a request. It uses the request's caller and admission.
-func (r *Request) DoNested(op *operation.Spec, resource string, verb func() error) error {
+func (r *Request) DoNested(op *operation.Spec, resource string, handler func() error) error {
 	err := r.authorize(op, resource)
 	if err == nil {
-		err = verb()
+		err = handler()
 	}
 	if status := r.statusOf(err); r.isAudited(op, status) {
 		e := r.auditEntry(op, resource, status)
@@ -170,17 +170,17 @@ func (r *Request) DoNested(op *operation.Spec, resource string, verb func() erro
 // DoWrite runs a write that arrives over an open request, such as a message on a WebSocket, as a request of its own. The credential,
 // the rights and the limits are therefore the current ones. The handler must authorise what it writes. DoWrite may be called from any
 // goroutine; the id and the resource are for the audit log.
-func (r *Request) DoWrite(ctx context.Context, id, resource string, verb Verb) error {
-	return r.doWrite(ctx, id, resource, false, verb)
+func (r *Request) DoWrite(ctx context.Context, id, resource string, handler Verb) error {
+	return r.doWrite(ctx, id, resource, false, handler)
 }
 
 // TryWrites is DoWrite for several writes in one transaction. It does not audit an error with a status below 500, because the caller must
 // then pass each of the writes to DoWrite.
-func (r *Request) TryWrites(ctx context.Context, id string, verb Verb) error {
-	return r.doWrite(ctx, id, "", true, verb)
+func (r *Request) TryWrites(ctx context.Context, id string, handler Verb) error {
+	return r.doWrite(ctx, id, "", true, handler)
 }
 
-func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bool, verb Verb) error {
+func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bool, handler Verb) error {
 	if routes := r.service.Routes; routes != nil {
 		if err := routes.Sync(ctx); err != nil { // the machine that leads this location may just have revoked a right
 			return Wrap(ShuttingDown, err)
@@ -199,7 +199,7 @@ func (r *Request) doWrite(ctx context.Context, id, resource string, tentative bo
 	w.envelope.Address = "" // the password was accepted, so wrong ones from the same address must not block it
 	w.request = Request{Operation: &w.spec, Envelope: &w.envelope, Call: &w.call, Resource: resource, Peer: r.Peer, NotFoundIsRefusal: r.NotFoundIsRefusal, tentative: tentative}
 	span := r.service.Tracer.Request(ctx, "", id)
-	err := r.service.Do(tracing.NewContext(ctx, span), &w.request, verb)
+	err := r.service.Do(tracing.NewContext(ctx, span), &w.request, handler)
 	span.SetFabric(w.call.Tenant, w.call.FabricName)
 	errcode.EndSpan(span, err)
 	return err
@@ -212,11 +212,11 @@ func (r *Request) context() context.Context {
 	return r.ctx
 }
 
-func (r *Request) run(verb Verb) error {
+func (r *Request) run(handler Verb) error {
 	if err := r.preflight(); err != nil {
 		return err
 	}
-	if err := r.router().runVerb(verb); err != nil || r.Codec != nil {
+	if err := r.router().runVerb(handler); err != nil || r.Codec != nil {
 		return err
 	}
 	return r.Confirm(r.ctx, !r.Operation.ReadOnly())
@@ -236,7 +236,7 @@ func (r *Request) preflight() error {
 			return err
 		}
 	}
-	if op.Scope != operation.OfNothing { // Scope is the kind of resource that the right applies to
+	if op.Scope != operation.OfNothing { // the operation needs permission on some resource
 		if err := r.Recheck(); err != nil {
 			return err
 		}
@@ -270,7 +270,7 @@ func (r *Request) preflight() error {
 	return nil
 }
 
-// authenticate identifies the caller. For an operation in a fabric it also finds the fabric and waits for the caller's session.
+// authenticate identifies the caller. For an operation in a fabric, it opens that and waits for the writes in the session token.
 func (r *Request) authenticate() error {
 	if r.Codec != nil {
 		if err := r.Codec.ReadHeader(); err != nil {
@@ -280,7 +280,7 @@ func (r *Request) authenticate() error {
 	r.Envelope.Data, r.Envelope.metrics = r.Operation.Data, r.Operation.Metrics
 	err := r.identifyAndOpen()
 	if err == nil && r.Operation.Fabric && r.Envelope.Session != "" && !r.scope.chosen && r.router().needsRouting() {
-		// The fabric's first region arrived during the wait for the session, so the request must be routed again.
+		// The fabric became geo-partitioned during that wait, so the request must be routed again.
 		if *r.Call = (Call{}); r.Visit != nil {
 			r.Visit.Leave()
 		}
@@ -327,7 +327,7 @@ func (r *Request) checkTicket() error {
 	}
 }
 
-// parseSystemDurability applies the header Selvedge-Durability to the system fabric of the whole installation, if the operation writes there.
+// parseSystemDurability applies the header Selvedge-Durability to the installation's metadata database, if the operation writes there.
 func (r *Request) parseSystemDurability() error {
 	if !r.Operation.WritesSystem || r.Envelope.Durability == "" {
 		return nil
@@ -357,7 +357,7 @@ func (r *Request) admit(ctx context.Context) error {
 	return r.admitTenant(ctx)
 }
 
-// admitTenant counts the request for its tenant and refuses it beyond the tenant's limits. When all cores are busy, it waits until the tenant is scheduled.
+// admitTenant counts the request against its tenant's limits. When all cores are busy, it waits for the tenant's turn.
 func (r *Request) admitTenant(ctx context.Context) error {
 	op, c := r.Operation, r.Call
 	if c.speculative {
@@ -401,7 +401,7 @@ func (r *Request) Confirm(ctx context.Context, wrote bool) error {
 	return r.Recheck()
 }
 
-// confirmFailure is Confirm for an error reply: at the consistency level stable, "not found" must hold at every location.
+// confirmFailure is Confirm for an error reply: if the caller reads only fully replicated data, "not found" must hold everywhere too.
 func (r *Request) confirmFailure(err error) error {
 	if !r.Call.needsOtherLocations() || r.context().Err() != nil || AsError(err).Status >= http.StatusInternalServerError {
 		return err

@@ -13,33 +13,38 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// commitPipeline brings the writes of one fabric from their callers to the disk. Callers prepare transactions on their own
-// goroutines and queue them. One goroutine orders (sequences) the queued ones into a group commit, and another waits until the
-// group is on disk and answers the callers. Nothing else calls the sequencing methods of the core, the fabric's state machine.
-// Code that holds the lock commitPipeline.sequencing is said to run on the sequencing side.
+// commitPipeline implements group commit for one fabric, so that concurrent transactions share a disk sync. Concurrency control is
+// optimistic. A transaction passes four stages:
+//  1. Prepare: its caller computes the writes from a snapshot, on its own goroutine, and queues them.
+//  2. Sequence: one goroutine gives it a commit timestamp (clock.Stamp) and adds it to the open group. If a concurrent commit has
+//     changed what it read, it is stale (ErrStale) and must be prepared again.
+//  3. Seal: the group goes to the store as one batch, and readers can see it.
+//  4. Persist: a second goroutine waits for the sync and answers the callers.
+//
+// The fabric's state is in a state machine, Core. Only the pipeline calls its sequencing methods, under the sequencing lock.
 //
 // Guarantees:
 //   - Order: one group is open at a time, and groups become durable in the order in which they were sequenced.
 //   - Durability: a caller gets its answer when the group of its transaction is on disk. Exceptions are early
-//     acknowledgements, which the transaction must ask for, and ErrStale, which reports a conflict with a concurrent commit.
+//     acknowledgements, which the transaction must ask for, and ErrStale.
 //   - Answers: each request that enters the queue gets exactly one, also when the store fails or the pipeline closes.
 //   - Bounds: at most cfg.QueueLimit requests queue, and at most maxGroupsInFlight groups are between sequencing and disk.
-//   - Priority: remote entries, background maintenance and bulk work yield to other commits, and do not starve (package priority).
+//   - Priority: replicated writes, background maintenance and bulk work yield to other commits, and do not starve (package priority).
 //   - Failure: the first failed write or sync stops all writes permanently. Requests that still wait get the reason.
 //
 // Duties of the caller:
-//   - A function that prepares a transaction may run several times, the last time on the sequencing side.
-//   - Work on the sequencing side (group, exclusive, betweenGroups) must not start other such work, which would deadlock.
+//   - A function that prepares a transaction may run several times, the last time under the sequencing lock.
+//   - Work under the sequencing lock (group, exclusive, betweenGroups) must not start other such work, which would deadlock.
 type commitPipeline struct {
 	cfg Config
-	// commitDependencies runs before a transaction first enters the queue. It commits the entries of the system fabric on which the
-	// transaction depends.
+	// commitDependencies runs before a transaction first enters the queue. It logs which changes of the installation's metadata, such as
+	// revoked permissions, this location has seen, so that the transaction is causally ordered after them.
 	commitDependencies func(context.Context) error
 	// follower is set if another machine of the location runs the fabric. This machine then only reads, and opens no groups.
 	follower *follower
 
 	core       atomic.Pointer[Core]
-	sequencing sequencingLock // held while a group is open; guards the core's sequencing side, closed and clockErr
+	sequencing sequencingLock // held while a group is open; guards the core's sequencing methods, closed and clockErr
 	closed     bool           // no further group is opened
 	clockErr   error          // why the wall clock is not trusted to stamp the open group; nil if it is trusted
 
@@ -57,8 +62,9 @@ type commitPipeline struct {
 	arrivals   arrivals               // counts the durable log entries of each location
 	outages    atomic.Pointer[Outage] // the unreachable locations, as replication last reported them
 
-	withdrawals          sync.WaitGroup // goroutines that withdraw ownership requests
-	sequenced, persisted chan struct{}  // closed when the goroutines that run sequence and persist, respectively, have exited
+	// withdrawals counts the goroutines that cancel a transaction's request to other locations for exclusive write access.
+	withdrawals          sync.WaitGroup
+	sequenced, persisted chan struct{} // closed when the goroutines that run sequence and persist, respectively, have exited
 }
 
 // inFlightGroup is a group on its way to disk and the requests that wait for it.
@@ -79,14 +85,14 @@ type ack struct {
 // request is one prepared transaction in the queue.
 type request struct {
 	prepared *Prepared
-	prepare  prepareFunc     // if set, the sequencing side prepares a stale transaction again
+	prepare  prepareFunc     // if set, the sequencing goroutine prepares a stale transaction again
 	reply    chan ack        // has room for the one answer
 	ackEarly bool            // acknowledge when sequenced, before durable
 	bulk     bool            // a large chunk of a bulk request
 	lock     *lockqueue.Lock // released when the transaction is visible; nil for none
 }
 
-// prepareFunc prepares a transaction against the visible state. With inOrder it runs on the sequencing side and also sees the
+// prepareFunc prepares a transaction against the visible state. With inOrder it runs under the sequencing lock and also sees the
 // open group.
 type prepareFunc func(core *Core, wallMs int64, inOrder bool) (*Prepared, error)
 
@@ -256,7 +262,7 @@ func (p *commitPipeline) betweenGroups(work func(core *Core)) {
 	work(p.core.Load())
 }
 
-// checkClock checks whether the wall clock can be trusted, and returns the time for the sequencing side. A distrusted clock is
+// checkClock checks whether the wall clock can be trusted, and returns the time for the open group. A distrusted clock is
 // capped at the hybrid clock, so that it cannot cause expiry or log truncation.
 func (p *commitPipeline) checkClock(core *Core) int64 {
 	p.clockErr = nil
@@ -272,7 +278,7 @@ func (p *commitPipeline) checkClock(core *Core) int64 {
 	return p.wall()
 }
 
-// admitWrites returns why writes are refused, or nil. It runs on the sequencing side.
+// admitWrites returns why writes are refused, or nil. It runs under the sequencing lock.
 func (p *commitPipeline) admitWrites() error {
 	if err := p.gate.admits(); err != nil {
 		return err
@@ -296,7 +302,8 @@ func (p *commitPipeline) sequenceRequests(core *Core, wall int64, list []*reques
 			stamp, err = r.prepareAndSequence(core, wall)
 		}
 		if errors.Is(err, clock.ErrCeiling) {
-			core.Renew() // makes this group persist a higher upper bound for the clock's timestamps
+			// Timestamps may not pass an upper bound that is kept on disk. Make this group store a higher one.
+			core.Renew()
 		}
 		acks[i] = ack{r, stamp, err}
 	}
@@ -305,14 +312,15 @@ func (p *commitPipeline) sequenceRequests(core *Core, wall int64, list []*reques
 }
 
 // prepareAndSequence prepares a request against everything sequenced so far and sequences it, so it cannot conflict. It blocks all other
-// transactions, and is therefore reserved for requests that have lost several conflicts or are cheap to prepare again (commitOptions.divisible).
+// transactions, and is therefore reserved for requests that have lost several conflicts or are cheap to prepare again.
 func (r *request) prepareAndSequence(core *Core, wall int64) (clock.Stamp, error) {
 	p, err := r.prepare(core, wall, true)
 	if err != nil {
 		return clock.Stamp{}, err
 	}
 	if p.Lacks() {
-		return clock.Stamp{}, sequencer.ErrStale // it now needs something that another location owns; the caller requests that again
+		// The transaction now needs something that another location owns, such as a unique value. The caller must request it and retry.
+		return clock.Stamp{}, sequencer.ErrStale
 	}
 	if r.prepared, r.ackEarly = p, false; p.Empty() {
 		return clock.Stamp{}, nil
@@ -377,9 +385,8 @@ func (p *commitPipeline) persist() {
 	}
 }
 
-// makeDurable waits until a group is durable, or returns the store's error. Core.sealWith has given the group to the store as
-// one batch, and kv.Pending reports when that is durable, so a store that copies batches to other machines needs no change
-// here.
+// makeDurable waits until a sealed group is durable, or returns the store's error. The store defines durable: it may also wait for
+// copies on other machines.
 func (p *commitPipeline) makeDurable(core *Core, g *Group) error {
 	if g == nil {
 		return nil

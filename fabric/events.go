@@ -15,18 +15,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A collection with events publishes each change in the transaction that makes it. So the committing location publishes it
-// exactly once; others receive the message with the log and publish nothing when they merge. A message is
+// This file implements change data capture. A collection can have an event stream, which gets a message for each changed document, in
+// the transaction that changes it. Only the committing location publishes, and the others receive the message by replication, so each
+// change appears exactly once. A message is
 //
 //	{"type": "update", "key": KEY, "before": DOCUMENT, "after": DOCUMENT}
 //
-// and has the key of the document. An insert has no before; remove and expire have no after. The property rows.DepthProperty
-// ends loops of functions and pipelines.
+// and has the key of the document. An insert has no before; remove and expire have no after.
 //
-// Expiry has no transaction, because each location hides a document by itself. So one location removes the document and
-// publishes that: for a strong document its home (the only location that may write it), otherwise the last writer. If that writer
-// has left, the anchor (the member that decides on membership) does it. The removal waits until no concurrent write can extend the
-// document's life, and it spares what another location has inserted since.
+// Expiry (TTL) is the hard case: each location hides an expired document by itself, so there is no transaction to carry the event. One
+// location therefore commits a removal:
+//   - in a single-writer ("strong") collection, the location that may write the document;
+//   - otherwise the location that wrote it last;
+//   - if that one has left the fabric, the location that coordinates membership.
+//
+// The removal waits until no concurrent write can extend the document's life, and it spares what another location has inserted since.
 
 // The types of events.
 const (
@@ -40,8 +43,8 @@ const (
 type eventBatch struct {
 	stream *schema.Collection
 	count  int
-	data   []byte // without the head of a batch
-	causes causeRuns
+	data   []byte    // the encoded messages, without the batch header
+	causes causeRuns // for tracing: the write that caused each message
 }
 
 func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
@@ -65,7 +68,8 @@ func (b *eventBatch) add(typ string, d *writing, before, after []byte) {
 	b.count++
 }
 
-// depthProperties returns the message properties that carry Write.Depth, which limits chains of triggered writes. It returns nil for depth 0.
+// depthProperties returns the message properties that carry Write.Depth, or nil for depth 0. An event can trigger a write, which
+// publishes another event; the depth counts these rounds, so that a loop can be stopped.
 func depthProperties(depth int) []byte {
 	if depth <= 0 {
 		return nil
@@ -100,11 +104,12 @@ func (p *Prepared) publishChanges(c *Core) {
 	}
 }
 
-// appendEvents adds the events of one document.
+// appendEvents adds the events of one document that transaction p writes. d.old is its stored record before p; d.exists and d.text
+// describe it after p.
 func (d *writing) appendEvents(p *Prepared, to *eventBatch) {
-	// Find the content that the event reports as before. An expired document has none, so a write over it is an insert. Its expiry is
-	// published first if this commit removes it, or if this location is responsible for that event. The removal of an orphan, a document
-	// that is hidden because the one that it refers to is gone, gets an ordinary remove event.
+	// A write over an expired document is an insert. The expiry is published first if this commit removes the document, or if this location
+	// is responsible for that event. An orphan (hidden because the target of its foreign key is gone) gets an ordinary remove event when it
+	// is removed.
 	var before []byte
 	switch expired := d.expired(p.judgedMs); {
 	case expired && (!d.exists || publishesExpiry(p.seen, d.collection, d.old)):
@@ -133,15 +138,17 @@ func (d *writing) removeExpired(nowMs int64) {
 }
 
 // publishesExpiry reports whether this location publishes the expiry of a document that it may write.
-func publishesExpiry(p *published, coll *schema.Collection, record []byte) bool {
+func publishesExpiry(state *published, coll *schema.Collection, record []byte) bool {
 	if coll.Local || coll.Promises.Strong() {
 		return true // no other location may write the document, so its last writer does not matter
 	}
 	writer, _ := codec.RecordRev(record)
-	if p.members.StateOf(writer.Origin) == member.Closed {
-		return p.members.Anchor() == p.self // an earlier anchor may already have published it
+	writerHasLeft := state.members.StateOf(writer.Origin) == member.Closed
+	if writerHasLeft {
+		coordinator := state.members.Anchor()
+		return coordinator == state.self // an earlier coordinator may already have published it
 	}
-	return writer.Origin == p.self
+	return writer.Origin == state.self
 }
 
 // isEventStream reports whether a stream carries the events of a collection.
@@ -197,11 +204,11 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 			if size >= c.limits.BatchBytes/removalBatchDivisor {
 				return writes, true, nil
 			}
-			key, removalBytes, stable, err := ss.expiryCandidate(coll, expiryKey)
+			key, removalBytes, fullyReplicated, err := ss.expiryCandidate(coll, expiryKey)
 			if err != nil {
 				return nil, false, err
 			}
-			if !stable {
+			if !fullyReplicated {
 				keys = nil // a later round begins with this one
 				break
 			}
@@ -217,13 +224,14 @@ func (ss *Streams) ExpiryRemovals(wallMs int64) (writes []Write, more bool, err 
 	return writes, false, nil
 }
 
-// expiredAfter lists the expiry entries of documents that have expired at every location, so that no location will update them.
+// expiredAfter scans the expiry index for documents that have expired at every location, so that no location will update them.
 func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int) ([][]byte, error) {
 	c := ss.core
 	space := layout.Number(c.keys.Space(nil, layout.Expired), coll.Number)
 	lower, upper := space, layout.End(space)
 	if !coll.Local {
-		upper = layout.Long(bytes.Clone(space), uint64(c.watermark.Millis())) // the writes of all locations up to the watermark are applied here
+		// Stop at the time up to which the writes of all locations are applied here.
+		upper = layout.Long(bytes.Clone(space), uint64(c.watermark.Millis()))
 	}
 	if after != nil {
 		lower = append(after, 0)
@@ -238,9 +246,9 @@ func (ss *Streams) expiredAfter(coll *schema.Collection, after []byte, limit int
 	return keys, nil
 }
 
-// expiryCandidate returns the key of an expired document, and its size if this location publishes the expiry. The removal must
-// wait until stable is true: until every location has all writes of the document.
-func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (key string, size int, stable bool, err error) {
+// expiryCandidate returns the key of an expired document, and its size if this location publishes the expiry, else 0. The removal must
+// wait while fullyReplicated is false: some location may still lack a write of the document.
+func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (key string, size int, fullyReplicated bool, err error) {
 	c := ss.core
 	_, tail, _ := layout.Tail(expiryKey, 12) // after the collection number (4 bytes) and the expiry time (8)
 	key = string(tail)
@@ -249,7 +257,7 @@ func (ss *Streams) expiryCandidate(coll *schema.Collection, expiryKey []byte) (k
 		return key, 0, true, err
 	}
 	if coll.Promises.Strong() {
-		if home, err := c.promises.Home(coll.Name, key); home != c.pub.self || err != nil {
+		if soleWriter, err := c.promises.Home(coll.Name, key); soleWriter != c.pub.self || err != nil {
 			return key, 0, true, err
 		}
 	}

@@ -13,24 +13,27 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/schema"
 )
 
-// Recommit commits again the transactions that this location had not replicated when its previous incarnation (membership in the
-// fabric) ended, for example by an eviction. The caller passes them in the order of EachUnsent.
-// Each becomes one new transaction with all declared constraints checked, or is stored whole among the conflicts.
+// Recommit rescues transactions that were committed but never replicated. Say that a location is cut off and keeps accepting writes,
+// while the others evict it from the fabric. They no longer accept its log, so it rejoins with a fresh copy under a new replica id: as a
+// new incarnation. The caller then passes the old incarnation's unsent transactions to Entry, in the order of Fabric.EachUnsent.
 //
-// A transaction is committed if every path that it wrote still holds the value that it saw. Where that value is unknown, the
-// document must be unchanged. Commutative operations (counters, sets, extremes), points and messages need only their document
-// or collection. The strong (single-writer) documents that it read must be unchanged.
+// As in a rebase, each becomes a new transaction on the current data, with all declared constraints checked. If that is refused, all its
+// writes are stored as conflict records, for the user to inspect.
 //
-// New collections and indexes are created again (redeclare). Other schema changes, membership changes and writes to system
-// collections are never recommitted. Neither are the effects of messages of a global subscription, which are delivered again.
+// A transaction is committed if every field that it wrote still holds the value that it saw. Where that value is unknown, the document
+// must be unchanged. Commutative operations (counters, sets, min and max), time series points and stream messages only need their
+// document or collection to exist. The single-writer documents that it read must be unchanged.
+//
+// New collections and indexes are created again. Other schema changes, membership changes and writes to system collections are never
+// recommitted. Neither is the work of a stream consumer that all locations share, because its messages are delivered again.
 //
 // It is not safe for concurrent use. Repeating a transaction within IdempotencyWindowMs is harmless.
 type Recommit struct {
 	Fabric *Fabric
 	// IsSystemCollection reports whether a collection belongs to the system.
 	IsSystemCollection func(collection string) bool
-	// Dropped counts the documents, messages and points that were left out because the persons that they belong to (data subjects)
-	// have moved to another region or were erased.
+	// Dropped counts the documents, messages and points that were left out because they belong to a person whose data has since been erased,
+	// or moved to another geo-partition.
 	Dropped int
 	// recommitted holds the documents that only this Recommit has written since the old incarnation saw them. The value is the stamp of the
 	// newest such write.
@@ -48,7 +51,7 @@ const (
 	RecommitSkipped RecommitOutcome = iota
 	// RecommitDone means that the transaction was committed as a new one.
 	RecommitDone
-	// RecommitRefused means that the transaction was refused and is stored among the conflicts.
+	// RecommitRefused means that the transaction was refused and is stored as conflict records.
 	RecommitRefused
 )
 
@@ -58,7 +61,7 @@ const maxRecommitAttempts = 16
 // reasonSalvaged begins the Reason of a conflict record that holds a write of a refused transaction. The cause of the refusal follows it.
 const reasonSalvaged = "salvaged"
 
-// Entry recommits one transaction. After an error the caller retries it later.
+// Entry recommits one transaction, given its original commit timestamp and log record. After an error the caller retries it later.
 func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) (RecommitOutcome, error) {
 	old, err := r.decodeEntry(stamp, record)
 	if err != nil || old == nil {
@@ -73,7 +76,7 @@ func (r *Recommit) Entry(ctx context.Context, stamp clock.Stamp, record []byte) 
 	return r.recommitTransaction(ctx, old)
 }
 
-// commitOrRefuse commits an old transaction again, or stores it among the conflicts if it is refused.
+// commitOrRefuse commits an old transaction again, or stores it as conflict records if it is refused.
 // A non-empty refusal is the caller's reason to refuse it without an attempt.
 func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, refusal string) (RecommitOutcome, error) {
 	for attempt := 1; refusal == ""; attempt++ {
@@ -105,7 +108,7 @@ func (r *Recommit) commitOrRefuse(ctx context.Context, old *unsentTransaction, r
 // isTransient reports whether an error is caused by the state of a location and not by the transaction.
 func isTransient(code Code) bool {
 	return slices.Contains([]Code{Overloaded, ReadOnly, Closed, Failed, Timeout, UpgradeNeeded, HomeUnreachable, RightsUnreachable,
-		SubjectMoving, SubjectMoved, SubjectErased}, code) // the next attempt drops the writes to a moved or erased data subject
+		SubjectMoving, SubjectMoved, SubjectErased}, code) // the next attempt drops the writes for a moved or erased person
 }
 
 // unsentTransaction is a transaction of an ended incarnation that no other location received.
@@ -117,8 +120,8 @@ type unsentTransaction struct {
 	other          []codec.Change // Points, Messages and Truncate
 	clientRecords  [][]byte       // idempotency records of clients, which begin with the 16-byte hash of the key
 	schema         []*unsentDocument
-	reads          []strongRead
-	shared         bool // its documents were independent writes of a bulk request
+	reads          []strongRead // of single-writer documents
+	shared         bool         // its documents were independent writes of a bulk request
 }
 
 // unsentDocument is the change that an unsentTransaction made to one document.
@@ -146,15 +149,17 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 	if err != nil {
 		return nil, err
 	}
-	// The remaining members redo the handling of global subscriptions, and the steps that move or erase a person's data.
-	if advancesPartition(changes) || WritesSubjectRecord(changes) {
+	// The other locations redo both kinds of work: consuming a stream for all locations, and moving or erasing a person's data.
+	consumedMessages := advancesPartition(changes)
+	if consumedMessages || WritesSubjectRecord(changes) {
 		return nil, nil
 	}
 	before, err := codec.DecodeChanges(e.Local) // the unreplicated part of the entry, which has the overwritten values and the reads
 	if err != nil {
 		return nil, err
 	}
-	seen := withClosed(e.Deps, members, false) // adds the final log positions of the members whose departure the entry had seen
+	// Version vectors omit the replicas that have left. Add the final log positions of those whose departure the entry had seen.
+	seen := withClosed(e.Deps, members, false)
 	old := &unsentTransaction{stamp: stamp, idempotencyKey: "salvaged " + stamp.String(), seen: seen}
 	for i := range changes {
 		switch ch := &changes[i]; {
@@ -162,7 +167,7 @@ func (r *Recommit) decodeEntry(stamp clock.Stamp, record []byte) (*unsentTransac
 			if !r.IsSystemCollection(currentName(r.Fabric.Schema(), ch.Key)) {
 				old.schema = append(old.schema, &unsentDocument{documentID: documentID{ch.Collection, ch.Generation, ch.Key}, ops: ch.Ops})
 			}
-		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // the writes publish their changes again
+		case ch.Kind == codec.Messages && isEventStream(ch.Collection): // change events: the new commit publishes its own
 		case !r.IsSystemCollection(r.Fabric.Schema().NameOf(ch.Collection, ch.Generation)):
 			old.add(ch)
 		}
@@ -191,7 +196,7 @@ func (t *unsentTransaction) add(ch *codec.Change) {
 	case codec.Points, codec.Messages, codec.Truncate:
 		t.other = append(t.other, *ch)
 	case codec.Document:
-		// Escrow transfers ended with the incarnation, and expired documents will expire again, so both are dropped.
+		// Drop transfers of a bounded counter's allowance (OpGive), which ended with the incarnation, and expiries, which will recur.
 		ops := slices.DeleteFunc(slices.Clone(ch.Ops), func(op crdt.Op) bool { return op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire })
 		if len(ops) == 0 {
 			return

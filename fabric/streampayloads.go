@@ -13,15 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// A message is stored twice: in its stream and in the replication log. When it expires here, it is also stripped from the log
-// entry, even if another location still needs that entry, so that an outage does not keep expired messages on disk. That
-// location receives the entry without the messages and tells its readers how many they missed. Locations delete at different
-// times, but compare their data by checksums, called digests. A tombstone therefore keeps the hash of a deleted batch until the
-// batch has expired everywhere.
+// A stream's messages are stored twice: in the stream, and in the replication log, which is kept for locations that lag. If a stream
+// retains messages for an hour and a location is down for a day, the log would hold a day of them. So when a batch (the messages that
+// one transaction published to a stream) expires, it is also stripped from its log entry. The returning location receives the entry
+// without the messages, and tells its readers how many they missed.
+//
+// Locations delete at different times, but compare checksums of their data to detect divergence. A tombstone therefore keeps the hash of
+// a deleted batch until the batch has expired everywhere.
 
-// learnStrippable records permanently that all members can read strippable log entries, once their feature level shows it. A
-// strippable entry is one whose messages can be removed without breaking the log's hash chain. New members must then support
-// such entries too. Until then, messages are logged in the older form and stay in the log until all locations have them.
+// learnStrippable switches permanently to the strippable log format, in which messages can be removed without breaking the log's hash
+// chain. It does so once all locations run a version that reads the format; locations that join later must read it too. Until then,
+// messages are logged in the older format and stay in the log until all locations have them.
 func learnStrippable(f *Fabric) {
 	core := f.Core()
 	if core.streams.strippable.Load() || !hasReplicatedStreams(f) || f.FeatureLevel() < feature.Strippable {
@@ -31,8 +33,9 @@ func learnStrippable(f *Fabric) {
 		if core.usable() != nil {
 			return nil
 		}
-		known := sequencer.Put{Key: core.keys.State(layout.StateStrippable), Value: []byte{}}
-		if core.quietly(&sequencer.Prepared{Quiet: true, Snapshot: core.seq.Number(), Puts: []sequencer.Put{known}}) == nil { // commits without a log entry
+		marker := sequencer.Put{Key: core.keys.State(layout.StateStrippable), Value: []byte{}}
+		unloggedWrite := &sequencer.Prepared{Quiet: true, Snapshot: core.seq.Number(), Puts: []sequencer.Put{marker}}
+		if core.quietly(unloggedWrite) == nil {
 			core.streams.strippable.Store(true)
 		}
 		return nil
@@ -67,7 +70,7 @@ func (m *merging) stripped(ch *codec.Change) error {
 	if err != nil {
 		return err
 	}
-	if payload.Kind == codec.Cells {
+	if payload.Kind == codec.Cells { // the state of a stream processor, which cannot be skipped like messages
 		return errors.New("the sender has already stripped the entry's state table cells from its log")
 	}
 	coll, ok := c.schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
@@ -75,7 +78,7 @@ func (m *merging) stripped(ch *codec.Change) error {
 		m.droppedMessages(ch, m.entry.Stamp) // the stream was dropped, which is recorded as a conflict
 		return nil
 	}
-	if m.entry.Stamp.Less(c.truncated[coll.Number]) {
+	if m.entry.Stamp.Less(c.truncated[coll.Number]) { // the stream was emptied after this batch
 		return nil
 	}
 	// Store a tombstone in place of the batch, and add its number of messages to the skipped count of each reader of the stream.
@@ -83,13 +86,13 @@ func (m *merging) stripped(ch *codec.Change) error {
 	c.counters.Stripped += uint64(payload.Items)
 	space := positionsPrefix(c.keys, layout.StateSkipped, coll.Identity())
 	var readErr error
-	err = eachPosition(c.db, c, coll, func(p Position) bool {
-		key := append(space[:len(space):len(space)], p.Name...)
+	err = eachPosition(c.db, c, coll, func(reader Position) bool {
+		key := append(space[:len(space):len(space)], reader.Name...)
 		var skipped uint64
 		if skipped, readErr = currentSkippedCount(c, key); readErr == nil {
 			put := skippedPut(key, skipped+uint64(payload.Items))
 			m.out.Puts = append(m.out.Puts, put)
-			m.overlay(key, put.Value)
+			m.overlay(key, put.Value) // lets later changes of the entry read the new count
 		}
 		return readErr == nil
 	})
@@ -124,17 +127,17 @@ func skippedPut(key []byte, n uint64) sequencer.Put {
 	return sequencer.Put{Key: key, Value: codec.AppendUvarint(nil, n), Guard: guard(key)}
 }
 
-// expiredEverywhere reports whether a batch with this stamp has expired at every location, so that no digest counts it.
+// expiredEverywhere reports whether a batch with this stamp has expired at every location, so that no checksum includes it.
 func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 	c := k.core
 	// Compute the cutoff once per round. If no other location has the stream, there is nothing to wait for. Otherwise the retention
 	// counts back from the watermark, the time up to which the entries of all locations are applied here.
 	if k.globalCutoffMs == 0 {
-		known, err := c.ruleStable(k.coll)
+		retentionKnownToAll, err := c.ruleStable(k.coll)
 		switch {
 		case k.coll.Local || len(c.members.Counted()) < 2:
 			k.globalCutoffMs = math.MaxInt64
-		case err != nil || !known: // a location that lacks the stream's current retention setting may keep messages for longer
+		case err != nil || !retentionKnownToAll: // a location with an older setting may keep messages for longer
 			k.globalCutoffMs, k.err = math.MinInt64, err
 		default:
 			k.globalCutoffMs = c.watermark.Millis() - k.retentionMs
@@ -145,11 +148,12 @@ func (k *retentionRound) expiredEverywhere(at clock.Stamp) bool {
 
 // stripFromLog removes the messages of an expired batch from the log.
 func (k *retentionRound) stripFromLog(b *Batch) error {
-	if !k.expiredEverywhere(b.Stamp) && !b.Divided() { // Divided: compaction or an erasure has split the batch
+	// A batch that was split, by compaction or by the erasure of a person's data, gets no tombstone.
+	if !k.expiredEverywhere(b.Stamp) && !b.Divided() {
 		k.work.Puts = append(k.work.Puts, k.log.PutTombstone(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)}))
 	}
 	key := k.core.keys.LogRecord(nil, b.Stamp.Origin, b.Stamp.Time)
-	data, err := k.core.current(key) // the group may have stripped it of the messages of another stream
+	data, err := k.core.current(key) // the open group commit may have stripped it of the messages of another stream
 	if err != nil || data == nil {
 		return err
 	}
@@ -164,15 +168,18 @@ func (k *retentionRound) stripFromLog(b *Batch) error {
 	return nil
 }
 
-// pruneTombstones deletes the records of deleted batches that digests no longer need, and reports whether more may remain.
+// pruneTombstones deletes the tombstones that checksums no longer need, and reports whether more may remain.
 func (k *retentionRound) pruneTombstones() (more bool, err error) {
 	c := k.core
 	work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()}
-	err = k.log.EachTombstone(c.db, func(g messages.Tombstone) bool {
-		if more = len(work.Deletes) == upkeepChunk; more || !g.Stamp.Less(k.truncated) && !k.expiredEverywhere(g.Stamp) {
+	err = k.log.EachTombstone(c.db, func(tombstone messages.Tombstone) bool {
+		if more = len(work.Deletes) == upkeepChunk; more {
 			return false
 		}
-		work.Deletes = append(work.Deletes, sequencer.Put{Key: k.log.PutTombstone(g).Key})
+		if stillNeeded := !tombstone.Stamp.Less(k.truncated) && !k.expiredEverywhere(tombstone.Stamp); stillNeeded {
+			return false
+		}
+		work.Deletes = append(work.Deletes, sequencer.Put{Key: k.log.PutTombstone(tombstone).Key})
 		return true
 	})
 	if err = errors.Join(err, k.err); err != nil || len(work.Deletes) == 0 {

@@ -15,8 +15,16 @@ import (
 	"github.com/selvedge-db/selvedge/internal/deadline"
 )
 
-// Evict removes a location from a fabric without its cooperation. Evicting from the system fabric evicts from the whole
-// installation (the planet). If Evict refuses, nothing has changed. After a later failure the outcome is unknown (see inDoubt).
+// When a location is gone for good, the operator evicts it: removes it without its cooperation from one fabric, or from the whole
+// installation (the "planet"). For each fabric, two things change:
+//  1. The location is taken off the fabric's desired locations in the catalogue (listing.Listing), unless it is to be replaced.
+//  2. The fabric's membership coordinator (its "anchor") ends the location's membership.
+//
+// The catalogue is stored in the system fabric, a metadata database that all locations replicate. Each geo-partition (region) of a
+// fabric is a fabric of its own, with its own members.
+
+// Evict removes a location from a fabric and its regions. Evicting from the system fabric is EvictFromPlanet. If Evict refuses, nothing
+// has changed. After a later failure the outcome is unknown (see inDoubt).
 func (n *Node) Evict(ctx context.Context, tenant, name, location string) error {
 	h, err := n.find(tenant, cmp.Or(name, systemID))
 	if err != nil {
@@ -73,10 +81,9 @@ func everJoined(members member.Table, location string) bool {
 	return slices.ContainsFunc(members.Members(), func(m member.Member) bool { return m.Name == location })
 }
 
-// evictor removes locations from one fabric or from the whole installation. It asks the locations for their view of the membership
-// (the survey), and plans one step per fabric. Only a fabric's membership coordinator, its anchor, can evict. So each step is sent
-// as an order to a member (its executor) that is the anchor, asks the anchor, or takes over that role. A listing is a fabric's
-// entry in the catalogue, with its desired locations.
+// evictor carries out one request. This location may not hold every fabric, so it asks the locations for their view of the membership,
+// and plans one step per fabric. It sends each step to a member of that fabric (Step.Executor), which is the coordinator, asks the
+// coordinator, or takes over that role.
 type evictor struct {
 	node     *Node
 	request  api.Eviction
@@ -90,11 +97,11 @@ type evictionStep struct {
 	fabric listing.Listing
 }
 
-// fabricsInScope returns the fabrics to examine: regions (child fabrics) before their parent, and the system fabric last.
+// fabricsInScope returns the fabrics to examine: regions before their parent, and the system fabric last.
 func (e *evictor) fabricsInScope(listings map[string]listing.Listing) (fabrics []listing.Listing) {
 	for _, id := range slices.Sorted(maps.Keys(listings)) {
-		l, only := listings[id], listings[e.fabricID]
-		if e.fabricID == "" || e.fabricID == id || l.Tenant == only.Tenant && refOf(l.Tenant, l.Name).Fabric == only.Name {
+		l, requested := listings[id], listings[e.fabricID]
+		if e.fabricID == "" || e.fabricID == id || l.Tenant == requested.Tenant && refOf(l.Tenant, l.Name).Fabric == requested.Name {
 			fabrics = append(fabrics, l)
 		}
 	}
@@ -121,12 +128,12 @@ func (e *evictor) plan(ctx context.Context) error {
 	}
 	fabrics := e.fabricsInScope(listings)
 	survey := e.survey(ctx, fabrics)
-	reasons := survey.Objections()
+	reasons := survey.Objections() // against a replacement, for example that the old location still runs
 	refused := len(reasons) > 0
 	outcomes := map[string]int{}
 	for _, l := range fabrics {
 		step := survey.Plan(l.ID, l.Locations)
-		if step.Outcome == "" {
+		if step.Outcome == "" { // the fabric is not affected
 			continue
 		}
 		e.steps = append(e.steps, evictionStep{step, l})
@@ -135,10 +142,12 @@ func (e *evictor) plan(ctx context.Context) error {
 		refused = refused || step.Outcome == eviction.Blocked && (e.request.Replace || l.IsRegion() || e.node.fabricByID(l.ID) != nil)
 	}
 	nothingToEvict := outcomes[eviction.Evicted]+outcomes[eviction.Kept] == 0
+	wholeInstallation := e.fabricID == ""
+	anyBlocked, anyLost := outcomes[eviction.Blocked] > 0, outcomes[eviction.Lost] > 0
 	switch {
-	case refused, nothingToEvict && outcomes[eviction.Blocked] > 0, e.fabricID != "" && outcomes[eviction.Lost] > 0:
+	case refused, nothingToEvict && anyBlocked, anyLost && !wholeInstallation:
 		return api.Fail(api.Refused, "%s", strings.Join(append(reasons, e.warnings(e.steps)...), "; "))
-	case nothingToEvict && e.fabricID == "":
+	case nothingToEvict && wholeInstallation:
 		return notMember(e.request.Locations[0], systemID)
 	}
 	return nil
@@ -191,7 +200,7 @@ func (e *evictor) run(ctx context.Context) error {
 	var batches, last [][]evictionStep
 	for _, s := range e.steps {
 		switch {
-		case s.Executor == "":
+		case s.Executor == "": // there is no membership that can be ended
 		case s.fabric.ID == cmp.Or(e.fabricID, systemID): // last, because a retry needs the location to be a member of this fabric
 			last = append(last, []evictionStep{s})
 		default:
@@ -237,7 +246,7 @@ func (e *evictor) delist(ctx context.Context) error {
 	return nil
 }
 
-// inDoubt reports a failure after which the eviction can still take effect: a list has changed, or the reply to an order was lost.
+// inDoubt reports a failure after which the eviction can still take effect: the catalogue has changed, or a member's reply was lost.
 func (e *evictor) inDoubt(l listing.Listing, cause error) error {
 	err := api.Fail(api.DeadlineExceeded, "the eviction of %s has begun and may take effect, but is not confirmed for %s: %v",
 		strings.Join(e.request.Locations, " and "), e.describeFabric(l), cause)

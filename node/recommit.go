@@ -16,15 +16,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// An incarnation is one membership of this location in a fabric, from its join until it leaves, is evicted or is restored.
-// Transactions that an ended incarnation committed but never sent are committed again once
-// this location has the fabric as a new incarnation. Until then each is stored under
+// A location that is evicted from a fabric during a network partition may have committed transactions that no other location has. To
+// rejoin, it must replace its copy of the fabric, and becomes a new replica: a new incarnation. This file carries those transactions
+// across the gap. saveUnsent stores them outside the copy before that is deleted. After the rejoin, commitAgain passes them to
+// fabric.Recommit, which commits each on the current data or records it as a conflict. A restore also begins a new incarnation.
 //
-//	'n' 's' ID 0 ORIGIN (4 bytes) TIME (8 bytes)    INCARNATION (8 bytes) RECORD
+// The key and value of a saved transaction are
 //
-// ID is the fabric's, ORIGIN is the replica id of the incarnation, and TIME is the commit timestamp; the last two form the
-// transaction's clock.Stamp. INCARNATION is the time of the join, and RECORD comes from fabric.EachUnsent. The key is deleted when
-// the transaction is committed or listed as a conflict.
+//	'n' 's' ID 0 ORIGIN (4 bytes) TIME (8 bytes)    JOINED (8 bytes) RECORD
+//
+// ID is the fabric's id, ORIGIN the old replica's id, and TIME the commit timestamp. JOINED is when that replica joined, and RECORD is
+// the log record from fabric.EachUnsent. The key is deleted once the transaction has been handled.
 
 const (
 	recommitRetryInterval = time.Second
@@ -36,8 +38,8 @@ func unsentPrefix(id string) []byte {
 	return append(append(append([]byte(nil), unsentSpace...), id...), 0)
 }
 
-// saveUnsent stores the transactions that this incarnation committed to the open fabric h after a time, before the local copy is
-// deleted. They are also exported to a file for the operator (salvage.go), so a failure is only logged and does not stop the rejoin.
+// saveUnsent saves the transactions that this replica committed later than after. They are also exported for the operator, to the
+// "salvage file", so a failure is only logged and does not stop the rejoin.
 func (h *hosted) saveUnsent(after clock.Time) {
 	if h.departure.sent.Load() { // after a graceful leave, the other members have everything
 		return
@@ -67,16 +69,16 @@ func (h *hosted) saveUnsent(after clock.Time) {
 func (h *hosted) commitAgain() {
 	h.again.Lock()
 	defer h.again.Unlock()
-	n, ctx := h.node, h.lasts
+	n, ctx := h.node, h.lasts // ctx ends when the fabric is closed
 	recommit := fabric.Recommit{Fabric: h.fabric, IsSystemCollection: skipsRecommit}
 	count := map[fabric.RecommitOutcome]int{}
 	lastError := ""
 	for ctx.Err() == nil {
 		key, value, err := firstUnsent(n.db, h.reg.ID)
-		// Nothing more can be committed, so report the results. A region (a geo-partition) must now also purge the personal data that
-		// was erased while this location was away.
+		// Nothing more can be committed, so report the results.
 		if err != nil || key == nil {
 			h.reportRecommitted(count, err)
+			// A geo-partition must now purge the personal data that was erased while this location was away.
 			if h.fabric.Scope.Region != "" {
 				n.go_(func(context.Context) { h.purger.purgeAfterReturn(ctx) })
 			}
@@ -86,9 +88,9 @@ func (h *hosted) commitAgain() {
 			}
 			return
 		}
-		outcome, ended, err := h.recommitEntry(ctx, &recommit, key, value)
-		if err == nil && !ended {
-			return // this incarnation continues and sends its own log
+		outcome, incarnationEnded, err := h.recommitEntry(ctx, &recommit, key, value)
+		if err == nil && !incarnationEnded {
+			return // the copy was not replaced, so ordinary replication sends these transactions
 		}
 		if err == nil {
 			count[outcome]++
@@ -117,16 +119,16 @@ func (h *hosted) recommitEntry(ctx context.Context, recommit *fabric.Recommit, k
 		return outcome, true, err
 	}
 	status := h.fabric.Status()
-	switch incarnation, known := status.Members.ByOrigin(stamp.Origin); {
+	switch writer, known := status.Members.ByOrigin(stamp.Origin); {
 	case status.Self == 0 || h.rejoining.Load():
 		return outcome, true, errors.New("the fabric is being copied to this location")
-	case stamp.Origin == status.Self && incarnation.Incarnation == joinTime:
+	case stamp.Origin == status.Self && writer.Incarnation == joinTime:
 		return outcome, false, nil
-	case !known || incarnation.Incarnation != joinTime:
+	case !known || writer.Incarnation != joinTime:
 		return fabric.RecommitSkipped, true, nil // the fabric was dropped and recreated under the same name
 	}
 	if err := h.fabric.WritesRefused(); err != nil {
-		return outcome, true, err // even a conflict must wait, because the fabric may be about to leave
+		return outcome, true, err // do not even record a conflict: this location may be about to give up its copy
 	}
 	ctx, cancel := context.WithTimeout(ctx, recommitTimeout)
 	defer cancel()
@@ -186,7 +188,9 @@ func skipsRecommit(collection string) bool {
 	case locationsCollection, fabricsCollection, reserved.Schema, reserved.LocalSchema, reserved.Owners, reserved.EndUsers,
 		reserved.Subjects, reserved.Confirmations:
 		return true
-	case reserved.Site: // a deploy is several transactions, and its removals without the final switch to the new files would destroy the current site
+	// The files of a hosted web site. A deploy is several transactions, and its removals without the final switch to the new files would
+	// destroy the current site.
+	case reserved.Site:
 		return true
 	}
 	return access.Reserved(collection)

@@ -7,8 +7,14 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// Append appends the encoded message, which lists the logs that a neighbour should forward. For each log, After is where to start, and
-// Since is the version of the list in which that start was set.
+// Each location writes its own log, and needs the logs of all others. Where locations are not linked in a full mesh, neighbours relay:
+// with links A-B and B-C, C gets A's log from B. This file has the wire format for that:
+//   - Follow: C tells B which logs to send.
+//   - Beat: the heartbeat between two neighbours.
+//   - Claim: A's report of its replication progress. B relays it in a Beat, because C gets no heartbeats from A.
+
+// Append appends the encoded list of logs. Every change resends the whole list with a higher Version. So each log has, with its start
+// position (After), the version that set it (Since), and a later version does not restart that log.
 func (m Follow) Append(dst []byte) []byte {
 	dst = codec.AppendUvarint(append(dst, messageVersion, kindFollow), uint64(m.Version))
 	dst = codec.AppendUvarint(dst, uint64(len(m.Logs)))
@@ -29,10 +35,23 @@ func decodeFollow(r *codec.Reader) Message {
 	return m
 }
 
-// Append appends the encoded heartbeat. Whole says that it includes the full version vector. Echo and Held let the receiver compute the
-// round trip; sendBeat explains them and the other fields.
+// The flag bits of an encoded Beat.
+const (
+	beatJoining    = 1 << iota // the sender is still joining, or is receiving a snapshot
+	beatWantsReply             // the receiver should answer at once
+	beatHasVector              // the sender's full version vector is included
+)
+
+// Append appends the encoded heartbeat. After the flags come:
+//
+//	Wall, Mono  the sender's wall and monotonic clocks
+//	Echo, Held  the last Mono that it received, and the time since then, from which the receiver computes the round trip
+//	Credit      the bytes that it has consumed, for flow control
+//	Within      the milliseconds until its next heartbeat
+//	Follows     the Version of the receiver's Follow that it acknowledges
+//	End         the timestamp at which its own log ends
 func (m Beat) Append(dst []byte) []byte {
-	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, 1)|flag(m.Ask, 2)|flag(m.Whole, 4))
+	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, beatJoining)|flag(m.Ask, beatWantsReply)|flag(m.Whole, beatHasVector))
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Echo), m.Held)
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(m.Credit.Generation)), m.Credit.Consumed)
@@ -49,9 +68,10 @@ func (m Beat) Append(dst []byte) []byte {
 }
 
 func decodeBeat(r *codec.Reader) Message {
-	bits := flags(r, 7)
+	bits := flags(r, beatJoining|beatWantsReply|beatHasVector)
 	m := Beat{
-		Joining: bits&1 != 0, Ask: bits&2 != 0, Whole: bits&4 != 0, Wall: r.Varint(), Mono: r.Varint(), Echo: r.Varint(), Held: r.Varint(),
+		Joining: bits&beatJoining != 0, Ask: bits&beatWantsReply != 0, Whole: bits&beatHasVector != 0,
+		Wall: r.Varint(), Mono: r.Varint(), Echo: r.Varint(), Held: r.Varint(),
 		Credit: Credit{Generation: r.Uvarint32(), Consumed: r.Uvarint()}, Within: r.Uvarint32(), Follows: r.Uvarint32(), End: r.Time(),
 	}
 	if m.Whole {
@@ -65,15 +85,30 @@ func decodeBeat(r *codec.Reader) Message {
 	return m
 }
 
+// The flag bits of an encoded Claim.
+const (
+	claimWantsReplies = 1 << iota
+	claimHasFloor
+	claimHasLags
+	claimHasAnswers
+)
+
 // minClaimBytes is the size of the smallest encoded claim.
 const minClaimBytes = 7
 
-// append encodes a claim, a member's summary of its progress. The member's log ends at End, and its future entries will be
-// stamped after Vouched. It has all logs up to Floor, except those in Lags, and no entry after Newest. With Ask it requests
-// replies from all members, whose Answers echo its monotonic time, Moment. Times are stored as millisecond deltas, because only
-// the end of the log must be exact.
+// append encodes the progress report of the location c.Author:
+//
+//	Moment       its monotonic clock, which the others echo in their Answers if it sets Ask
+//	Vouched      a closed timestamp: all entries of its log after End will have later ones
+//	End          the timestamp at which its log ends
+//	Feature      the feature level of its software
+//	Newest       an upper bound on the timestamps of all entries that it has
+//	Floor, Lags  a compressed version vector: it has all logs up to Floor, except those in Lags
+//
+// Vouched, Newest and Floor are whole milliseconds, and are stored as deltas. wall is the enclosing Beat's Wall.
 func (c *Claim) append(dst []byte, wall int64) []byte {
-	dst = append(dst, flag(c.Ask, 1)|flag(c.Floor != 0, 2)|flag(len(c.Lags) > 0, 4)|flag(len(c.Answers) > 0, 8))
+	dst = append(dst, flag(c.Ask, claimWantsReplies)|flag(c.Floor != 0, claimHasFloor)|
+		flag(len(c.Lags) > 0, claimHasLags)|flag(len(c.Answers) > 0, claimHasAnswers))
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, uint64(c.Author)), c.Moment)
 	dst = codec.AppendVarint(dst, c.Vouched.Millis()-wall)
 	dst = codec.AppendVarint(dst, int64(c.Vouched-c.End))
@@ -98,21 +133,21 @@ func (c *Claim) append(dst []byte, wall int64) []byte {
 }
 
 func decodeClaim(r *codec.Reader, wall int64) Claim {
-	bits := flags(r, 15)
-	c := Claim{Ask: bits&1 != 0, Author: readOrigin(r), Moment: r.Varint()}
+	bits := flags(r, claimWantsReplies|claimHasFloor|claimHasLags|claimHasAnswers)
+	c := Claim{Ask: bits&claimWantsReplies != 0, Author: readOrigin(r), Moment: r.Varint()}
 	c.Vouched = clock.TimeOf(wall + r.Varint())
 	c.End = c.Vouched - clock.Time(r.Varint())
 	c.Feature = r.Uvarint32()
 	c.Newest = clock.TimeOf(wall + r.Varint())
-	if bits&2 != 0 {
+	if bits&claimHasFloor != 0 {
 		c.Floor = clock.TimeOf(c.Vouched.Millis() - r.Varint())
 	}
-	if bits&4 != 0 {
+	if bits&claimHasLags != 0 {
 		for range r.Count(1 + codec.TimeSize) {
 			c.Lags = append(c.Lags, clock.Row{Origin: readOrigin(r), Time: r.Time()})
 		}
 	}
-	if bits&8 != 0 {
+	if bits&claimHasAnswers != 0 {
 		for range r.Count(2) {
 			c.Answers = append(c.Answers, Answer{To: readOrigin(r), Moment: r.Varint()})
 		}

@@ -14,16 +14,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, some documents have one writing location at a time and some values are unique. All locations compete for both. Ownership
-// is requested and granted by the production code (fabric.Acquisition, Promises.PrepareGrants), which this file drives.
+// This workload tests constraints that need coordination. If two locations register the same e-mail address at once, only one may
+// succeed. So each unique value, and each single-writer document, is owned by one location at a time. A location that lacks ownership
+// commits a request, the owner commits a grant when the request has replicated to it, and the requester retries its transaction.
 //
-// A site (s) is one simulated location, and the world (w) is the whole run. A commit is a transaction in progress: submit calls
-// its prepare for each attempt, its optional judge with the committed log entry, and its done with the outcome. A resource is
-// something a location can own, such as a strong document or a unique value. A mutant is a deliberate bug that the checks must
-// detect. Simulated time (w.now, delays) is in microseconds; s.wall() is in milliseconds.
+// Here all simulated locations (sites) compete for a few documents and addresses. The protocol is the production code
+// (fabric.Acquisition, Promises.PrepareGrants), driven in simulated time: w.now and delays are in microseconds, s.wall() in
+// milliseconds.
 
 const (
-	vaultName  = "vault"  // strong documents: only their current owner (home) may write them
+	vaultName  = "vault"  // single-writer documents
 	peopleName = "people" // with a unique e-mail address
 )
 
@@ -58,18 +58,24 @@ func ownedBy(c fabric.CollectionSpec, owner clock.Origin) fabric.CollectionSpec 
 }
 
 // grantOwnership grants the pending ownership requests of other locations.
-// Its judge checks nothing: it only counts the transfers of escrow (shares of a bounded counter) among the grants.
 func (s *site) grantOwnership() {
 	if !s.serves() || s.timing.bad { // the location takes no requests, or distrusts its clock
 		return
 	}
-	s.submit(&commit{done: func(bool, clock.Stamp) {}, judge: s.countEscrowTransfers, prepare: func() (*fabric.Prepared, error) { return s.core.Promises().PrepareGrants(s.wall()) }})
+	s.submit(&commit{
+		prepare: func() (*fabric.Prepared, error) { return s.core.Promises().PrepareGrants(s.wall()) },
+		judge:   s.countEscrowTransfers, // only statistics: counts the granted shares of bounded counters
+		done:    ignoreOutcome,
+	})
 }
+
+func ignoreOutcome(bool, clock.Stamp) {}
 
 // acquireTimeout is how long a transaction waits for ownership, in microseconds.
 const acquireTimeout = 5_000_000
 
-// acquire requests the resources that the transaction lacks, and retries it once this location owns them.
+// acquire requests the ownership that the attempt p lacks, and retries the transaction once it is granted. The first call wraps
+// c.prepare, which builds each attempt, and c.done, which gets the outcome, so that the request is withdrawn on success and on failure.
 func (c *commit) acquire(p *fabric.Prepared) {
 	s := c.s
 	if c.acquisition == nil {
@@ -81,8 +87,7 @@ func (c *commit) acquire(p *fabric.Prepared) {
 			if err != nil || p.Lacks() || p.Empty() || p.Quiet { // ownership is still missing, or there is no log entry
 				return p, err
 			}
-			// Conclude withdraws the request within the transaction p. Unused unique values and the homes of absent documents
-			// return to their default owner.
+			// Withdraw the request as part of p. Unused unique values and absent documents return to their default owner.
 			return p, c.acquisition.Conclude(s.core, p)
 		}
 		done := c.done
@@ -91,7 +96,7 @@ func (c *commit) acquire(p *fabric.Prepared) {
 			done(ok, stamp)
 		}
 	}
-	if !c.acquisition.Need(p, s.wall()+acquireTimeout/1000) {
+	if requestChanged := c.acquisition.Need(p, s.wall()+acquireTimeout/1000); !requestChanged {
 		c.awaitOwnership(s.w.now + acquireTimeout)
 		return
 	}
@@ -104,7 +109,7 @@ func (c *commit) acquire(p *fabric.Prepared) {
 	}})
 }
 
-// awaitOwnership polls until this location owns all requested resources, and then retries the transaction. It gives up at the
+// awaitOwnership polls until this location owns all that it requested, and then retries the transaction. It gives up at the
 // time until, or earlier once fault injection has ended (healed).
 func (c *commit) awaitOwnership(until int64) {
 	s := c.s
@@ -128,10 +133,10 @@ func (c *commit) withdrawOwnershipRequest() {
 		return
 	}
 	c.acquisition.Withdraw = true
-	c.s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(c.s.core, c.s.wall()) }})
+	c.s.submit(&commit{done: ignoreOutcome, prepare: func() (*fabric.Prepared, error) { return c.acquisition.Prepare(c.s.core, c.s.wall()) }})
 }
 
-// planOwners schedules writes of the same strong documents, and of the same few e-mail addresses, at all locations.
+// planOwners schedules writes of the same single-writer documents, and of the same few e-mail addresses, at all locations.
 func (w *world) planOwners() {
 	rng := w.rng.split()
 	var tick func()
@@ -153,9 +158,9 @@ func (w *world) planOwners() {
 	w.after(500_000, tick)
 }
 
-// writeVault changes one or two strong documents, or occasionally removes them.
+// writeVault changes one or two single-writer documents, or occasionally removes them.
 func (s *site) writeVault(rng random) {
-	c := &commit{done: func(bool, clock.Stamp) {}}
+	c := &commit{done: ignoreOutcome}
 	n := 1 + rng.below(2)
 	first := rng.below(4)
 	remove := rng.chance(15)
@@ -177,7 +182,7 @@ func (s *site) writeVault(rng random) {
 // signUp sets a document's contested e-mail address, changes another field, or removes the document.
 func (s *site) signUp(rng random) {
 	key, email := fmt.Sprint("p", rng.below(6)), fmt.Sprintf(`{"email":"e%d"}`, rng.below(4))
-	c := &commit{done: func(bool, clock.Stamp) {}}
+	c := &commit{done: ignoreOutcome}
 	c.prepare = func() (*fabric.Prepared, error) {
 		w := fabric.NewWrite(fabric.UpsertPatch, peopleName, key, parse(email))
 		switch n := rng.below(10); {
@@ -218,32 +223,33 @@ func (s *site) checkUniqueEmails() {
 	}
 }
 
-// tornOwners is a filter for tornDB, a store that alters or loses writes. It returns false to drop a record, for two mutants:
+// tornOwners injects a deliberate bug (a mutant), to prove that the checks detect it. It filters the writes to the store, and returns
+// false to drop one:
 //   - "unlisted-values" drops 30% of the index entries of e-mail addresses.
-//   - "forgotten-handover" drops the records of transferred ownership (keys with "t:") in the vault, if the key contains this
-//     location's origin (its numeric id, s.self).
-//
-// key[5], after layout.PrefixLen bytes, is the kind of record.
+//   - "forgotten-handover" drops the vault's ownership transfers (keys with "t:") whose key contains this location's id.
 func (s *site) tornOwners(key, record []byte) ([]byte, bool) {
+	if len(key) <= layout.PrefixLen {
+		return record, true
+	}
+	kind := key[layout.PrefixLen]
 	if s.w.mutant == "unlisted-values" {
-		return record, len(key) <= 5 || key[5] != layout.Indexes || !emailIndexPattern().Match(key) || !s.rng.chance(30)
+		return record, kind != layout.Indexes || !emailIndexPattern().Match(key) || !s.rng.chance(30)
 	}
 	ownerPart := fmt.Sprintf(":%d:", s.self)
-	return record, len(key) <= 5 || key[5] != layout.Documents || !bytes.Contains(key, []byte("t:"+vaultName)) || !bytes.Contains(key, []byte(ownerPart))
+	return record, kind != layout.Documents || !bytes.Contains(key, []byte("t:"+vaultName)) || !bytes.Contains(key, []byte(ownerPart))
 }
 
 // emailIndexPattern matches the index entries of e-mail addresses.
 func emailIndexPattern() *regexp.Regexp { return regexp.MustCompile(`(?s)e[0-3][^a-z]*p[0-5][^a-z]*$`) }
 
-// tamperSuccessors is a mutant that lets the evicting member inherit what a location owns before the eviction is complete.
-// "Heir" and "successor" both mean the location that inherits. It is recorded under the key "h:" followed by the origin of the
-// evicted location.
+// tamperSuccessors injects another deliberate bug: this location inherits what an evicted location owns before the eviction is complete.
+// The heir is recorded under the key "h:" followed by the id of the evicted location.
 func (s *site) tamperSuccessors(change member.Change) {
 	if s.w.mutant != "early-heir" && s.w.mutant != "early-takeover" || change.Kind != member.Evict {
 		return
 	}
 	heir := fabric.NewWrite(fabric.Upsert, fabric.OwnersCollection, fmt.Sprintf("h:%d", change.Origin), parse(fmt.Sprintf(`{"to":%d}`, s.self)))
-	s.submit(&commit{done: func(bool, clock.Stamp) {}, prepare: func() (*fabric.Prepared, error) {
+	s.submit(&commit{done: ignoreOutcome, prepare: func() (*fabric.Prepared, error) {
 		return s.core.Prepare(fabric.Transaction{Writes: []fabric.Write{heir}}, s.wall())
 	}})
 }

@@ -14,15 +14,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This workload tests data residency and the right to erasure. A person's documents live in one region: a geo-partition that only some
+// locations store. While clients write them, the workload moves persons between regions and erases them, and checks two rules:
+//   - A move leaves exactly one copy, with every acknowledged write, except those lost when their location was evicted.
+//   - An erasure leaves no trace at any remaining replica, even in regions that the person has left. All data of a person contains
+//     a unique string, the canary, for which the raw stores are searched.
+//
+// The run (planet) simulates each region as a world, with one site per replica. The code under test is package subject.
+
 const (
 	personsName  = "persons"
 	canaryPrefix = "canary" // marks regional data, so that a search of a store finds it
 	livePersons  = 3        // few, so that requests, moves and erasures race
-	maxHops      = 64       // limits the redirects and links that are followed; only a mutant makes a cycle
+	maxHops      = 64       // limits the redirects and links that are followed; only an injected bug makes a cycle
 )
 
-// person is the owner of some documents in a region, a child fabric that only some locations store. The person's name is the
-// key prefix of those documents, and changes with each move to another region.
+// person is what the checks know about one person. A name, such as eu:canary-3-0, is the key prefix of the person's documents. It begins
+// with the region, and changes with each move.
 type person struct {
 	canary       string   // occurs in each of its names and values
 	names        []string // the original name, then the target name of every attempted move
@@ -42,14 +50,11 @@ type personWrite struct {
 
 // hasSurvived reports whether the write was acknowledged and not lost in an eviction.
 func (w *personWrite) hasSurvived() bool {
-	end, closed := w.scope.ledger.End(w.stamp.Origin) // closed: the writer's membership is over, and its log was kept up to end
-	return !w.stamp.IsZero() && (!closed || w.stamp.Time <= end)
+	logKeptUntil, writerHasLeft := w.scope.ledger.End(w.stamp.Origin)
+	return !w.stamp.IsZero() && (!writerHasLeft || w.stamp.Time <= logKeptUntil)
 }
 
-// population creates persons, moves them between regions and erases them, while clients write their documents. A move must
-// leave exactly one copy, with every acknowledged write that no eviction has discarded. An erasure must leave no trace at any
-// remaining replica, even in regions that the person has left. To check that, all data of a person contains a unique string,
-// the canary, for which the raw stores are searched.
+// population is the state of the workload.
 type population struct {
 	p   *planet // the simulation run
 	all []*person
@@ -57,41 +62,42 @@ type population struct {
 
 func newPopulation(p *planet) *population { return &population{p: p} }
 
-func (o *population) plan() {
+// plan schedules clients, moves and erasures until fault injection ends. Unfinished erasures are retried after that too.
+func (pop *population) plan() {
 	for range 2 {
-		c := &regionClient{p: o.p, seenWrites: map[*personWrite]bool{}}
-		o.p.repeatUntilHealed(50_000, c.request)
+		c := &regionClient{p: pop.p, seenWrites: map[*personWrite]bool{}}
+		pop.p.repeatUntilHealed(50_000, c.request)
 	}
-	o.p.repeatUntilHealed(400_000, o.moveOrErase)
-	o.p.repeat(3*regionalTick, func() {
-		for _, who := range o.all {
+	pop.p.repeatUntilHealed(400_000, pop.moveOrErase)
+	pop.p.repeat(3*regionalTick, func() {
+		for _, who := range pop.all {
 			if who.erasing && !who.erased {
-				o.erase(who)
+				pop.erase(who)
 			}
 		}
 	})
 }
 
 // pick returns a person whose erasure is not complete, and adds one if few are left.
-func (o *population) pick() *person {
-	current := slices.DeleteFunc(slices.Clone(o.all), func(who *person) bool { return who.erased })
+func (pop *population) pick() *person {
+	current := slices.DeleteFunc(slices.Clone(pop.all), func(who *person) bool { return who.erased })
 	if len(slices.DeleteFunc(slices.Clone(current), func(who *person) bool { return who.erasing })) >= livePersons {
-		return pick(&o.p.rng, current)
+		return pick(&pop.p.rng, current)
 	}
-	who := &person{canary: fmt.Sprintf("%s-%d-", canaryPrefix, len(o.all))}
-	who.names = []string{pick(&o.p.rng, o.p.regions()).scope.region + ":" + who.canary + "0"}
-	o.all = append(o.all, who)
+	who := &person{canary: fmt.Sprintf("%s-%d-", canaryPrefix, len(pop.all))}
+	who.names = []string{pick(&pop.p.rng, pop.p.regions()).scope.region + ":" + who.canary + "0"}
+	pop.all = append(pop.all, who)
 	return who
 }
 
-func (o *population) findByName(name string) *person {
-	return o.all[slices.IndexFunc(o.all, func(who *person) bool { return strings.Contains(name, who.canary) })]
+func (pop *population) findByName(name string) *person {
+	return pop.all[slices.IndexFunc(pop.all, func(who *person) bool { return strings.Contains(name, who.canary) })]
 }
 
 func (p *planet) regionOf(name string) *world { return p.region(subject.LinkTo(name).Region) }
 
-func (o *population) moveOrErase() {
-	p, who := o.p, o.pick()
+func (pop *population) moveOrErase() {
+	p, who := pop.p, pop.pick()
 	if !who.erasing && len(who.writes) > 0 && p.rng.chance(float64(10*len(who.names))) {
 		who.erasing, who.immediate = true, p.rng.chance(90)
 		return
@@ -107,7 +113,7 @@ func (o *population) moveOrErase() {
 	}
 	state := p.members[s].openState()
 	defer state.Close()
-	if t, _ := state.Move(name, newName); t != nil { // a subject that is moving, moved, erased or empty is refused
+	if t, _ := state.Move(name, newName); t != nil { // a person who is moving, moved, erased or empty is refused
 		if !slices.Contains(who.names, newName) {
 			who.names = append(who.names, newName)
 		}
@@ -117,8 +123,10 @@ func (o *population) moveOrErase() {
 
 // erase makes one request to erase a person, following its moves from region to region. The caller repeats it until the
 // receipt, which lists the confirmations of all regions involved, is complete.
-func (o *population) erase(who *person) {
-	p, hops := o.p, 0
+func (pop *population) erase(who *person) {
+	p, hops := pop.p, 0
+	// queryRegion asks a random replica how far the erasure of one name has come; link has the region and the name's hash. If erasure is
+	// set, it also requests it.
 	queryRegion := func(link subject.Link, erasure *subject.Erasure) subject.Part {
 		s := p.pickIdle(p.region(link.Region))
 		if hops++; s == nil || hops > maxHops {
@@ -127,7 +135,7 @@ func (o *population) erase(who *person) {
 		state := p.members[s].openState()
 		defer state.Close()
 		if erasure != nil {
-			t, _ := state.Erase(*erasure) // refused while the subject is moving
+			t, _ := state.Erase(*erasure) // refused while the person is moving
 			p.members[s].commit(link.Record, t)
 		}
 		part, err := state.Part(link.Record)
@@ -148,7 +156,7 @@ func (o *population) erase(who *person) {
 		return
 	}
 	p.count.Receipts++
-	o.checkErased(who)
+	pop.checkErased(who)
 	for _, name := range who.offeredNames {
 		if !slices.ContainsFunc(receipt.Regions, func(part subject.Part) bool { return part.Link == subject.LinkTo(name) }) {
 			p.fail(check.Erasure, p.regionOf(name).anchor(), "a receipt is complete without this region, which was offered %s", name)
@@ -158,17 +166,17 @@ func (o *population) erase(who *person) {
 
 // checkErased fails the run if a replica still has the person's canary, in its store or among the unreplicated writes that it
 // saved after an eviction.
-func (o *population) checkErased(who *person) {
-	for _, w := range o.p.regions() {
+func (pop *population) checkErased(who *person) {
+	for _, w := range pop.p.regions() {
 		for _, s := range w.live() {
 			if w.evicted(s.self) {
-				continue // a receipt lists evicted members, and guarantees nothing about their data
+				continue // a receipt lists evicted replicas, and guarantees nothing about their data
 			}
-			if key, found := o.p.searchStore(s, who.canary); found {
-				o.p.fail(check.Erasure, s, "after a complete receipt, %q holds data of %s", key, who.canary)
+			if key, found := pop.p.searchStore(s, who.canary); found {
+				pop.p.fail(check.Erasure, s, "after a complete receipt, %q holds data of %s", key, who.canary)
 			}
-			if o.p.members[s].salvage.fileContains(who.canary) {
-				o.p.fail(check.Erasure, s, "after a complete receipt, the salvage file holds data of %s", who.canary)
+			if pop.p.members[s].salvage.fileContains(who.canary) {
+				pop.p.fail(check.Erasure, s, "after a complete receipt, the salvage file holds data of %s", who.canary)
 			}
 		}
 	}
@@ -207,19 +215,19 @@ func (p *planet) fieldsOf(s *site, name string) map[string]bool {
 	return fields
 }
 
-func (o *population) pendingWork() string {
-	if i := slices.IndexFunc(o.all, func(who *person) bool { return who.erasing && !who.erased }); i >= 0 {
-		return "the receipt of " + o.all[i].canary + " is not complete"
+func (pop *population) pendingWork() string {
+	if i := slices.IndexFunc(pop.all, func(who *person) bool { return who.erasing && !who.erased }); i >= 0 {
+		return "the receipt of " + pop.all[i].canary + " is not complete"
 	}
 	return ""
 }
 
 // checkFinal verifies that each person is erased, or exists once with all its writes.
-func (o *population) checkFinal() {
-	p := o.p
-	for _, who := range o.all {
+func (pop *population) checkFinal() {
+	p := pop.p
+	for _, who := range pop.all {
 		if who.erased {
-			o.checkErased(who)
+			pop.checkErased(who)
 			continue
 		}
 		var fields map[string]bool

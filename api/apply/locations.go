@@ -15,9 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// An apply changes a fabric to match an application's definition. It runs at one location, which may lag behind the others and
-// cannot change their unreplicated objects. This file waits for the writes that planning depends on, tracks those objects, and
-// keeps the fabric on the location's leader machine during an apply.
+// An apply deploys an application: it compares the declared objects (collections, streams, roles, ...) with those in the fabric, and
+// creates, changes or removes them, under a fabric-wide lock. Suppose that one apply ran in Frankfurt and the next runs in Tokyo:
+//   - Tokyo may lack Frankfurt's changes, and must wait for them before it plans.
+//   - Tokyo can neither see nor remove Frankfurt's unreplicated ("local") objects, so each apply records them by location.
+//   - If Tokyo has several machines, its leader may have handed the fabric to a follower, and must take it back for the apply.
 
 // catchUpTimeout bounds each wait for the writes of other locations.
 const catchUpTimeout = 5 * time.Second
@@ -27,8 +29,8 @@ func (c *contents) localObjects() map[definition.Object]bool {
 	local := contents{Definition: definition.Definition{Collections: maps.Clone(c.Collections), Streams: maps.Clone(c.Streams)}}
 	maps.DeleteFunc(local.Collections, func(_ string, coll definition.Collection) bool { return !coll.Local })
 	maps.DeleteFunc(local.Streams, func(name string, s definition.Stream) bool {
-		publisher, events := rows.PublisherOf(name) // events is true for a change stream, and publisher then names its collection
-		return !s.Local && (!events || !c.Collections[publisher].Local)
+		collection, isChangeStream := rows.PublisherOf(name)
+		return !s.Local && (!isChangeStream || !c.Collections[collection].Local)
 	})
 	out := local.objects()
 	for parent, s := range c.Streams {
@@ -41,7 +43,7 @@ func (c *contents) localObjects() map[definition.Object]bool {
 	return out
 }
 
-// otherLocations names the other members of the fabric.
+// otherLocations names the other locations that replicate the fabric.
 func (t *target) otherLocations() (out []string) {
 	self, members := t.call.Fabric.Membership()
 	for _, m := range members.Remaining() {
@@ -58,8 +60,8 @@ func (t *target) hasLinkDown(ctx context.Context) bool {
 	return err != nil || slices.ContainsFunc(state.Links, func(l api.Link) bool { return l.State != "up" })
 }
 
-// newLivePlan is newPlan for the real fabric, as opposed to a dry run's copy. have is the current state and want the declared
-// one. stored lists the managed objects: those that earlier applies declared, and that this one removes if want omits them.
+// newLivePlan starts the plan that turns the real fabric, not a dry run's copy, from have into want. stored is the record of the last
+// apply. It lists the managed objects: those that earlier applies declared, and that this one removes if want omits them.
 func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 	p := newPlan(t, have, want, stored.Managed)
 	p.stored, p.local, p.remoteLeftovers = stored, have.localObjects(), map[string]bool{}
@@ -87,16 +89,17 @@ func newLivePlan(t *target, have, want *contents, stored *record) *plan {
 
 // mayLoseData reports whether a collection or stream may have contents at any location.
 func (p *plan) mayLoseData(kind, name string) bool {
-	if p.newlyPlaced[sourceCollection(name)] { // this apply creates it in regions (geo-partitions), where mayHoldData would assume that it has rows
+	// mayHoldData assumes that every geo-partitioned collection has rows. One that this apply itself creates counts as empty.
+	if p.newlyPlaced[sourceCollection(name)] {
 		return false
 	}
 	// partialView means that a location is unreachable, and may have data in a collection that is empty here.
 	return p.target.mayHoldData(name) || p.partialView && p.have.kindOf(name) == kind && !p.local[object(kind, name)]
 }
 
-// rolesPositionName is the key under which an apply stores the system fabric's version vector after each change of a role or
-// region. Roles and regions replicate independently of the apply lock, so the next lock holder waits for this vector before it
-// reads them.
+// rolesPositionName is the key of a version vector that one apply leaves for the next. Roles and the definitions of regions
+// (geo-partitions) are stored in a separate database (rolesFabric), so the lock can reach a location before they do. An apply stores
+// that database's vector after each such change, and the next lock holder waits for it before it reads them.
 const rolesPositionName = "roles"
 
 func (t *target) storeRolesPosition(ctx context.Context, lock *applylock.Lock) error {
@@ -131,8 +134,8 @@ func (t *target) awaitRoles(ctx context.Context) error {
 	return nil
 }
 
-// catchUpOnDelegate waits for the writes of all locations if this machine is a delegate: a follower that runs the fabric for
-// the location's leader. It reports whether it is one and has caught up.
+// catchUpOnDelegate lets a follower machine that runs the fabric tell whether a definition is applied already (see Diff). It waits for
+// the writes of all locations, and reports whether they have arrived. On the leader, or with a link down, it returns false at once.
 func (t *target) catchUpOnDelegate(ctx context.Context) bool {
 	if routes := t.service.Routes; routes == nil || !routes.Follower() || t.hasLinkDown(ctx) {
 		return false
@@ -151,7 +154,7 @@ func (t *target) hasApplied(p *plan) bool {
 	return err == nil && last.State == "applied" && last.Version == p.version
 }
 
-// pin keeps the fabric on this machine until unpin. This machine is the location's owner (its leader), and only the owner can write roles.
+// pin keeps the fabric on this machine, the location's leader, until unpin. An apply may write roles, which only the leader can do.
 func (t *target) pin(ctx context.Context) (unpin func(), err error) {
 	if t.service.PinFabric == nil {
 		return func() {}, nil
@@ -167,7 +170,8 @@ func (t *target) pin(ctx context.Context) (unpin func(), err error) {
 	return unpin, nil
 }
 
-// rolesFabric returns the system fabric of the operator's tenant, which stores the roles of all fabrics.
+// rolesFabric returns the installation's metadata database, which stores the roles of all fabrics.
 func (t *target) rolesFabric() (*fabric.Fabric, error) {
-	return t.service.Planet().Fabric(t.service.Access().Home(), api.SystemFabric)
+	operatorTenant := t.service.Access().Home()
+	return t.service.Planet().Fabric(operatorTenant, api.SystemFabric)
 }

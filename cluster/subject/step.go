@@ -7,19 +7,28 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Step is the next action in moving or erasing a data subject: a person's rows in a region, named by their key prefix. A move
-// first offers the rows to the target region. Moves and erasures then close the name to writes, delete its documents, and have
-// each member purge them from its files. An erasure also notifies the regions that had the subject before, or were offered it.
-// At most one field is set; none means that the member waits.
+// This file plans how to move or erase all data of one person, a "data subject". Say that Ana's documents have the key prefix eu:ana.
+// That is the subject's name, and eu is its region: a geo-partition that only some locations, its members, store. Progress is kept in a
+// replicated record under the hash of the name, so that the name itself can be erased.
+//
+//  1. Moves only: writes stop (region.Moving), and the documents are offered to the target region, which imports them under a new
+//     name or refuses. A refusal ends the move.
+//  2. The old name accepts no more writes (region.Closed), and its documents are deleted (record.Removed).
+//  3. Each member purges their bytes from its files, and confirms that.
+//  4. Erasures only, without waiting for 3: the regions that had the documents before, or were offered them, are told to erase too.
+//
+// Several steps wait until the previous one is stable: stored at all members.
+
+// Step is the next action in a move or erasure. At most one field is set; none means that the caller must wait.
 type Step struct {
 	Commit *fabric.Transaction
 	Offer  *Offer    // the caller passes it to Import at the target region, and the answer to ApplyAnswer
-	Notify []Erasure // the caller passes each to Erase at its region, and calls MarkNotified once all are stable (stored at all members) there
+	Notify []Erasure // the caller passes each to Erase at its region, and calls MarkNotified once all are stable there
 	Done   bool      // the subject is no longer active
 }
 
-// Active returns the subjects whose move or erasure has steps left, as the hashes of their names. Each subject has a record, the
-// document that stores its progress. Only the location that owns the record takes those steps.
+// Active returns the hashes of the subjects whose move or erasure has steps left. Only one location at a time may write a subject's
+// record, and only that location takes the steps.
 func (s *State) Active() ([]string, error) { return s.keysWithPrefix(activePrefix) }
 
 // activeErasures returns the hashes of the erased subjects that are still active.
@@ -47,8 +56,10 @@ func (s *State) Step(hash string) (step Step, err error) {
 		return step, err
 	}
 	r, err := s.record(hash)
-	var leftovers []fabric.Write // retained messages, and the timers and pending output that a move leaves behind
-	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.Next != Link{}) {
+	// Some of a subject's data is outside the geo-partitioned collections, such as retained messages and timers. A move spares timers and
+	// pending output, so look again if the subject was erased after a move.
+	var leftovers []fabric.Write
+	if err == nil && r.State == region.Closed && (!r.Removed || r.isErased() && r.hasMoved()) {
 		leftovers, err = fabric.Erasure{Subjects: []string{hash}}.UnplacedRemovals(s.view, maxRemovalWrites)
 	}
 	switch {
@@ -71,6 +82,8 @@ func (s *State) Step(hash string) (step Step, err error) {
 	return step, err
 }
 
+func (r *record) hasMoved() bool { return r.Next != Link{} }
+
 // planRemoval returns the next transaction that removes the documents of a closed (erased or moved) subject, or nil to wait. A
 // concurrent update brings a removed document back, so the subject's name is dropped only when the last removal is stable and
 // nothing is left.
@@ -85,7 +98,7 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 	if !s.Stable.Covers(r.stamp) {
 		return nil, nil
 	}
-	if name == "" { // a restore closes subjects by their hashes
+	if name == "" { // a restore from backup closes subjects knowing only their hashes
 		if name, err := findName(s.view, r.hash); err != nil {
 			return nil, err
 		} else if name != "" {
@@ -93,16 +106,18 @@ func (s *State) planRemoval(r *record, name string) (*fabric.Transaction, error)
 		}
 	}
 	r.Removed = true
-	return r.transaction(put(activePrefix+r.hash, task{}), put(purgePrefix+r.hash, struct{}{})), nil // drops the name, and requests the purge
+	dropName := put(activePrefix+r.hash, task{})
+	requestPurge := put(purgePrefix+r.hash, struct{}{})
+	return r.transaction(dropName, requestPurge), nil
 }
 
 // Erasure asks a region to erase a subject.
 type Erasure struct {
-	Link
+	Link        // the region, and the hash of the name
 	Name string `json:"name,omitempty"` // optional; saves a search for the name by its hash
 	Now  bool   `json:"now,omitempty"`  // the purge does not wait for the log's retention to pass
-	// Earlier says that this is an earlier name of a subject whose erasure is stable. Without it, a moved name is left alone,
-	// and the caller follows Part.Next.
+	// Earlier says that this is a former name of a subject whose erasure under its last name is stable. Without it, Erase ignores a subject
+	// that has moved away, and the caller must follow it to its next region (Part.Next).
 	Earlier bool `json:"earlier,omitempty"`
 }
 
@@ -119,7 +134,7 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	switch {
 	case r.State == region.Moving:
 		return nil, errcode.Fail(errcode.SubjectMoving, "the data subject is moving out of region %s, and can be erased afterwards", s.region)
-	case r.Next != Link{} && !e.Earlier: // the subject has moved to another region
+	case r.hasMoved() && !e.Earlier:
 		return nil, nil
 	case !r.isErased() || r.Version == 0: // a restore writes records without a version
 		if r.State != region.Closed {
@@ -141,7 +156,7 @@ func (s *State) Erase(e Erasure) (*fabric.Transaction, error) {
 	return r.transaction(writes...), nil
 }
 
-// IsStable reports whether all members have a record's latest write, so that no eviction can undo it.
+// IsStable reports whether all members have a record's latest write, so that it survives the forced removal of any member.
 func (s *State) IsStable(hash string) (bool, error) {
 	r, err := s.record(hash)
 	return err == nil && r.rev != "" && s.Stable.Covers(r.stamp), err
