@@ -16,24 +16,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// For a caller who may do everything in a fabric, Call.Rights is nil and these checks cost nothing. For other callers, a collection without
-// any right does not exist, and one with rules for rows or fields is read and written through package guard.
+// This file enforces roles. Suppose that a role shows a user only their own orders. Other collections then appear not to exist, and package guard
+// filters each read and write of orders. For a caller who may do everything in a fabric, Call.Rights is nil and the checks cost nothing.
 
 // roleRights maps the right that an operation needs to the right of a role. Rights that no role can give are absent.
 var roleRights = map[operation.Right]policy.Right{operation.Read: policy.Read, operation.Write: policy.Write, operation.Run: policy.Run, operation.Admin: policy.Admin}
 
-// authorize refuses a caller who lacks the right that an operation needs on a resource.
+// authorize refuses a caller who lacks the right that op needs. op.Scope says what resource names, such as a collection or a saved query (worker).
 func (r *Request) authorize(op *operation.Spec, resource string) error {
 	c := r.Call
 	switch {
 	case op.Scope == operation.OfOwn: // only the handler knows who owns the resource
 	case op.Right == operation.Root && !c.Identity.Root():
 		return Fail(Forbidden, "only the user root may do this")
-	case op.Right == operation.Planet && !c.Identity.Admin():
+	case op.Right == operation.Planet && !c.Identity.Admin(): // the planet is the whole installation
 		return Fail(Forbidden, "only the user root of the planet's own tenant may do this")
 	}
 	rights := c.Rights
-	if c.Fabric == nil || op.Scope == operation.OfFabric && resource != parentName(c.FabricName) {
+	if c.Fabric == nil || op.Scope == operation.OfFabric && resource != parentName(c.FabricName) { // c.Rights covers only the call's own fabric
 		fabric := SystemFabric
 		if op.Scope == operation.OfFabric {
 			fabric = resource
@@ -62,7 +62,7 @@ func (r *Request) authorize(op *operation.Spec, resource string) error {
 	if err := c.may(resource, right); err != nil {
 		return err
 	}
-	if op.FineGrainedAccess || op.PublishOnly && CanPublish(c, resource) {
+	if op.FineGrainedAccess || op.PublishOnly && CanPublish(c, resource) { // op applies row and field rules itself, or only adds messages
 		return nil
 	}
 	return requireUnrestricted(c, resource)
@@ -93,8 +93,8 @@ func (c *Call) exists(collection string) bool {
 	return c.Rights == nil || c.Rights.Collection(collection).Right() != 0
 }
 
-// describeCollection returns what the caller may know of a collection. It omits references to hidden collections, document keys if some documents are
-// hidden, and field names if some fields are hidden or the caller cannot read.
+// describeCollection returns what the caller may know of a collection. It omits foreign keys to hidden collections, document keys if some
+// documents are hidden, and field names if some fields are hidden or the caller cannot read.
 func (c *Call) describeCollection(coll *fabric.Collection) CollectionInfo {
 	if c.Rights == nil {
 		return infoOf(coll)
@@ -127,8 +127,8 @@ func (c *Call) seesFieldNames(collection string) bool {
 	return p.Right().Has(policy.Read) && !p.HidesFields()
 }
 
-// CheckRightsUnchanged fails if the caller's rights have changed since the call began. A change of memberships (see bindMemberships)
-// counts only if it affects MQTT topics, because reads of documents reload memberships themselves.
+// CheckRightsUnchanged fails if the caller's rights have changed since the call began. A change of data that roles look up, such as the caller's
+// teams, counts only if it affects MQTT topics, because reads of documents reload that data themselves.
 func (s *Service) CheckRightsUnchanged(c *Call) error {
 	if err := (EndUsers{s, c}).checkRevocation(); err != nil {
 		return err
@@ -152,7 +152,7 @@ func errRightsChanged() error {
 	return Fail(Forbidden, "the rights of the caller have changed: repeat the request")
 }
 
-// bindMemberships loads the attributes that the caller's roles look up in collections, such as its teams. Rules that use them allow nothing before that.
+// bindMemberships loads the data that roles look up in collections, such as the caller's teams. Until then, rules that use it allow nothing.
 func (s *states) bindMemberships(c *Call) (err error) {
 	if f := parentOf(c.Fabric); c.Rights.Memberships() != nil && f != nil { // a call has no fabric yet while it is routed
 		c.Rights, err = s.of(&Call{Tenant: c.Tenant, FabricName: parentName(c.FabricName), Fabric: f}).memberships.Bind(c.Rights)
@@ -160,14 +160,14 @@ func (s *states) bindMemberships(c *Call) (err error) {
 	return orNil(err)
 }
 
-// openView opens a view for reading documents, with the rights that apply to it.
+// openView opens a read snapshot, and returns the rights that apply to it.
 func openView(f *fabric.Fabric, rights *policy.Rights) (*fabric.View, *policy.Rights, error) {
 	v, rights, err := guard.Open(rights, func() (*fabric.View, error) { return f.View(), nil })
 	return v, rights, orNil(err)
 }
 
-// Reauthenticate checks the caller of a long call again. It fails if the credential is no longer valid or belongs to another user, or if the rights
-// have changed.
+// Reauthenticate repeats the checks of a long call, such as a change feed. It fails if the credential in e has become invalid or another user's,
+// or if the rights have changed.
 func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error {
 	var call Call
 	e.Session, e.Consistency, e.Durability = "", "", "" // a feed continues while another location is unreachable
@@ -182,7 +182,8 @@ func Reauthenticate(ctx context.Context, s *Service, c *Call, e Envelope) error 
 	if call.Rights.RolesFingerprint() != c.Rights.RolesFingerprint() || e.MQTT && !c.Rights.SameTopics(call.Rights) {
 		return errRightsChanged()
 	}
-	if (call.Fabric != c.Fabric || call.parent != c.parent) && c.Rights.Memberships() != nil && !e.MQTT { // bound to the old fabric; MQTT has its own error
+	reopened := call.Fabric != c.Fabric || call.parent != c.parent
+	if reopened && c.Rights.Memberships() != nil && !e.MQTT { // the roles would look up data in the old instance; MQTT has its own error
 		return Fail(ShuttingDown, "the fabric was opened again: repeat the request")
 	}
 	c.Fabric, c.parent = call.Fabric, call.parent
@@ -260,7 +261,7 @@ func filterDocument(rights *policy.Rights, doc *Document) bool {
 	return visible
 }
 
-// view returns the interactive transaction that the call takes part in (j.state), filtered by the caller's rights.
+// view returns the open multi-statement (interactive) transaction that the call has joined, filtered by the caller's rights.
 func (j *joined) view() rows.Transaction {
 	if j.limited == nil {
 		if j.limited = j.state; j.rights != nil {
@@ -297,11 +298,11 @@ func (s *Service) commitAsCaller(ctx context.Context, c *Call, t fabric.Transact
 	return c.commitMetered(ctx, t)
 }
 
-// commitMetered commits without checking rights. While it waits, the caller gives up its processor core and is not charged.
+// commitMetered commits without checking rights. Tenants share CPU slots, so a waiting commit frees its slot, and the wait is not charged.
 func (c *Call) commitMetered(ctx context.Context, t fabric.Transaction) (fabric.Receipt, error) {
 	began := c.work.Now()
 	if c.work.Tenant != nil {
-		t.Turn = c.work.Tenant // the handle through which the commit releases the core
+		t.Turn = c.work.Tenant // the handle through which the commit frees the slot
 	}
 	receipt, err := c.Fabric.Commit(ctx, t)
 	c.work.Exclude(c.work.Now() - began - time.Duration(len(t.Writes)+len(t.Points)+len(t.Messages))*writeCPUEstimate)
@@ -327,8 +328,7 @@ func (c *Call) RedactError(err error) error {
 	return err
 }
 
-// hidesData reports whether the error of a write could quote hidden data of a collection. No constraint involves saved queries or graph
-// definitions.
+// hidesData reports whether a write error could quote hidden data of a collection. No constraint involves saved queries or graph definitions.
 func hidesData(rights *policy.Rights, collection string) bool {
 	return collection != queryworker.Collection && collection != GraphsCollection && !rights.Collection(collection).SeesAll()
 }
@@ -381,8 +381,7 @@ func (j *joined) writeRestricted(w *fabric.Write) (WriteReply, error) {
 	return reply, nil
 }
 
-// commitRestricted commits a transaction that writes to at least one restricted collection (see isRestricted). It runs as an interactive
-// transaction, so that package guard checks each write.
+// commitRestricted commits writes that are subject to row or field rules. It uses an interactive transaction, so that package guard checks each.
 func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Transaction) (fabric.Receipt, error) {
 	if t.Idempotency != "" {
 		receipt, committed, err := c.Fabric.Repeated(t.Idempotency) // looks up an earlier commit with this key
@@ -403,7 +402,8 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	}
 	var out fabric.Receipt
 	var tx *fabric.Tx
-	revise, err := s.atomically(ctx, c, rows.CommitOptions{Idempotency: t.Idempotency, Async: t.Async}, func(j *joined) (err error) { // runs the callback in an interactive transaction
+	options := rows.CommitOptions{Idempotency: t.Idempotency, Async: t.Async}
+	withFinalRevs, err := s.atomically(ctx, c, options, func(j *joined) (err error) {
 		tx = j.state.Tx()
 		for i := range t.Positions {
 			tx.Position(t.Positions[i])
@@ -427,7 +427,7 @@ func (s *Service) commitRestricted(ctx context.Context, c *Call, t *fabric.Trans
 	out.Stamp = tx.Receipt().Stamp
 	for i := range out.Results {
 		r := &out.Results[i]
-		r.Rev, r.Old, r.New = string(revise([]byte(r.Rev))), revise(r.Old), revise(r.New) // fills in the revisions that the commit assigned
+		r.Rev, r.Old, r.New = string(withFinalRevs([]byte(r.Rev))), withFinalRevs(r.Old), withFinalRevs(r.New)
 	}
 	return out, nil
 }

@@ -14,35 +14,41 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The system collections that can hold data of a data subject (a person).
+// When a person (a data subject, as in the GDPR) asks to be erased, their data must be found wherever it is. It lives in a region, a
+// child fabric that only some locations store, under keys that begin with the subject's name, such as "eu:ana". But the database
+// also copies it into timers, error reports and the like. This file finds both kinds. It also serves the cleanup after a subject has
+// moved to another region. Package cluster/subject drives both procedures.
+
+// The system collections that can hold data of a subject.
 const (
 	timersCollection  = "_timers"
 	exportsCollection = "_system.exports"  // output of a region that waits to be written to its parent fabric
 	repliesCollection = "_functionreplies" // the results of idempotent function calls
 )
 
-// Erasure deletes the data of some data subjects from a region, a child fabric that only some locations (its members) hold.
-// It identifies a subject by its record key, a hash (region.RecordKey), because the name must be erased too.
+// Erasure deletes the data of some subjects from a region. It knows them by the hashes of their names, because the names must be
+// erased too.
 //
-// An erasure begins with a record in SubjectsCollection that makes writes to the subject fail. Replicated commits then remove
-// its documents; see Removals. Each member deletes everything else by itself, without a log entry: Sweep deletes messages,
-// time-series points and conflict records at once, and Purge later deletes tombstones and old log entries too. The checksums by
-// which members compare their data do not depend on a member's progress.
+// An erasure begins with a marker in SubjectsCollection that makes writes to the subject fail. Replicated commits then remove its
+// documents; see Removals. Each location deletes everything else by itself, without a log entry: Sweep deletes messages, time-series
+// points and reports of write conflicts at once, and Purge later deletes tombstones and old log entries too. The checksums by which
+// locations compare their data do not depend on how far each has got.
 type Erasure struct {
-	Subjects []string // record keys
+	Subjects []string // the hashes of their names (region.RecordKey)
 	Now      bool     // truncate the log at once, without waiting for its retention to pass
 	Records  []RecordEraser
 }
 
-// RecordEraser lets an erasure rewrite the raw, unreplicated records of stream readers (RecordWrite), whose format only their writer knows.
+// RecordEraser lets an erasure rewrite the unreplicated state that a stream consumer has stored with RecordWrite. Only the consumer
+// knows its format.
 type RecordEraser struct {
 	Prefix string // the key prefix of the records
 	// Erase returns a record without the data of the subjects.
 	Erase func(data []byte, subjects *SubjectSet) ([]byte, error)
 }
 
-// SubjectSet recognises some data subjects of a region. Its methods return the record key of the subject, or "".
-// It belongs to one goroutine.
+// SubjectSet tests whether data belongs to one of an erasure's subjects. Its methods return the hash of that subject's name, or "".
+// It is not safe for concurrent use.
 type SubjectSet struct {
 	region                string
 	records               map[string]bool
@@ -52,8 +58,8 @@ type SubjectSet struct {
 // SubjectSet returns the erasure's subjects as a set for the named region.
 func (e Erasure) SubjectSet(regionName string) *SubjectSet {
 	s := &SubjectSet{region: regionName, records: make(map[string]bool, len(e.Subjects))}
-	for _, record := range e.Subjects {
-		s.records[record] = true
+	for _, hash := range e.Subjects {
+		s.records[hash] = true
 	}
 	return s
 }
@@ -70,7 +76,8 @@ func (s *SubjectSet) OfKey(key string) string {
 	return s.lastHash
 }
 
-// OfDocumentKey is like OfKey, but also accepts the escaped keys of retained messages.
+// OfDocumentKey is like OfKey, but also accepts the key of a retained message (as in MQTT), which is stored as a document under an
+// escaped form of its message key.
 func (s *SubjectSet) OfDocumentKey(key string) string {
 	return s.OfKey(Scope{Region: s.region}.UnescapedKey(key))
 }
@@ -99,11 +106,12 @@ func (s *SubjectSet) NamedIn(text []byte) string {
 		if from = at + len(prefix); endsInWord(text[:at]) {
 			continue // west-eu:ana is not eu:ana
 		}
+		// The end of the name is unknown. Try the rest of the JSON string, its first word, and that word without final punctuation.
 		quoted := upToAny(text[at:min(len(text), at+maxName)], `"\`)
 		word := upToAny(quoted, " \t\r\n/?&]}")
 		for _, name := range [][]byte{quoted, word, bytes.TrimRight(word, ").,;!'")} {
-			if record := s.OfKey(string(name)); record != "" {
-				return record
+			if hash := s.OfKey(string(name)); hash != "" {
+				return hash
 			}
 		}
 	}
@@ -127,17 +135,18 @@ func upToAny(text []byte, ends string) []byte {
 // OfCopy finds the subject of something that the database has derived, such as an error record or a conflict. If the key
 // belongs to any subject, only the key counts; otherwise the texts are searched for a name.
 func (s *SubjectSet) OfCopy(key string, texts ...[]byte) string {
-	record := s.OfDocumentKey(key)
+	hash := s.OfDocumentKey(key)
 	if _, hasSubject := subjectIn(s.region, key); hasSubject {
-		return record
+		return hash
 	}
-	for i := 0; record == "" && i < len(texts); i++ {
-		record = s.NamedIn(texts[i])
+	for i := 0; hash == "" && i < len(texts); i++ {
+		hash = s.NamedIn(texts[i])
 	}
-	return record
+	return hash
 }
 
-// ofDocument finds the subject of a stored document.
+// ofDocument finds the subject of a document. record is its stored encoding, which may be one that reads skip (RecordHidden), such
+// as a tombstone.
 func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []byte) string {
 	switch {
 	case coll.Extra[RetainsOption] != "" && !codec.RecordHidden(record): // the collection holds the retained messages of a stream
@@ -146,7 +155,8 @@ func (s *SubjectSet) ofDocument(coll *schema.Collection, key string, record []by
 	case (coll.Name == timersCollection || coll.Name == exportsCollection) && !codec.RecordHidden(record):
 		subject, _ := value.Lazy(codec.RecordText(record)).Get("subject")
 		return s.OfCopy(subject.Str(), codec.RecordText(record))
-	case coll.Name == OwnersCollection: // a request for a share of a bounded counter contains the key of the counter's document
+	case coll.Name == OwnersCollection:
+		// Locations ask each other here for shares of a bounded counter. Such a request contains the key of the counter's document.
 		return s.NamedIn(record)
 	case coll.Derived || coll.System && coll.Placement == nil: // a materialized query, or a system collection that is not geo-partitioned
 		return ""
@@ -168,21 +178,22 @@ func isStaleReply(coll *schema.Collection, record []byte, before clock.Time) boo
 // errStopScan ends a scan early.
 var errStopScan = errors.New("the scan has found enough")
 
-// Removals returns up to limit writes that remove what is left of the subjects' documents, retained messages and timers. With Now, they also
-// drop the results of earlier idempotent function calls. The caller commits them with IgnoreSubjects. It reads all documents.
+// Removals returns up to limit writes that remove what is left of the subjects' documents, retained messages and timers. With e.Now,
+// they also drop the cached results of earlier idempotent function calls. It reads all documents. The caller commits the writes with
+// IgnoreSubjects, because the subjects' markers would refuse them.
 func (e Erasure) Removals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(*schema.Collection) bool { return true })
 }
 
-// UnplacedRemovals is like Removals, but only for the collections that have no placement (a rule that assigns rows to regions),
-// such as the one for timers. It reads far less.
+// UnplacedRemovals is like Removals, but skips the geo-partitioned collections (those with a Placement), and so reads far less. It
+// still finds timers, for example.
 func (e Erasure) UnplacedRemovals(v *View, limit int) ([]Write, error) {
 	return e.removals(v, limit, func(coll *schema.Collection) bool { return coll.Placement == nil })
 }
 
 func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bool) (writes []Write, err error) {
-	set, records := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
-	closedAt := records.lastChange(e.Subjects) // when the last of the subjects' records was written
+	set, markers := e.SubjectSet(v.core.region), subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
+	closedAt := markers.lastChange(e.Subjects) // when the last of the subjects' markers was written
 	for _, coll := range v.state.schema.All() {
 		if !wanted(coll) || coll.Derived || coll.Name == OwnersCollection || err != nil { // Derived: the rows of a materialized query
 			continue
@@ -197,8 +208,8 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 				w.Op, w.Document = Upsert, value.Lazy(bytes.Clone(codec.RecordText(record))).Without("result")
 			case subject == "":
 				return nil
-			case coll.Name == exportsCollection && records.state(subject) != SubjectErased,
-				coll.Name == timersCollection && records.state(subject) == SubjectMoved:
+			case coll.Name == exportsCollection && markers.state(subject) != SubjectErased,
+				coll.Name == timersCollection && markers.state(subject) == SubjectMoved:
 				return nil // a move must not lose pending output, or a timer that was set after the move checked for timers
 			case codec.RecordOrphaned(record): // hidden because the target of its foreign key is missing
 				w.Op = removeOrphanOp
@@ -214,11 +225,12 @@ func (e Erasure) removals(v *View, limit int, wanted func(*schema.Collection) bo
 	if errors.Is(err, errStopScan) {
 		err = nil
 	}
-	return writes, errors.Join(err, records.err)
+	return writes, errors.Join(err, markers.err)
 }
 
-// HasMessagesOrPoints reports whether a subject has data that cannot be moved to another region: messages in a placed stream, points, retained
-// messages or timers. The change events of collections do not count. It reads all streams and time series that are placed in the region.
+// HasMessagesOrPoints reports whether a subject has data that cannot be moved to another region: stream messages, time-series
+// points, retained messages or timers. The change events of collections do not count. It reads all of the region's geo-partitioned
+// streams and time series.
 func (e Erasure) HasMessagesOrPoints(v *View) (bool, error) {
 	if writes, err := (Erasure{Subjects: e.Subjects}).UnplacedRemovals(v, 1); err != nil || len(writes) > 0 {
 		return err == nil, err

@@ -11,21 +11,24 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Outage lists the members that are known not to answer this location. Most requests need no other location, but some wait for
-// one: to obtain the ownership of a single-writer document, a unique value or a share of a bounded counter, or to confirm that
-// a read is current. An Outage lets them fail early. It can be wrong briefly, so it decides only how long a request waits and
-// which ownership request is served first, never who owns a resource.
+// Most requests need no other location, but some wait for one. Suppose that a client in Paris updates a single-writer document that
+// Tokyo owns: Paris must first obtain the ownership. If Tokyo is known to be unreachable, waiting for the deadline is pointless, and
+// this file lets the request fail early. The same goes for a request that needs a unique value or a share of a bounded counter from
+// another location, or its confirmation that a read is current.
+
+// Outage lists the locations that are known not to answer this one, by replica ID (clock.Origin). It can be wrong briefly, so it
+// decides only how long a request waits and which ownership request is served first, never who owns anything.
 type Outage struct {
-	Unreachable []clock.Origin // members with which no log entries are exchanged, even through other locations
-	Silent      []clock.Origin // members that cannot confirm that this location has all their writes; includes the unreachable ones
+	Unreachable []clock.Origin // locations with which no log entries are exchanged, even through other locations
+	Silent      []clock.Origin // locations that cannot confirm that this location has all their writes; includes the unreachable ones
 }
 
 // The causes with which a wait for other locations ends before its deadline.
 var (
 	// ErrUnreachable ends the wait of a FailFast request.
 	ErrUnreachable = errors.New("the location is unreachable")
-	// ErrInherited ends the wait for a home (the location that may write a strong document) that was evicted; its successor decides
-	// instead.
+	// ErrInherited ends the wait for a document's owner that was removed from the fabric by force (evicted). The location that has
+	// inherited its documents decides instead.
 	ErrInherited = errors.New("the location was evicted")
 )
 
@@ -53,7 +56,7 @@ func (f *failFast) Value(key any) any {
 // FailFast marks a request that is to be refused, without waiting for its deadline, when a location that it needs is known to be unreachable.
 func FailFast(ctx context.Context) context.Context { return &failFast{Context: ctx} }
 
-// SetOutage records which members replication cannot reach.
+// SetOutage records which locations replication cannot reach.
 func (f *Fabric) SetOutage(o Outage) { f.pipeline.outages.Store(&o) }
 
 func (p *commitPipeline) outage() Outage {
@@ -94,12 +97,16 @@ func (p *commitPipeline) cancelWhen(ctx context.Context, check func() error) (_ 
 	return ctx, func() { cancel(nil) }
 }
 
-// WithHomesReachable returns the context for a wait until homes confirm that this location has all their writes. An empty list means all
-// members. The context ends with the cause ErrUnreachable or ErrInherited when that cannot happen. The caller must call stop.
+// WithHomesReachable returns the context for a read that must be current. Such a read waits until homes, the locations that own its
+// documents, confirm that this location has all their writes. An empty list means all locations.
+//
+// The context ends with the cause ErrInherited if a listed location has been replaced as owner, and, for a FailFast request, with
+// ErrUnreachable if one cannot confirm. The caller must call stop.
 func (ps *Promises) WithHomesReachable(ctx context.Context, homes []clock.Origin) (_ context.Context, stop func()) {
 	f := ps.fabric
+	replaced := func(home clock.Origin) bool { return f.Core().promises.owners.successor(home) != home }
 	return f.pipeline.cancelWhen(ctx, func() error {
-		if slices.ContainsFunc(homes, func(home clock.Origin) bool { return f.Core().promises.owners.successor(home) != home }) {
+		if slices.ContainsFunc(homes, replaced) {
 			return ErrInherited
 		}
 		return f.pipeline.outageError(ctx, func(o Outage) bool {
@@ -108,7 +115,7 @@ func (ps *Promises) WithHomesReachable(ctx context.Context, homes []clock.Origin
 	})
 }
 
-// blocking lists the needed resources whose owners are unreachable.
+// blocking takes the documents and unique values that a write has yet to own, and returns those whose owners are unreachable.
 func (o Outage) blocking(missing []neededResource) (out []neededResource) {
 	for _, n := range missing {
 		if slices.Contains(o.Unreachable, n.owner) {
@@ -118,7 +125,9 @@ func (o Outage) blocking(missing []neededResource) (out []neededResource) {
 	return out
 }
 
-// blocksEscrow reports whether a change of a bounded counter needs escrow (a share of the counter) that only unreachable locations hold.
+// blocksEscrow reports whether the outage blocks a change of a bounded counter. A stock of 100 that must not go negative is split
+// into shares (escrow), say 60 and 40, that locations spend independently. A location that runs short asks the others. It is blocked
+// if some location is unreachable and the reachable ones hold too little.
 func (o Outage) blocksEscrow(s *escrowShortage) bool {
 	missing := s.missing
 	for _, h := range s.holders {

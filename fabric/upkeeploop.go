@@ -8,17 +8,22 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
+// A fabric needs periodic maintenance (upkeep), such as expiring documents and trimming its log. A process may host many idle
+// fabrics, so this file runs upkeep often while a fabric is in use, and rarely otherwise.
+//
+// Replication limits how rarely. Each location tells its peers "I will commit nothing more at or before time T", its closed
+// timestamp, and they wait for T to advance. To keep that guarantee across a crash, T never passes an upper bound that is stored on
+// disk, the ceiling. So even an idle fabric must wake up to renew the ceiling, unless no other location holds it: then no peer
+// waits, and the next commit renews the ceiling itself.
+
 const (
 	upkeepInterval       = 250 * time.Millisecond
 	roundsPerIdleRenewal = 20 // rounds of upkeep between renewals of the ceiling while idle
 	idleInterval         = roundsPerIdleRenewal * upkeepInterval
-	idleAloneInterval    = 10 * time.Minute // replaces idleInterval in a fabric without other members
+	idleAloneInterval    = 10 * time.Minute // replaces idleInterval in a fabric that no other location holds
 )
 
-// upkeepLoop runs background maintenance, often while the fabric is in use and rarely while it is idle. It also renews the
-// clock's ceiling, a durable upper bound of this location's timestamps. Peers wait for this location's closed timestamp, the
-// time up to which its log is complete, and that cannot pass the ceiling. So an idle fabric still has a round when the ceiling
-// is due. Without other members an idle fabric renews nothing: no peer waits, and the next commit renews the ceiling itself.
+// upkeepLoop runs rounds of upkeep until ctx ends.
 func (f *Fabric) upkeepLoop(ctx context.Context) {
 	defer f.Admission.throttle.Release()
 	failures := &upkeepFailures{cfg: &f.cfg}
@@ -33,19 +38,21 @@ func (f *Fabric) upkeepLoop(ctx context.Context) {
 		core := f.Core()
 		// Readers share a store snapshot, which would keep the store from reclaiming space if it were never released.
 		core.held.Drop()
-		// Constraints ("promises") such as unique keys let only one location at a time write a key. Handing that ownership to
-		// another location may need a retry.
+		// Constraints (core.promises) such as unique keys let only one location at a time write a key. Retry any pending transfer of
+		// that ownership.
 		if core.promises.owners.hasWork(core.state.Load().members) {
 			core.promises.owners.notify()
 		}
-		// Two features start once all members run a version that supports them: log entries from which expired message bodies can
-		// be removed, and the replication of the state of pipelines and subscriptions. Both calls remember a positive answer.
+		// During a rolling upgrade, two features wait until all locations support them: stripping expired messages from log entries,
+		// and replicating the state of stream jobs and subscriptions. These calls check for that support, and remember it once it is
+		// there.
 		learnStrippable(f)
 		core.tables.Replicates()
-		// An active fabric renews the ceiling in every round, an idle one once per idleInterval.
-		renew := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
+		// With recent writes, renew in every round. Without them, renew once per idleInterval, even if other work keeps rounds
+		// frequent (interval is 0). A longer interval means that there are no peers to renew for.
+		renewCeiling := !f.pipeline.idle() || interval == idleInterval || interval == 0 && round%roundsPerIdleRenewal == 0
 		for more := true; more && ctx.Err() == nil; {
-			more = f.upkeepRound(renew)
+			more = f.upkeepRound(renewCeiling)
 			more = f.pointsRound() || more                     // maintains time series
 			more = activateRound(ctx, f) || more               // activates newly declared constraints
 			more = orphansRound(ctx, f, failures) || more      // removes documents whose foreign key has lost its target
@@ -97,16 +104,18 @@ func waitForRound(ctx context.Context, f *Fabric, interval time.Duration) bool {
 
 // idleIntervalOf returns how long a fabric can go without upkeep, or 0 if it is in use.
 func idleIntervalOf(f *Fabric) time.Duration {
-	switch age := time.Duration(f.Core().limits.History.AgeMs) * time.Millisecond; {
+	retention := time.Duration(f.Core().limits.History.AgeMs) * time.Millisecond
+	switch {
 	case !isIdle(f):
 		return 0
 	case isAlone(f):
-		return max(idleInterval, min(idleAloneInterval, age/conflictRoundsPerHistory)) // old log entries and conflict records are still trimmed on time
+		// Wake up often enough to trim old log entries and reports of write conflicts on time.
+		return max(idleInterval, min(idleAloneInterval, retention/conflictRoundsPerHistory))
 	}
 	return idleInterval
 }
 
-// IdleAlone reports whether the fabric is idle and has no other members, so that nothing waits for its closed timestamp (see upkeepLoop).
+// IdleAlone reports whether the fabric is idle and no other location holds it, so that nothing waits for its closed timestamp.
 func (f *Fabric) IdleAlone() bool {
 	return isAlone(f) && isIdle(f)
 }
@@ -114,14 +123,15 @@ func (f *Fabric) IdleAlone() bool {
 // Idle reports whether the fabric is idle, so that nothing here waits for the closed timestamp of any location.
 func (f *Fabric) Idle() bool { return !f.Core().streams.awaitsWatermark.Load() && isIdle(f) }
 
+// isAlone reports whether only this location holds the fabric, and its closed timestamp may stand still.
 func isAlone(f *Fabric) bool {
 	if f.Core().streams.awaitsWatermark.Load() {
-		return false // stream retention waits for this location's closed timestamp
+		return false // expired messages cannot be deleted until the closed timestamp advances
 	}
 	state := f.Core().state.Load()
 	for _, m := range state.members.Members() {
 		if m.Origin != state.self && m.State != member.Closed {
-			return false // another member has neither left nor been evicted
+			return false // another location still belongs to the fabric
 		}
 	}
 	return state.members.StateOf(state.self) == member.Joined
@@ -138,8 +148,11 @@ func isIdle(f *Fabric) bool {
 		return false
 	}
 	for _, coll := range state.schema.WithUpkeep() {
-		if coll.Expiring() || coll.Series != nil || len(coll.PendingEscrow) > 0 || len(pendingPromises(coll)) > 0 {
-			return false // data expires or is compacted over time, or a constraint waits for other locations
+		if coll.Expiring() || coll.Series != nil {
+			return false // data expires or is compacted over time
+		}
+		if len(coll.PendingEscrow) > 0 || len(pendingPromises(coll)) > 0 {
+			return false // a new bounded counter or constraint waits for other locations
 		}
 	}
 	return true

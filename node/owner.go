@@ -19,13 +19,16 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// ownerService starts one kind of background work for h, a fabric that is open at this location. stop returns when that work has ended.
+// A location can consist of several machines, and several of them can have the same fabric open (as a *hosted). Only one, the
+// fabric's owner, may do its background work, such as replicating to other locations and firing triggers. This file starts that work
+// when a machine becomes the owner, and stops it when the machine gives up the fabric or shuts down.
+
+// ownerService starts one kind of background work for a fabric. stop returns when that work has ended.
 type ownerService func(h *hosted) (stop func())
 
-// ownerServices lists all background work of a fabric's owner, the machine that runs it at this location: replication, delivery
-// to stream subscriptions, materialized views, triggered functions, stream processing, presence channels, and the work on data
-// subjects, such as erasing a person's rows. A service may use those before it.
+// ownerServices lists the services in the order in which they start. A service may use those before it.
 func ownerServices() []ownerService {
+	// This service erases or relocates the rows of a person (a data subject, as in the GDPR).
 	startSubjects := func(h *hosted) (stop func()) {
 		return h.startRunner(subjectService{h.node.regions, h.node.env}.runner(h.reg.Name, h.purger))
 	}
@@ -42,13 +45,15 @@ func (h *hosted) Promote() {
 	for _, start := range ownerServices() {
 		h.owner.stops = append(h.owner.stops, start(h))
 	}
-	if h.node.fabricByID(h.reg.ID) == h { // the answers of peers are dropped until Node.host has registered the fabric
-		h.introduce() // reports the connected peers to replication
+	// Tell replication which peers are connected, but only once Node.host has registered the fabric: until then their answers would
+	// be dropped.
+	if h.node.fabricByID(h.reg.ID) == h {
+		h.introduce()
 	}
 }
 
 // Demote stops the owner services in reverse order. The fabric stays open, and the next Promote starts from what it has stored.
-func (h *hosted) Demote() { h.owner.stopAfter(0) }
+func (h *hosted) Demote() { h.owner.stopAllButFirst(0) }
 
 // runningServices are the owner services that a fabric has started.
 type runningServices struct {
@@ -56,8 +61,8 @@ type runningServices struct {
 	stops []func() // in the order of ownerServices
 }
 
-// stopAfter stops all services but the first n, in reverse order.
-func (s *runningServices) stopAfter(n int) {
+// stopAllButFirst stops all services but the first n, in reverse order.
+func (s *runningServices) stopAllButFirst(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for last := len(s.stops) - 1; last >= n; last-- {
@@ -69,19 +74,20 @@ func (s *runningServices) stopAfter(n int) {
 func startReplication(h *hosted) (stop func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// A new replication runner knows no peers, so forget which were reported as up before starting it. A rejoin replaces the runner, so
-	// stop looks it up when it is called.
+	// drive starts a new replication.Runner, which knows no peers, so forget which ones the last was told about.
 	clear(h.told)
 	h.drive()
+	// Look up the Runner only when stopping, because it is replaced if this location rejoins the fabric.
 	return func() { h.runner().Close() }
 }
 
+// startDelivery starts delivering stream messages to subscriptions.
 func startDelivery(h *hosted) (stop func()) {
 	coordinator := partition.Start(partition.Config{Clock: h.node.env.Clock, Rand: h.node.env.Rand})
 	h.delivery.Store(coordinator)
-	stopSweep := h.startRunner(recordDeadLetterSources)
+	stopRecording := h.startRunner(recordDeadLetterSources)
 	return func() {
-		stopSweep()
+		stopRecording()
 		coordinator.Stop()
 	}
 }
@@ -96,6 +102,8 @@ func recordDeadLetterSources(ctx context.Context, e compute.Env) {
 	})
 }
 
+// startViews starts maintaining materialized views. A region, a child fabric for rows that only some locations may store, also
+// watches its parent fabric.
 func startViews(h *hosted) (stop func()) {
 	views := matview.New(matviewConfig(h))
 	h.views.Store(views)
@@ -106,11 +114,12 @@ func startViews(h *hosted) (stop func()) {
 	return views.Close
 }
 
+// startTriggers starts running the user-defined functions that have triggers.
 func startTriggers(h *hosted) (stop func()) {
 	return h.startRunner(functions.Of(h.node.web.service).Run)
 }
 
-// startPipelines starts the stream processing jobs. In a region (a geo-partition) it also starts the outbox, through which jobs
+// startPipelines starts the stream processing jobs. In a region it also starts the outbox, through which jobs
 // and functions write to the parent fabric.
 func startPipelines(h *hosted) (stop func()) {
 	service := h.node.web.service
@@ -124,9 +133,10 @@ func startPipelines(h *hosted) (stop func()) {
 	})
 }
 
+// startPresence starts tracking which clients are online in which channel (room).
 func startPresence(h *hosted) (stop func()) {
 	rooms := presence.New(h.node.cfg.Location.Name, h.node.env, h.sendRoomFrame)
-	rooms.OnShared = h.node.nudge // triggers a reconciliation
+	rooms.OnShared = h.node.nudge // wakes the node's reconciliation loop
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rooms.Store(rooms)
@@ -134,8 +144,8 @@ func startPresence(h *hosted) (stop func()) {
 	return rooms.Close
 }
 
-// startRunner calls run on a goroutine, once the location serves and the fabric has its data. A runner needs the access rights in
-// the system fabric, so it also ends when the location begins to stop.
+// startRunner calls run on a goroutine, once the location accepts requests and has the fabric's data. run is also cancelled when the
+// location begins to stop, because it needs the access rights, which are stored in another fabric (_system).
 func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func()) {
 	ctx, cancel := context.WithCancel(h.node.ctx)
 	done := make(chan struct{})
@@ -152,23 +162,26 @@ func (h *hosted) startRunner(run func(context.Context, compute.Env)) (stop func(
 func runWhenReady(ctx context.Context, h *hosted, run func(context.Context, compute.Env)) {
 	select {
 	case <-h.node.serving:
-		// An IsolatedCopy starts no runners. A region also waits until this machine has its parent fabric.
-		if h.node.shared.isolatedTenant == "" && h.awaitReady(ctx) == nil && h.parent.await(ctx) == nil {
+		// A node that only serves a backup (IsolatedCopy) runs nothing. A region also waits until this machine has its parent
+		// fabric.
+		servesBackup := h.node.shared.isolatedTenant != ""
+		if !servesBackup && h.awaitReady(ctx) == nil && h.parent.await(ctx) == nil {
 			run(ctx, functions.RunnerEnv(h.node.web.service, h.reg.Tenant, h.reg.Name, h.fabric, h.delivery.Load()))
 		}
 	case <-ctx.Done():
 	}
 }
 
-// handOver begins to demote the fabric at a shutdown, while the transport is still open. It stops all services but replication, which gets
-// some time to send the last positions of the subscriptions that all locations share. Otherwise the locations that take those over
-// would deliver acknowledged messages again.
+// handOver prepares a shutdown, while the network is still open. Other locations will take over the subscriptions that they share
+// with this one, and would deliver acknowledged messages again if they lacked its last offsets. So handOver stops all services but
+// replication, and gives that some time to send them.
 func (s *runningServices) handOver(ctx context.Context, f *fabric.Fabric, r *replication.Runner) {
-	s.stopAfter(1)
+	s.stopAllButFirst(1) // replication is the first service
 	// If the fabric has such subscriptions, wait until another location has this location's whole log.
 	if _, shared := f.Collection(fabric.PartitionsCollection); shared && r != nil {
 		self, _ := f.Membership()
-		awaitReplicated(ctx, r, clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)}))
+		ownLogEnd := clock.VectorOf(clock.Row{Origin: self, Time: f.Seen().At(self)})
+		awaitReplicated(ctx, r, ownLogEnd)
 	}
 }
 
@@ -191,7 +204,7 @@ func awaitReplicated(ctx context.Context, r *replication.Runner, entries clock.V
 	}
 }
 
-// hasConnectedPeer reports whether another member can currently receive this location's log entries.
+// hasConnectedPeer reports whether another location can currently receive this location's log entries.
 func hasConnectedPeer(s replication.Status) bool {
 	return s.Rejected == 0 && slices.ContainsFunc(s.Peers, func(p replication.PeerStatus) bool { return p.Connected && !p.Joining && p.Refused == 0 })
 }

@@ -15,9 +15,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// parentLink points from a region to its parent fabric. A region is a child fabric for rows that only some locations may store,
-// and it takes its schema from the parent. In a location with several machines, the two can run on different ones, and the
-// parent is reopened whenever it moves. So the link looks up the parent's open instance (a hosted) on demand.
+// A fabric "shop" can keep its European rows in a region "eu": a child fabric that only some locations store. The region takes its
+// schema from its parent, so a machine that opens the region needs the parent too. This file keeps the two connected.
+//
+// That takes work in a location with several machines. One of them leads, and the others are followers. Each fabric is run by one
+// machine, and the others can open a read-only replica of it ("follow" it). A region and its parent may run on different machines,
+// and the parent is closed and reopened whenever it moves.
+
+// parentLink points from a region to its parent's open instance (*hosted) on this machine. Reopening replaces that instance, so the
+// link looks it up on demand.
 type parentLink struct {
 	directory *regionDirectory
 	openedAt  time.Duration          // monotonic, when the region was opened
@@ -36,6 +42,7 @@ func (d *regionDirectory) scope(h *hosted) fabric.Scope {
 	return fabric.Scope{Region: name, Parent: h.parent.fabric}
 }
 
+// fabric returns the parent, or an empty stand-in while this machine does not have it.
 func (p *parentLink) fabric() *fabric.Fabric {
 	if h := p.resolve(); h != nil {
 		return h.fabric
@@ -51,10 +58,16 @@ func (p *parentLink) resolve() *hosted {
 		return last
 	}
 	name := fabricName{child.reg.Tenant, child.reg.Name}
-	// Read the entries of the region and its parent straight from the directory of all fabrics, because the cached catalog is rebuilt
-	// after each new region. Keep the last parent if this region has been dropped, even if one of the same name was created since.
+	// Read the entries of the region and its parent straight from the stored directory of all fabrics, because its cache is rebuilt
+	// after each new region.
 	latest, err := p.directory.reader().latestOf(name)
-	if l := latest[name]; err != nil || !l.Lives() || l.ID != child.reg.ID || !foundedBy(l.LiveFounders(), child.fabric) {
+	if err != nil {
+		return last
+	}
+	// A fabric that is dropped and created again can have the same ID, so also compare the replicas that created it (founders).
+	entry := latest[name]
+	regionDropped := !entry.Lives() || entry.ID != child.reg.ID || !foundedBy(entry.LiveFounders(), child.fabric)
+	if regionDropped {
 		return last
 	}
 	// Switch to the parent that the directory names, once a complete copy of it is open on this machine.
@@ -77,7 +90,8 @@ func (p *parentLink) await(ctx context.Context) error {
 	return nil
 }
 
-// isReadableByFollowers reports, on the location's leading machine, whether other machines can read the parent of the listed region.
+// isReadableByFollowers reports, on the leader, whether followers can read the parent: this location must have finished joining it
+// and copying its data. l is the region's directory entry.
 func (p *parentLink) isReadableByFollowers(l listing.Listing) bool {
 	h := p.resolve()
 	return h != nil && p.directory.hasParent(l) && !h.registered.Load().Joining && !h.isCopying()
@@ -96,7 +110,7 @@ func (p *parentLink) start(h *hosted) {
 	})
 }
 
-// emptyFabric returns a closed fabric without data or members.
+// emptyFabric returns the stand-in for a missing parent: a closed fabric without data or locations.
 func emptyFabric(e env.Env) *fabric.Fabric {
 	f, err := fabric.Open(fabric.Config{DB: memory.New(memory.Options{}), Env: e, Options: fabric.Options{Number: 1}})
 	if err == nil {
@@ -119,18 +133,18 @@ func parentsFirst(regs []registration) []registration {
 	return append(parents, regions...)
 }
 
-// parentReadable opens the parent of a region on a follower, a machine that does not lead its location, and reports whether it
-// can be read. It returns true for fabrics that are not regions.
+// parentReadable opens the parent of a region on a follower, and reports whether it can be read. It returns true for fabrics that
+// are not regions.
 func (f *followerFabrics) parentReadable(name routing.Fabric) bool {
 	ref := refOf(name.Tenant, name.Name)
 	return ref.Region == "" || f.ensureReadable(routing.Fabric{Tenant: ref.Tenant, Name: ref.Fabric})
 }
 
-// tryFollow opens a fabric for reads. It returns when ctx ends, to avoid a deadlock: release holds f.mu while it waits for a
-// fabric's services to stop, and the caller may be one of them.
+// tryFollow opens a read-only replica of a fabric, but stops waiting when ctx ends. That avoids a deadlock: opening needs f.mu,
+// which f.release holds while it waits for a fabric's background services to stop, and the caller may be one of them.
 func (f *followerFabrics) tryFollow(ctx context.Context, name routing.Fabric) {
 	done := make(chan struct{})
-	go func() { // it ends with the connection to the owner
+	go func() { // it ends with the connection to the leader
 		defer close(done)
 		f.ensureReadable(name)
 	}()

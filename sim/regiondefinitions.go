@@ -13,10 +13,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This simulator workload changes the schemas of geo-partitioned collections while clients write to them and faults occur. Their
+// rows live in regions, child fabrics that only some locations store. A *site is one location's replica of the parent or of a
+// region, and its core is that replica's state machine.
+//
+// Suppose that a client adds a unique key in the parent. Each replica of a region copies the change asynchronously. The region later
+// reports the constraint as active, or as broken if existing rows violate it. Settings are also copied back, because removing a
+// location by force (eviction) can lose a change in the parent that a region already has.
+
 const (
 	accountsName = "accounts" // gains and loses a unique key, a check and a bounded counter
-	paymentsName = "payments" // gains and loses a reference to accounts, and the declaration of strong (single-writer) documents
-	visitsName   = "visits"   // is created with different placements or none, expires, and is dropped
+	paymentsName = "payments" // gains and loses a foreign key to accounts, and single-writer mode
+	visitsName   = "visits"   // is created with different partitioning rules or none, expires, and is dropped
 	byKey        = `{"by":"_key"}`
 
 	noteOption   = "note" // a setting of accounts that each change gives a new value
@@ -34,16 +42,13 @@ func placedSpec(name, placement string) fabric.CollectionSpec {
 	return spec
 }
 
-// schemaDriver tests schema changes in a fabric with regions: child fabrics that only some locations store. Schemas are changed
-// in the parent, and each replica of a region copies them asynchronously while clients write to it. Settings are also copied
-// back, because evicting a location can lose a change in the parent that a region already has. The driver checks that the
-// schemas converge, that no setting reverts to an older value, and that every constraint holds wherever it is reported as
-// active.
+// schemaDriver runs the workload. It checks that the schemas converge, that no setting reverts to an older value, and that every
+// constraint holds wherever it is reported as active.
 type schemaDriver struct {
 	p             *planet                     // the simulation run
 	lastNote      int                         // the last value of noteOption
 	versions      map[string]string           // by value of noteOption: the version of the change that set it
-	newestVersion map[*fabric.Core]string     // the highest of those versions that each core has had
+	newestVersion map[*fabric.Core]string     // the highest of those versions that each replica has had
 	copied        map[*site][2]*schema.Schema // the schemas of parent and region when there was last nothing to copy
 }
 
@@ -57,7 +62,8 @@ func schemaOf(core *fabric.Core) *schema.Schema {
 	return v.Ground().Schema
 }
 
-// plan schedules the schema changes in the parent and the writes in the regions.
+// plan schedules three actions that repeat for as long as faults are injected: random schema changes, new values of noteOption, and
+// writes in the regions. The numbers are mean intervals in microseconds.
 func (d *schemaDriver) plan() {
 	p := d.p
 	p.repeatUntilHealed(700_000, func() {
@@ -72,8 +78,10 @@ func (d *schemaDriver) plan() {
 		if s := p.pickIdle(p.parent); s != nil {
 			d.lastNote++
 			options := map[string]string{noteOption: strconv.Itoa(d.lastNote)}
+			// Sometimes evict the location. It is cut off in the parent at once and in its regions 0.8 s later, so that this change,
+			// marked with an option of its own, can survive only by being copied back.
 			if p.rng.chance(20) && p.evict(s.name, 800_000) {
-				options["last of "+s.book()] = "true" // only its regions get this change
+				options["last of "+s.book()] = "true"
 			}
 			s.submitSchema(fabric.SetProperties(accountsName, fabric.Properties{Extra: options}))
 		}
@@ -112,11 +120,12 @@ func (d *schemaDriver) declare(s *site, collection string, strong bool, constrai
 	if d.p.ok(s, err) {
 		d.p.ok(s, fabric.RecordCheckFields(&declaration, s.compileCheck))
 	}
-	declaration.By, declaration.Number = s.self, d.p.rng.next()>>12|1 // nonzero, and exact as a JSON number
+	// Number identifies the declaration. It must be nonzero, and has 52 bits so as to be exact in JSON.
+	declaration.By, declaration.Number = s.self, d.p.rng.next()>>12|1
 	return fabric.SetProperties(collection, fabric.Properties{Declaration: &declaration})
 }
 
-// randomWrite returns a write that may violate a constraint unless the member enforces it.
+// randomWrite returns a write that may violate a constraint unless the replica enforces it.
 func (d *schemaDriver) randomWrite(s *site) fabric.Write {
 	rng := &d.p.rng
 	anyKey := func() string { return fmt.Sprintf("%s:%s%d", s.w.scope.region, canaryPrefix, rng.below(3)) }
@@ -134,14 +143,15 @@ func (d *schemaDriver) randomWrite(s *site) fabric.Write {
 	case 3, 4:
 		return patch(accountsName, pick(rng, []string{"low", "high", "high"}), value.Int(rng.between(0, 3)))
 	case 5:
-		if c, ok := schemaOf(s.core).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register { // credit is already declared as a counter
+		// Write credit only after it has been declared as a counter.
+		if c, ok := schemaOf(s.core).Collection(accountsName); ok && c.Declared.At(value.Path{"credit"}).Type != crdt.Register {
 			return patch(accountsName, "credit", value.Int(rng.between(minCredit, -3)))
 		}
 	}
 	return patch(accountsName, "email", value.Int(rng.between(1, 5)))
 }
 
-// copySchema does one round of regionschema.Copier at a member of a region. It reports whether the region's schema was up to date.
+// copySchema does one round of regionschema.Copier at a replica of a region. It reports whether the region's schema was up to date.
 func (d *schemaDriver) copySchema(s *site) bool {
 	p, parent := d.p, d.p.parent.siteNamed(s.name)
 	if !parent.serves() {
@@ -153,8 +163,9 @@ func (d *schemaDriver) copySchema(s *site) bool {
 	}
 	d.checkNote(parent, parentSchema)
 	d.checkNote(s, regionSchema)
-	// Compute the changes to copy in each direction. An injected bug may alter them.
-	toRegion, toParent := p.tamperSchemaCopies(parentSchema, regionSchema, regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region), regionschema.ToParent(parentSchema, regionSchema))
+	toRegion := regionschema.ToRegion(parentSchema, regionSchema, s.w.scope.region)
+	toParent := regionschema.ToParent(parentSchema, regionSchema)
+	toRegion, toParent = p.tamperSchemaCopies(parentSchema, regionSchema, toRegion, toParent) // applies an injected bug, if any
 	if toRegion != nil {
 		p.count.Copies++
 		s.submitSchema(toRegion)
@@ -185,7 +196,7 @@ func (d *schemaDriver) checkNote(s *site, current *schema.Schema) {
 	d.newestVersion[s.core] = d.versions[note]
 }
 
-// checkConstraints verifies that a member's documents satisfy its active constraints and the counter's bound.
+// checkConstraints verifies that a replica's documents satisfy its active constraints and the counter's bound.
 func (d *schemaDriver) checkConstraints(s *site) {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
@@ -206,11 +217,11 @@ func (d *schemaDriver) checkConstraints(s *site) {
 		member, _ := doc.Get(name)
 		return member
 	}
-	holders := map[int64]int{}
+	emailUses := map[int64]int{}
 	checkAll(accountsName, schema.NameOf(schema.Unique, "email"), func(doc value.Value) bool {
 		email, set := field(doc, "email").Int64()
-		holders[email]++
-		return !set || holders[email] == 1
+		emailUses[email]++
+		return !set || emailUses[email] == 1
 	})
 	checkAll(accountsName, schema.NameOf(schema.Check, accountCheck), func(doc value.Value) bool {
 		low, _ := field(doc, "low").Int64()
@@ -247,7 +258,7 @@ func (d *schemaDriver) pendingWork(s *site) string {
 				return state.Name + " of " + c.Name + " is neither active nor broken"
 			}
 		}
-		if len(c.PendingEscrow) > 0 {
+		if len(c.PendingEscrow) > 0 { // no location has been given a new bounded counter's allowance yet
 			return "no member holds the escrow of " + c.Name
 		}
 	}
@@ -268,6 +279,7 @@ func (d *schemaDriver) checkFinal() {
 		}
 	}
 	for _, s := range p.parent.live() {
+		// Every key that randomWrite uses contains canaryPrefix.
 		if key, found := p.searchStore(s, canaryPrefix); found {
 			p.fail(check.Residency, s, "regional data is stored under %q", key)
 		}

@@ -1,32 +1,39 @@
-// Package subject moves data subjects between regions and erases them.
+// Package subject erases the data of one person (a data subject, as in the GDPR), or moves it to another region.
 //
-// A data subject is a person with the rows that are filed under their name, which is the key prefix REGION:ID. A move gives the
-// subject a new name. A closed name takes no more writes. A write is stable once every location of the region (member) has it.
-// A removal deletes documents; a purge then rewrites a member's files, so that the bytes are gone too.
+// A region is a geo-partition of a fabric that only some locations store. A customer's documents in region "eu" have keys that begin
+// with, say, "eu:ana". That prefix is the subject's name. All locations of the region accept writes and replicate them
+// asynchronously, so one delete is not enough: a concurrent update would bring a document back, and the bytes would stay on disk.
+// The steps below therefore wait until a write is stable, which means that every location of the region has it.
 //
-// A record holds the progress for one name. Only one member at a time, the record's home, is allowed to write it.
+// An erasure first closes the name, so that writes to it fail. It deletes documents until the last deletion is stable and none is
+// left. Then each location purges: it rewrites its files, so that the bytes are gone too, and confirms that it has done so.
 //
-// A State plans each step from what the region has stored, and returns a transaction or a message. It keeps nothing in memory, so
-// a crash or an eviction loses no progress. A Runner commits and sends them in production; the simulator does so in virtual time.
+// A move stops writes too, and offers the documents to the target region under a new name. If the target imports them, the old name
+// is closed and cleaned up as in an erasure. If the target refuses, the old name accepts writes again.
 //
 //	open ──Move──> moving ──stable──> Offer ──> the target imports or refuses, once, and answers when that is stable
 //	 │ ^                                          │
 //	 │ └────────────── refused ───────────────────┤
 //	 └──Erase──> closed <────── imported ─────────┘
 //	               │ remove documents until a removal is stable and none is left
-//	            removed ──stable──> each member purges and confirms ──> purged
+//	            removed ──stable──> each location purges and confirms ──> purged
+//
+// Each name has a progress record. One location at a time owns that record; it alone may write it, and it drives the steps. A State
+// plans each step from what the region has stored, and returns a transaction or a message. It keeps nothing in memory, so no
+// progress is lost when a location crashes or is removed by force. A Runner commits the transactions and sends the messages in
+// production; the simulator does so in virtual time.
 //
 // # Stored form
 //
-// HASH is region.RecordKey of the subject's name.
+// Two system collections hold the progress. The name must be erased too, so their keys use its HASH (region.RecordKey).
 //
-//	reserved.Subjects       HASH           the record, a linearizable (strong) document; its home takes the steps
-//	reserved.Confirmations  a:HASH         the home has steps to take; holds the name until the documents are removed
-//	                        p:HASH         members have to purge
-//	                        c:HASH:ORIGIN  the member with that number (clock.Origin) has purged
+//	reserved.Subjects       HASH           the progress record, a linearizable document
+//	reserved.Confirmations  a:HASH         the owner has steps to take; holds the name until the documents are removed
+//	                        p:HASH         the locations have to purge
+//	                        c:HASH:ORIGIN  the location with the replica ID ORIGIN has purged
 //
-// Only the record outlives the work. Every transaction but a confirmation is conditional on the record's revision, so a plan
-// from a stale state fails.
+// Only the progress record outlives the work. Every transaction but the confirmation of a purge is conditional on the record's
+// revision, so a plan from a stale state fails.
 //
-// The record of a moved subject holds its new name. An erasure clears that name and begins another round of purges.
+// After a move, the old name's record holds the new name. A later erasure clears it there and begins another round of purges.
 package subject

@@ -14,21 +14,27 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline (a streaming SQL job) that counts clicks per minute must decide when a minute is over. Clicks are published at several
+// locations and replicate with a delay, so a location that seems idle may have clicks in transit, or in a backlog that the job has
+// not read yet. This file tells package flow, which computes the event-time watermark and closes windows, how complete the input is.
+//
+// A Processor runs one partition of the job. It reads messages and passes them to flow in steps of one transaction each. Progress is
+// tracked per flow.Source: one input stream and one origin, the replica ID of the publishing location.
+
 const (
-	// minWait keeps a reorder buffer, which has a row due every millisecond, from committing that often.
+	// minWait is the shortest timer between steps. A job that sorts rows by event time can have one due every millisecond, and
+	// should not commit that often.
 	minWait = 10 * time.Millisecond
 	// stalledWait replaces minWait while event time is not advancing, as during a network partition.
 	stalledWait = 50 * time.Millisecond
 )
 
-// readHorizon describes how complete a pipeline's input is after a read, which determines how far watermarks may advance. An
-// origin is the replica id of a publishing location, and a source is the messages of one origin in one input stream. The input
-// is complete up to the publication time upto, except for the sources in unread. uptoAt is when upto was looked up, and closed
-// lists the origins that will never publish again.
+// readHorizon describes how complete the input is after a read, which limits how far the watermark may advance.
 type readHorizon struct {
-	upto, uptoAt int64
-	unread       []flow.Source
-	closed       []clock.Origin
+	upto   int64          // all messages published up to this time, in Unix ms, have been read; 0 if unknown
+	uptoAt int64          // when upto was looked up
+	unread []flow.Source  // the exceptions to upto: sources that still have a backlog
+	closed []clock.Origin // replicas that have left the fabric and will never publish again
 }
 
 // applyTo copies the horizon into a step. later are the events that have been read but are left for a later step.
@@ -47,10 +53,15 @@ func withSources(sources []flow.Source, events []flow.Event) []flow.Source {
 	return sources
 }
 
-// needsUpto reports whether the next step depends on the argument upto of Read, which is costly to find.
+// needsUpto reports whether the next step must know up to what time all messages have arrived here. That time, the argument upto of
+// Read, is costly to find.
 func (p *Processor) needsUpto() bool {
 	plan := p.program.plan
-	return p.run.MillisUntilDue() > 0 || plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1 || plan.Program.Provisional > 0
+	if p.run.MillisUntilDue() > 0 { // a window or trigger is pending
+		return true
+	}
+	mergesSources := plan.Program.Placement != pipeline.ByOrigin || len(plan.Inputs) > 1
+	return mergesSources || plan.Program.Provisional > 0 // Provisional: the job emits early results of open windows
 }
 
 // nextStepDelay returns how long to wait before the next step (transaction) if no message arrives.
@@ -62,7 +73,8 @@ func (p *Processor) nextStepDelay() time.Duration {
 	if p.lastWait = ms; ms == 0 { // no window or trigger is pending
 		return idleInterval
 	}
-	if after := p.program.plan.Program.Provisional; after > 0 { // early results of open windows become due even while event time is stalled
+	// Early results of open windows become due even while event time is stalled.
+	if after := p.program.plan.Program.Provisional; after > 0 {
 		ms = min(ms, after/4)
 	}
 	return min(idleInterval, max(shortest, time.Duration(ms)*time.Millisecond))
@@ -78,10 +90,13 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 		if !p.hasMore || in.index < 0 { // everything has been read, or the program does not use this stream
 			continue
 		}
-		if in.hasMore && p.part.Origin != 0 { // the partition has no other source, so the backlog need not be searched
+		// A partition that reads only one origin need not search the backlog to learn whose messages are in it.
+		if in.hasMore && p.part.Origin != 0 {
 			p.horizon.unread = append(p.horizon.unread, flow.Source{Input: in.index, Origin: p.part.Origin})
 			continue
 		}
+		// Otherwise an origin has a backlog if this partition wants its last batch, and the read stopped before the end of that
+		// batch.
 		last, err := p.program.lastBatches(v, in)
 		if err != nil {
 			return err
@@ -95,7 +110,8 @@ func (p *Processor) updateHorizon(v *fabric.View, upto int64) error {
 	return nil
 }
 
-// lastBatchCache holds the last batch of each origin among the batches [from, next) of a stream.
+// lastBatchCache holds the last batch of each origin among the batches [from, next) of a stream. A batch is what one transaction
+// published to the stream; each location numbers batches in the order in which it applies them.
 type lastBatchCache struct {
 	from, next uint64
 	last       []numberedStamp
@@ -103,7 +119,7 @@ type lastBatchCache struct {
 
 type numberedStamp struct {
 	number uint64
-	stamp  clock.Stamp
+	stamp  clock.Stamp // the time and origin of the commit
 }
 
 // lastBatches returns the last batch of each origin that has published beyond the input's last read. It may include other
@@ -126,7 +142,7 @@ func (p *Program) lastBatches(v *fabric.View, in *input) ([]numberedStamp, error
 	return cache.last, err
 }
 
-// watermarkHold returns the input and location that hold back the watermark in a partition's record.
+// watermarkHold decodes a partition's stored state, and returns the stream and location that its watermark is waiting for.
 func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) WatermarkHolder {
 	r, err := decodeRecord(stored)
 	source, ok := plan.HeldBy(r.flow)
@@ -137,15 +153,15 @@ func watermarkHold(stored []byte, plan *flow.Plan, members member.Table) Waterma
 	return WatermarkHolder{Stream: plan.Inputs[source.Input].Target, Location: origin.Name}
 }
 
-// These properties of a message carry the flow.Revision of its row, which says whether the row is a provisional (early) result
-// of a window, the retraction of one, or final.
+// While a location is unreachable, a job may publish a provisional result of a window, and correct it later. These message
+// properties (a flow.Revision) tell consumers whether a row is provisional, retracted or final, and which result it belongs to.
 const (
 	revisionProperty = "selvedge-row"
 	rowIDProperty    = "selvedge-row-id"
 )
 
-// withRevision adds a revision to the properties of a message. The id includes the name of the state table,
-// so it stays the same when a location rejoins under a new origin, and the partition of that origin inherits the table.
+// withRevision adds a revision to the properties of a message. The row's id names the table that stores the partition's state. A
+// location that rejoins the fabric gets a new origin and so a new partition, but that inherits the table, and the id stays the same.
 func withRevision(properties []byte, pipelineName, table string, r *flow.Revision) []byte {
 	if r == nil {
 		return properties

@@ -17,20 +17,27 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The schema document of a placed collection, whose rows are stored in regions, exists in several scopes: the parent fabric and each
-// region. Locations copy it between them. If a setting were a last-writer-wins register, it would merge by the time of the copy,
-// and a late copy of an old value would win. So the settings form a set, in which each carries its own version:
+// A collection's settings are stored in a replicated JSON document, its schema document. A geo-partitioned ("placed") collection
+// keeps its rows in regions, child fabrics that only some locations store. The parent fabric and each region then have their own
+// schema document for it, and locations copy changes between them, in both directions.
+//
+// Suppose that a setting changes to A and then to B, and a slow location copies A after another has copied B. A last-writer-wins
+// register would merge by the time of the copy, so A would win. Instead the settings form a set, in which each carries the version
+// of the original change:
 //
 //	{"name": "orders", "generation": 1,
 //	 "settings": {"VERSION NAME": "the value's JSON as text"},
-//	 "extra":    {NAME: TEXT},   only the options that belong to one scope, see scoped.go
+//	 "extra":    {NAME: TEXT},   options that are never copied, see scoped.go
 //	 "crdt": ..., "dropped": true}   as in any schema document: they only grow, so they need no version
 //
-// NAME is a member of an ordinary schema document, "extra/OPTION", "indexes/INDEX" or "placement/JSON". VERSION has the time and
-// origin of the change and a hash of the value, in hexadecimal digits of fixed width. The highest version of a name counts, and the
-// next write removes the others. A concurrent creation without placement leaves ordinary members in the document; they are ignored.
+// "generation" counts the creations of the collection's name, and "crdt" declares the CRDT types of its fields.
+//
+// NAME is a top-level field of an ordinary schema document, "extra/OPTION", "indexes/INDEX" or "placement/JSON", where JSON is the
+// rule that assigns rows to regions. VERSION has the time and replica ID of the change and a hash of the value, in hexadecimal
+// digits of fixed width. The highest version of a name counts, and the next write removes the others. If another location
+// concurrently creates the collection without regions, its ordinary fields end up in the document too; they are ignored.
 
-// SettingsMember is the member of a schema document that has the settings of a placed collection.
+// SettingsMember is the JSON field of a schema document that has the settings of a placed collection.
 const SettingsMember = "settings"
 
 const (
@@ -71,7 +78,7 @@ func (s setting) time() clock.Time {
 type Definition struct {
 	Identity
 	Dropped   bool
-	Placement *region.Placement // of the latest among concurrent creations
+	Placement *region.Placement // assigns rows to regions; if locations created the collection concurrently, the latest rule
 
 	doc      value.Value
 	settings map[string]setting // the highest version of each name
@@ -122,7 +129,7 @@ func (d *Definition) header() value.Value {
 	return value.Object(value.Member{Name: "name", Value: value.String(d.Name)}, value.Member{Name: "generation", Value: value.Int(int64(d.Generation))})
 }
 
-// ordinary returns the schema document in the form that collections without placement have.
+// ordinary returns the current settings as a plain schema document, without versions, like that of any other collection.
 func (d *Definition) ordinary() value.Value {
 	doc := d.header().With("crdt", value.Object(members(d.doc, "crdt")...)).With("dropped", value.Bool(d.Dropped))
 	for _, s := range d.oldestFirst() {
@@ -146,7 +153,8 @@ func withNested(doc value.Value, group, name string, v value.Value) value.Value 
 	return doc.With(group, inner.With(name, v))
 }
 
-// Patch returns the merge patch that copies the newer settings of d into to, the definition in another scope. to is nil if that scope has none.
+// Patch returns the JSON merge patch that copies the newer settings of d into to, the same collection's definition in the parent or
+// a region. to is nil if that fabric has none yet.
 func (d *Definition) Patch(to *Definition) (patch value.Value, needed bool) {
 	if to == nil {
 		to = &Definition{}
@@ -196,7 +204,7 @@ func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
 		switch m.Name {
 		case "name", "generation", "crdt", "dropped":
 			patch = patch.With(m.Name, m.Value)
-		case "indexes", "extra":
+		case "indexes", "extra": // handled entry by entry below
 		default:
 			set(m.Name, m.Value)
 		}
@@ -206,7 +214,7 @@ func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
 	}
 	for _, m := range members(write, "extra") {
 		switch {
-		case isScoped(m.Name):
+		case isScoped(m.Name): // never copied, so it needs no version
 			patch = withNested(patch, "extra", m.Name, m.Value)
 		case m.Name == ExtraPlacement:
 			set(placementPrefix+m.Value.Str(), value.Bool(true))
@@ -217,7 +225,7 @@ func (d *Definition) Stamp(write value.Value, stamp clock.Stamp) value.Value {
 	return patch
 }
 
-// Apply returns the definition after a patch, and the patch with a null for each setting that it supersedes.
+// Apply returns the definition after a patch, and the patch extended by nulls that delete the superseded versions of settings.
 func (d *Definition) Apply(patch value.Value) (next *Definition, prunedPatch value.Value) {
 	next = ReadDefinition(value.MergePatch(value.Object(d.doc.Members()...), patch, false, true))
 	for _, m := range members(d.doc, SettingsMember) {
@@ -254,8 +262,7 @@ func (s *Schema) Definitions() iter.Seq2[string, *Definition] {
 	return s.definitions.Ascend(btreemap.Min[string](), btreemap.Max[string]())
 }
 
-// Record notes that a generation of a collection's name exists or existed, and keeps its Definition. For a dropped collection
-// it takes the place of Add.
+// Record notes c's name and generation as used, and keeps its Definition, if any. For a dropped collection, call it instead of Add.
 func (b *Builder) Record(c *Collection) {
 	b.Seen(c.StoredName(), c.Generation)
 	if c.Definition != nil {

@@ -14,16 +14,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subscription is the declaration of a global subscription, which all locations share. Each of its partitions has a document
-// with a checkpoint (the field "reached") and a term, the ID of the current period of ownership. fabric.PartitionsCollection
-// describes the stored form.
+// Consumers in Paris and Tokyo can share one subscription to a replicated stream, much like a Kafka consumer group. Such a global
+// subscription divides the messages into partitions, and one location at a time owns each partition: its home. A location takes over
+// a partition by writing a new term, a random fencing token. It then advances the partition's checkpoint only while it is the home
+// and the term is unchanged.
+//
+// This file accesses that state in fabric.PartitionsCollection. One document there declares the subscription, and one per partition
+// holds the term and the checkpoint (in the field "reached").
+
+// Subscription is the declaration of a global subscription.
 type Subscription struct {
-	Log   stream.Log
+	Log   stream.Log // the stream
 	Name  string
 	ID    string // changes when the subscription is repositioned or created again, which gives it new partitions
 	Spec  stream.Spec
-	Count int // the number of partitions; 0 for one per origin (incarnation of a location)
-	Start Checkpoint
+	Count int        // the number of partitions; 0 for one per publishing replica (clock.Origin)
+	Start Checkpoint // where a partition without a checkpoint begins
 
 	key string // key of the declaration's document
 	rev string // revision of that document; empty if it is not stored yet
@@ -153,7 +159,8 @@ func (s *Subscription) Verify() error {
 	return err
 }
 
-// Partitions lists the partitions. Origins that have left the fabric keep theirs, because their messages may not all be handled.
+// Partitions lists the partitions. With one per replica, replicas that have left the fabric keep theirs, because their messages may
+// not all be handled.
 func (s *Subscription) Partitions() []Partition {
 	_, members := s.Log.Fabric.Membership()
 	var origins []clock.Origin
@@ -175,8 +182,10 @@ func (s *Subscription) Home(p Partition) (clock.Origin, error) {
 type Record struct {
 	Term       string     // empty if no location has claimed the partition
 	Checkpoint Checkpoint // the start of the subscription if none is stored
-	State      []byte     // what a pipeline stores along with the checkpoint
-	Final      bool       // the partition has ended; when its location rejoins under a new origin, the pipeline continues from State
+	State      []byte     // what a stream processing job stores along with the checkpoint
+	// Final says that the partition has ended. If its location rejoins the fabric, which makes it a new replica with a new
+	// partition, the job continues there from State.
+	Final bool
 }
 
 // Record reads the stored state of a partition.
@@ -209,11 +218,11 @@ func (s *Subscription) readTerm(v *fabric.View, p Partition) (term string, doc v
 		return "", value.Null(), err
 	}
 	doc = value.Lazy(d.Text)
-	member, _ := doc.Get("term")
-	return strings.Clone(member.Str()), doc, nil
+	field, _ := doc.Get("term")
+	return strings.Clone(field.Str()), doc, nil
 }
 
-// Status reads what Scheduler and Claims need to know of a partition.
+// Status reads a partition's owner, term and checkpoint, for deciding which location should run it.
 func (s *Subscription) Status(v *fabric.View, p Partition) (Status, error) {
 	home, err := s.Home(p)
 	if err != nil {
@@ -223,8 +232,8 @@ func (s *Subscription) Status(v *fabric.View, p Partition) (Status, error) {
 	return Status{Partition: p, Key: s.Key(p), Home: home, Term: r.Term, Checkpoint: r.Checkpoint}, err
 }
 
-// ownership is like Status, but omits the checkpoint and reads the term only if self is the home. It reads the home before
-// it opens a view, so that the view has the last term of the previous home.
+// ownership is like Status, but omits the checkpoint and reads the term only if self owns the partition. It looks up the owner
+// before it opens a snapshot, so that the snapshot has the last term that the previous owner wrote.
 func (s *Subscription) ownership(p Partition, self clock.Origin) (status Status, err error) {
 	status = Status{Partition: p, Key: s.Key(p)}
 	if status.Home, err = s.Home(p); err != nil || status.Home != self {
