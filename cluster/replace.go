@@ -6,21 +6,27 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// Salvage is the effect (a step that the caller of Next performs) that saves data that may exist only here: the local log entries
-// that some member may lack, and the collections that are not replicated.
+// Suppose that a location is cut off, keeps accepting writes, and is evicted from a fabric by the other members. When it returns,
+// they reject its replica. The location must save the writes that only it has, discard the replica, and join again under a new
+// replica ID. Each such membership, from one join to its end, is called an incarnation.
+//
+// Replace decides these steps but does no I/O. Its Next method returns each step as an Effect, which the caller performs. The usual
+// order is Salvage, Retire, Empty, and then the effects of a Join.
+
+// Salvage saves the data that may exist only here: the local log entries that some member may lack, and the collections that are not
+// replicated.
 type Salvage struct{}
 
 // Drop removes the fabric and its data from this location.
 type Drop struct{}
 
-// Retire durably records that this location has no identity in the fabric. After a restart
-// it joins again and replaces its former incarnation.
+// Retire durably records that this location has given up its replica ID, so that it joins again even after a restart.
 type Retire struct{}
 
-// Out is the effect that stops this location, because it was evicted from the planet (the whole installation).
+// Out stops this location, because it was evicted from the whole installation.
 type Out struct{}
 
-// Empty is the effect that deletes the fabric's local data before it is copied again.
+// Empty deletes the fabric's local data before it is copied again.
 type Empty struct{}
 
 func (Salvage) effect() {}
@@ -29,13 +35,12 @@ func (Retire) effect()  {}
 func (Out) effect()     {}
 func (Empty) effect()   {}
 
-// Replace is the state machine for a local replica (an incarnation) that must not continue, for example because it was evicted. It
-// salvages the data that exists only here, and rejoins under a new identity if the fabric still belongs at this location. The
-// anchor, the member that decides on membership, cannot replace itself unless it was evicted.
+// Replace is the state machine that replaces a rejected replica. It rejoins only if the fabric still belongs at this location.
 type Replace struct {
 	Fabric Fabric
-	Reason replication.Reason
-	// Planet marks the system fabric. A location that is evicted from it stops.
+	Reason replication.Reason // why the replica must not continue
+	// Planet is set if Fabric is the system fabric, which holds the installation's metadata. Every location needs that one, so it is
+	// never dropped, and an eviction from it stops the location.
 	Planet bool
 	// Listed reports whether the fabric still belongs at this location.
 	Listed func() bool
@@ -43,7 +48,7 @@ type Replace struct {
 	Join func() *Join
 
 	steps    int
-	finished bool
+	finished bool // the effect that Next returned last was the final one
 	joining  *Join
 }
 
@@ -58,20 +63,23 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 	r.steps++
 	switch r.steps {
 	case 1:
+		// The anchor is the one member that decides on joins, so it cannot admit its own replacement.
 		if self, members := r.Fabric.Members(); self != 0 && self == members.Anchor() && r.Reason != replication.Evicted {
 			return Done{Err: errIsAnchor}
 		}
 		return Salvage{}
 	case 2:
-		if r.finished = !r.Planet && !r.Listed(); r.finished {
-			return Drop{} // if it is listed again, the location joins as a new member
+		if belongsHere := r.Planet || r.Listed(); !belongsHere {
+			r.finished = true
+			return Drop{} // if the fabric is placed here again, the location joins as a new member
 		}
-		if r.Reason == replication.TwoLive {
+		if r.Reason == replication.TwoLive { // two processes use the same replica ID
 			return Done{Err: errDuplicateProcess}
 		}
 		return Retire{}
 	case 3:
-		if r.finished = r.Planet && r.Reason == replication.Evicted; r.finished {
+		if r.Planet && r.Reason == replication.Evicted {
+			r.finished = true
 			return Out{}
 		}
 		return Empty{}

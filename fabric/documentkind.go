@@ -12,51 +12,46 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentKind implements collectionKind for documents, edges and key-values. Each of them is stored as one record with its
-// JSON text and its CRDT metadata.
+// documentKind is the part of writing, counting and dropping that is specific to collections of documents, graph edges and
+// key-values. It implements collectionKind. Each item is stored as one record: its JSON text, and the CRDT metadata that merges
+// concurrent writes of different locations. The methods work on a Core, the local replica of a fabric, or on a View, a snapshot of
+// it.
 type documentKind struct{}
 
 func (documentKind) declare(*CollectionSpec) error { return nil }
 
 func (documentKind) checkSupports(*CollectionSpec, capability) error { return nil }
 
+// upkeep does a round of background garbage collection, and reports whether work remains.
 func (documentKind) upkeep(c *Core, wallMs int64) (bool, error) {
-	folding, err := c.fold(wallMs) // discards merge metadata that no location needs any more
+	moreMetadata, err := c.fold(wallMs) // discards merge metadata that no location needs any more
 	if err != nil {
 		return false, err
 	}
-	expiring, err := c.expire(wallMs)
-	return folding || expiring, err
+	moreExpired, err := c.expire(wallMs)
+	return moreMetadata || moreExpired, err
 }
 
-// prepare applies one write to the transaction's working copy of a document (a writing). It resolves the key, and checks the write's
-// region and preconditions. A strong document may be written only by its owning location, its home. Elsewhere prepare only
-// records that ownership is missing; the commit then acquires it and prepares the transaction again.
-//
-// The working copy also records where its change comes from: the position of its last write in the transaction (last), the length
-// of the chain of triggers that led to it (depth), and its tracing span (cause).
+// prepare adds one write to p, a transaction that is not committed yet; position is the write's index in it. It resolves the key,
+// checks the preconditions, and changes p's in-memory copy of the document. Nothing is stored before the commit.
 func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	content, key, err := c.content(collection, &w)
 	if err != nil {
 		return err.in(w.Collection, w.Key)
 	}
 	generated := key == ""
-	if generated {
-		if key = w.Fresh; key == "" { // Fresh is a key that was generated in advance
-			if key, err = freshKey(c, collection, p.wallMs); err != nil {
-				return err.in(w.Collection, "")
-			}
-		}
-	}
-	if key, err = (placementCheck{c, p, collection}).document(&w, key); err != nil {
+	if key, err = resolveWriteKey(&w, key, c, p, collection); err != nil {
 		return err
 	}
+	// In a strongly consistent collection, only the location that owns a document may write it. If this one is not known to be the
+	// owner, atHome records that in p.needs. The commit then acquires ownership and prepares the transaction again.
 	if collection.Promises.Strong() {
-		if isHome, readErr := (constraintCheck{c, p}).atHome(collection, key); readErr != nil {
+		if isOwner, readErr := (constraintCheck{c, p}).atHome(collection, key); readErr != nil {
 			return failure(Failed, "reading the home of %s/%s failed", w.Collection, key).from(readErr)
-		} else if !isHome {
+		} else if !isOwner {
 			if w.Op == removeExpiredOp {
-				p.needs.missing, p.needs.unconfirmed = nil, false // do not acquire ownership: the home removes it and publishes the expiry
+				// Do not acquire ownership for an expiry: the owner removes the document and publishes the event.
+				p.needs.missing, p.needs.unconfirmed = nil, false
 			}
 			return nil
 		}
@@ -73,7 +68,9 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	if err := precondition(d, &w); err != nil {
 		return err.in(w.Collection, key)
 	}
-	d.last, d.depth, d.cause = position, max(d.depth, w.Depth), max(d.cause, w.cause)
+	d.last = position
+	d.depth = max(d.depth, w.Depth) // the length of the chain of triggers that led to the change
+	d.cause = max(d.cause, w.cause) // its tracing span
 	switch w.Op {
 	case expel: // removes the document even if it has expired
 		d.existed, d.exists, d.dirty = d.stored, false, d.stored
@@ -88,9 +85,9 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 		d.removeOrphan()
 		return nil
 	case removeExpiredOp:
-		d.removeExpired(p.judgedMs)
+		d.removeExpired(p.judgedMs) // only if it has expired by that time
 		return nil
-	case SealField: // closes an increasing field to later writes
+	case SealField: // makes the value of a grow-only field final
 		return d.seal(p, &w, r)
 	case Remove:
 		if d.exists {
@@ -106,7 +103,22 @@ func (documentKind) prepare(c *Core, p *Prepared, collection *schema.Collection,
 	return nil
 }
 
-// assign applies the content of a write to the document, if its collection accepts the result.
+// resolveWriteKey returns the full key of the document that w writes, and generates one if key is empty. In a geo-partitioned
+// collection, the full key includes the partition, which must be the one that this replica stores.
+func resolveWriteKey(w *Write, key string, c *Core, p *Prepared, collection *schema.Collection) (string, *Error) {
+	if key == "" {
+		key = w.Fresh // a key that was generated in advance, if any
+	}
+	if key == "" {
+		var err *Error
+		if key, err = freshKey(c, collection, p.wallMs); err != nil {
+			return "", err.in(w.Collection, "")
+		}
+	}
+	return placementCheck{c, p, collection}.document(w, key)
+}
+
+// assign applies the content of a write to d, a transaction's in-memory copy of a document, if its collection accepts the result.
 func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	next := content
 	if d.exists && (w.Op == Update || w.Op == UpsertPatch) {
@@ -114,16 +126,16 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	} else if !w.KeepNull && w.Op == UpsertPatch {
 		next = value.MergePatch(value.Object(), content, false, true)
 	}
-	// A document that holds a stream's retained message may include a copy of the original message. An edit drops that copy, so
-	// that subscribers get the edited content.
+	// A collection can hold a stream's retained messages, as in MQTT. Such a document may include a copy of the original message. An
+	// edit drops that copy, so that subscribers get the edited content.
 	if d.exists && d.collection.Extra[RetainsOption] != "" {
 		next = withoutStaleCopy(d.value, next)
 	}
 	if err := checkEdge(d.collection, next); err != nil {
 		return err
 	}
-	// Unless the write was validated earlier, check that it keeps the field that chooses the document's region, and that the
-	// result satisfies the collection's rules.
+	// The write must keep the field that chooses the document's geo-partition, and the result must pass the collection's validation
+	// rules (admit). An interactive transaction has checked its writes already.
 	if !w.admitted {
 		if err := d.checkPlacingField(next); err != nil {
 			return err
@@ -136,9 +148,9 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 	return nil
 }
 
-// writeTx applies one write of an interactive transaction to its working copy of the document. A refused write leaves the copy
-// unchanged. A refusal also depends on the document's state, so the document is registered as a target, which the commit
-// validates in either case.
+// writeTx applies one write of an interactive (begin ... commit) transaction to its in-memory copy of the document. A refused write
+// leaves the copy unchanged. The refusal may be due to a stale replica, so Tx.Target registers the document before the attempt: if
+// it is strongly consistent, the commit then validates it whether or not the write succeeded.
 func (documentKind) writeTx(t *Tx, _ *schema.Collection, w Write) (TxWritten, error) {
 	d, findErr := t.find(&w)
 	if findErr != nil {
@@ -189,7 +201,8 @@ func (documentKind) estimate(v *View, c *schema.Collection) (int64, error) {
 	return n, nil
 }
 
-// truncate merges a removal into every document, so that concurrent writes are resolved as for an ordinary removal.
+// truncate merges a removal into every document, so that concurrent writes are resolved as for an ordinary removal. stamp is the
+// truncation's commit timestamp, and seen the version vector of the writes that its location had applied.
 func (documentKind) truncate(m *merging, collection *schema.Collection, stamp clock.Stamp, seen clock.Vector, _ *sequencer.Prepared) error {
 	c := m.core
 	return c.eachRecord(collection.Number, func(dkey, record []byte) error {

@@ -17,19 +17,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// OrderedReader delivers the transactions of all locations in the order of their commit timestamps (stamps), which is the same at
-// every location. It delivers a transaction once no earlier one can arrive (Fabric.Watermark has passed it) and it cannot be lost
-// (every member has it). The feed therefore waits while a member is unreachable. It reads the logs and not the changelog, so it
-// omits local collections and expiry.
+// OrderedReader is a change feed with the same order at every location. If Frankfurt commits A while Tokyo commits B, each applies
+// its own transaction first, so their ordinary feeds disagree. This reader instead merges the replication logs, one for each
+// replica, by clock.Stamp: the commit time, with the replica's ID (Origin) to break ties. A consumer can therefore resume at any
+// location.
+//
+// A transaction is delivered once two things hold:
+//   - No earlier one can arrive: it is not after the watermark, the time up to which all logs are applied here.
+//   - It cannot be lost: every location of the fabric (every member) has it.
+//
+// So the feed waits while a member is unreachable. It omits what the logs lack: unreplicated collections and expiry.
 //
 // It is not safe for concurrent use.
 type OrderedReader struct {
-	core       func() *Core // changes when a snapshot from another location replaces the local copy
+	core       func() *Core // the local replica; installing another location's snapshot replaces it
 	collection string       // "" for all
 	position   clock.Stamp  // everything up to this stamp is delivered
 	startToken string
 	ready      []orderedEntry // entries that are read and not yet delivered
-	states     *tailIndex     // nil unless IncludeStates was called
+	states     *tailIndex     // finds documents before and after a change; nil without IncludeStates
 }
 
 // OrderedFeed is an OrderedReader that can block until the next transaction is ready.
@@ -38,14 +44,14 @@ type OrderedFeed struct {
 	fabric *Fabric
 }
 
-// orderedEntry is an entry of a log.
+// orderedEntry is one encoded transaction from a replication log.
 type orderedEntry struct {
 	stamp clock.Stamp
 	body  []byte
 }
 
-// Operation is one part of a write, as its location made it. Together with the order it is enough to compute the same result
-// at every location.
+// Operation is one CRDT operation of a write, such as "add 1 to this counter", as the writing location logged it. The operations and
+// their order are enough to compute the same result at every location.
 type Operation struct {
 	Type  string   // insert, assign, unset, delta, add, drop, max, min, multi, raise or seal
 	Path  []string // none for the whole document
@@ -54,8 +60,8 @@ type Operation struct {
 }
 
 const (
-	orderedTokenPrefix = "stable-" // a token is this prefix and a stamp
-	maxOrigin          = clock.Origin(math.MaxUint32)
+	orderedTokenPrefix = "stable-"                    // a token is this prefix and a stamp
+	maxOrigin          = clock.Origin(math.MaxUint32) // sorts a position after all commits with the same time
 
 	maxOrderedEntries = 256     // the most entries that are read at once
 	maxOrderedBytes   = 4 << 20 // the same limit in bytes, which the last entry may exceed
@@ -79,7 +85,7 @@ func openOrderedReader(currentCore func() *Core, since, collection string) (*Ord
 	switch text, isOrderedToken := strings.CutPrefix(since, orderedTokenPrefix); {
 	case since == "" || since == "now":
 		out.position = core.currentPosition()
-	case since == "start":
+	case since == "start": // after the newest entry that has been trimmed from any log
 		for _, row := range core.trimmedVector() {
 			out.position = maxStamp(out.position, clock.Stamp{Time: row.Time, Origin: row.Origin})
 		}
@@ -108,7 +114,8 @@ func (c logMerger) currentPosition() clock.Stamp {
 	state, durable := c.state.Load(), c.durable.Load()
 	lowest := clock.MaxTime
 	for _, m := range durable.members.Counted() { // the joined members, and those that are being evicted
-		lowest = min(lowest, max(durable.vector.At(m.Origin), m.Incarnation))
+		lastEntry, joinedAt := durable.vector.At(m.Origin), m.Incarnation
+		lowest = min(lowest, max(lastEntry, joinedAt))
 	}
 	if lowest == clock.MaxTime {
 		lowest = 0
@@ -189,7 +196,7 @@ func (f *OrderedFeed) Next(ctx context.Context) (Message, error) {
 	}
 }
 
-// logMerger reads the logs of all origins (incarnations of locations) in stamp order.
+// logMerger does the k-way merge of the replication logs that the local replica stores.
 type logMerger struct{ *Core }
 
 // logIterator is one log that is being read.
@@ -206,7 +213,8 @@ func (l *logIterator) stamp() clock.Stamp {
 // readAfter appends the next entries after a position, in order, up to the watermark. If there are none, it returns the
 // position up to which none can arrive.
 func (c logMerger) readAfter(at clock.Stamp, out *[]orderedEntry) (reached clock.Stamp, err error) {
-	state := c.state.Load() // read first, so that the durable vector covers the watermark
+	// Read the watermark before logsBetween reads where the logs end, so that those ends include every entry up to it.
+	state := c.state.Load()
 	watermark := state.watermark
 	if watermark <= at.Time {
 		return at, nil
@@ -224,7 +232,7 @@ func (c logMerger) readAfter(at clock.Stamp, out *[]orderedEntry) (reached clock
 	for len(*out) < maxOrderedEntries && size < maxOrderedBytes && len(unfinished) > 0 {
 		first := slices.MinFunc(unfinished, func(a, b *logIterator) int { return a.stamp().Compare(b.stamp()) })
 		stamp := first.stamp()
-		if !state.stable.Covers(stamp) { // some member does not have the entry yet
+		if atAllMembers := state.stable.Covers(stamp); !atAllMembers {
 			watermark = 0 // later entries must wait for this one
 			break
 		}
@@ -296,7 +304,7 @@ func (c logMerger) feedChanges(e *orderedEntry, collection string) ([]FeedChange
 			}
 		case ch.Kind == codec.Truncate:
 			change.Type = "truncate"
-		case ch.Kind == codec.Points:
+		case ch.Kind == codec.Points: // samples of a time series
 			span, _, err := points.Verify(nil, ch.Data)
 			if err != nil {
 				return nil, corrupt([]byte(e.stamp.String()), err)
@@ -340,8 +348,10 @@ func (c logMerger) describeDocumentChange(out *FeedChange, ch *codec.Change, sta
 	coll, exists := c.state.Load().schema.Identified(schema.Identity{Name: ch.Collection, Generation: ch.Generation})
 	for i := range ch.Ops {
 		op := &ch.Ops[i]
+		// OpGive only moves the right to decrement a bounded counter between locations, and an expiring document carries its own
+		// time.
 		if op.Kind == crdt.OpGive || op.Kind == crdt.OpExpire {
-			continue // escrow transfers change no value, and an expiring document carries its own time
+			continue
 		}
 		operation := Operation{Type: op.Kind.String(), Path: op.Path, Value: op.Value, Bare: !op.Kind.HasValue()}
 		if op.Kind == crdt.OpDelta || op.Kind == crdt.OpCount {

@@ -11,12 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// A location may have been evicted while it was stopped. Its store then names it as the home (the only writer) of strong documents
-// that a successor has written since. So after a start it does not act as a home until another member has answered it. Members do
-// not answer an evicted location.
+// This file prevents a split brain after a restart. In a strong (linearizable) collection, each document is owned by one location at
+// a time, its home, which alone may write it. Suppose that Frankfurt owns a document and goes down. The other members of the fabric
+// evict it, and Tokyo takes the document over and writes it. When Frankfurt restarts, its disk still says that it is the owner.
+//
+// So a location that may have been evicted starts with owners.unconfirmed set, and reads and writes that rely on its ownership wait.
+// confirmMembership clears the flag once another member has answered, because members do not answer an evicted location. If they
+// reject it instead, the waiting requests fail.
 
-// RejectedGate names the write refusal that applies once other members have rejected this location's membership.
-// Strong (linearizable) reads fail as well.
+// RejectedGate is the name to pass to Fabric.RefuseWrites once other members have rejected this location's membership. Under this
+// name, strong reads fail as well.
 const RejectedGate = "rejected"
 
 const (
@@ -29,25 +33,30 @@ const (
 // mayBeEvicted reports whether a fabric that has just been opened must have its membership confirmed.
 func (ps *Promises) mayBeEvicted() bool {
 	state := ps.core.state.Load()
-	// Eviction matters only with other current members and a strong collection. WithUpkeep includes every collection with constraints.
-	return len(state.members.Counted()) > 1 && slices.ContainsFunc(state.schema.WithUpkeep(), func(coll *schema.Collection) bool { return coll.Promises.Strong() })
+	hasOtherMembers := len(state.members.Counted()) > 1
+	isStrong := func(coll *schema.Collection) bool { return coll.Promises.Strong() }
+	return hasOtherMembers && slices.ContainsFunc(state.schema.WithUpkeep(), isStrong) // that list includes all strong collections
 }
 
 // confirmMembership asks the other members for their progress in rounds, and marks this location's membership as confirmed once a
-// round ends with at least one answer, or no other member is left. It gives up if ctx ends or the fabric's core is replaced.
+// round ends with at least one answer, or no other member is left. It gives up if ctx ends or a snapshot replaces core, the
+// local replica.
 func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
-	defer f.pipeline.changed.fire()
+	defer f.pipeline.changed.fire() // wakes awaitMembership
 	for timeout := membershipRoundTimeout; f.Core() == core; {
 		round, cancel := context.WithTimeout(ctx, timeout)
-		silent, err := f.cfg.Fresh(round) // silent lists the members that have not answered
+		// Fresh is a read barrier: it waits until this location has what each member has committed, and lists those that it still
+		// waits for.
+		silent, err := f.cfg.Fresh(round)
 		cancel()
 		others := len(core.state.Load().members.Counted()) - 1
-		if err == nil || others < 1 || errors.Is(err, context.DeadlineExceeded) && len(silent) < others {
+		timedOut, someAnswered := errors.Is(err, context.DeadlineExceeded), len(silent) < others
+		if err == nil || others < 1 || timedOut && someAnswered {
 			core.promises.owners.unconfirmed.Store(false)
 			return
 		}
 		// If the round timed out although a member is connected, allow the next one longer: the member may be slow, and late answers are lost.
-		if errors.Is(err, context.DeadlineExceeded) && len(f.pipeline.outage().Silent) < others {
+		if timedOut && len(f.pipeline.outage().Silent) < others {
 			timeout = min(2*timeout, ownershipTimeout)
 		} else {
 			timeout = membershipRoundTimeout
@@ -58,14 +67,15 @@ func confirmMembership(ctx context.Context, f *Fabric, core *Core) {
 	}
 }
 
-// AwaitMembership returns when this location may answer strong reads as the home of documents.
+// AwaitMembership waits until this location may answer strong reads of the documents that it owns. turn is the request's CPU slot,
+// which other requests may use during the wait.
 func (ps *Promises) AwaitMembership(ctx context.Context, turn rows.Turn) error {
 	f := ps.fabric
-	if fl := f.pipeline.follower; fl != nil {
+	if fl := f.pipeline.follower; fl != nil { // this is a read-only copy: another machine of the location runs the fabric
 		return fl.refusal()
 	}
 	if f.Core().promises.owners.unconfirmed.Load() {
-		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership) // releases turn, the caller's share of the processor, during the wait
+		return waitWithoutTurn(ctx, turn, f.pipeline.awaitMembership)
 	}
 	return f.pipeline.checkNotRejected()
 }
@@ -79,6 +89,8 @@ func (p *commitPipeline) requireMembership(t *Prepared, _ *commitOptions) acquir
 	return p.awaitMembership
 }
 
+// awaitMembership waits for confirmMembership, at most for ownershipTimeout. It fails sooner if this location is rejected, or if the
+// request has asked to fail fast and all other members are known not to answer.
 func (p *commitPipeline) awaitMembership(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, ownershipTimeout)
 	defer cancel()

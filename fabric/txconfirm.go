@@ -10,9 +10,14 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// A transaction runs on its location's copy, which may be stale. Only the home of a strong document, the one location that may
-// write it, can decide that a write changes nothing or must be refused. So the transaction records every strong document that it
-// tries to write. Its outcome is valid only once this location is the home of these targets and the documents are as it saw them.
+// In a strong (linearizable) collection, only the location that owns a document, its home, is sure to have its current state. A
+// commit acquires the ownership of what it writes, and so detects stale reads. But a refused write never gets that far. Suppose that
+// Tokyo has removed a document, and a transaction in Frankfurt, which has not heard of that, inserts the same key. "The key exists"
+// would be the wrong answer.
+//
+// So a transaction records every strong document that it tries to write, as a target. Before a refusal or a write without effect is
+// reported, it is confirmed: this location acquires the ownership of the targets, and checks that they are as the transaction saw
+// them.
 
 // target is a strong document that a transaction has tried to write. The key is empty for the whole collection.
 type target struct {
@@ -24,7 +29,8 @@ type target struct {
 type txTargets struct {
 	list   []target
 	recent []target // recorded since the last ConfirmRecent
-	// refused has an entry for each target. It is true while the last write has not succeeded and the home has not confirmed that outcome.
+	// refused has an entry for each target. For a document, it is true from an attempt to write until the write succeeds or
+	// ConfirmRecent picks it up.
 	refused map[target]bool
 }
 
@@ -42,10 +48,11 @@ func (t *Tx) Target(collection, key string) {
 	if _, known := t.targets.refused[tgt]; !known {
 		t.targets.list = append(t.targets.list, tgt)
 	}
-	t.targets.refused[tgt], t.targets.recent = key != "", append(t.targets.recent, tgt)
+	t.targets.refused[tgt] = key != "" // until accept is called
+	t.targets.recent = append(t.targets.recent, tgt)
 }
 
-// accept records that a write has succeeded. The commit confirms it.
+// accept records that a write to the document d has succeeded. The commit confirms it.
 func (s *txTargets) accept(d *writing) {
 	if tgt := (target{d.collection, d.key}); s.refused[tgt] {
 		s.refused[tgt] = false
@@ -64,12 +71,14 @@ func (s *txTargets) unchanged(writes []Write) []target {
 	return slices.DeleteFunc(slices.Clone(s.list), func(tgt target) bool { return written[[2]string{tgt.collection.Name, tgt.key}] })
 }
 
-// Confirm checks that the failure of a transaction before its commit may be reported. It returns nil if the failure comes neither
-// from a stale copy of a strong document nor from a state that a crash could undo. After Conflict the caller runs the transaction
-// again. turn is the caller's share of the processor, which is released while Confirm waits for other locations.
+// Confirm is called when a transaction has failed before its commit. It returns nil if that failure may be reported, because it
+// comes neither from a stale copy of a strong document nor from a state that a crash could undo. If it returns the code Conflict,
+// the caller runs the transaction again. turn is the request's CPU slot, which is released while Confirm waits for other locations.
 func (t *Tx) Confirm(ctx context.Context, turn rows.Turn) error {
 	err := t.confirm(ctx, turn, t.targets.list, t.options.ConfirmReads)
-	if CodeOf(err) == BadArgument { // the transaction scanned, perhaps only to check a unique key; its own error is more useful
+	// BadArgument means that the reads include a scan that cannot be confirmed, perhaps only the check of a unique key. The
+	// transaction's own error is more useful than that one, so confirm just the targets.
+	if CodeOf(err) == BadArgument {
 		err = t.confirm(ctx, turn, t.targets.list, false)
 	}
 	if err != nil {
@@ -92,7 +101,8 @@ func (t *Tx) ConfirmRecent(ctx context.Context, turn rows.Turn, reads bool) erro
 	return t.confirm(ctx, turn, unconfirmed, reads)
 }
 
-// confirm acquires the homes of the targets and checks that their documents are still as the transaction read them. It writes no document.
+// confirm acquires the ownership of the targets and, if reads is true, of the strong documents that were read. It then checks that
+// they are unchanged. The commit path does both, so confirm runs a commit that writes no document.
 func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, reads bool) error {
 	if t.over || len(targets) == 0 && !reads { // over: the transaction has ended
 		return nil
@@ -103,21 +113,22 @@ func (t *Tx) confirm(ctx context.Context, turn rows.Turn, targets []target, read
 		readSet = &t.ending.scanned
 	}
 	_, err := t.fabric.pipeline.commit(ctx, commitOptions{turn: turn}, func(core *Core, wall int64, inOrder bool) (*Prepared, error) {
-		if core != t.core { // a state transfer from another location has replaced the local copy since the transaction began
+		if core != t.core { // another location's snapshot has replaced the local copy since the transaction began
 			return nil, replacedCore()
 		}
-		// Prepare a commit that needs the homes of the targets and, with reads, those of the strong documents that were read. The
-		// pipeline fetches any that are missing. Once all are here, the homes of absent documents go back to their default owner.
+		// List the documents that the commit, c.p, must own. If it lacks any, the pipeline acquires them and calls this function
+		// again.
 		c := constraintCheck{core, core.begin(wall, inOrder)}
 		err := c.requireTargets(targets)
 		if err == nil && reads {
 			err = t.ending.requireReadHomes(c)
 		}
 		if err == nil && !c.p.Lacks() {
+			// All are owned now. Give back those that do not exist, so that no ownership record is left behind for them.
 			err = c.releaseResources()
 		}
-		// The commit validates the read set, and makes no log entry if it writes nothing.
-		c.p.Quiet, c.p.Scanned = c.p.Empty(), readSet
+		c.p.Quiet = c.p.Empty() // make no log entry if nothing is written
+		c.p.Scanned = readSet   // conflict if any of these keys has changed
 		return c.p, err
 	})
 	return err
@@ -135,7 +146,8 @@ func targetSet(v *View, targets []target) *sequencer.Scanned {
 	return out
 }
 
-// requireTargets records that a transaction needs the homes of some targets.
+// requireTargets records that the commit must own the targets. A whole collection counts only if it is owned as one unit
+// (schema.HomeCollection).
 func (c constraintCheck) requireTargets(targets []target) error {
 	for _, tgt := range targets {
 		coll, ok := c.p.schema.Numbered(tgt.collection.Number)
@@ -149,12 +161,12 @@ func (c constraintCheck) requireTargets(targets []target) error {
 	return nil
 }
 
-// requireDocument records that the transaction needs the home of a strong document on which it depends. It also reads the
-// document, so that releaseResources can hand the home of an absent one back to the default owner.
+// requireDocument records that the commit must own a strong document. If this location owns it already, it also reads the document,
+// so that releaseResources can tell whether it exists.
 func (c constraintCheck) requireDocument(coll *schema.Collection, key string) error {
-	isHome, err := c.atHome(coll, key)
+	isOwner, err := c.atHome(coll, key)
 	switch {
-	case err != nil || !isHome:
+	case err != nil || !isOwner:
 	case key == "":
 		c.p.needs.scanned = append(c.p.needs.scanned, coll)
 	default:

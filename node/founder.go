@@ -18,7 +18,7 @@ import (
 
 const (
 	methodProbe = "probe" // the body is the name of the location that the caller expects
-	// creationDelay is how long a first start listens for an existing installation (planet). It covers one probe timeout, a pause
+	// creationDelay is how long a first start listens for an existing installation. It covers one probe timeout, a pause
 	// and a handshake with a distant peer.
 	creationDelay = 5 * time.Second
 	probeInterval = time.Second
@@ -29,9 +29,15 @@ const (
 	probeAfterEviction = 24 * time.Hour
 )
 
-// founderCheck keeps the founder, the location with mesh.create, from running a second installation (planet) after it has lost its disk.
-// An empty folder looks like a first start, so the evidence comes from the configuration, or from the other members, which probe a founder that is down.
-// If a peer treats the founder as a member before the founder has admitted anyone, a planet exists already.
+// founderCheck prevents a second bootstrap. One location, the founder, has the setting mesh.create: when it starts with an empty
+// data folder, it creates a new installation ("planet" in messages), which the others join. If the founder later loses its disk, its
+// next start looks like the first, and it would create a second installation at the same address. There are three defences:
+//   - The settings can rule out a creation, by a deadline or a marker file outside the data folder (checkCreation).
+//   - The other members keep calling a founder that is down (probe), and the founder listens for a moment before it creates
+//     anything (beforeCreate). A peer that treats it as a member before it has admitted anyone proves that an installation exists.
+//   - If such a call arrives only after the creation, the founder refuses all writes (fence).
+//
+// The members of an installation are those of its system fabric, the metadata database that every location replicates.
 type founderCheck struct {
 	node     *Node
 	contacts chan string   // receives the name of a peer that belongs to an existing installation
@@ -50,7 +56,7 @@ func (c *founderCheck) expectsPeers() bool {
 		return true
 	}
 	system := c.node.fabricByID(systemID)
-	// The member table is empty while this location joins.
+	// A location that is joining expects peers, although its member table is still empty.
 	if system == nil || len(system.fabric.Status().Members.Members()) == 1 && !system.registered.Load().Joining {
 		return false
 	}
@@ -60,7 +66,7 @@ func (c *founderCheck) expectsPeers() bool {
 	return true
 }
 
-// writeMarker records outside the data folder that the planet has other members.
+// writeMarker records outside the data folder that the installation has other members.
 func (c *founderCheck) writeMarker() {
 	n, file := c.node, c.node.cfg.Mesh.Marker
 	if file == "" {
@@ -71,7 +77,7 @@ func (c *founderCheck) writeMarker() {
 	}
 }
 
-// checkCreation returns an error if the settings rule out a new planet.
+// checkCreation returns an error if the settings rule out a new installation.
 func (m MeshConfig) checkCreation(now time.Time) error {
 	const advice = "Start with the right data folder, or run `selvedge location replace` at another location and replace mesh.create by mesh.join"
 	if m.CreateUntil != "" && now.UTC().Format(time.DateOnly) > m.CreateUntil {
@@ -109,7 +115,7 @@ func (c *founderCheck) contact(peer string) (expected bool) {
 	return false
 }
 
-// beforeCreate returns an error if this location belongs to an existing planet.
+// beforeCreate returns an error if this location belongs to an existing installation.
 func (c *founderCheck) beforeCreate(ctx context.Context) error {
 	n := c.node
 	if err := n.cfg.Mesh.checkCreation(time.UnixMilli(n.env.Clock.WallMs())); err != nil {
@@ -147,12 +153,13 @@ func (c *founderCheck) beforeCreate(ctx context.Context) error {
 		"For a new planet, stop the old locations and delete the folder", ErrConfiguration, id.KnownTo, id.Location, n.cfg.Data)
 }
 
-// start begins the checks of a location whose system fabric is open.
+// start runs once the system fabric is open. If the installation has had other members, this location watches for a founder that is
+// down. Otherwise it is a founder on its own, and fences itself if a peer has treated it as a member, or does so later.
 func (c *founderCheck) start() error {
 	n := c.node
 	if c.expectsPeers() {
 		if n.shared.node == nil { // the locations of one process do not restart alone
-			n.go_(c.probe)
+			n.go_(c.probe) // in a background goroutine
 		}
 		return nil
 	}
@@ -177,7 +184,7 @@ func (c *founderCheck) start() error {
 	return nil
 }
 
-// fence stops all writes to a duplicate planet. Reads continue, so that its data can be exported.
+// fence stops all writes to a duplicate installation. Reads continue, so that its data can be exported.
 func (c *founderCheck) fence(peer string) {
 	n := c.node
 	const text = "this location runs a second planet, apart from the one that it is a member of: export what was written here, " +
@@ -206,8 +213,9 @@ func (c *founderCheck) probe(ctx context.Context) {
 			call, cancel := context.WithTimeout(ctx, standingTimeout)
 			_, err := n.transport.Call(call, founder.Address, methodProbe, []byte(founder.Name))
 			cancel()
+			// An "unknown method" reply also shows that the call has arrived.
 			if err != nil && !hasCode(err, codeUnknownMethod) {
-				pause = interval - localProbeInterval
+				pause = interval - localProbeInterval // the loop condition sleeps the rest
 			}
 		}
 		timer := n.env.Clock.Timer(pause)
@@ -220,8 +228,9 @@ func (c *founderCheck) probe(ctx context.Context) {
 	}
 }
 
-// probeTarget returns the founder and how often this location probes it now, zero for never. Only the founder's neighbours
-// and the first member that is up probe, so the cost does not grow with the planet.
+// probeTarget returns the founder and how often this location probes it now, zero for never. A founder that is still a member is
+// probed by the locations that have a direct link to it, and an evicted one only by the first member that is up. So the cost does
+// not grow with the installation.
 func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) {
 	n := c.node
 	system := n.fabricByID(systemID)
@@ -229,7 +238,8 @@ func (c *founderCheck) probeTarget() (target mesh.Peer, interval time.Duration) 
 		return target, 0
 	}
 	members := system.fabric.Status().Members
-	// The founder is the newest member with the name of the location that created the system fabric, since it may have rejoined.
+	// Each join adds an entry to the member table, with the time of the join as its Incarnation. The founder may have rejoined, so
+	// find the newest entry with the name of the location that created the system fabric.
 	founder, known := members.ByOrigin(members.Created().Origin)
 	for _, m := range members.Members() {
 		if m.Name == founder.Name && m.Incarnation > founder.Incarnation {

@@ -23,20 +23,24 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// regionDirectory finds, calls and manages regions: child fabrics for the rows that only some locations may store. It implements
-// regional.Directory and regional.Admin.
+// regionDirectory tells requests where geo-partitioned data is. Suppose that the fabric "shop" must keep some rows in the EU. They
+// go to its region "eu": a separate fabric, named "shop.eu", that only the EU locations (its members) store. "shop" is its parent. A
+// request for these rows can arrive anywhere, so a location must either open its own replica or find the nearest member.
 //
-// Its source is the directory: two collections of the system fabric, which every location holds. One describes the locations. The other
-// has a listing for each fabric, which names the locations that hold it (its members). A region is listed as the fabric PARENT.REGION.
+// The answers come from the system fabric, the metadata database that every location replicates. Two of its collections are called
+// the directory. One describes the locations. The other has a record for each fabric (a listing), which names its members.
+// regionDirectory caches them as a regionCatalog, which it rebuilds on the first use after a change.
+//
+// It implements regional.Directory and regional.Admin.
 type regionDirectory struct {
 	node      *Node
-	system    atomic.Pointer[hosted] // the system fabric; a hosted is a fabric that this process has opened
+	system    atomic.Pointer[hosted] // the open local replica of the system fabric
 	version   atomic.Uint64          // grows with each change of the directory's collections
 	cached    atomic.Pointer[regionCatalog]
 	rebuildMu sync.Mutex // held while the catalog is rebuilt
 	handlers  sync.Map   // method to regional.Handler
 	creating  sync.Map   // the regional.Refs whose creation this location is coordinating
-	// absent returns an empty stand-in for a parent that this machine does not have yet. Its Here method reports false: it has no data.
+	// absent returns an empty stand-in for a parent that this machine does not have yet.
 	absent func() *fabric.Fabric
 }
 
@@ -54,8 +58,9 @@ const catalogRetryInterval = time.Second
 
 // listedRegion is the listing of a region, with that of its parent.
 //
-// A fabric that is dropped and created again can keep its id, so its founders identify it: the member numbers (clock.Origin) of the
-// locations that created it. There are several if locations created the same name concurrently.
+// A fabric that is dropped and created again can keep its id, so the id does not tell whether a local replica is of the old fabric
+// or the new one. The founders do: they are the replica IDs of the locations that created it. There are several if locations created
+// the same name concurrently.
 type listedRegion struct {
 	listing.Listing
 	parent         listing.Listing
@@ -70,7 +75,7 @@ func refOf(tenant, name string) regional.Ref {
 	return regional.Ref{Tenant: tenant, Fabric: parent, Region: regionName}
 }
 
-// ref is refOf for n, the identity (id, tenant and name) under which a local fabric is registered.
+// ref splits the name of a local fabric into parent and region.
 func (n named) ref() regional.Ref { return refOf(n.Tenant, n.Name) }
 
 func (n named) isRegionOf(parent named) bool {
@@ -94,7 +99,7 @@ func (r *listedRegion) inParent(location string) bool {
 // opened is called for each fabric before requests or services can reach it.
 func (d *regionDirectory) opened(h *hosted) {
 	if h.parent != nil {
-		h.parent.start(h)
+		h.parent.start(h) // h is a region: keep its schema in step with that of its parent
 	}
 	if h.reg.ID == systemID {
 		h.fabric.Observers().Add(d.observe) // never removed: the observer is needed as long as the fabric is open
@@ -129,13 +134,13 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	if c := d.cached.Load(); d.isCurrent(c) {
 		return c
 	}
-	if !d.isPresent() {
+	if !d.hasSystemData() {
 		return &regionCatalog{err: errNoDirectory}
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	_, c.planet = d.system.Load().fabric.Known()
-	latest, err := d.node.latest()
-	if !d.isPresent() { // it was emptied during the read
+	latest, err := d.node.latest() // the newest listing of each fabric name
+	if !d.hasSystemData() {        // a rejoin has emptied the system fabric during the read
 		return &regionCatalog{err: errNoDirectory}
 	}
 	d.fillCatalog(c, latest)
@@ -147,13 +152,13 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	return c
 }
 
-// isPresent is false while the system fabric is being copied to this location, when its collections read as empty.
-func (d *regionDirectory) isPresent() bool {
+// hasSystemData is false while the system fabric is being copied to this location, when its collections read as empty.
+func (d *regionDirectory) hasSystemData() bool {
 	system := d.node.fabricByID(systemID)
 	return system != nil && system.fabric.Here() && !system.rejoining.Load()
 }
 
-// errNoDirectory keeps callers from taking the regions of an empty system fabric for dropped.
+// errNoDirectory keeps callers from concluding, from an empty system fabric, that all regions were dropped.
 var errNoDirectory = errors.New("the directory of fabrics is being copied to this location")
 
 // clientError returns the catalog's error in a retryable form. It omits the cause, which may name another tenant's fabric.
@@ -172,8 +177,8 @@ func (d *regionDirectory) isCurrent(c *regionCatalog) bool {
 	if c.err != nil && d.node.env.Clock.Monotonic() >= c.retryAt {
 		return false
 	}
-	_, planet := d.system.Load().fabric.Known()
-	return planet.Same(c.planet)
+	_, allLocations := d.system.Load().fabric.Known()
+	return allLocations.Same(c.planet)
 }
 
 // fillCatalog adds each region that has not been dropped to c, indexed by its own name and by its parent's.
@@ -196,7 +201,8 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 				r.urls = append(r.urls, url)
 			}
 		}
-		exposure, parent := l.Exposure(), fabricName{ref.Tenant, ref.Fabric}
+		exposure := l.Exposure() // the policy on what may leave the region
+		parent := fabricName{ref.Tenant, ref.Fabric}
 		c.regions[ref] = r
 		c.byParent[parent] = append(c.byParent[parent], regional.Info{Member: l.Locations[n.cfg.Location.Name],
 			Region: region.Region{Name: ref.Region, Locations: slices.Sorted(maps.Keys(l.Locations)), Outside: exposure.Outside, Public: exposure.Public}})
@@ -210,11 +216,11 @@ func (d *regionDirectory) fillCatalog(c *regionCatalog, latest map[fabricName]li
 
 // byDistance sorts locations by their distance from this one, and omits others that are not in the installation. It uses coordinates
 // instead of measured latency, so that all machines of this location agree.
-func (d *regionDirectory) byDistance(planet member.Table, locations map[string]bool) []string {
+func (d *regionDirectory) byDistance(allLocations member.Table, locations map[string]bool) []string {
 	here, trips := d.node.cfg.Location, map[string]time.Duration{}
 	from := mesh.Place{ID: here.Name, Latitude: here.Latitude, Longitude: here.Longitude}
 	for name := range locations {
-		if m, joined := planet.ByName(name); name == here.Name {
+		if m, joined := allLocations.ByName(name); name == here.Name {
 			trips[name] = -1
 		} else if joined {
 			trips[name] = mesh.RoundTrip(from, mesh.Place{ID: name, Latitude: m.Latitude, Longitude: m.Longitude})
@@ -291,13 +297,15 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 		if attempt == 0 {
 			began = n.env.Clock.Monotonic()
 		}
-		// Help the copy along. A machine that does not lead its location opens the region on demand. The leader wakes the reconciler,
-		// which joins the region. While the join is running, all requests share one timeout, counted from when the region was opened.
+		// A location can have several machines: one leads, and the others follow its replicas.
 		if f := n.shared.follower; f != nil {
+			// A follower opens the region on demand.
 			f.fabrics.tryFollow(ctx, routing.Fabric{Tenant: r.Tenant, Name: r.Name})
 		} else if h == nil && attempt == 0 {
+			// The leader wakes the background loop that joins the fabrics listed for this location.
 			n.nudge()
 		} else if h != nil && h.registered.Load().Joining {
+			// The join is running. All requests share one timeout, counted from when the region was opened.
 			began = min(began, h.parent.openedAt)
 		}
 		if n.env.Clock.Monotonic() > began+regionJoinTimeout || env.Sleep(ctx, n.env.Clock, min(time.Duration(attempt)*time.Millisecond, copyPollInterval)) != nil {
@@ -308,7 +316,9 @@ func (d *regionDirectory) awaitCopy(ctx context.Context, ref regional.Ref) (*hos
 
 // isUsableCopy reports whether h, which may be nil, is open, has all its data, and is not left over from a dropped fabric.
 func isUsableCopy(founders []clock.Origin, h *hosted) bool {
-	return h != nil && h.lasts.Err() == nil && !h.registered.Load().Joining && h.fabric.Here() && foundedBy(founders, h.fabric)
+	isOpen := h != nil && h.lasts.Err() == nil
+	isComplete := isOpen && !h.registered.Load().Joining && h.fabric.Here()
+	return isComplete && foundedBy(founders, h.fabric)
 }
 
 // foundedBy reports whether the member table of f has one of the founders. If not, f is left over from a dropped fabric with the same id.

@@ -12,10 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionClient checks that a session keeps seeing the writes that it has seen, while the data moves between regions. A region
-// is a child fabric that only some locations, its members, store. A person's documents share a key prefix, the person's name. A
-// move blocks the old name with a fence, copies the documents to a new name in another region, and leaves a redirect. The
-// client sends each request to a random member, and carries only its session token between them.
+// regionClient is a simulated client that checks read-your-writes and monotonic reads while data moves between regions. A region is
+// a geo-partition: a fabric that only some locations, its members, store. If the client writes to a person's documents in the EU,
+// and the person then moves to the US, a read there must show that write.
+//
+// A person's documents share a key prefix, called the person's name. A move blocks requests for the old name (the fence), copies the
+// documents to a new name in another region, and leaves a redirect.
+//
+// The client sends each request to a random member's replica, a *site. It carries only its session token between them, which has a
+// section for each fabric that it has used: the version vector of what it has seen there.
 type regionClient struct {
 	p          *planet // the simulation run
 	token      string
@@ -30,9 +35,9 @@ func (m *regionMember) checkSubject(name string) error {
 	return fabric.Scope{Region: s.w.scope.region}.CheckSubject(v, name)
 }
 
-// resolve follows the redirects of a moved person, asking a random member of each region. It returns the last member's site
-// (its simulated location) and the last name, with the result of checkSubject there. The site is nil if a member on the way
-// takes no requests, has commits that are not durable yet, or is rejected by canServe.
+// resolve follows the redirects of a moved person, asking a random member of each region. It returns the last replica and name, with
+// the result of checkSubject there. The replica is nil if a member on the way takes no requests, has commits that are not durable
+// yet, or is rejected by canServe.
 func (p *planet) resolve(name string, canServe func(*site) bool) (s *site, last string, refusal error) {
 	for range maxHops {
 		if s = p.pickIdle(p.regionOf(name)); s == nil || !canServe(s) {
@@ -50,13 +55,15 @@ func (p *planet) resolve(name string, canServe func(*site) bool) (s *site, last 
 // request reads a person, checks that the session still sees the writes that it saw before, and may add a write.
 func (c *regionClient) request() {
 	p, who := c.p, c.p.people.pick()
-	requestedName := pick(&p.rng, who.names) // a query over regions can show a new name before the move has ended
+	// Pick any name, even that of an unfinished move: a query over several regions can reveal it to a client.
+	requestedName := pick(&p.rng, who.names)
 	s, name, refusal := p.resolve(requestedName, c.canServe)
 	moving := codeOf(refusal) == fabric.SubjectMoving
 	if moving && p.cfg.Mutant == "writes-ignore-fence" { // a mutant is a deliberately injected bug
 		c.write(s, who, name, true)
 	}
-	if s == nil || refusal != nil && (!moving || p.cfg.Mutant != "reads-ignore-fence") {
+	readDespiteFence := moving && p.cfg.Mutant == "reads-ignore-fence"
+	if s == nil || refusal != nil && !readDespiteFence {
 		return
 	}
 	fields := p.fieldsOf(s, name)
@@ -64,7 +71,9 @@ func (c *regionClient) request() {
 		return // the moved documents have not reached this member yet
 	}
 	p.count.SessionReads++
-	for _, w := range who.writes { // each write has set a field of its own
+	// Each write has set a field of its own. One that the session has seen may be missing only if it was never acknowledged, if it
+	// was lost in its writer's eviction, or if this replica is itself evicted.
+	for _, w := range who.writes {
 		if fields[w.field] {
 			c.seenWrites[w] = true
 		} else if c.seenWrites[w] && w.hasSurvived() && !s.w.evicted(s.self) {
@@ -82,13 +91,15 @@ func (c *regionClient) write(s *site, who *person, name string, ignoreFence bool
 	p := c.p
 	w := &personWrite{field: fmt.Sprint("w", len(who.writes)), scope: s.w}
 	who.writes = append(who.writes, w)
-	doc := value.Object().With(w.field, value.Bool(true)).With("note", value.String(who.canary+w.field)) // notes conflict
+	// All writes also set "note", so that concurrent ones conflict. The canary is a string that marks data as this person's.
+	doc := value.Object().With(w.field, value.Bool(true)).With("note", value.String(who.canary+w.field))
 	t := &fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, personsName, pick(&p.rng, personKeys(name)), doc)}, IgnoreSubjects: ignoreFence}
 	p.commit(s, t, func(stamp clock.Stamp, _ error) {
 		if w.stamp = stamp; !stamp.IsZero() {
+			// Remember the write, so that the replica can commit it again if an eviction discards it.
 			p.members[s].salvage.recordCommit(stamp, t.Writes, true)
 			c.seenWrites[w] = true
-			c.updateToken(s, s.w.ledger.SeenBy(stamp))
+			c.updateToken(s, s.w.ledger.SeenBy(stamp)) // the commit and its causal dependencies
 		}
 	})
 }
@@ -106,10 +117,13 @@ func (c *regionClient) parseToken(s *site, token string) (own clock.Vector, othe
 // canServe reports whether a member has applied everything that the session token requires, so that it can answer without waiting.
 func (c *regionClient) canServe(s *site) bool {
 	own, others := c.parseToken(s, c.token)
-	// A full token replaces the vectors that do not fit by one time, Floor. The member must have applied all logs up to that time,
-	// and everything in the token's vector for its own region. ledger.Holds is the simulator's record of what the member has
-	// applied, and Recall drops the entries that can no longer arrive.
-	return others.Floor() <= s.core.Watermark() && s.w.ledger.Holds(s.book()).Dominates(s.core.Recall(own).Seen)
+	// A full token replaces the vectors that do not fit by one time, Floor. The member must have applied all logs up to that time.
+	if others.Floor() > s.core.Watermark() {
+		return false
+	}
+	applied := s.w.ledger.Holds(s.book()) // by the simulator's own record of this replica
+	required := s.core.Recall(own).Seen   // the token's vector, without the commits that can no longer arrive
+	return applied.Dominates(required)
 }
 
 // updateToken merges the version vector seen into the session token. At random it also fills the token, as if the session had

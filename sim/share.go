@@ -14,47 +14,52 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subscriptionSpec describes a global subscription: all locations share it, and one owns each partition at a time. Its name is also its id.
+// This file simulates global subscriptions, which are like Kafka consumer groups whose members are locations. A stream is divided
+// into partitions. One location at a time owns each, consumes its messages and commits checkpoints. Another location takes it over
+// with a claim: a transaction that writes a new term, the fencing token that locks out the previous owner. The new owner must
+// continue from the last checkpoint.
+//
+// A world is one simulated fabric, and a site is one of its locations. The world's clock counts microseconds.
+
+// subscriptionSpec describes a global subscription. Its name is also its id.
 type subscriptionSpec struct {
 	stream, name string
-	partitions   int // 0 for one partition per origin
+	partitions   int // 0 for one partition per publishing replica (clock.Origin)
 }
 
 func sharedStream(name string) fabric.CollectionSpec {
 	return fabric.CollectionSpec{Name: name, Type: fabric.DocumentCollection, Stream: &fabric.StreamSpec{Retention: sharedRetention}}
 }
 
-// planShared makes a location take part in all global subscriptions, unless it does already.
+// planShared starts the workloads that use global subscriptions at a location, if it is configured to run them and does not yet.
 func (w *world) planShared(s *site) {
 	if !w.cfg.runsWorkers(s) || slices.ContainsFunc(w.consumerGroups, func(k *consumerGroup) bool { return k.s == s }) {
 		return
 	}
-	if w.cfg.Cells { // only the workload that writes state tables runs
+	if w.cfg.Cells { // random writes to the partitions' key-value state replace the other workloads
 		if !slices.ContainsFunc(w.cellWriters, func(k *cellWriter) bool { return k.s == s }) {
 			w.cellWriters = append(w.cellWriters, newCellWriter(w.rng.split(), s))
 		}
 		return
 	}
-	w.planGlobal(s)
-	w.planPipelines(s)
-	if w.cfg.Parked { // the workload of delayed messages
+	w.planGlobal(s)    // message consumers
+	w.planPipelines(s) // stream processing jobs
+	if w.cfg.Parked {  // the workload of delayed messages
 		new(reminderConsumer).start(s)
 	}
 }
 
-// subscriber decides which partitions of a global subscription one simulated location works on; the consumer and pipeline
-// workloads embed it. A location takes a partition over with a claim: a transaction that writes a new term, the fencing token
-// that locks out the previous owner. The decisions come from the production state machines of package partition, which
-// subscriber drives in virtual time.
+// subscriber claims partitions of one subscription for one location; the workloads embed it. The decisions come from the production
+// state machines of package partition, which subscriber drives in virtual time.
 type subscriber struct {
 	subscriptionSpec
 	s               *site
 	rng             random
-	core            *fabric.Core // the location's open replica; a restart or a state transfer replaces it
-	connected       bool         // it has a consumer
-	declaring       bool         // the commit of declare is in flight
-	scheduler       partition.Scheduler
-	claims          partition.Claims
+	core            *fabric.Core                  // the location's open replica; a restart or a state transfer replaces it
+	connected       bool                          // it has a consumer
+	declaring       bool                          // the commit of declare is in flight
+	scheduler       partition.Scheduler           // decides what to claim, and when
+	claims          partition.Claims              // the claims in flight
 	waiters         map[*partition.Claim][]func() // called when the claim has finished
 	termCount       int                           // makes its terms unique
 	claimCounts     map[string]int                // committed claims, by the key of the partition
@@ -109,7 +114,7 @@ func (k *subscriber) allPartitions() []partition.Partition {
 func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 	core := k.core
 	k.s.submit(&commit{prepare: func() (*fabric.Prepared, error) { return k.s.core.Prepare(t, k.s.wall()) }, done: func(ok bool, stamp clock.Stamp) {
-		if len(t.Positions) > 0 {
+		if hasCheckpoint := len(t.Positions) > 0; hasCheckpoint {
 			k.lastCheckpoint = max(k.lastCheckpoint, stamp.Time)
 		}
 		if core == k.core && core == k.s.core {
@@ -119,10 +124,13 @@ func (k *subscriber) commit(t fabric.Transaction, done func(ok bool)) {
 }
 
 // declare creates the subscription. Several locations may have created the fabric and its collections concurrently, so it waits
-// until this one has heard of them all, and a second longer for their schemas. The subscription's documents then have one
-// owner.
+// until this one has heard of them all, and a second longer for their schemas. The locations then agree on which of
+// them may write the subscription's documents.
 func (k *subscriber) declare(coll *fabric.Collection) {
-	if k.declaring || k.s.founders(k.core.Members()) != nil {
+	if k.declaring {
+		return
+	}
+	if knowsAllFounders := k.s.founders(k.core.Members()) == nil; !knowsAllFounders {
 		return
 	}
 	if k.foundersKnownAt == 0 {
@@ -153,7 +161,7 @@ func (k *subscriber) statuses(v *fabric.View, list ...partition.Partition) (out 
 	return out
 }
 
-// pollPartitions claims (takes ownership of) the partitions that the scheduler selects, as partition.Set.Poll does.
+// pollPartitions claims the partitions that the scheduler selects, as partition.Set.Poll does.
 func (k *subscriber) pollPartitions(v *fabric.View, coll *fabric.Collection) {
 	now := time.Duration(k.s.mono()) * time.Millisecond
 	if !k.connected || k.core != k.s.core || !k.s.serves() || !k.scheduler.PollDue(now) {
@@ -185,7 +193,8 @@ func (k *subscriber) loadPartition(v *fabric.View, part partition.Partition) (p 
 	if status.OwnedBy(k.s.self) {
 		return p, k.claims.InFlight(status.Key) == nil
 	}
-	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) { // the first consumer claims its location's partition without waiting for a poll
+	// The first consumer claims its location's partition without waiting for a poll.
+	if k.connected && k.scheduler.ClaimAtOnce(part, k.s.self) {
 		k.claim([]partition.Status{status}, func() {})
 	}
 	return p, false
@@ -222,9 +231,11 @@ func (k *subscriber) claim(wanted []partition.Status, finished func()) {
 func (k *subscriber) commitClaim(c *partition.Claim) {
 	before := maps.Clone(k.claimCounts)
 	for _, p := range c.Partitions {
-		// Keep the partition here while a consumer is connected and faults are injected, unless the location that publishes its messages asks for it.
+		// Refuse to hand the partition over while a consumer is connected and faults are still being injected (until healed). The
+		// exception is p.Origin, the replica that publishes its messages.
 		k.core.Promises().PinHome(fabric.PartitionsCollection, p.Key, p.Origin, func() bool { return k.connected && !k.s.w.healed })
 	}
+	// life counts the location's starts.
 	newTerm := func() string { k.termCount++; return fmt.Sprint(k.s.name, ".", k.s.life, ".", k.termCount) }
 	k.commit(c.Transaction(newTerm), func(ok bool) {
 		for i := 0; ok && i < len(c.Partitions); i++ {
@@ -243,9 +254,9 @@ func (k *subscriber) commitClaim(c *partition.Claim) {
 	})
 }
 
-// lastStep injects a fault: it disconnects an owner of partitions from all locations but one, the witness, and evicts the owner
-// once the witness has the owner's last checkpoint. The partitions must continue from that checkpoint. w.lone is set during the
-// fault, so that two of them do not overlap.
+// lastStep injects a fault in which an owner's last checkpoint has been sent to only one other location, the witness. It cuts all
+// other links of the owner, waits until the witness has a new checkpoint, and then crashes and evicts the owner. The partitions must
+// continue from that checkpoint. w.lone is set during the fault, so that two of them do not overlap.
 func (w *world) lastStep(rng *random) {
 	s, list := w.victim(rng), w.serving()
 	if w.lone || s == nil || len(list) < 3 {
@@ -261,11 +272,12 @@ func (w *world) lastStep(rng *random) {
 	}
 	w.lone = true
 	forEachCutLink(func(a, b *site) { w.net.cut(a, b, false) })
-	self, life, first, tries := s.self, s.life, w.lastCheckpoint(s), 0
+	self, life, beforeCut, tries := s.self, s.life, w.lastCheckpoint(s), 0
 	var watch func()
 	watch = func() {
-		step, stillUp := w.lastCheckpoint(s), s.up && s.life == life
-		if stillUp && step > first && witness.serves() && (store{witness}).Progress().Vector.At(self) >= step {
+		latest, stillUp := w.lastCheckpoint(s), s.up && s.life == life
+		reachedWitness := stillUp && latest > beforeCut && witness.serves() && (store{witness}).Progress().Vector.At(self) >= latest
+		if reachedWitness {
 			s.stopped()
 			w.restart(s, rng.between(2_000_000, 8_000_000))
 			w.evict(s, self, func() {})

@@ -2,13 +2,19 @@ package operation
 
 // Data table: the operations of the public interface.
 
-// groups lists every operation once. Spec, in operation.go, documents the fields. Right is the required permission and Scope
-// the resource that it applies to: OfPlanet is the whole installation, OfContent whatever the request touches, OfOwn what
-// belongs to a user, and OfWorker a saved query, function or pipeline. FineGrainedAccess marks the operations that enforce row
-// and field rules, which callers with access to only part of a collection may therefore run. Package gateway/openapi has the
-// path and a summary for each ID.
+// groups tells the request path how to authorise, meter and audit each operation. For example, the row "getDocument" says: the
+// caller needs read permission (Right) on the collection that the request names (Scope), and the request counts against the tenant's
+// limit on reads (Class). The operation enforces row and field rules, so access to part of the collection is enough
+// (FineGrainedAccess). If the request names a transaction, it runs in it (TxJoined).
+//
+// A group begins with what its operations need of the fabric that the request names: nothing, its settings, or its data too.
+//
+// The scope OfContent is whatever the request touches, OfOwn what belongs to a user, and OfPlanet the whole installation. The right
+// Root belongs to a tenant's root user, and Planet to the root user of the tenant that operates the installation. WritesSystem marks
+// a write to the installation's own database of users, roles and fabrics. Spec documents all fields, and package gateway/openapi has
+// the HTTP path and a summary for each ID.
 var groups = []group{
-	// Access
+	// Sign-in, users and API keys
 	{noFabric, []Spec{
 		{ID: "signIn", Right: Public, Scope: OfPlanet, Audit: AuditAlways},
 		{ID: "listSignIns", Right: Public, Scope: OfPlanet},
@@ -36,7 +42,7 @@ var groups = []group{
 		{ID: "updateTenant", Right: Planet, Scope: OfPlanet, WritesSystem: true, Audit: AuditAlways},
 		{ID: "removeTenant", Right: Planet, Scope: OfPlanet, WritesSystem: true, Audit: AuditAlways},
 	}},
-	// End users
+	// End users of applications: the trusted identity providers (issuers), and the revocation of tokens
 	{fabricData, []Spec{
 		{ID: "listIssuers", Right: Admin, Scope: OfContent, Class: Reads},
 		{ID: "getIssuer", Right: Admin, Scope: OfContent, Class: Reads},
@@ -44,7 +50,7 @@ var groups = []group{
 		{ID: "dropIssuer", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 		{ID: "revokeTickets", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 	}},
-	// Roles
+	// Roles, and short-lived tokens with a subset of the caller's rights (tickets)
 	{fabricSettings, []Spec{
 		{ID: "listRoles", Right: Admin, Scope: OfFabric},
 		{ID: "showRole", Right: Admin, Scope: OfFabric},
@@ -58,7 +64,7 @@ var groups = []group{
 		{ID: "setKeyRoles", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 		{ID: "freeKey", Right: Root, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways}, // makes the key unrestricted
 	}},
-	// Permissions
+	// Access levels, attributes and tokens of single users and API keys
 	{noFabric, []Spec{
 		{ID: "listUserFabrics", Right: Admin, Scope: OfOwn},
 		{ID: "getUserFabricLevel", Right: Admin, Scope: OfOwn},
@@ -96,7 +102,7 @@ var groups = []group{
 		{ID: "listAccessTokens", Right: Root, Scope: OfOwn},
 		{ID: "removeAccessToken", Right: Root, Scope: OfOwn, WritesSystem: true, Audit: AuditAlways},
 	}},
-	// Fabrics
+	// Fabrics and their regions: geo-partitions, which only some locations store
 	{fabricSettings, []Spec{
 		{ID: "listFabrics", Right: Authenticated, Scope: OfTenant},
 		{ID: "createFabric", Right: Admin, Scope: OfTenant, WritesSystem: true, Audit: AuditAlways},
@@ -113,7 +119,7 @@ var groups = []group{
 		{ID: "updateFabricMetadata", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 		{ID: "dropFabric", Right: Admin, Scope: OfFabric, WritesSystem: true, Audit: AuditAlways},
 	}},
-	// Data subjects: persons, with the regional rows that belong to them
+	// Personal data: moving the rows of one person (data subject) to another region, or erasing them
 	{fabricData, []Spec{
 		{ID: "moveSubject", Right: Write, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
 		{ID: "eraseSubject", Right: Write, Scope: OfFabric, Class: Writes, FreesStorage: true, Audit: AuditAlways},
@@ -133,7 +139,7 @@ var groups = []group{
 		{ID: "setCollectionMetadata", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
 		{ID: "listUnplacedRows", Right: Admin, Scope: OfCollection}, // rows of a regional collection that are in no region
 		{ID: "removeUnplacedRows", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
-		{ID: "getHomes", Right: Read, Scope: OfCollection}, // counts single-writer (strong) documents by their owning location
+		{ID: "getHomes", Right: Read, Scope: OfCollection}, // counts single-writer documents by their owning location
 		{ID: "truncateCollection", Right: Admin, Scope: OfCollection, Transaction: TxJoined, Audit: AuditAlways},
 		{ID: "refreshCollection", Right: Read, Scope: OfCollection, FineGrainedAccess: true}, // a no-op for compatibility
 		{ID: "renameCollection", Right: Admin, Scope: OfCollection, Audit: AuditAlways},
@@ -160,12 +166,13 @@ var groups = []group{
 		{ID: "getWhy", Right: Read, Scope: OfCollection, Class: Reads},        // the writes behind a document, and those that lost conflicts
 		{ID: "getCosts", Right: Read, Scope: OfCollection, Class: Reads},      // what each constraint adds to a write
 		{ID: "restoreLost", Right: Write, Scope: OfCollection, Class: Writes}, // repeats a write that lost a conflict
-		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},       // the location that owns a strong document
+		{ID: "getHome", Right: Read, Scope: OfCollection, Class: Reads},       // the location that owns a single-writer document
 		{ID: "moveHome", Right: Write, Scope: OfCollection, Class: Writes},
 		{ID: "getRights", Right: Read, Scope: OfCollection, Class: Reads}, // the escrow shares of bounded counters
 		{ID: "listConflicts", Right: Read, Scope: OfContent, Class: Reads},
 		{ID: "followChanges", Right: Read, Scope: OfContent, Class: Streams, FeedTicket: TicketOfCollection},
 		{ID: "followChangesBySocket", Right: Read, Scope: OfContent, Class: Streams, FeedTicket: TicketOfCollection},
+		// Issues a short-lived credential that only the operations with a FeedTicket accept.
 		{ID: "createFeedTicket", Right: Read, Scope: OfContent, Unmetered: true},
 	}},
 	// Key-values
@@ -228,7 +235,7 @@ var groups = []group{
 		{ID: "createUserFunction", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
 		{ID: "dropUserFunction", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 	}},
-	// Saved queries (query workers)
+	// Saved queries, which the API calls workers. The scope OfWorker is one saved query, pipeline or function.
 	{fabricData, []Spec{
 		{ID: "saveWorker", Right: Admin, Scope: OfFabric, Audit: AuditAlways},
 		{ID: "listWorkers", Right: Read, Scope: OfContent},
@@ -239,16 +246,18 @@ var groups = []group{
 		{ID: "updateWorker", Right: Admin, Scope: OfWorker, Audit: AuditAlways},
 		{ID: "removeWorker", Right: Admin, Scope: OfWorker, Audit: AuditAlways},
 	}},
-	// Application
+	// Declarative configuration of a fabric, as with `selvedge apply`
 	{fabricData, []Spec{
 		{ID: "getApplication", Right: Admin, Scope: OfFabric, Class: Queries},
 		{ID: "pullApplication", Right: Admin, Scope: OfFabric, Class: Queries},
 		{ID: "diffApplication", Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
 	}},
-	{fabricSettings, []Spec{ // it gets the contents by moving the fabric to its machine (OnOwnerRecalling), and is never forwarded to another location
+	// applyApplication needs the data too, but gets it by moving the fabric to the machine that handles the request. It is never
+	// forwarded to another location.
+	{fabricSettings, []Spec{
 		{ID: "applyApplication", Right: Admin, Scope: OfFabric, Class: Queries, Audit: AuditAlways},
 	}},
-	// Pipelines
+	// Stream processing. The StreamApp operations present the same pipelines in the format of a compatibility API.
 	{fabricData, []Spec{
 		{ID: "listPipelines", Right: Read, Scope: OfContent, Class: Reads},
 		{ID: "deployPipeline", Right: Admin, Scope: OfContent, Class: Queries, Audit: AuditAlways},
@@ -285,7 +294,7 @@ var groups = []group{
 		{ID: "setSecret", Right: Admin, Scope: OfContent, Class: Writes, Audit: AuditAlways},
 		{ID: "dropSecret", Right: Admin, Scope: OfContent, Audit: AuditAlways},
 	}},
-	// Static files and the limits of end users
+	// Static web sites, and the limits of end users (subjects)
 	{fabricData, []Spec{
 		{ID: "getSite", Right: Admin, Scope: OfFabric, Class: Reads},
 		{ID: "putSite", Right: Admin, Scope: OfFabric, Class: Writes, Audit: AuditAlways},
@@ -366,7 +375,7 @@ var groups = []group{
 		{ID: "consumeBySocket", Right: Read, Scope: OfCollection, Class: Streams},
 		{ID: "readBySocket", Right: Read, Scope: OfCollection, Class: Streams, FeedTicket: TicketOfFabric},
 	}},
-	// Locations
+	// Locations and the links between them (the mesh), usage, health, machines and backups
 	{fabricSettings, []Spec{
 		{ID: "getMesh", Right: Authenticated, Scope: OfFabric, Diagnostic: true},
 		{ID: "followMesh", Right: Authenticated, Scope: OfFabric, Class: Streams, Diagnostic: true},

@@ -25,21 +25,30 @@ const (
 	maxBatchRows  = 1000
 	maxBatchBytes = 1 << 20
 	stepTimeout   = 30 * time.Second
-	pollInterval  = time.Second      // while rows wait, because nothing signals a change of the policy
+	pollInterval  = time.Second      // while rows wait, because nothing signals a change of what may leave the region
 	takeoverDelay = 10 * time.Second // how long rows may wait for the last sender before another member sends them
 )
 
-// Sender delivers the outbox of a region to the parent fabric. A region is a child fabric that only some locations, its
-// members, store. Each member runs a Sender. Every row in the outbox has an owner: the function or pipeline that produced it.
+// Sender is the relay of a transactional outbox. Suppose that orders may be stored only in the EU, but a job computes totals from
+// them for a collection that all locations share. The orders are in a region: a separate fabric that only some locations, its
+// members, store. The shared collection is in the region's parent fabric. No transaction spans both, so the job commits its rows to
+// the region's outbox (reserved.Exports). The outbox has one queue for each such job, the Owner of the rows.
+//
+// Every member runs a Sender, yet each row must arrive once. So the parent stores a cursor with the keys of the last batch, and a
+// Sender repeats these steps:
+//  1. Fetch the cursor, and delete the rows that it names from the outbox, in case the last sender did not get that far.
+//  2. Read the next rows of one owner, and wait until a second member, if there is one, has them too.
+//  3. Have the parent commit them together with a compare-and-swap of the cursor. Of two concurrent senders, one fails.
+//  4. Delete them from the outbox.
 type Sender struct {
-	Fabric      *fabric.Fabric
-	ID          string // the ID of the region's fabric; it changes if the region is recreated
+	Fabric      *fabric.Fabric // the local replica of the region
+	ID          string         // the ID of the region's fabric; it changes if the region is recreated
 	Location    string
 	Clock       env.Clock
 	Region      func() (region.Region, error) // the current definition, with the policy on what may leave the region
 	OwnerExists func(Owner) (bool, error)
-	Send        func(context.Context, *Batch) (Position, error) // calls Receive
-	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has commits of the region
+	Send        func(context.Context, *Batch) (Position, error) // has the parent commit a batch; returns its cursor
+	AwaitCopy   func(context.Context, clock.Vector) error       // waits until a second member has these commits
 
 	lastErr     atomic.Pointer[error] // the error of the last Step
 	halvings    int                   // how often the batch size is halved, to isolate a row that the parent refuses
@@ -114,14 +123,16 @@ func (s *Sender) decodeSendable(d *fabric.Document, policy region.Region) (r Row
 	if err := cmp.Or(err, decode(d, &r)); err != nil {
 		return r, err
 	}
-	if coll, ok := parent.Collection(r.Target); !ok || coll.Local || coll.Placement != nil || (coll.Stream == nil) != r.ToCollection {
+	// The target must be replicated to all locations of the parent, and be of the kind that the row is for: collection or stream.
+	coll, ok := parent.Collection(r.Target)
+	isGlobal := ok && !coll.Local && coll.Placement == nil
+	if !isGlobal || (coll.Stream == nil) != r.ToCollection {
 		return r, errcode.Fail(errcode.CollectionNotFound, "rows of region %s wait for the global %s, which was dropped: create it again", policy.Name, errcode.Quote(r.Target))
 	}
 	return r, r.Check(policy, r.Target)
 }
 
-// Step sends at most one batch, and reports whether the next step should follow at once. The parent stores a cursor that names
-// the rows of the last batch. Step first removes those from the outbox, so that they are not sent twice.
+// Step sends at most one batch, and reports whether the next step should follow at once.
 func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -144,7 +155,9 @@ func (s *Sender) Step(ctx context.Context) (more bool, err error) {
 	}
 	s.lastOwner, b.Rev = ownerOf(head.Key), previous.Rev
 	readVector, err := s.fillBatch(b, s.lastOwner)
-	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core { // a state transfer replaces the Core, and may undo removeSent
+	// Start over if another member's snapshot has replaced the local replica (the Core): it may have brought back rows that were
+	// sent.
+	if err != nil || len(b.Rows) == 0 || s.Fabric.Core() != core {
 		return err == nil, err
 	}
 	if err := cmp.Or(s.Fabric.Await(ctx, readVector), s.AwaitCopy(ctx, readVector)); err != nil {
@@ -195,7 +208,9 @@ func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 		if ownerOf(d.Key) != owner {
 			return false
 		}
-		if m, _ := members.ByOrigin(d.Stamp.Origin); d.Stamp.Origin == self || m.State == member.Closed {
+		writer, _ := members.ByOrigin(d.Stamp.Origin)
+		writtenHere, writerGone := d.Stamp.Origin == self, writer.State == member.Closed
+		if writtenHere || writerGone {
 			keys, size = append(keys, strings.Clone(d.Key)), size+len(d.Text)
 		}
 		return len(keys) < maxBatchRows && size < maxBatchBytes
@@ -206,7 +221,8 @@ func (s *Sender) deadLetterOrphans(ctx context.Context, owner Owner) error {
 	return s.deadLetter(ctx, v, keys, "the row could not leave the region, and its "+owner.Kind+" was dropped")
 }
 
-// shouldSend reports whether this member should send. The last sender has priority, or else ownership of the cursor would move with each batch.
+// shouldSend reports whether this member should send. The last sender has priority: only one location at a time may write the
+// cursor, and that right would otherwise move between locations with each batch.
 func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, error) {
 	parent, err := scope.DefiningFabric(s.Fabric)
 	if err != nil {
@@ -221,10 +237,12 @@ func (s *Sender) shouldSend(ctx context.Context, head *fabric.Document) (bool, e
 		s.observedRev, s.takeoverAt = p.Rev, now+takeoverDelay
 	}
 	self, _ := s.Fabric.Membership()
-	return p.Cursor.Sender == s.Location || p.Rev == "" && head.Stamp.Origin == self || now >= s.takeoverAt, nil
+	sentLastBatch := p.Cursor.Sender == s.Location
+	wroteFirstRow := p.Rev == "" && head.Stamp.Origin == self // there is no cursor before the first batch
+	return sentLastBatch || wroteFirstRow || now >= s.takeoverAt, nil
 }
 
-// fillBatch adds the next rows of an owner to a batch, and returns the vector at which it has read them.
+// fillBatch adds the next rows of an owner to a batch, and returns the version vector at which it has read them.
 func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	policy, err := s.Region()
 	if err != nil {
@@ -243,11 +261,12 @@ func (s *Sender) fillBatch(b *Batch, owner Owner) (clock.Vector, error) {
 	})
 }
 
-// sendBatch commits a batch, or the part of it before a row that the parent refuses.
+// sendBatch has the parent commit a batch. If the parent refuses a row, it retries with the first half of the batch, until that
+// succeeds or only the refused row is left.
 func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 	s.halvings = max(0, s.halvings-1)
 	for {
-		policy, err := s.Region() // it may have changed during the wait for a copy
+		policy, err := s.Region() // it may have changed during the wait for a second member
 		if err != nil {
 			return err
 		}
@@ -270,7 +289,8 @@ func (s *Sender) sendBatch(ctx context.Context, b *Batch) error {
 	}
 }
 
-// removeSent takes the rows of a committed batch out of the outbox. It first waits for the commits that the batch's sender had applied.
+// removeSent takes the rows of a committed batch out of the outbox. Another member may have sent rows that have not replicated here
+// yet, so it first waits for the commits that the sender had applied.
 func (s *Sender) removeSent(ctx context.Context, c *Cursor) error {
 	if len(c.Keys) == 0 {
 		return nil
