@@ -12,6 +12,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file decides what a caller may do in a fabric. An administrator can give a user or an API key roles, which are named sets of
+// rules, and grants, which each set an access level such as "ro" on the collection "orders". The grants are translated into one more
+// role, and all roles are combined into a policy.Rights. A user with neither roles nor grants is unrestricted.
+//
+// A caller can also issue a ticket: a short-lived token for one fabric, say for a browser. Its rights are computed from the issuer's
+// current ones, and then narrowed by the restrictions in the ticket (Identity.Scope).
+//
+// Roles and grants refer to a fabric by name, and replicate asynchronously. If "shop" is dropped and created again, a write that was
+// meant for the old "shop" can still arrive. The user, key or role that it changes is then called stale, and gives no rights in the
+// new "shop". isStale detects this from the markers in the document, which say which creation of the fabric was meant.
+
 // rolebook stores the roles of fabrics and their holders (users and API keys),
 // and computes rights from them.
 type rolebook struct {
@@ -21,15 +32,15 @@ type rolebook struct {
 	Operations policy.Operations // for each API operation, the operations that a role denies by naming it
 }
 
-// entitlements are the inputs from which an identity's rights in a fabric are computed: its roles, access levels (rw, ro, ...)
-// and attributes. A ticket, a short-lived token with a Scope, narrows those of its issuer.
+// entitlements are the inputs from which an identity's rights in a fabric are computed.
 type entitlements struct {
 	unrestricted bool // has all rights in all fabrics of the tenant
 	roles        []string
 	omittedRoles []string         // roles that a ticket omits; their denials still apply
-	levels       map[string]Level // levels from grants, by resource; nil if grants do not apply
+	levels       map[string]Level // by resource, such as "collection/orders", or "" for the fabric; nil if grants do not apply
 	caps         map[string]Level // upper bounds on levels, from grants for all fabrics
-	// attributes merges those of the user, the key and the ticket. Later ones win.
+	// attributes are the values about the caller that rules can refer to. They are merged from the user, the key and the ticket; later
+	// ones win.
 	attributes value.Value
 }
 
@@ -51,7 +62,8 @@ func (b *rolebook) Rights(id Identity, fabric string) (*policy.Rights, error) {
 	if id.User == RootUser && id.KeyID == "" && id.Scope == "" {
 		return nil, nil
 	}
-	fabric, _ = region.SplitFabric(fabric) // a region has the roles of its parent
+	// A region, a child fabric that keeps rows at chosen locations, has the roles of its parent.
+	fabric, _ = region.SplitFabric(fabric)
 	cacheKey := rightsKey{id, fabric}
 	b.cache.mu.RLock()
 	r, cached := b.cache.rights[cacheKey]
@@ -88,7 +100,7 @@ func (b *rolebook) isFabricAdmin(tenant, fabric string, entitled entitlements) (
 }
 
 // entitlementsOf resolves the roles, levels and attributes of an identity in a fabric. They are empty if the user or key that supplies
-// them is stale: it has received a write of roles or grants that was meant for a dropped fabric of the same name.
+// them is missing or stale.
 func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, error) {
 	if id.User == EndUser {
 		return endUserEntitlements(id, fabric)
@@ -109,8 +121,9 @@ func (b *rolebook) entitlementsOf(id Identity, fabric string) (entitlements, err
 			return entitlements{}, err
 		}
 		entitled.attributes = overlay(entitled.attributes, k.held.attributes)
-		// A key's own roles or grants replace those of its user. The placeholder grant that the drop of a fabric leaves on a key does
-		// not: it can arrive late and must never add rights, so it applies only if the user is unrestricted.
+		// A key's own roles or grants replace those of its user. When the drop of a fabric removes a key's grants, it leaves a
+		// placeholder grant, so that the key stays restricted. That placeholder can arrive late and must never add rights, so it
+		// replaces the user's rights only if those are unrestricted.
 		inheritsFromUser = !k.held.hasOwnRights()
 		if !inheritsFromUser || !u.held.limited() {
 			effective = &k.held
@@ -186,7 +199,7 @@ func (b *rolebook) buildRights(tenant, fabric string, entitled entitlements) (*p
 		if err != nil {
 			return nil, err
 		}
-		if i >= len(entitled.roles) {
+		if omitted := i >= len(entitled.roles); omitted {
 			r, found = r.Denials()
 		}
 		if found {
@@ -245,7 +258,7 @@ func roleOfLevels(levels map[string]Level) value.Value {
 	if len(levels) == 1 && fabricLevel == ReadWrite {
 		return builtInRules(RoleAdmin)
 	}
-	rights := func(l Level, names ...string) value.Value {
+	unlessNoAccess := func(l Level, names ...string) value.Value {
 		var out []value.Value
 		for _, name := range names {
 			out = append(out, value.String(name))
@@ -261,26 +274,26 @@ func roleOfLevels(levels map[string]Level) value.Value {
 	}
 	rightsOfLevel := func(l Level) value.Value {
 		if l == ReadWrite {
-			return rights(l, full...)
+			return unlessNoAccess(l, full...)
 		}
 		if l == WriteOnly {
-			return rights(l, "write")
+			return unlessNoAccess(l, "write")
 		}
-		return rights(l, "read")
+		return unlessNoAccess(l, "read")
 	}
 	collections := map[string]value.Value{Default: rightsOfLevel(fabricLevel)}
-	workers := map[string]value.Value{}
+	workers := map[string]value.Value{} // saved queries
 	for resource, l := range levels {
 		switch kind, name, _ := strings.Cut(resource, "/"); kind {
 		case KindCollection:
 			collections[name] = rightsOfLevel(l)
 		case KindWorker:
-			workers[name] = rights(l, "run")
+			workers[name] = unlessNoAccess(l, "run")
 		}
 	}
-	inFabric := rights(fabricLevel, "read")
+	inFabric := unlessNoAccess(fabricLevel, "read")
 	if fabricLevel == ReadWrite {
-		inFabric = rights(fabricLevel, "read", "write")
+		inFabric = unlessNoAccess(fabricLevel, "read", "write")
 	}
 	return value.Object(field("fabric", inFabric), field("collections", objectOf(collections)), field("workers", objectOf(workers)))
 }

@@ -15,15 +15,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionQueries runs scatter-gather queries over regions (child fabrics at chosen locations): it coordinates them through package scatter, and serves each region's subquery.
+// regionQueries runs queries over geo-partitioned collections. Their rows live in regions, such as "eu" and "us": child fabrics that
+// only some locations store. A query on the parent fabric sends a subquery to each region that it needs and merges the rows (start);
+// one location of each region serves that subquery (answer). A region's policy may forbid rows to leave its locations.
 type regionQueries struct {
 	service *Service
 	call    *Call
 }
 
-// route decides which regions a query must run in. It returns nil for a query that stays in the call's own fabric or region, as every query of a transaction does.
+// route decides which regions a query must run in. It returns nil if the query stays in the call's own fabric or region.
 func (q regionQueries) route(ctx context.Context, r query.Request, preferSplit bool) (*scatter.Route, error) {
-	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil {
+	if c := q.call; q.service.Regions == nil || c.Fabric.Scope.Region != "" || c.joined != nil { // a transaction (joined) never fans out
 		return nil, nil
 	}
 	coordinator, err := q.coordinator(0)
@@ -38,7 +40,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, err
 	listed, err := s.Scopes.list(c.Tenant, c.FabricName)
 	regions := slices.Clone(listed)
 	for i := range regions {
-		// Member says that this location stores the region. Clear it if the reply passes through a location outside the region.
+		// Act as one of the region's locations only if the reply passes through no location outside it.
 		regions[i].Member = !s.Scopes.leavesRegion(c, regions[i])
 	}
 	return &scatter.Coordinator{
@@ -51,8 +53,7 @@ func (q regionQueries) coordinator(ttl time.Duration) (*scatter.Coordinator, err
 
 // involvesRegions reports whether the call runs in a region, names one, or uses a fabric with geo-partitioned collections.
 func (q regionQueries) involvesRegions() bool {
-	c := q.call
-	return c.Fabric.Scope.Region != "" || c.onlyRegion != "" || c.Fabric.Schema().HasPlaced()
+	return q.call.Fabric.Scope.Region != "" || q.call.onlyRegion != "" || q.call.Fabric.Schema().HasPlaced()
 }
 
 // start is Service.start for a query that may use geo-partitioned collections, whose rows are stored in regions.
@@ -77,7 +78,7 @@ func (q regionQueries) start(ctx context.Context, r *QueryRequest, request query
 	return run, err
 }
 
-// withinScope refuses a write outside the call's own fabric or region before the query runs, because ignoreErrors would hide the refusal of each row.
+// withinScope makes access refuse writes outside the call's fabric or region up front: ignoreErrors would hide a refusal per row.
 func (q regionQueries) withinScope(access func(string, bool) error) func(string, bool) error {
 	f, selected := q.call.Fabric, q.call.onlyRegion
 	return func(collection string, write bool) error {
@@ -93,8 +94,8 @@ func (q regionQueries) withinScope(access func(string, bool) error) func(string,
 
 // prepare rewrites request as one region's subquery, or as the final stage that merges their rows. Only the latter has a Gather.
 func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *query.Request) (*scatter.Gather, error) {
-	if r.member != nil { // this is a region's subquery
-		return nil, r.member.Prepare(ctx, request)
+	if subquery := r.member; subquery != nil {
+		return nil, subquery.Prepare(ctx, request)
 	}
 	route, err := q.route(ctx, *request, r.export)
 	switch {
@@ -113,7 +114,7 @@ func (q regionQueries) prepare(ctx context.Context, r *QueryRequest, request *qu
 	}
 	work := &q.call.work
 	began := work.Now()
-	defer func() { work.Exclude(work.Now() - began) }() // the regions' locations charge their own time
+	defer func() { work.Exclude(work.Now() - began) }() // each region charges the tenant for its own time
 	return coordinator.Open(ctx, route.Plan, request)
 }
 
@@ -143,20 +144,19 @@ func (q regionQueries) explain(ctx context.Context, request query.Request, all b
 	return e, nil, err
 }
 
-// answer is the handler of scatter.Method. It builds q.call from the caller in the request.
+// answer serves one page of a subquery (the RPC scatter.Method). It builds q.call from the original caller, named in the request.
 func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte, error) {
-	s := q.service
 	request, bind, err := scatter.DecodeRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
-	if q.call, err = s.Scopes.Resume(ctx, in, request.Caller); err != nil {
+	if q.call, err = q.service.Scopes.Resume(ctx, in, request.Caller); err != nil {
 		return nil, err
 	}
 	if request.Close {
-		return nil, s.DropCursor(ctx, q.call, request.Cursor)
+		return nil, q.service.DropCursor(ctx, q.call, request.Cursor)
 	}
-	info, err := s.Scopes.Find(q.call, in.Region)
+	info, err := q.service.Scopes.Find(q.call, in.Region)
 	if err != nil {
 		return nil, err
 	}
@@ -165,22 +165,22 @@ func (q regionQueries) answer(ctx context.Context, in regional.Inbound) ([]byte,
 		return nil, err
 	}
 	b, err := q.nextPage(ctx, subquery, bind)
-	page := &scatter.Page{Rows: b.Rows, Location: s.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
+	page := &scatter.Page{Rows: b.Rows, Location: q.service.Scopes.location, Stats: b.Stats, Warnings: b.Warnings}
 	if err = cmp.Or(err, ctx.Err()); b.More && err != nil {
-		_ = s.DropCursor(ctx, q.call, b.ID) // it may be gone
+		_ = q.service.DropCursor(ctx, q.call, b.ID) // it may be gone
 	} else if b.More {
 		page.Cursor = b.ID
 	}
-	if err != nil && subquery.Worker != "" && !readsWorker(q.call, subquery.Worker) {
-		err = untoldQuery(subquery.Worker, AsError(err)) // hides the text of the saved query from a caller who may only run it
+	if savedQuery := subquery.Worker; err != nil && savedQuery != "" && !readsWorker(q.call, savedQuery) {
+		err = untoldQuery(savedQuery, AsError(err)) // hides the text of the saved query from a caller who may only run it
 	}
 	return subquery.Reply(page, err)
 }
 
-// nextPage runs or continues a subquery, and charges the tenant and the end user for the time. Only the location that received the end user's request counts it.
+// nextPage runs or continues a subquery, and charges the tenant and the end user for the time.
 func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind value.Value) (b Batch, err error) {
 	s, c := q.service, q.call
-	permit, err := s.SubjectLimits.admit(ctx, c, 0)
+	permit, err := s.SubjectLimits.admit(ctx, c, 0) // the end user's limits; 0: the location that received the request counts it
 	if err != nil {
 		return b, err
 	}
@@ -194,8 +194,8 @@ func (q regionQueries) nextPage(ctx context.Context, m *scatter.Member, bind val
 		c.work.Budget = permit.Account
 	}
 	if m.Cursor != "" {
-		// At the level stable, all locations must have the data of a reply. If the request names that level, the first page has already waited.
-		awaited := c.stable // otherwise NextBatch sets c.stable if the query has read a collection with that default level
+		// c.stable delays a reply until all locations have its data. If the request set it, the first page has already waited.
+		awaited := c.stable // NextBatch also sets it if the query has read a collection that requires it by default
 		if b, err = s.NextBatch(ctx, c, m.Cursor, ""); err == nil && c.stable && !awaited {
 			err = s.awaitDurability(ctx, c, false)
 		}

@@ -14,20 +14,26 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A resource is the exclusive right to write strong (single-writer) documents or to take a unique value. Escrow is a location's share of
-// a bounded counter. Locations request and grant both by writing documents of OwnersCollection: "a:" begins the key of a request,
-// "t:" that of a resource's owner, and "h:" that of a successor. A successor inherits from a closed incarnation, which is a member
-// that has left or was evicted.
+// Two locations must not both register the same unique e-mail address, or both write a linearizable document. So the right to do
+// either is a resource that one location owns at a time. A transaction that needs a resource from elsewhere commits a request, and
+// waits until the owner commits a grant. This file has both sides: Acquisition requests, and prepareGrants grants. The same requests
+// also ask for escrow, a share of the amount by which a bounded counter may still change (escrow.go).
+//
+// Requests and grants are ordinary replicated documents in OwnersCollection. Writing null deletes one. Their keys are:
+//
+//  - "a:REQUEST" for a request.
+//  - "t:RESOURCE" for the owner. Without this document, the default owner has it: the location that declared the constraint.
+//  - "h:MEMBER" for the successor that inherits from a closed member, one that has left the fabric or was evicted. The successor is
+//     the anchor, the location that coordinates membership.
 
-// PrepareGrants prepares the commit that grants this location's resources and escrow to the oldest requests. At the anchor, the
-// member that decides on membership, it also names the successors of closed incarnations. The result is empty when there is
-// nothing to do.
+// PrepareGrants prepares the commit that grants this location's resources and escrow to the oldest requests. At the anchor, it also
+// names the successors of closed members. The result is empty when there is nothing to do.
 func (ps *Promises) PrepareGrants(wallMs int64) (*Prepared, error) {
 	return ps.prepareGrants(wallMs, false, Outage{})
 }
 
-// prepareGrants is like PrepareGrants, but skips unreachable requesters. With inOrder the caller holds the sequencer's lock,
-// and it also sees the writes of the open group commit.
+// prepareGrants is like PrepareGrants, but skips unreachable requesters. inOrder means that the caller holds the lock that orders
+// commits; reads then include the writes of the group commit in progress.
 func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*Prepared, error) {
 	p := ps.core.begin(wallMs, inOrder) // p.seen is the state that p is prepared against, and p.seen.self is this location
 	c := constraintCheck{ps.core, p}
@@ -36,31 +42,31 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 	}
 	// Serve the requests, oldest first. Delete a local one that no commit waits for, and skip those that are expired or from non-members.
 	taken, transfer := map[string]bool{}, escrowTransfer{constraintCheck: c}
-	for _, a := range c.promises.owners.openRequests() {
-		if a.requester == p.seen.self && !c.promises.owners.isLive(a.key) {
-			if err := c.writeOwners(a.key, value.Null()); err != nil { // writing null deletes the document
+	for _, request := range c.promises.owners.openRequests() {
+		if request.requester == p.seen.self && !c.promises.owners.isLive(request.key) {
+			if err := c.writeOwners(request.key, value.Null()); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if a.deadlineMs <= wallMs || !isJoined(p.seen.members, a.requester) {
-			if err := c.removeAbandoned(a, wallMs); err != nil {
+		if request.deadlineMs <= wallMs || !isJoined(p.seen.members, request.requester) {
+			if err := c.removeAbandoned(request, wallMs); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if slices.Contains(outage.Unreachable, a.requester) {
+		if slices.Contains(outage.Unreachable, request.requester) {
 			continue // no location could get a resource back from an unreachable requester
 		}
-		if err := transfer.grantEscrow(&a); err != nil {
+		if err := transfer.grantEscrow(&request); err != nil {
 			return nil, err
 		}
-		for _, name := range a.resources {
-			if taken[name] || c.promises.owners.isPinned(name, a.requester) { // an older request wants it, or it must stay here
+		for _, name := range request.resources {
+			if taken[name] || c.promises.owners.isPinned(name, request.requester) { // an older request wants it, or it must stay here
 				continue
 			}
 			taken[name] = true
-			if err := c.grant(a.requester, name); err != nil {
+			if err := c.grant(request.requester, name); err != nil {
 				return nil, err
 			}
 		}
@@ -78,13 +84,13 @@ func (ps *Promises) prepareGrants(wallMs int64, inOrder bool, outage Outage) (*P
 
 // grant transfers a resource if this location owns it.
 func (c constraintCheck) grant(to clock.Origin, name string) error {
-	t, ok := parseResource(c.p.schema, name)
+	res, ok := parseResource(c.p.schema, name)
 	if !ok || to == c.p.seen.self {
 		return nil
 	}
 	// require also records a resource that is owned elsewhere as missing. Clear that, or this commit would try to acquire it: its owner
 	// grants it instead.
-	owned, err := c.require(t)
+	owned, err := c.require(res)
 	if c.p.needs.missing = nil; err != nil || !owned {
 		return err
 	}
@@ -94,11 +100,11 @@ func (c constraintCheck) grant(to clock.Origin, name string) error {
 // releaseUnused gives back the unique values that no request needs any more, because they were granted too late or just before a crash.
 func (c constraintCheck) releaseUnused(requested map[string]bool) error {
 	for _, name := range c.promises.owners.reservedValues() {
-		t, ok := parseResource(c.p.schema, name)
+		res, ok := parseResource(c.p.schema, name)
 		if !ok || requested[name] {
 			continue
 		}
-		owned, err := c.require(t)
+		owned, err := c.require(res)
 		if c.p.needs.missing = nil; err == nil && owned && c.p.needs.find(name).transferred {
 			err = c.writeOwners("t:"+name, value.Null()) // without this record, the default owner has it again
 		}
@@ -120,7 +126,7 @@ func (c constraintCheck) removeAbandoned(a ownershipRequest, wallMs int64) error
 	return c.writeOwners(a.key, value.Null())
 }
 
-// nameSuccessors makes the anchor the successor of closed incarnations. This location has applied their complete logs.
+// nameSuccessors makes the anchor the successor of closed members. This location has applied their complete logs.
 func (c constraintCheck) nameSuccessors() error {
 	for _, m := range c.p.seen.members.Members() {
 		if m.State != member.Closed || c.promises.owners.successor(m.Origin) != m.Origin {
@@ -135,8 +141,8 @@ func (c constraintCheck) nameSuccessors() error {
 }
 
 // Acquisition obtains from other locations what one commit needs. It is a state machine, driven by the commit pipeline in
-// production and by the simulator in virtual time. One request serves all preparations of the transaction, because an older
-// request can take acquired resources away until the transaction is sequenced.
+// production and by the simulator in virtual time. One request serves all attempts of the transaction, because an older
+// request can take acquired resources away until the transaction has its place in the commit order.
 //
 //	Need ──> Prepare, commit ──> Ready? ──> prepare the transaction, Conclude, commit ──> done
 //	 ^                                                  │ something is missing
@@ -145,8 +151,9 @@ func (c constraintCheck) nameSuccessors() error {
 // To give up, the caller sets Withdraw and commits what Prepare returns.
 type Acquisition struct {
 	ownershipRequest
-	Withdraw  bool              // makes Prepare withdraw the request
-	documents map[string]string // maps each requested resource to its document's key if it is a home (the right to write), else to ""
+	Withdraw bool // makes Prepare withdraw the request
+	// documents has an entry for each requested resource: the key of the document that it allows to write, or "" if there is none.
+	documents map[string]string
 	// Timeouts counts the escrow requests that timed out. Each timeout adds one more location to the request.
 	Timeouts int
 }
@@ -204,8 +211,8 @@ func (a *Acquisition) Ready(core *Core) (bool, error) {
 func (a *Acquisition) missingResources(core *Core) ([]neededResource, error) {
 	p := core.begin(0, false)
 	for _, name := range a.resources {
-		if t, ok := parseResource(p.schema, name); ok {
-			if _, err := (constraintCheck{core, p}).require(t); err != nil {
+		if res, ok := parseResource(p.schema, name); ok {
+			if _, err := (constraintCheck{core, p}).require(res); err != nil {
 				return nil, err
 			}
 		}
@@ -213,18 +220,18 @@ func (a *Acquisition) missingResources(core *Core) ([]neededResource, error) {
 	return p.needs.missing, nil
 }
 
-// Conclude withdraws the request as part of a transaction. Unused unique values and the homes of absent documents return to
-// their default owner, schema.Promises.Owner.
+// Conclude withdraws the request as part of a transaction. Of the resources that the transaction does not use, unique values and the
+// rights to write absent documents return to their default owner.
 func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 	c := constraintCheck{core, p}
 	for _, name := range a.resources {
-		t, ok := parseResource(p.schema, name)
+		res, ok := parseResource(p.schema, name)
 		if !ok || p.needs.find(name) != nil { // the resource is obsolete, or the transaction uses it
 			continue
 		}
-		releasable, err := t.kind == uniqueValueRight, error(nil)
+		releasable, err := res.kind == uniqueValueRight, error(nil)
 		if document := a.documents[name]; document != "" {
-			releasable, err = c.isAbsent(t.collection, document)
+			releasable, err = c.isAbsent(res.collection, document)
 		}
 		if err != nil || !releasable {
 			if err != nil {
@@ -232,7 +239,7 @@ func (a *Acquisition) Conclude(core *Core, p *Prepared) error {
 			}
 			continue
 		}
-		if owned, err := c.require(t); err != nil {
+		if owned, err := c.require(res); err != nil {
 			return err
 		} else if owned && p.needs.find(name).transferred {
 			if err := c.writeOwners("t:"+name, value.Null()); err != nil {
@@ -303,7 +310,7 @@ func (p *commitPipeline) awaitResources(ctx context.Context, a *Acquisition) err
 	}
 }
 
-// failIfUnreachable fails a FailFast request that needs a resource of an unreachable location.
+// failIfUnreachable returns an error if the owner of a missing resource is unreachable and the caller chose not to wait (FailFast).
 func (p *commitPipeline) failIfUnreachable(ctx context.Context, missing []neededResource) error {
 	var blocking []neededResource
 	cause := p.outageError(ctx, func(o Outage) bool {
@@ -316,6 +323,7 @@ func (p *commitPipeline) failIfUnreachable(ctx context.Context, missing []needed
 	return homeUnreachableError(p.core.Load(), blocking, "is unreachable").from(cause)
 }
 
+// homeUnreachableError names the owners of the missing resources. To users, the location that may write a document is its home.
 func homeUnreachableError(core *Core, missing []neededResource, why string) *Error {
 	var at []string
 	members := core.state.Load().members
@@ -402,7 +410,7 @@ func (ps *Promises) TakeWakeup() bool {
 	}
 }
 
-// hasWork reports whether requests or reservations are open, or a closed incarnation has no successor.
+// hasWork reports whether a request is open, a unique value is granted to some location, or a closed member has no successor.
 func (o *ownershipTable) hasWork(members member.Table) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

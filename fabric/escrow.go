@@ -13,10 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Bounded counters use the escrow method: each location holds a share of the distance to the counter's bounds (crdt.Rights) and
-// spends it without coordination. The escrow is part of the document's record, so two local transactions that spend it conflict
-// like any two writers. When a location leaves or is evicted, its incarnation (that period of membership) is closed, and a
-// successor inherits its escrow (owners.go).
+// A stock of 100 must never fall below 0, although several locations sell from it concurrently. Such a bounded counter uses the escrow
+// method: the 100 are split into shares, say 60 and 40, and each location spends its own share, its escrow, without coordination. This
+// file checks a transaction against that share, and records a shortage so that the commit can ask other locations for more. Each
+// direction, or side, has its own escrow (crdt.Rights): Down towards the minimum, Up towards the maximum.
+//
+// A new counter's whole distance to its bounds, the initial escrow, belongs to the location that declared the field. Escrow is stored
+// with the document, so two local transactions that spend it conflict like any two writers.
+//
+// Holders are identified by origin, the replica ID that a location gets each time it joins. When a location leaves or is evicted,
+// another one, its successor, inherits its escrow (owners.go). The changes of the uncommitted transaction are booked under the
+// placeholder crdt.Pending.Origin.
 
 // escrowShortage is a change of a bounded counter for which this location has too little escrow.
 type escrowShortage struct {
@@ -63,7 +70,8 @@ func (c constraintCheck) spendEscrow(d *writing, doc *crdt.Document, ops []crdt.
 			continue
 		}
 		a, self := accountOf(doc, d.collection, op.Path), c.p.seen.self
-		if a.direct(self, s.side)+a.direct(crdt.Pending.Origin, s.side) >= 0 { // Pending.Origin stands for the uncommitted transaction
+		committed, uncommitted := a.direct(self, s.side), a.direct(crdt.Pending.Origin, s.side)
+		if committed+uncommitted >= 0 {
 			continue // inherited escrow is never negative, so it cannot change the result
 		}
 		left := a.remaining(c.Core, self, s.side)
@@ -81,7 +89,7 @@ type escrowAccount struct {
 	*crdt.BoundedCounter
 	coll          *schema.Collection
 	bounds        crdt.Bounds
-	initialHolder clock.Origin // 0 if there is no initial escrow, or it is still pending
+	initialHolder clock.Origin // 0 if there is no initial escrow, or it is not confirmed yet (see prepareBounds)
 }
 
 func accountOf(doc *crdt.Document, coll *schema.Collection, path value.Path) escrowAccount {
@@ -93,8 +101,8 @@ func accountOf(doc *crdt.Document, coll *schema.Collection, path value.Path) esc
 	return a
 }
 
-// direct returns the escrow of an origin (an incarnation of a location) without what it inherited. In an unreplicated (Local)
-// collection, all committed escrow counts, whichever incarnation recorded it.
+// direct returns an origin's escrow without what it inherited. In an unreplicated (Local) collection, all committed escrow counts,
+// whichever origin recorded it.
 func (a *escrowAccount) direct(o clock.Origin, side crdt.Sides) int64 {
 	sum := int64(0)
 	if o != crdt.Pending.Origin && (a.initialHolder == o || a.coll.Local) {
@@ -113,7 +121,7 @@ func (a *escrowAccount) remaining(c *Core, self clock.Origin, side crdt.Sides) i
 	return a.total(c, self, side) + a.direct(crdt.Pending.Origin, side)
 }
 
-// total returns an origin's escrow, including what it inherited from closed incarnations.
+// total returns an origin's escrow, including what it inherited from former members.
 func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
 	sum := a.direct(o, side)
 	if a.coll.Local {
@@ -130,7 +138,7 @@ func (a *escrowAccount) total(c *Core, o clock.Origin, side crdt.Sides) int64 {
 	return sum
 }
 
-// RequireBounds fails if one of the crdt declarations has bounds and some member does not support feature.Promises.
+// RequireBounds fails if one of the field declarations has bounds and some member runs a version without bounded counters.
 func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]value.Value) error {
 	for text, shape := range declarations {
 		path, err := value.ParsePath(text)
@@ -144,13 +152,15 @@ func (ps *Promises) RequireBounds(ctx context.Context, declarations map[string]v
 	return nil
 }
 
-// prepareBounds adds the initial escrow to a schema change that declares bounded counters. The declaring location holds it.
-// With other members it stays pending until confirmEscrow, because they may declare the same field concurrently. A field that
-// documents already have is refused, since its values were written without escrow.
+// prepareBounds extends a schema change that declares bounded counters, so that it names this location as the holder of their initial
+// escrow. Another member may declare the same field concurrently, and both would spend the same amount. So if there are other members,
+// the escrow is pending, and unusable, until all have applied the declaration (confirmEscrow).
+//
+// A field that documents already have is refused, since its values were written without escrow.
 func (c constraintCheck) prepareBounds(w *Write) error {
 	declared, _ := w.Document.Get("crdt")
 	var fields []value.Path
-	var registers []value.Member // the schema options that name the initial holder of each field
+	var holderOptions []value.Member // the schema options that name the initial holder of each field
 	for _, m := range declared.Members() {
 		path, err := value.ParsePath(m.Name)
 		if err != nil {
@@ -161,25 +171,25 @@ func (c constraintCheck) prepareBounds(w *Write) error {
 			continue
 		}
 		pending := d.Initial() != (crdt.Rights{}) && !c.isSoleMember()
-		fields, registers = append(fields, path), append(registers, schema.EscrowRegister(path, c.p.seen.self, pending))
+		fields, holderOptions = append(fields, path), append(holderOptions, schema.EscrowRegister(path, c.p.seen.self, pending))
 	}
 	if len(fields) == 0 {
 		return nil
 	}
-	// A definition that is only copied between a fabric and its regions is not checked again.
+	// A definition that is only copied between a fabric and its child fabrics (regions) is not checked again.
 	if collection := collectionChangedBy(c.p.schema, w); collection != nil && !schema.IsCopy(w.Document) {
 		if err := c.checkFieldsUnused(collection, fields); err != nil {
 			return err
 		}
 	}
 	if w.Collection == schema.Private {
-		return nil // a local collection has a single holder
+		return nil // the schema is that of an unreplicated collection, which has a single holder
 	}
 	extra, _ := w.Document.Get("extra")
 	if extra.Kind() != value.KindObject {
 		extra = value.Object()
 	}
-	for _, r := range registers {
+	for _, r := range holderOptions {
 		extra = extra.With(r.Name, r.Value)
 	}
 	w.Document = w.Document.With("extra", extra)
@@ -198,13 +208,13 @@ func (c constraintCheck) isDeclared(w *Write, field value.Path) bool {
 	return collection != nil && collection.Declared.At(field).Type != crdt.Register // Register is the type of an undeclared field
 }
 
-// isSoleMember reports whether this location is the only member. It makes the transaction stale after any concurrent commit, so
-// that no location can join before it is sequenced.
+// isSoleMember reports whether this location is the only member. It makes the transaction conflict with every concurrent commit, so
+// that no location can join before it commits.
 func (c constraintCheck) isSoleMember() bool {
 	c.p.alone = true
 	members := c.p.seen.members
-	if c.p.inOrder { // the transaction is being prepared under the sequencer's lock
-		members = c.members // includes the changes of the open group
+	if c.p.inOrder { // the transaction is being prepared under the lock that orders commits
+		members = c.members // includes the changes of the group commit in progress
 	}
 	return len(members.Counted()) == 1
 }

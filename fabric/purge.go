@@ -12,11 +12,16 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// Purge is one pass that deletes this location's remaining data of closed data subjects: persons who were erased or moved to
-// another region. Replicated commits remove their documents, but leave messages, tombstones and old log entries, which each
-// member must delete by itself. The log can be truncated only once all members have the removals and, unless Erasure.Now is
-// set, its retention has passed. A pass never waits for that: the caller makes a new pass later for the subjects that are not
-// done. Deleted data stays in the store's files until the store rewrites them.
+// Purge is one pass that deletes what is left of some persons (data subjects) at this location, after they were erased or moved to
+// another region's fabric. Replicated commits remove their documents, but the data survives in stream messages, tombstones and old log
+// entries, which each location must delete by itself. For one subject, that takes these steps:
+//
+//  1. Store a purgeMark: the log position up to which entries may hold the subject's data.
+//  2. Wait until all locations have applied the log up to the mark and, unless Erasure.Now is set, the log's retention has passed.
+//  3. Scan for the data and delete it, and truncate the log at the mark.
+//
+// A pass never blocks in step 2: the caller makes a new pass later for the subjects that are not done. Deleted data stays in the
+// store's files until the store rewrites them.
 type Purge struct {
 	Done     []string // the subjects whose data is completely deleted
 	WaitsFor string   // why one of the remaining subjects is not done
@@ -27,12 +32,14 @@ type Purge struct {
 	scans   []*sweepScan
 }
 
-// Sweep returns a pass that deletes messages, events, points and conflicts. It can run as soon as the subjects are closed. It skips
-// those that have moved, whose events subscribers may not have read yet.
+// Sweep returns a preliminary pass that only scans: it deletes stream messages, change events, time-series points and conflict
+// records. It can run as soon as the subjects are recorded as erased. It skips moved ones, whose events subscribers may not have read
+// yet.
 func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
 
-// Purge returns a pass that also deletes tombstones and truncates (cuts) the log. The first pass for a subject notes where to cut, so the
-// subject's Removals must already be applied here, also to materialized queries. Passes read little until the cut is due.
+// Purge returns a full pass, which also deletes tombstones and truncates the log. The first one for a subject stores its mark, so the
+// writes that remove its documents (Removals) must already be applied here, also to materialized views. Passes read little while they
+// are in step 2.
 func (e Erasure) Purge() *Purge { return &Purge{erasure: e, sweep: sweep{final: true}} }
 
 // Run runs the pass to its end, and returns when its changes are durable.
@@ -49,8 +56,8 @@ func (p *Purge) Run(ctx context.Context, f *Fabric) error {
 	return nil
 }
 
-// Step does a bounded round in the open group commit, which must hold nothing else. The first round selects the subjects, the
-// following ones scan for their data and delete it, and the last one fills in Done.
+// Step does one round, a bounded amount of work, in the current group commit, which must hold nothing else. The first round selects
+// the subjects, the following ones scan for their data and delete it, and the last one fills in Done.
 func (p *Purge) Step(c *Core, wallMs int64) (more bool, err error) {
 	if err := c.usable(); err != nil {
 		return false, err
@@ -100,27 +107,27 @@ func (p *Purge) begin(wallMs int64) (err error) {
 	return cmp.Or(records.err, err)
 }
 
-// advanceMark updates a subject's purgeMark, the log position up to which entries may hold its data, and reports whether the
-// log can be truncated there now.
+// advanceMark updates a subject's purgeMark, and reports whether the log can be truncated there now.
 func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int64) (due bool, err error) {
 	c := p.sweep.core
 	mark, found, err := records.purgeMark(subject, c.pub.self)
 	if err != nil {
 		return false, err
 	}
-	// Record the current end of the log if there is no mark yet, and once more when all members have applied the first mark (see
-	// purgeMark). The version vector pub.seen is what this location has applied, and pub.stable what all members have.
-	if !found || !mark.final && c.pub.stable.Dominates(mark.vector) {
+	appliedHere, appliedEverywhere := c.pub.seen, c.pub.stable // version vectors
+	// Record the current end of the log if there is no mark yet, and once more when all members have applied the first mark.
+	if !found || !mark.final && appliedEverywhere.Dominates(mark.vector) {
 		head, _, err := sequencer.ReadHead(c.db, c.keys)
 		if err != nil {
 			return false, err
 		}
-		mark = purgeMark{self: c.pub.self, snapshotEpoch: c.line, final: found || c.pub.stable.Dominates(c.pub.seen), atMs: wallMs, order: head.Order, vector: c.pub.seen}
+		final := found || appliedEverywhere.Dominates(appliedHere)
+		mark = purgeMark{self: c.pub.self, snapshotEpoch: c.line, final: final, atMs: wallMs, order: head.Order, vector: appliedHere}
 		p.sweep.put(purgeMarkKey(c.keys, subject), mark.encode())
 	}
 	// Once all members have the final mark and the log's retention has passed, extend this pass's truncation point to the mark.
 	switch dueMs := mark.atMs + c.limits.History.AgeMs; {
-	case !mark.final || !c.pub.stable.Dominates(mark.vector):
+	case !mark.final || !appliedEverywhere.Dominates(mark.vector):
 		p.WaitsFor = "all members to have the removals"
 	case !p.erasure.Now && wallMs < dueMs:
 		p.WaitsFor = "the history to pass, at " + time.UnixMilli(dueMs).UTC().Format(time.RFC3339)
@@ -146,17 +153,16 @@ func (p *Purge) runScanRound() error {
 	if err := scan.round(scan); err != nil {
 		return err
 	}
-	if scan.from == nil {
+	if ended := scan.from == nil; ended {
 		p.scans = p.scans[1:]
 	}
-	// If the round has erased messages, record in which commit, and keep stream retention from running in the same group commit.
-	if len(s.work.Counts) > 0 {
+	// Record which commit erases the messages, and keep stream retention from running in the same group commit.
+	if erasedMessages := len(s.work.Counts) > 0; erasedMessages {
 		c.streams.cleaned = true
 		c.streams.erasedAt.Store(c.seq.Number() + 1)
 	}
-	// If it has erased time-series points, make live and materialized queries read them again, and invalidate the maintenance of
-	// time series that was planned on the old points.
-	if len(s.work.Changes) > 0 {
+	// Make live queries and materialized views read the time series again, and invalidate background work planned on the old points.
+	if erasedPoints := len(s.work.Changes) > 0; erasedPoints {
 		c.seq.Record(s.work.Changes)
 		c.upkeep.pointsMoved = true
 		c.upkeep.pointsTurn++
@@ -164,7 +170,8 @@ func (p *Purge) runScanRound() error {
 	return nil
 }
 
-// finish reports the subjects that nothing blocks as done. A final pass also truncates the log.
+// finish fills in Done, and in a full pass truncates the log. It leaves out the subjects that a scan has blocked: log entries after
+// their mark hold their data, or will, so their purge must start again.
 func (p *Purge) finish() error {
 	s := &p.sweep
 	done := slices.DeleteFunc(p.due, func(subject string) bool {
@@ -172,7 +179,7 @@ func (p *Purge) finish() error {
 		return s.blocked[subject] != ""
 	})
 	if s.final && len(done) > 0 {
-		if err := p.cutHistory(); err != nil {
+		if err := p.truncateLogs(); err != nil {
 			return err
 		}
 	}
@@ -180,9 +187,10 @@ func (p *Purge) finish() error {
 	return nil
 }
 
-// cutHistory deletes the logs and the changelog up to the truncation point. Unlike ordinary log retention, it keeps no earlier
-// entries as a base for decoding: emptyEntry makes the entry at that point self-contained.
-func (p *Purge) cutHistory() error {
+// truncateLogs deletes the local copy of each member's log, and the changelog, up to the truncation point s.cut. An entry may need its
+// predecessors to be decoded, so ordinary log retention keeps some. A purge must not: emptyEntry makes the entry at that point
+// self-contained instead.
+func (p *Purge) truncateLogs() error {
 	s := &p.sweep
 	c := s.core
 	for _, row := range s.cut.vector {
@@ -204,7 +212,7 @@ func (p *Purge) cutHistory() error {
 // other members may have written such entries concurrently. The second time is when all members have applied the first vector,
 // so that those entries have arrived here.
 type purgeMark struct {
-	self          clock.Origin // the mark is void once the location has rejoined under another origin
+	self          clock.Origin // the mark is void once the location has rejoined under a new replica ID
 	snapshotEpoch uint32       // Core.line, which changes when a snapshot is installed; that also voids the mark
 	final         bool         // the mark need not be recorded again
 	atMs          int64
@@ -227,7 +235,8 @@ func (m *purgeMark) encode() []byte {
 	return codec.AppendVector(codec.AppendUvarint(data, m.order), m.vector)
 }
 
-// purgeMark reads the mark of a subject. A change of the subject's record voids it, because the earlier record may hold a name.
+// purgeMark reads the mark of a subject. The mark is void if the document that tracks the subject's move or erasure has changed since,
+// because its earlier version may identify the person.
 func (r *subjectRecords) purgeMark(subject string, self clock.Origin) (m purgeMark, valid bool, err error) {
 	data, found, err := r.reader.Get(purgeMarkKey(r.core.keys, subject))
 	record := r.get(subject)

@@ -20,8 +20,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamKind implements collectionKind for streams. Messages are not documents: nothing is written by key, and they are read in
-// order.
+// streamKind implements collectionKind for streams: append-only collections of messages, which are read in order and never written by
+// key. The messages that one transaction publishes to a stream form a batch. A batch has the commit's timestamp (Stamp), which is the
+// same everywhere, and a Number and an arrival time (At), which are local: each location stores batches in order of arrival.
+//
+// Most of this file deletes messages in the background (upkeep). They go when they are older than the stream's retention, or when a
+// user truncates the stream, which hides all messages with an earlier timestamp at once. The later deletion of those is called a
+// sweep. A compacted stream, as in Kafka, keeps the last message of each key beyond the retention.
 type streamKind struct{}
 
 const (
@@ -132,8 +137,7 @@ func (streamKind) each(v *View, coll *schema.Collection, _ string, reverse bool,
 	})
 }
 
-// count returns the number of messages. It scans them while background maintenance (upkeep) is still deleting truncated ones,
-// which the stored count includes.
+// count returns the number of messages. During a sweep it must scan them, because the stored count includes the truncated ones.
 func (k streamKind) count(v *View, coll *schema.Collection) (n int64, err error) {
 	r, err := v.stream(coll)
 	if err != nil {
@@ -171,7 +175,7 @@ func (streamKind) truncate(m *merging, coll *schema.Collection, _ clock.Stamp, _
 	if err != nil {
 		return err
 	}
-	ss.tails[coll.Number], ss.arrived = tail, append(ss.arrived, coll.Number) // the readers are woken when the group is durable
+	ss.tails[coll.Number], ss.arrived = tail, append(ss.arrived, coll.Number) // the readers are woken when the commit is durable
 	return nil
 }
 
@@ -211,7 +215,8 @@ func (streamKind) digest(ctx context.Context, v *View, coll *schema.Collection) 
 		sum += xxhash.Sum64(layout.Long(buffer, g.Hash))
 	}
 	err = r.each(0, func(b *Batch) bool {
-		if inRetention(b.Stamp) && !b.Divided() { // an erasure leaves a tombstone for the batch that it divides
+		// If the erasure of a person's messages has split a batch (Divided), the batch is counted through its tombstone below.
+		if inRetention(b.Stamp) && !b.Divided() {
 			add(messages.Tombstone{Stamp: b.Stamp, Hash: messages.HashOf(b.Data)})
 		}
 		return ctx.Err() == nil
@@ -246,7 +251,7 @@ type streamPass struct {
 	next              uint32            // number of the next stream; 0 between passes
 	truncationCursors map[uint32]uint64 // by stream number: the batch at which the deletion of truncated messages continues
 	checkedUpTo       uint32            // repairHead has checked the streams up to this number since the core was opened
-	awaitsWatermark   bool              // a batch is expired by the wall clock, but not yet by the watermark
+	awaitsWatermark   bool              // a batch is expired by the wall clock, but waits for replication (see maxWatermarkLagMs)
 }
 
 // maxWatermarkLagMs is how long retention waits for the watermark: the time up to which the log entries of all locations are applied
@@ -256,12 +261,13 @@ const maxWatermarkLagMs = 10_000
 // upkeep deletes expired messages and those that a truncation removed.
 func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	pass := &c.streams.pass
-	// Do nothing if the open group commit already deletes batches or has log entries, or if the next pass is not due.
-	if c.streams.cleaned || len(c.openLog) > 0 || pass.next == 0 && pass.startedMs != 0 && wallMs-pass.startedMs < streamPassIntervalMs {
+	commitInUse := c.streams.cleaned || len(c.openLog) > 0 // the current group commit already deletes batches or has log entries
+	if commitInUse || pass.next == 0 && pass.startedMs != 0 && wallMs-pass.startedMs < streamPassIntervalMs {
 		return false, nil
 	}
-	if c.cut { // the open group commit deletes log entries
-		return true, nil // retention rewrites log entries, and must not bring a deleted one back
+	// Expiry also strips messages from the replication log by rewriting its entries, and must not bring a deleted entry back.
+	if commitTruncatesLog := c.cut; commitTruncatesLog {
+		return true, nil
 	}
 	if pass.next == 0 {
 		pass.startedMs, pass.next = max(wallMs, 1), schema.FirstNumber
@@ -286,19 +292,18 @@ func (streamKind) upkeep(c *Core, wallMs int64) (more bool, err error) {
 	return pass.next != 0, nil
 }
 
-// retentionRound deletes a bounded range of expired or truncated messages of one stream. Each location does this by itself,
-// without a log entry. The unit is the batch: the messages that one transaction published. An expired batch stays until all
-// readers have passed it, or until it is twice as old as the retention; its messages then count as skipped for the readers that
-// are behind.
+// retentionRound deletes a bounded range of expired or truncated batches of one stream. Each location does this by itself, without
+// replicating it. An expired batch stays until all readers have passed it, or until it is twice as old as the retention; its messages
+// then count as skipped for the readers that are behind.
 type retentionRound struct {
 	core           *Core
 	coll           *schema.Collection
 	log            messages.Log
 	wallMs         int64
-	truncated      clock.Stamp
-	cutoffMs       int64 // stamps up to this time are older than the retention
-	globalCutoffMs int64 // the cutoff that holds at every location; 0 until it is computed
-	retentionMs    int64 // of the stream
+	truncated      clock.Stamp // when the stream was last truncated
+	cutoffMs       int64       // stamps up to this time are older than the retention
+	globalCutoffMs int64       // the cutoff that holds at every location; 0 until it is computed
+	retentionMs    int64       // of the stream
 	readers        []storedReader
 	firstNeeded    uint64 // every reader has passed the batches before this one
 	subscriptions  []globalSubscription
@@ -307,7 +312,7 @@ type retentionRound struct {
 	work           sequencer.Prepared
 }
 
-// storedReader is a stored position.
+// storedReader is a consumer's durable position in the stream.
 type storedReader struct {
 	Position
 	missed bool // the round deletes a message that the reader has not passed
@@ -316,9 +321,9 @@ type storedReader struct {
 // run deletes a bounded range of batches, and reports whether more can be deleted. It keeps its progress in the stream's head, a
 // record with the number of the first remaining batch (First) and the last truncation that is completely deleted (Swept).
 //
-// Expiry deletes only a prefix of the stream, so it stops at the first batch that must stay. The deletion of truncated messages (a
-// sweep) goes on past that batch: batches are in order of arrival, so truncated ones can follow newer ones. A sweep resumes where
-// the last round stopped. When no sweep is pending, a compacted stream is compacted instead.
+// Expiry deletes only a prefix of the stream, so it stops at the first batch that must stay. A sweep goes on past that batch: batches
+// are in order of arrival, so truncated ones can follow newer ones. A sweep resumes where the last round stopped. When no sweep is
+// pending, a stream with compaction is compacted instead.
 func (k *retentionRound) run() (more bool, err error) {
 	c := k.core
 	head, err := k.log.Head(c.db)
@@ -330,13 +335,13 @@ func (k *retentionRound) run() (more bool, err error) {
 	if repaired, err := k.repairHead(head); repaired || err != nil {
 		return repaired, err
 	}
-	sweeping, from := head.Swept.Less(k.truncated), head.First
+	sweeping, compacted, from := head.Swept.Less(k.truncated), head.Since != 0, head.First
 	switch {
 	case head.Since != k.coll.Stream.Compact: // the compaction setting has changed
 		return true, k.resetCompaction(head)
 	case sweeping:
 		from = max(from, c.streams.pass.truncationCursors[k.coll.Number])
-	case head.Since != 0: // the stream is compacted
+	case compacted:
 		return k.compact(head)
 	}
 	if err := k.computeCutoff(from); err != nil {
@@ -351,7 +356,7 @@ func (k *retentionRound) run() (more bool, err error) {
 		if k.err != nil {
 			return false
 		}
-		deletes := b.Stamp.Less(k.truncated) || !keptEarlier && head.Since == 0 && k.deletable(b)
+		deletes := b.Stamp.Less(k.truncated) || !keptEarlier && !compacted && k.deletable(b)
 		if keptEarlier = keptEarlier || !deletes; keptEarlier && !sweeping {
 			return false
 		}
@@ -381,7 +386,7 @@ func (k *retentionRound) run() (more bool, err error) {
 	if sweeping {
 		k.recordTruncationProgress(&head, next, more)
 	}
-	if sweeping && !more && head.Since != 0 {
+	if sweeping && !more && compacted {
 		return true, k.resetCompaction(head) // compaction state refers to deleted messages
 	}
 	if head != before {
@@ -409,7 +414,7 @@ func (k *retentionRound) repairHead(head messages.Head) (repaired bool, err erro
 	return true, k.finish()
 }
 
-// recordTruncationProgress records the progress of a truncation.
+// recordTruncationProgress marks the sweep as complete in head, or remembers in memory where the next round continues it.
 func (k *retentionRound) recordTruncationProgress(head *messages.Head, next uint64, more bool) {
 	pass := &k.core.streams.pass
 	if !more {
@@ -423,23 +428,25 @@ func (k *retentionRound) recordTruncationProgress(head *messages.Head, next uint
 	pass.truncationCursors[k.coll.Number] = next
 }
 
-// computeCutoff determines which batches are old enough to delete. It waits for an unreachable location only in a compacted
-// stream, where that location must receive the last message of each key.
+// computeCutoff determines which batches are old enough to delete. A replicated stream measures age by the watermark. If that stalls,
+// the wall clock takes over, unless it may be wrong or the stream is compacted: there an unreachable location must still receive the
+// last message of each key.
 func (k *retentionRound) computeCutoff(from uint64) error {
 	c, now := k.core, k.core.watermark.Millis()
 	if k.coll.Local {
 		now = k.wallMs
-	} else if k.coll.Stream.Compact == 0 && !c.distrusted { // distrusted: the wall clock may be wrong
+	} else if k.coll.Stream.Compact == 0 && !c.distrusted {
 		now = max(now, k.wallMs-maxWatermarkLagMs)
 	}
 	k.cutoffMs, k.firstNeeded = now-k.retentionMs, math.MaxUint64
-	old := false
+	firstExpired := false
 	err := k.log.Each(c.db, from, func(b *Batch) bool {
-		old = k.olderThan(b, 1)
-		c.streams.pass.awaitsWatermark = c.streams.pass.awaitsWatermark || !old && max(b.At, b.Stamp.Time.Millis())+k.retentionMs <= k.wallMs
+		firstExpired = k.olderThan(b, 1)
+		pass := &c.streams.pass
+		pass.awaitsWatermark = pass.awaitsWatermark || !firstExpired && max(b.At, b.Stamp.Time.Millis())+k.retentionMs <= k.wallMs
 		return false
 	})
-	if err != nil || !old {
+	if err != nil || !firstExpired {
 		k.cutoffMs = math.MinInt64 // nothing has expired, so the readers need not be loaded
 		return err
 	}
@@ -452,8 +459,8 @@ func (k *retentionRound) computeCutoff(from uint64) error {
 	return k.loadReaders()
 }
 
-// loadReaders loads what delays the deletion of expired batches: holds (records that pin a batch), and the positions of readers,
-// pipelines and global subscriptions (those that all locations share).
+// loadReaders loads what delays the deletion of expired batches: records that pin a batch, and the positions of all consumers. Those
+// are the subscriptions that all locations share, stream-processing jobs (pipelines), and local readers.
 func (k *retentionRound) loadReaders() error {
 	var err error
 	k.readers = nil
@@ -498,7 +505,7 @@ func (k *retentionRound) countSkipped(number uint64, messages int64) {
 	k.deleted = true
 }
 
-// finish adds the readers' counts of skipped messages to the round's changes, and sequences them without a log entry.
+// finish adds the readers' counts of skipped messages to the round's changes, and commits them locally, without a log entry.
 func (k *retentionRound) finish() error {
 	c := k.core
 	for i := range k.readers {

@@ -21,11 +21,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Each fabric has a listing, which names the locations that should hold it. Listings are in the directory, the catalogue that
-// the system fabric replicates to every location. A location that is no longer listed leaves the fabric gracefully: it refuses
-// writes, waits until the other members have every write that it acknowledged, and then asks the anchor (the membership
-// coordinator) to end its membership. Concurrent changes of the list therefore lose no data. Only Evict and a forced change of
-// the list end a membership without that handover.
+// An operator takes the location "paris" out of a fabric. Paris may have acknowledged writes that it has not replicated yet, so it
+// cannot just delete its copy. It first hands over: it refuses new writes, and waits until the other members have all of its own. Then
+// it asks the anchor, the member that coordinates membership, to remove it. Only Evict and a forced change skip the handover.
+//
+// The desired state is the fabric's listing, which names the locations that should hold it. The actual state is its member table.
+// Listings are stored in the directory, a catalogue in the system fabric, which every location replicates. A departure begins in one
+// of two ways:
+//
+//  - SetFabricLocations asks the location to leave: requestLeave sends the RPC, and answerLeave serves it.
+//  - The location finds that it is no longer listed (leaveIfUnlisted). It still hands over, so concurrent changes of a listing lose no
+//     data.
 
 const (
 	methodLeave           = "leave"
@@ -41,8 +47,8 @@ type departure struct {
 	sent       atomic.Bool // the other members have all local commits
 }
 
-// applyWriteGate allows or refuses writes to a fabric, as the leave protocol requests. A gate is a named reason for refusing
-// writes. e.Final means that the handover is complete, and cannot be undone.
+// applyWriteGate allows or refuses writes to a fabric, as the state machine cluster.Leave requests. e.Final means that the handover is
+// complete, and cannot be undone.
 func (d *departure) applyWriteGate(f *fabric.Fabric, e cluster.Gate) {
 	switch {
 	case e.Final:
@@ -55,7 +61,8 @@ func (d *departure) applyWriteGate(f *fabric.Fabric, e cluster.Gate) {
 	}
 }
 
-// leaveIfUnlisted starts leaving the open fabric h if its listing does not name this location. It returns true if the location is a member and stays.
+// leaveIfUnlisted starts leaving the open fabric h if its listing does not name this location. It returns true if the location is a
+// member and stays.
 func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 	n := h.node
 	// Do nothing while the location is already leaving, has been rejected by the other members, or is still copying the fabric.
@@ -67,7 +74,7 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 		return true
 	}
 	if n.regions.holdsRegionOf(h) {
-		return false // the location leaves the fabric's regions first
+		return false // the location leaves the child fabrics (regions) first
 	}
 	n.go_(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, departTimeout)
@@ -82,12 +89,12 @@ func (h *hosted) leaveIfUnlisted(l listing.Listing) (stays bool) {
 // unlistedGate names the reason for refusing writes at a location that rejoined because its directory was stale.
 const unlistedGate = "unlisted"
 
-// refuseUntilListed handles a rejoin that the anchor granted although its directory, at the given version vector, did not list this
-// location. If old transactions wait for replay, the fabric refuses writes until the directory here has reached that version and
-// lists this location.
+// refuseUntilListed protects the unreplicated transactions that a location saved from an earlier membership, and replays after it
+// rejoins. One that fails in the replay is kept only as a local conflict record, which is lost if the location has to leave again.
 //
-// This delays the replay of unreplicated transactions from an earlier membership. A transaction that fails in the replay is kept
-// only as a local conflict record, which would be deleted with the fabric if this location had to leave again.
+// That is likely if the anchor admitted the location although its own directory did not list it. directory is then the version vector
+// of the anchor's copy. If saved transactions exist, the fabric refuses writes, and so delays the replay, until the directory here has
+// reached that version and lists this location.
 func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if len(directory) == 0 {
 		return
@@ -96,13 +103,13 @@ func (h *hosted) refuseUntilListed(directory []cluster.Stamp) {
 	if key, _, err := firstUnsent(n.db, h.reg.ID); err == nil && key == nil {
 		return // there are no old transactions
 	}
-	var seen clock.Vector
+	var anchorVersion clock.Vector
 	for _, row := range directory {
-		seen.Raise(row.Origin, row.Time)
+		anchorVersion.Raise(row.Origin, row.Time)
 	}
 	// listed waits for the directory here to catch up, or for the fabric to close, and then looks for this location in the listing.
 	listed := func() bool {
-		if system := n.fabricByID(systemID); system == nil || system.fabric.Await(h.lasts, seen) != nil {
+		if system := n.fabricByID(systemID); system == nil || system.fabric.Await(h.lasts, anchorVersion) != nil {
 			return false
 		}
 		found, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
@@ -129,11 +136,12 @@ func (h *hosted) depart(ctx context.Context) error {
 	}
 	defer func() {
 		h.departure.inProgress.Store(false)
-		n.changed.Add(1) // if the location stays, reconciliation must allow writes again
+		// Have the listings checked again: if the location stays, leaveIfUnlisted must allow writes again.
+		n.changed.Add(1)
 	}()
 	l := cluster.Leave{Fabric: fabricView{h}, Location: n.cfg.Location.Name, Cancelled: func() bool {
 		listed, err := n.regions.reader().listsLocation(h.reg, n.cfg.Location.Name)
-		return err == nil && listed && !h.departure.sent.Load() // it was listed again during the drain
+		return err == nil && listed && !h.departure.sent.Load() // it was listed again during the handover
 	}}
 	_, err := h.run(ctx, l.Next)
 	return err
@@ -241,7 +249,7 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		}
 		return n.Evict(ctx, h.reg.Tenant, h.reg.Name, location)
 	}
-	// Ask for the handover if the location is a member of the fabric, or at least of the installation. One that is neither, such as one
+	// Ask for the handover if the location is a member of the fabric, or at least of the system fabric. One that is neither, such as one
 	// that awaits its replacement, has nothing to hand over.
 	if !force && (joined || everywhere(n)[location]) {
 		err := h.requestLeave(ctx, location, methodLeave)
@@ -260,7 +268,8 @@ func (h *hosted) removeLocation(ctx context.Context, location string, force bool
 		return err
 	}
 	for _, r := range regions {
-		if !joined && r.Locations[location] { // a location that is gone, or runs an old version, never removes itself from a region's list
+		// A location that is gone, or runs an old version, never removes itself from the listing of a child fabric.
+		if !joined && r.Locations[location] {
 			if err := n.placement().delist(ctx, r.Listing, location); err != nil {
 				return err
 			}
@@ -313,9 +322,10 @@ func (h *hosted) requestLeave(ctx context.Context, location, method string) erro
 
 // leave takes this location out of the fabric gracefully. Losing local collections requires force.
 func (h *hosted) leave(ctx context.Context, force bool) error {
-	// Only the location's leading machine can change membership, so keep the fabric there. That reopens a fabric that ran on another
-	// machine, so look it up again.
-	defer h.node.delegator.pinID(h.reg.ID)()
+	// A location can be a Raft group of several machines, of which only the leader can change membership. Pin the fabric to the leader
+	// for this call. That reopens a fabric that ran on another machine, so look it up again.
+	unpin := h.node.delegator.pinID(h.reg.ID)
+	defer unpin()
 	h = cmp.Or(h.node.fabricByID(h.reg.ID), h)
 	if err := checkNoLocalData([]*hosted{h}); err != nil && !force {
 		return &mesh.CallError{Code: codeLocal, Message: api.AsError(err).Message}
@@ -346,7 +356,7 @@ func (n *Node) answerLeave(ctx context.Context, id string, force bool) ([]byte, 
 	if err := n.awaitAdopted(ctx, id); err != nil { // waits for a join or withdrawal in progress
 		return nil, &mesh.CallError{Code: cluster.CodeRefused, Message: err.Error()}
 	}
-	// Without the fabric there is nothing to hand over. If it arrives later, reconciliation makes this location leave it.
+	// Without the fabric there is nothing to hand over. If it arrives later, leaveIfUnlisted makes this location leave it.
 	if h := n.fabricByID(id); h != nil {
 		err := h.awaitCopied(ctx)
 		if err == nil {

@@ -20,21 +20,28 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// When a person (a data subject) is erased, no byte of their data may stay on disk. Replicated commits delete the documents (package
+// cluster/subject), but the bytes remain in logs, tombstones and Pebble's files. So each location then purges its own copy:
+//
+//  1. It deletes data that accompanies or derives from the documents (removeDerived).
+//  2. It deletes tombstones and old log entries from the store (fabric.Purge).
+//  3. It rewrites the files that held the deleted keys (filePurger), on every machine if the location is a Raft group of several.
+//
+// A subject's data lives in a region: a child fabric that only some locations store. A subject that has moved to another region is
+// purged from the old one in the same way. Step 3 also runs for a whole region once this location has stopped storing it.
+
 const (
 	maxRemovalsPerCommit = 1000             // writes per transaction
-	viewsTimeout         = 10 * time.Second // limits one wait for materialized queries
+	viewsTimeout         = 10 * time.Second // limits one wait for materialized views
 )
 
-// regionPurger finishes the erasure of a data subject, a person with all their rows, at this location. It works on one region: a
-// child fabric that only some locations store. Replicated commits have already deleted the subject's documents (package
-// cluster/subject), but the bytes remain in logs, tombstones and store files until each location purges them. A subject that has
-// moved to another region is purged in the same way.
+// regionPurger purges subjects from one region at this location.
 type regionPurger struct {
 	fabric   *fabric.Fabric
 	id       string
-	number   uint32
+	number   uint32 // determines the key prefix of the region in the store
 	location string
-	views    func() *matview.Views // nil while they do not run
+	views    func() *matview.Views // the materialized views; nil while they do not run
 	files    filePurger
 }
 
@@ -42,7 +49,7 @@ type regionPurger struct {
 // the machine that runs the region, once all members have removed the documents. waitsFor describes what blocks the remaining
 // subjects, and contains no user data.
 func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []string, waitsFor string, err error) {
-	// Unsent transactions that were saved before a rejoin may hold the subjects' data, so they must be recommitted first.
+	// A location that rejoins replays the transactions that it had not replicated. They may hold the subjects' data, so wait for that.
 	if key, _, err := firstUnsent(p.files.db, p.id); err != nil || key != nil {
 		return nil, "the transactions of an earlier incarnation to be committed again", err
 	}
@@ -65,8 +72,8 @@ func (p regionPurger) purge(ctx context.Context, e fabric.Erasure) (done []strin
 	return pass.Done, pass.WaitsFor, nil
 }
 
-// removeDerived removes the subjects' auxiliary data, and waits for materialized queries to catch up. Both must precede the first
-// fabric.Purge of a subject, so it handles only the subjects for which none has run yet.
+// removeDerived removes the subjects' auxiliary data, and waits for materialized views to catch up. Both must precede a subject's
+// first fabric.Purge, which notes how far to truncate the log. So it handles only the subjects without such a note (e.Unmarked).
 func (p regionPurger) removeDerived(ctx context.Context, e fabric.Erasure) (waitsFor string, err error) {
 	if e, err = inView(p.fabric, e.Unmarked); err != nil || len(e.Subjects) == 0 {
 		return "", err
@@ -123,8 +130,8 @@ func purgeRetry() backoff.Policy {
 	return backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Minute}
 }
 
-// purgedOriginKey names the record with the member number (clock.Origin) under which this location last finished
-// purgeAfterReturn. A rejoin changes the number.
+// purgedOriginKey is the key of the replica ID (clock.Origin) under which this location last finished purgeAfterReturn. Each rejoin
+// gives the location a new ID.
 const purgedOriginKey = "\x01purged-for"
 
 // purgeAfterReturn purges all erased subjects at a location that has rejoined after an eviction or a restore. The erasures may
@@ -132,8 +139,9 @@ const purgedOriginKey = "\x01purged-for"
 // salvage files in which it saved its unreplicated writes.
 func (p regionPurger) purgeAfterReturn(ctx context.Context) {
 	f, status := p.fabric, p.fabric.Status()
-	if !slices.ContainsFunc(status.Members.Members(), func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }) {
-		return // this location has no earlier membership
+	isEarlierMembership := func(m member.Member) bool { return m.Name == p.location && m.Origin != status.Self }
+	if !slices.ContainsFunc(status.Members.Members(), isEarlierMembership) {
+		return
 	}
 	record := fabric.RecordWrite{Key: purgedOriginKey, Data: []byte(status.Self.String())}
 	// Collect all subjects that were ever erased, unless the record shows that this membership has purged them already.
@@ -179,11 +187,12 @@ func newFilePurger(db *store, folder string, s *shared, log *slog.Logger) filePu
 	return p
 }
 
-// departedPrefix is a key prefix. Each key ends in the number of a region that has left the location and may still be in its files.
+// departedPrefix begins the keys that list departed regions: those that this location no longer stores, but whose bytes may still be
+// in its files. Each key ends in a region's number.
 const departedPrefix = "np"
 
-// run purges the ranges of r, and all regions that have left the location, since one may be an earlier copy of r's region. It
-// returns their keys under departedPrefix. The last batch that the store has applied must not hold the data.
+// run purges the key ranges of r, and all departed regions, since one may be an earlier copy of r's region. It returns their keys
+// under departedPrefix. The last batch that the store has applied must not hold the data, because its Raft entry may be kept.
 func (p filePurger) run(ctx context.Context, r machine.PurgeRequest) (departed [][]byte, err error) {
 	it, err := p.db.Scan([]byte(departedPrefix), layout.End([]byte(departedPrefix)))
 	if err != nil {
@@ -236,7 +245,7 @@ func (p filePurger) markDeparted(number uint32) error {
 	return newRegistry(p.db).apply(batch)
 }
 
-// purgeDeparted runs on the leading machine, and retries until no file holds data of a region that has left this location.
+// purgeDeparted runs on the location's leader, and retries until no file holds data of a departed region.
 func (p filePurger) purgeDeparted(ctx context.Context) {
 	for attempt := 1; ; attempt++ {
 		departed, err := p.run(ctx, machine.PurgeRequest{})

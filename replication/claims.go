@@ -7,21 +7,25 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Each member must learn how far the others have replicated, to decide which writes are stable: present at all members. In a
-// sparse fabric, one too large for a full mesh, members do not broadcast their version vectors for this. Instead each sends a
-// compact progress report, a claim, once a second. It says: "I have applied every log up to this time (the floor), except for
-// these few that lag behind."
+// Each member of a fabric appends its writes to its own log, and applies the logs of all others. To decide which writes are stable,
+// that is, present at all members, it must learn how far the others have got. In a full mesh they exchange version vectors. A fabric
+// that is too large for that (sparse) relays each log down a tree, and each member sends a compact progress report instead, normally
+// once a second. This report is a claim: "I have applied every log up to 12:00:07 (the floor), except Tokyo's, which I have up to
+// 12:00:02 (a lag)." It also has the author's closed timestamp, Vouched: its later entries will all have later times.
 //
-// A claim travels inside heartbeats down the tree that relays its author's log. Relays forward claims unchanged and never merge
-// them, because a merged report would have to prove that the receiver holds the logs of all its authors.
+// A claim travels inside heartbeats down the tree that relays its author's log. Relays forward claims unchanged and never merge them,
+// because a merged report would have to prove that the receiver holds the logs of all its authors.
 //
-// The type Claim is the wire form, and claim is what the receiver keeps. Both are stored in the field said of the author's origin,
-// the local state about that member and its log; said.passing is the Claim to relay.
+// Claims also serve callers that wait for other members (Machine.wants), such as a read that must be fresh. The location then sends a
+// question: a claim with Ask set. Each member answers in its next claim, which tells where its log ended after the question was sent.
+//
+// The type Claim is the wire form, and claim is the part that describes progress. An origin is the local state about one member and
+// its log. Its field said holds what that member has reported; said.passing is its newest Claim, the one to relay.
 
 // Intervals of claims, in milliseconds.
 const (
 	claimInterval     = 1000
-	claimIdleInterval = 5000 // between claims in a quiescent fabric
+	claimIdleInterval = 5000 // between claims while nothing changes and no caller waits
 	claimFastInterval = 50   // between claims while a caller waits for answers
 	askInterval       = 500  // before members are asked again; doubles up to claimIdleInterval
 	lagThreshold      = 1000 // lag beyond which a claim lists a log separately
@@ -34,8 +38,7 @@ const (
 	maxStableCandidates = 64 // candidate stable points per log
 )
 
-// claims holds this location's own claim, questions and answers. A question is a claim with Ask set. Each member answers it in its next
-// claim, which tells the asker where that member's log ended after the question was sent.
+// claims holds this location's own claim, questions and answers.
 type claims struct {
 	own            Claim
 	lastClaimAt    int64 // when the last claim was made
@@ -51,7 +54,7 @@ type claims struct {
 }
 
 // completeThrough returns the time up to which the local copy of a log lacks no entry. That is the latest of its author's closed
-// timestamp (vouched), the author's join and, in a sparse fabric, the last entry applied here.
+// timestamp, the author's join and, in a sparse fabric, the last entry applied here.
 func completeThrough(m *Machine, o *origin) clock.Time {
 	t := max(o.said.vouched, o.joined)
 	if sparse(m) {
@@ -61,7 +64,7 @@ func completeThrough(m *Machine, o *origin) clock.Time {
 }
 
 // summarizeProgress returns the floor, a time up to which the logs of all members are applied here. Logs that lag far behind are
-// exempt, and listed with their own times. A member counts (counted) from its join until its eviction is complete.
+// exempt, and listed with their own times. A member is counted from its join until its eviction is complete.
 func summarizeProgress(m *Machine) (floor clock.Time, lags []clock.Row) {
 	rows := m.claims.rows[:0]
 	for _, o := range m.origins {
@@ -83,7 +86,7 @@ func summarizeProgress(m *Machine) (floor clock.Time, lags []clock.Row) {
 	return truncateToMillis(rows[len(lags)].Time), lags
 }
 
-// truncateToMillis drops the logical part of a time.
+// truncateToMillis drops the logical counter of a hybrid logical clock time.
 func truncateToMillis(t clock.Time) clock.Time { return clock.TimeOf(t.Millis()) }
 
 // claimDue returns when this location makes its next claim.
@@ -144,7 +147,8 @@ func forwardClaim(m *Machine, author *origin, isQuestion bool, answers []Answer)
 	eachFollower(author, func(p *peer, f *feed) {
 		f.claim = true
 		if isQuestion || slices.ContainsFunc(answers, func(a Answer) bool { return routesThrough(m, author.id, p, a.To) }) {
-			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0 // the zeros force the next wakeup to be recomputed
+			// Send the peer's heartbeat now. Zeroing the cached wakeup times makes the machine compute them again.
+			p.beats.urgent, m.sleep, m.beatsAt = true, 0, 0
 		}
 	})
 }
@@ -200,6 +204,7 @@ func onClaim(m *Machine, c *Claim) {
 	// question was sent. Once the log is applied that far, the local copy is fresh as of the time of the question.
 	m.hear(o, claim{floor: c.Floor, lags: c.Lags, newest: c.Newest, vouched: c.Vouched, end: c.End})
 	for _, a := range answers {
+		// An answer echoes the Moment of its question. The offset differs after a restart, so answers to an earlier process do not match.
 		if asked := a.Moment - m.cfg.momentOffset(); a.To == m.cfg.Self && slices.Contains(m.claims.questionTimes, asked) {
 			o.fresh.heard(logEnd{asked, c.End})
 			o.fresh.applied(m.progress.Vector.At(o.id))
@@ -235,7 +240,7 @@ func (c *Claim) isNewerThan(d *Claim) bool {
 	return c.Vouched > d.Vouched || c.Vouched == d.Vouched && c.Moment > d.Moment
 }
 
-// neighbourCovers reports whether o is a neighbour whose last version vector covers w.
+// neighbourCovers reports whether o is a directly connected peer in a sparse fabric whose last version vector covers w.
 func neighbourCovers(m *Machine, o *origin, w clock.Vector) bool {
 	if !sparse(m) {
 		return false
@@ -273,8 +278,8 @@ func (c *claim) minTime() clock.Time {
 // lowerToFloors lowers v, a candidate for the stable vector, to what every member claims to have. It rounds each time down to
 // an entry of its log, and omits the logs of members that some author may not know yet.
 func lowerToFloors(m *Machine, v clock.Vector) clock.Vector {
-	// Use each member's newest claim that counts towards stability: its author's own log is applied here up to the end that it names.
-	// Lower the lagging logs to their listed times now. The lowest floor of all members limits every log in the next step.
+	// A claim may be used only once its author's own log is applied here up to the end that it names; said.counted is the newest such
+	// claim. Lower the lagging logs to their listed times now. The lowest floor of all members limits every log in the next step.
 	floor, knownToAll := clock.MaxTime, clock.MaxTime // every author knows the members that had joined by knownToAll
 	for _, o := range m.origins {
 		c := &o.said.counted

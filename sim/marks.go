@@ -9,12 +9,17 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// An eviction mark is an acknowledgement: a log entry in which a member records that it has acted on an eviction. The anchor,
-// the member that decides on membership, waits for the marks before it completes the eviction. Bugs in this protocol show when
-// an evicted location keeps writing, and the locations that it still reaches learn of the eviction late: other writes then
-// depend on its writes.
+// This file simulates a race in the eviction of a location. A is evicted, but keeps writing. B has not acted on the eviction yet, so
+// it accepts A's writes, and makes writes of its own that depend on them. If the fabric now ended A's log before those writes, the
+// other members could never apply B's.
+//
+// To prevent that, a member acknowledges an eviction with a log entry, a mark, once it accepts only those of A's writes that others
+// depend on. The anchor, the member that coordinates membership, waits for the marks before it completes the eviction.
+//
+// The first half of the file provokes the race by making some locations slow to act. The second half injects bugs (mutants) into the
+// handling of marks, which the simulator's checks must detect. A world is the simulated fabric, and a site is one of its locations.
 
-// memberView is the member table as a location's replication state machine (replication.Machine) sees it, which may lag behind the stored one.
+// memberView is the member table as a location's replication.Machine sees it, which may lag behind the stored one.
 type memberView struct {
 	known   member.Table // without the evictions that the machine has not learned of yet
 	learnAt int64        // when it learns of them
@@ -44,46 +49,47 @@ func (w *world) evictTorn(rng *random) {
 
 // knownMembers returns the members as a location's replication machine knows them.
 func (s *site) knownMembers(current member.Table) member.Table {
-	k := &s.marks
+	view := &s.marks
 	if !s.learnsEvictionsLate() {
 		return current
 	}
-	if current.Evicted() == k.known.Evicted() { // Evicted counts all evictions so far
-		k.known, k.learnAt = current, 0
+	if current.Evicted() == view.known.Evicted() { // Evicted counts all evictions so far
+		view.known, view.learnAt = current, 0
 		return current
 	}
-	if k.learnAt == 0 {
-		k.learnAt = s.w.now + evictionLag
+	if view.learnAt == 0 {
+		view.learnAt = s.w.now + evictionLag
 	}
-	// A join is never hidden: the watermark (the time up to which all logs are applied) is right only if the table has every applied join.
-	if s.w.now >= k.learnAt || k.known.IsZero() || len(current.Members()) != len(k.known.Members()) {
-		k.known, k.learnAt = current, 0
+	// A join is never hidden: the machine computes the time up to which all logs are applied, and would overlook the new member's log.
+	if s.w.now >= view.learnAt || view.known.IsZero() || len(current.Members()) != len(view.known.Members()) {
+		view.known, view.learnAt = current, 0
 	}
-	return k.known
+	return view.known
 }
 
-// tamperMarks applies the injected bugs (mutants) in which the anchor assumes marks that were never written.
+// tamperMarks adds marks that were never written to the anchor's copy of the member table in p. It implements two bugs:
+//
+//   - "half-marked" assumes all missing marks once at least half of the members have written theirs.
+//   - "any-mark" mistakes any entry that a member wrote after it applied the evictions for its mark.
 func (w *world) tamperMarks(p replication.Progress) replication.Progress {
 	if p.Members.Anchor() != p.Self || len(p.Members.Leaving()) == 0 {
 		return p
 	}
-	// Find the members whose marks the anchor will assume, and add those marks to its copy of the member table. The bug
-	// "half-marked" assumes all missing marks once at least half of the members have written theirs.
-	evicted, marked := p.Members.Evicted(), 1
-	var missing []clock.Origin
+	evicted, marked := p.Members.Evicted(), 1 // the anchor counts as marked
+	var assumed []clock.Origin
 	for _, m := range p.Members.Remaining() {
 		switch {
 		case m.Origin == p.Self:
 		case p.Members.Marked(m.Origin) == evicted: // its last mark covers all evictions
 			marked++
 		case w.mutant == "half-marked" || w.sawEvictions(p, m.Origin):
-			missing = append(missing, m.Origin)
+			assumed = append(assumed, m.Origin)
 		}
 	}
-	if len(missing) == 0 || w.mutant == "half-marked" && marked < len(missing) {
+	if len(assumed) == 0 || w.mutant == "half-marked" && marked < len(assumed) {
 		return p
 	}
-	for _, o := range missing {
+	for _, o := range assumed {
 		if t, err := p.Members.Apply(member.Change{Kind: member.Mark, Origin: o, Evicted: evicted}, clock.Stamp{}); err == nil {
 			p.Members = t
 		}
@@ -97,9 +103,9 @@ func (w *world) sawEvictions(p replication.Progress, o clock.Origin) bool {
 	if w.mutant != "any-mark" {
 		return false
 	}
-	seen := w.ledger.SeenBy(clock.Stamp{Time: p.Vector.At(o), Origin: o})
+	dependencies := w.ledger.SeenBy(clock.Stamp{Time: p.Vector.At(o), Origin: o})
 	for _, m := range p.Members.Leaving() {
-		if !seen.Covers(m.Evict) {
+		if !dependencies.Covers(m.Evict) {
 			return false
 		}
 	}
@@ -112,7 +118,8 @@ func (s *site) markEarly(entries []codec.Entry) {
 		return
 	}
 	members := s.core.Members()
-	if self, ok := members.ByOrigin(s.self); ok && self.State == member.Joined && members.Anchor() != s.self && members.Marked(s.self) != members.Evicted() {
+	self, ok := members.ByOrigin(s.self)
+	if ok && self.State == member.Joined && members.Anchor() != s.self && members.Marked(s.self) != members.Evicted() {
 		s.carryMember(member.Change{Kind: member.Mark, Origin: s.self, Evicted: members.Evicted()}, 0) // commits the mark
 	}
 }

@@ -15,13 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RegionMutants lists the bugs that can be injected into a run with regions.
+// RegionMutants lists the bugs (mutants) that can be injected into a run with regions, to test that the simulator detects them. Each
+// has a name, a description, and the properties that it may violate.
 //
-// A region is a child fabric that only some locations, its members, store. In the descriptions, a subject is a person whose
-// documents are moved or erased. Its fence is the record that blocks access to them, and the subject is closed once it is moved
-// or erased. A receipt shows the progress of an erasure in all regions. A write is stable when all members have it, which they
-// learn from each other's progress reports. A salvage file holds the unreplicated writes of an evicted location. A session
-// token has sections for a limited number of fabrics, and a promise is a declared constraint.
+// A region is a child fabric that only some locations, its members, store. Most of the bugs break a step in the move of a person's
+// documents (a subject) from one region to another:
+//
+//  1. The source writes a fence, which blocks access to the documents. It waits until the fence is stable: the progress reports of all
+//     members show that they have it.
+//  2. The source offers the documents. In the target, only one member, the home, may write the record of this move. It imports the
+//     documents under a new key prefix (name) or refuses them, and answers when that decision is stable.
+//  3. After an import, the source closes the subject to writes for good, and removes the documents.
+//  4. Each member of the source purges the remaining traces from its store and log.
+//
+// The erasure of a person consists of the last two steps.
 func RegionMutants() []Mutant {
 	moves := []check.Property{check.Relocation, check.Session, check.Erasure, check.Convergence}
 	erasure, session := []check.Property{check.Erasure}, []check.Property{check.Session}
@@ -38,18 +45,22 @@ func RegionMutants() []Mutant {
 		{"remove-before-stable", "the last removal comes before the closing is stable", moves},
 		{"sweep-skips-conflicts", "a purge leaves the conflicts", erasure},
 		{"sweep-keeps-log-tail", "a purge cuts the log at a whole record only", erasure},
+		// An evicted location saves its unreplicated writes in a salvage file, and commits them again when it returns.
 		{"salvage-ignores-fence", "a returning location commits writes of closed subjects again", moves},
 		{"salvage-file-kept", "a returning location keeps its salvage file as it is", erasure},
+		// A receipt reports the progress of an erasure, and must cover every region that has seen the person's data.
 		{"receipt-ignores-sources", "a receipt does not wait for regions that the subject came from", erasure},
 		{"receipt-ignores-refusals", "a receipt does not wait for regions that refused the subject", erasure},
+		// A session token records what a client has seen, in one section per fabric, and has room for a limited number.
 		{"token-drops-sections", "a full token forgets its oldest sections", session},
+		// A collection's settings and constraints (promises) are copied between the parent fabric and its regions.
 		{"schema-last-writer", "copies of a setting merge by the stamp of the copy, not of the change", []check.Property{check.Definitions}},
 		{"schema-one-way", "settings are copied from the parent only, which may lose one by an eviction", []check.Property{check.Convergence}},
 		{"schema-active-at-once", "a promise is active in a region as soon as it is copied", []check.Property{check.Invariants}},
 	}
 }
 
-// tamperSchemaCopies applies the mutants that alter the schema changes that are copied to the region (down) and to the parent (up).
+// tamperSchemaCopies injects the "schema-" bugs into the schema changes that are copied to the region (down) and to the parent (up).
 func (p *planet) tamperSchemaCopies(parent, region *schema.Schema, down, up fabric.SchemaChange) (_, _ fabric.SchemaChange) {
 	inParent, _ := parent.Collection(accountsName)
 	inRegion, copied := region.Collection(accountsName)
@@ -70,8 +81,8 @@ func (p *planet) tamperSchemaCopies(parent, region *schema.Schema, down, up fabr
 	return down, up
 }
 
-// usurpingDB is a mutant that makes a member believe, while it decides on an import, that it is the home (the only writer) of
-// the subject's record. The key that stores the home begins with "t:".
+// usurpingDB injects "import-anywhere". While a member decides on an import, it fakes the stored document that names the home (key
+// "t:...", field "to"), so that the member takes itself for the home.
 type usurpingDB struct {
 	kv.DB
 	s *site
@@ -89,19 +100,19 @@ func (d usurpingDB) Get(key []byte) ([]byte, bool, error) {
 // tamperStep injects the bugs "export-before-stable" and "remove-before-stable": it plans the next step of a move or erasure as
 // if all members had every write that this one has.
 func (m *regionMember) tamperStep(state *subject.State, hash string, step subject.Step) subject.Step {
-	exports := m.p.cfg.Mutant == "export-before-stable"
-	if !exports && m.p.cfg.Mutant != "remove-before-stable" {
+	exportsEarly := m.p.cfg.Mutant == "export-before-stable"
+	if !exportsEarly && m.p.cfg.Mutant != "remove-before-stable" {
 		return step
 	}
 	allStable := *state
 	allStable.Stable = m.s.w.ledger.Holds(m.s.book()) // the version vector of all that this member has applied
-	if early, err := allStable.Step(hash); err == nil && exports == (early.Offer != nil) {
+	if early, err := allStable.Step(hash); err == nil && exportsEarly == (early.Offer != nil) {
 		return early
 	}
 	return step
 }
 
-// tamperRepeatedOffer is a mutant that writes the documents of a move again although they were already imported.
+// tamperRepeatedOffer injects "import-without-record": it writes the documents of a move again although they were already imported.
 func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) {
 	if m.p.cfg.Mutant != "import-without-record" || !a.Imported {
 		return
@@ -113,8 +124,9 @@ func (m *regionMember) tamperRepeatedOffer(o *subject.Offer, a *subject.Answer) 
 	m.p.commit(m.s, t, nil)
 }
 
-// tamperReceiptPart removes links from one region's part of an erasure receipt. If the person moved there, the first link leads to the
-// region that it came from. The other links lead to regions that refused it.
+// tamperReceiptPart injects the "receipt-" bugs. A receipt is assembled by following links from one region's part to the next, so a
+// dropped link hides a region. If the person moved here, the first link leads to the region that they came from. The other links lead
+// to regions that refused them.
 func (p *planet) tamperReceiptPart(who *person, part subject.Part) subject.Part {
 	// sources is the number of leading links to where the person came from: one, or none in its original region.
 	sources := min(1, len(part.Links))
@@ -130,7 +142,7 @@ func (p *planet) tamperReceiptPart(who *person, part subject.Part) subject.Part 
 	return part
 }
 
-// sparingDB implements the mutants that skip some of the deletions of a purge.
+// sparingDB injects the "sweep-" bugs, which skip some of the deletions of a purge.
 type sparingDB struct {
 	kv.DB
 	s *site

@@ -13,16 +13,27 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A person (the data subject) asks to be erased, or moves from the region "eu" to "us". A region is a child fabric that only some
+// locations, its members, store. The keys of the person's documents share a prefix such as "eu:42", the subject's name. Either job
+// takes many commits and must survive crashes, so its progress is stored in the region. This file reads and writes it.
+//
+//  - A move offers the documents to the target region, which imports them under a new name or refuses them. After an import the old
+//     name is closed: it accepts no more writes. An erasure closes the name directly.
+//  - The documents of a closed name are removed. Each member then purges their bytes from its files, and confirms that.
+//
+// The collection reserved.Subjects has one lasting record per name, keyed by the name's hash. The collection reserved.Confirmations
+// has the temporary documents that track unfinished work.
+
 const (
 	recordVersion = 1
 
-	// Key prefixes in reserved.Confirmations; see the package comment.
-	activePrefix       = "a:"
-	purgePrefix        = "p:"
-	confirmationPrefix = "c:"
+	// Key prefixes in reserved.Confirmations. The hash of the name follows.
+	activePrefix       = "a:" // the move or erasure has steps left
+	purgePrefix        = "p:" // the members have to purge
+	confirmationPrefix = "c:" // one member has purged
 )
 
-// Link identifies a data subject (a person's rows in a region) without revealing its name, the key prefix of those rows.
+// Link identifies a subject in a region without revealing its name.
 type Link struct {
 	Region string `json:"region"`
 	Record string `json:"record"` // the hash of the name
@@ -34,14 +45,13 @@ func LinkTo(name string) Link {
 	return Link{Region: regionName, Record: region.RecordKey(name)}
 }
 
-// record is the stored progress of a subject's move or erasure. In a move, the target region imports the documents under a new
-// name, or refuses them. An erasure removes the documents, and each location of the region then purges their bytes from its
-// files. A closed subject accepts no more writes.
+// record is the stored progress of a subject's move or erasure.
 type record struct {
 	Version int    `json:"version"`
-	Writes  int    `json:"writes"` // makes each step change the revision
+	Writes  int    `json:"writes"` // a counter, so that each step changes the document's revision
 	State   string `json:"state"`  // region.Moving, region.Closed, or empty while the subject is open
-	// To is the new name. It is cleared by assignment, because a removed field keeps its value until its merge metadata is discarded.
+	// To is the name in the target region. An erasure overwrites it with "" instead of omitting it, because the CRDT metadata of a
+	// removed field keeps the old value for a while.
 	To      string `json:"to"`
 	Next    Link   `json:"next,omitzero"`     // where the subject moved
 	Links   []Link `json:"links,omitempty"`   // where it came from, and where it was refused
@@ -52,7 +62,7 @@ type record struct {
 	ClosedMs  int64          `json:"closed,omitempty"`
 	Documents int            `json:"documents,omitempty"` // the number of documents that the name had when it was erased
 	Now       bool           `json:"now,omitempty"`       // the purge does not wait for the log's retention to pass
-	Notified  bool           `json:"notified,omitempty"`  // the Links know of the erasure, and of Now
+	Notified  bool           `json:"notified,omitempty"`  // the regions in Links were told of the erasure, and of Now
 	Removed   bool           `json:"removed,omitempty"`   // documents and name are gone
 	Round     int            `json:"round,omitempty"`     // each erasure begins a new round of purges
 	Confirmed []Confirmation `json:"confirmed,omitempty"` // empty until all members have purged
@@ -69,9 +79,10 @@ type task struct {
 	Name string `json:"name"`
 }
 
-// State is a read snapshot of a region at one member. Its methods change nothing. A nil transaction means that there is nothing to commit.
+// State is a read snapshot of a region at one member, from which the next step is planned. Its methods change nothing: they return the
+// transaction to commit, or nil if there is none.
 type State struct {
-	// Stable covers the writes that all members have. It is read before the snapshot is taken, so the snapshot also has every write
+	// Stable is the version vector of the writes that all members have. It is read before the snapshot is taken, so the snapshot also has every write
 	// that is concurrent with them.
 	Stable clock.Vector
 
@@ -140,16 +151,18 @@ func (s *State) keysWithPrefix(prefix string) (keys []string, err error) {
 
 // ownsRecord reports whether this member is the one location that may write a subject's record.
 func (s *State) ownsRecord(hash string) (bool, error) {
-	home, err := s.core.Promises().Home(reserved.Subjects, hash)
-	return home == s.self, err
+	owner, err := s.core.Promises().Home(reserved.Subjects, hash)
+	return owner == s.self, err
 }
 
-// transaction returns the transaction that writes the record after a successful step, with other writes.
+// transaction returns the transaction that writes the record after a successful step, with other writes. IgnoreSubjects exempts it
+// from the ban on writes to a moving or closed subject.
 func (r *record) transaction(with ...fabric.Write) *fabric.Transaction {
 	r.Problem = ""
 	return &fabric.Transaction{Writes: append([]fabric.Write{r.write()}, with...), IgnoreSubjects: true}
 }
 
+// write returns a compare-and-swap of the record, so a step that was planned from an outdated snapshot fails.
 func (r *record) write() fabric.Write {
 	r.Version = recordVersion
 	r.Writes++
