@@ -1,8 +1,10 @@
-// Package cluster holds the protocols by which locations join a fabric, leave it and are evicted from it, and by which the role of
-// its anchor moves. The anchor is the member that decides on membership. Each move of that role begins a new epoch.
+// Package cluster holds the protocols that change which locations replicate a fabric: joining, leaving, and eviction, which
+// removes a location without its cooperation. One member, the anchor, decides on these changes and commits them to the fabric's
+// replicated member table. A further protocol hands the anchor's role to another member.
 //
-// Each join starts a new incarnation of the location, with a new number: its origin, or identity. A fabric's list names the locations
-// that should hold it, and is stored in the directory (package listing). The member table has those that have joined.
+// For example, a location joins by sending a request with a nonce, and optionally the replica id that it wants. The anchor
+// chooses an unused replica id (a clock.Origin), stores it with the nonce, commits the join and replies. A location that leaves and
+// joins again gets a new replica id.
 //
 // # Shape
 //
@@ -21,16 +23,17 @@
 //
 // # Guarantees
 //
-//   - A location that repeats its request to join, with the same nonce, gets the same identity: also after its anchor has
-//     crashed between the join and the answer. No other location gets that identity.
+//   - A location that repeats its request to join, with the same nonce, gets the same replica id, even if the anchor has
+//     crashed between the join and the answer. No other location gets that id.
 //   - No location learns of a membership change before it is durable.
 //   - A location leaves gracefully only after every other member has reported that it has all of that location's commits.
 //
 // # Not guaranteed
 //
-// A run may not end while the anchor, or a member that must report, is unreachable. A new
-// location that proposed no identity and lost the reply is refused if the anchor has moved
-// since. The identity that was admitted for it must then be evicted.
+// A run may wait forever while the anchor, or a member that must report, is unreachable.
+//
+// Suppose that a new location proposes no replica id, the reply is lost, and another member becomes the anchor. The new anchor
+// refuses the repeated request, and the replica that the first request added must be evicted.
 //
 // # Units and errors
 //
@@ -79,14 +82,15 @@ type Call struct {
 // Append durably commits a membership change at this location.
 type Append struct {
 	Change member.Change
-	// Cause is the anchor's failure, if this location commits in its place on an operator's order.
+	// Cause is set if an operator has forced this location to commit in place of the anchor. It says why the call to the anchor failed.
 	Cause error
 }
 
 // Flush makes earlier local commits durable.
 type Flush struct{}
 
-// Remember durably records the join request to which an origin is assigned, before the anchor grants it. See Fabric.Remembered.
+// Remember durably stores the nonce and replica id of a join before the anchor commits it, so that the anchor recognizes a
+// repeated request after a crash. Fabric.Remembered reads it back.
 type Remember struct {
 	Name string // of the location
 	Admission
@@ -95,7 +99,7 @@ type Remember struct {
 // Sleep waits. Its Outcome has an error if the run is cancelled first.
 type Sleep struct{ Millis int64 }
 
-// Await waits until an entry of another location is applied here.
+// Await waits until another location's commit with this timestamp is applied here.
 type Await struct{ Stamp clock.Stamp }
 
 // Gate enables (Open) or disables writes to the fabric while this location leaves it. Final means that the other members have
@@ -123,7 +127,7 @@ type Outcome struct {
 	Err  error
 }
 
-// Admission links an identity to the join request that received it.
+// Admission links a replica id to the join request that received it.
 type Admission struct {
 	Nonce  string       `json:"nonce"`
 	Origin clock.Origin `json:"origin"`
@@ -133,8 +137,7 @@ type Admission struct {
 type Fabric interface {
 	ID() string
 	Title() string // the name for messages
-	// Members returns this location's origin (the number of its incarnation) and the member table. The newest changes may not
-	// be durable yet.
+	// Members returns this location's replica id and the member table. The newest changes may not be durable yet.
 	Members() (self clock.Origin, members member.Table)
 	// Address returns the address at which a member takes calls.
 	Address(m member.Member) string
@@ -142,7 +145,7 @@ type Fabric interface {
 	Remembered(name string) (Admission, error)
 	// Up reports whether a location is connected.
 	Up(name string) bool
-	// LaggingMember names a member that has not reported all local commits, or is empty.
+	// LaggingMember names a member that has not yet reported that it has all local commits, or is empty.
 	LaggingMember() string
 	// End returns the time of the last local commit.
 	End() clock.Time

@@ -13,15 +13,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Strong (linearizable) documents and unique values are enforced by ownership: one location at a time owns each, and only that location may write it.
-// The owner of a strong document is called its home. What was never transferred belongs to the default owner, schema.Promises.Owner.
+// Locations commit without consensus, so two of them could give the same unique email address to different users. To prevent that,
+// each unique value has one owning location at a time, and only the owner may write it. Strong (linearizable) documents work the
+// same way; the owner of such a document is called its home. Anything that is owned like this is a resource.
+//
+// A resource belongs to its collection's default owner, unless an ownership document in the collection _owners names another location.
+//
+// The checks in this file run while a transaction is prepared, before the sequencer, the fabric's single writer at this location,
+// commits it. They list the resources that the transaction needs. If some are owned elsewhere (Prepared.Lacks), the caller acquires
+// them and prepares the transaction again. The commit itself hands back those that are no longer needed (releaseResources).
 
-// neededResource is a resource that this location must own when the transaction is sequenced.
+// neededResource is a resource that this location must own when the transaction commits.
 type neededResource struct {
 	resource
 	name        string
 	key         []byte // store key of its ownership document
-	document    string // if the resource is the home of one document, its key; otherwise ""
+	document    string // key of the strong document, if the resource covers just one
 	owner       clock.Origin
 	transferred bool // the ownership document exists
 }
@@ -33,11 +40,12 @@ type ownershipNeeds struct {
 	missing      []neededResource
 	shortages    []escrowShortage // bounded counters for which this location has too little escrow
 	spendsEscrow bool             // the transaction changes bounded counters
-	// unconfirmed is set if the store names this location as a home, but the location may have been evicted since (restart.go).
+	// unconfirmed is set if the transaction needs a strong document that this location owns according to its store, but no peer has
+	// answered since the start. The peers may have removed this location while it was down, and taken over (restart.go).
 	unconfirmed bool
 	scanned     []*schema.Collection // strong collections that the transaction has read other than by key
-	// readsIndex is set if the transaction searched an index. Indexes do not show the open group commit, so the transaction cannot be
-	// prepared under the sequencer's lock.
+	// readsIndex is set if the transaction searched an index. After repeated conflicts the sequencer normally prepares a transaction
+	// under its own lock. It cannot do so with this one, because indexes lack the writes of the group commit that it is building.
 	readsIndex bool
 }
 
@@ -76,14 +84,15 @@ type constraintCheck struct {
 // require records that the transaction needs a resource, and reports whether this location owns it.
 func (c constraintCheck) require(r resource) (bool, error) { return c.requireFor(r, "") }
 
-// requireFor is require for the home of one document.
+// requireFor is like require, and also records the key of the strong document that r covers, if there is one.
 func (c constraintCheck) requireFor(r resource, document string) (bool, error) {
-	name := r.name()
+	name, self := r.name(), c.p.seen.self
 	if n := c.p.needs.find(name); n != nil {
-		return n.owner == c.p.seen.self, nil // seen.self is this location
+		return n.owner == self, nil
 	}
 	// Assume the default owner, or its successor if it has left the fabric. A stored ownership document overrides that.
-	n := neededResource{resource: r, name: name, document: document, key: ownerKey(c.Core, c.p.schema, name), owner: c.promises.owners.successor(r.collection.Promises.Owner)}
+	n := neededResource{resource: r, name: name, document: document, key: ownerKey(c.Core, c.p.schema, name)}
+	n.owner = c.promises.owners.successor(r.collection.Promises.Owner)
 	if n.key != nil {
 		record, err := c.get(c.p, n.key)
 		if err != nil {
@@ -93,14 +102,14 @@ func (c constraintCheck) requireFor(r resource, document string) (bool, error) {
 		n.owner, n.transferred = c.promises.owners.owner(r, record)
 	}
 	c.p.needs.add(n)
-	if n.owner != c.p.seen.self {
+	if n.owner != self {
 		c.p.needs.missing = append(c.p.needs.missing, n)
 		return false, nil
 	}
 	return true, nil
 }
 
-// Lacks reports whether the transaction needs something that another location owns, and so cannot be sequenced yet.
+// Lacks reports whether the transaction needs something that another location owns, and so cannot commit yet.
 func (p *Prepared) Lacks() bool {
 	return len(p.needs.missing)+len(p.needs.shortages) > 0 || p.needs.unconfirmed
 }
@@ -112,7 +121,8 @@ func (c constraintCheck) atHome(collection *schema.Collection, key string) (bool
 		return true, nil // an interactive transaction is checked at its commit
 	}
 	if collection.Promises.Home == schema.HomeCollection {
-		key = "" // the absence of one document must not release the collection's home
+		// The collection is owned as a whole. Record no key, or releaseResources would give it up when this one document is absent.
+		key = ""
 	}
 	owned, err := c.requireFor(homeResource(collection, key), key)
 	if owned && c.promises.owners.unconfirmed.Load() {
@@ -121,7 +131,7 @@ func (c constraintCheck) atHome(collection *schema.Collection, key string) (bool
 	return owned, err
 }
 
-// reserveUniqueValues checks the unique keys of the transaction's finished documents, and requires the values that it writes.
+// reserveUniqueValues checks the unique keys of the documents as the transaction leaves them, and requires ownership of the values it writes.
 func (c constraintCheck) reserveUniqueValues() error {
 	taken := map[string]string{} // maps a unique key and its value to the document that has it
 	for _, d := range c.p.docs {
@@ -139,8 +149,10 @@ func (c constraintCheck) reserveUniqueValues() error {
 				return d.failed(uniqueViolated(d, name, other))
 			}
 			taken[id] = d.key
-			if old, wasComplete := uniqueValue(fields, d.oldValue); wasComplete && d.stored && string(old) == string(encoded) && !d.assignsAny(fields) {
-				continue // the document keeps a value that it already has
+			old, wasComplete := uniqueValue(fields, d.oldValue)
+			keepsValue := wasComplete && d.stored && string(old) == string(encoded)
+			if keepsValue && !d.assignsAny(fields) {
+				continue
 			}
 			if err := c.reserveUniqueValue(d, fields, encoded); err != nil {
 				return err
@@ -162,9 +174,10 @@ func (d *writing) assignsAny(fields []string) bool {
 }
 
 // reserveUniqueValue fails if the index shows that another document has the value. Otherwise it records that the transaction
-// must own the value. It returns ErrStale under the sequencer's lock (inOrder), where the index lacks the latest writes.
+// must own the value. It returns ErrStale if the sequencer itself prepares the transaction; see ownershipNeeds.readsIndex.
 func (c constraintCheck) reserveUniqueValue(d *writing, fields []string, encoded []byte) error {
-	if c.p.needs.readsIndex = true; c.p.inOrder {
+	c.p.needs.readsIndex = true
+	if preparedBySequencer := c.p.inOrder; preparedBySequencer {
 		return sequencer.ErrStale
 	}
 	x, ok := d.collection.IndexNamed(schema.UniqueName(fields))
@@ -238,7 +251,7 @@ func uniqueValue(fields []string, doc value.Value) (key []byte, complete bool) {
 }
 
 // releaseResources adds the writes that release resources after use. A unique value returns to its default owner, whose index
-// will show that the value is taken. The home of a removed document returns as well.
+// will show that the value is taken. So does the ownership of a strong document that is absent after the transaction.
 func (c constraintCheck) releaseResources() error {
 	for _, n := range c.p.needs.resources {
 		switch release := n.kind == uniqueValueRight || n.document != "" && c.removesDocument(&n); {
@@ -247,8 +260,8 @@ func (c constraintCheck) releaseResources() error {
 				return err
 			}
 		case n.kind == uniqueValueRight && n.key != nil:
-			// This deletes a key that never exists, only to carry the guard (the key's hash for conflict detection):
-			// a concurrent local transaction that takes the same value then conflicts with this one.
+			// There is no ownership document to remove, but two local transactions that take the same value must still conflict.
+			// Both have read n.key, so delete a dummy key and have conflict detection count that as a write of n.key.
 			c.p.Deletes = append(c.p.Deletes, sequencer.Put{Key: append(slices.Clone(n.key), 0), Guard: guard(n.key)})
 		}
 	}
@@ -273,7 +286,8 @@ func (c constraintCheck) removesDocument(home *neededResource) bool {
 	return d != nil && !d.exists
 }
 
-// transferToNamedHomes transfers each document whose home is named by a field to that location.
+// transferToNamedHomes serves collections in which a field of each document names its owner. If that field is "site", a write
+// of {"site": "fra"} also transfers the document to the location fra.
 func (c constraintCheck) transferToNamedHomes() error {
 	for _, d := range c.p.docs {
 		field := d.collection.Promises.Home

@@ -16,25 +16,32 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// followedBatch is what one batch of the store changes in the memory of a read-only replica; see Followers. Another machine of
-// the location commits, and this one receives only the raw key-value operations. From their keys, followedBatch works out how
-// to update the in-memory state in Core: the ends of the logs, the members, the schema, ownership and the changelog. It
-// collects the changes before the store applies the batch, and makes them only afterwards.
+// followedBatch keeps the memory of a read-only replica in step with its store.
+//
+// In a location with several machines, one machine commits to a fabric, and the others receive its raw key-value batches (see
+// Followers). If a batch creates a collection, for example, their stores have it, but the schema that they cache in Core does not.
+// followedBatch recognizes such changes by their keys, in three steps:
+//
+//  1. add inspects each operation before the store applies the batch.
+//  2. updateCore refreshes the cached state afterwards.
+//  3. publish shows that state to readers.
 type followedBatch struct {
 	follower *follower
 	core     *Core
 	err      error // the first record that could not be decoded
 	reload   bool  // the fabric is created, replaced or deleted, so the other fields do not count
 
-	heads            []*sequencer.Head // the end of each log; shared with the core until hasEntries is set
-	hasEntries       bool              // the batch has log entries
-	hasRemoteEntries bool              // some entries are from other locations, and are not marks (see isMark)
-	ahead            bool              // remote entries other than marks were applied after the last local entry
-	records          []changelog.Record
+	// The store has one replication log for each replica of the fabric. heads has their ends. It is shared with the core until
+	// hasEntries is set.
+	heads            []*sequencer.Head
+	hasEntries       bool               // the batch has log entries
+	hasRemoteEntries bool               // some entries bring changes from other locations
+	ahead            bool               // such changes were applied after this location's last entry
+	records          []changelog.Record // for the local changelog, which change feeds read
 
-	stateOps  []kv.Operation    // changes to the state records that a core keeps in memory
-	ownerOps  []kv.Operation    // changes to OwnersCollection
-	redefined []schema.Identity // collections whose schema document or index state changes
+	stateOps  []kv.Operation    // changes to the metadata records that Core caches
+	ownerOps  []kv.Operation    // changes to which location may write a linearizable document or a unique value
+	redefined []schema.Identity // collections whose catalog entry or index state changes
 }
 
 func cloneOperation(op kv.Operation) kv.Operation {
@@ -47,7 +54,7 @@ func cloneOperation(op kv.Operation) kv.Operation {
 // add notes one operation of the batch.
 func (b *followedBatch) add(op kv.Operation) {
 	if op.Kind == kv.OpDeleteRange {
-		// Deleting the head, the record with the fabric's version vector and clock, means that the fabric is dropped or replaced.
+		// StateHead holds the fabric's version vector and clock. Its deletion means that the fabric is dropped or replaced.
 		b.reload = b.reload || overlaps(op, b.core.keys.State(layout.StateHead))
 		return
 	}
@@ -55,6 +62,8 @@ func (b *followedBatch) add(op kv.Operation) {
 		return
 	}
 	var err error
+	// After the fabric's prefix, one byte names the key space. A document's key continues with its collection's number (4 bytes),
+	// and a log entry's with the replica id (4) and the time (8).
 	switch space, rest := op.Key[layout.PrefixLen], op.Key[layout.PrefixLen+1:]; {
 	case space == layout.Documents && len(rest) > 4:
 		b.addDocument(op, binary.BigEndian.Uint32(rest), rest[4:])
@@ -66,7 +75,8 @@ func (b *followedBatch) add(op kv.Operation) {
 		b.records = append(b.records, r)
 	case space == layout.State:
 		switch rest[0] {
-		case layout.StatePartial, layout.StateIdentity: // the progress of a snapshot's installation, and this location's replica id
+		case layout.StatePartial, layout.StateIdentity:
+			// The installation of a snapshot has progressed, or this location's replica id was written.
 			b.reload = true
 		case layout.StateHead, layout.StateMembers, layout.StateCollection, layout.StateIndex, layout.StateStable,
 			layout.StateWatermark, layout.StateStrippable, layout.StateCells:
@@ -78,21 +88,21 @@ func (b *followedBatch) add(op kv.Operation) {
 	}
 }
 
-// addDocument notes a change of an ownership record or of a schema document. Schema documents are in the reserved collections,
-// whose numbers are below schema.FirstNumber. Other documents need no update in memory.
+// addDocument notes a change to ownership or to the catalog, which are both stored as documents. The catalog's collections have
+// numbers below schema.FirstNumber. Other documents need no update in memory.
 func (b *followedBatch) addDocument(op kv.Operation, collection uint32, key []byte) {
 	if collection >= schema.FirstNumber {
 		if space := b.core.promises.owners.space; space != nil && bytes.HasPrefix(op.Key, space) {
 			b.ownerOps = append(b.ownerOps, cloneOperation(op))
 		}
-	} else if holder, ok := b.core.schema.Numbered(collection); ok {
-		if id, ok := schema.IdentityOf(holder.Name, string(key)); ok {
+	} else if catalog, ok := b.core.schema.Numbered(collection); ok {
+		if id, ok := schema.IdentityOf(catalog.Name, string(key)); ok {
 			b.redefined = append(b.redefined, id)
 		}
 	}
 }
 
-// addEntry advances the head of the log of an origin (one membership of a location) to a new entry.
+// addEntry advances the end of a replica's log to a new entry. origin is the replica's id.
 func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byte) error {
 	last := sequencer.HeadIn(b.heads, origin)
 	if t <= last.End {
@@ -110,7 +120,7 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 		b.heads = slices.Insert(b.heads, i, nil)
 	}
 	b.heads[i] = &sequencer.Head{Origin: origin, End: t, Chain: e.Chain, Past: e.Past()}
-	// Track whether this location has applied remote changes that its own log does not depend on yet. A local entry depends on them all.
+	// A local entry causally depends on everything that was applied before it, so the local log then accounts for all remote changes.
 	if origin == b.core.pub.self {
 		b.ahead = false
 	} else if !isMark(e.Body) {
@@ -119,7 +129,7 @@ func (b *followedBatch) addEntry(origin clock.Origin, t clock.Time, record []byt
 	return nil
 }
 
-// isMark reports whether an entry's body has only marks, which record dependencies and change no data. The first byte rules out most bodies.
+// isMark reports whether a log entry changes no data, and only records what its location had seen. The first byte rules out most entries.
 func isMark(body []byte) bool {
 	if len(body) == 0 || codec.ChangeKind(body[0]) != codec.Mark {
 		return false
@@ -153,6 +163,7 @@ func (b *followedBatch) updateCore() error {
 	return c.promises.owners.load(c)
 }
 
+// updateState refreshes the cached copy of one metadata record. c.pub is the draft of the state that publish shows to readers.
 func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 	switch c := b.core; name {
 	case layout.StateHead:
@@ -178,14 +189,15 @@ func (b *followedBatch) updateState(name byte, op kv.Operation) error {
 		return err
 	case layout.StateStrippable: // all members can read log entries whose messages were removed
 		c.streams.strippable.Store(true)
-	case layout.StateCells: // all members support replicated state tables
+	case layout.StateCells: // all members can replicate the key-value state of stream consumers
 		c.tables.levelStored = true
 		c.tables.replicates.Store(true)
 	}
 	return nil
 }
 
-// updateNumber copies into the core the local number of a collection (4 bytes), or the number and state of an index (4 + 1).
+// updateNumber caches the number that stands for a collection or index in this location's store keys. The value has 4 bytes,
+// and for an index one more with its state.
 func (b *followedBatch) updateNumber(name byte, op kv.Operation) error {
 	n, id := b.core.numbers, string(op.Key[layout.PrefixLen+2:])
 	switch {
@@ -203,7 +215,8 @@ func (b *followedBatch) updateNumber(name byte, op kv.Operation) error {
 	if name == layout.StateIndex {
 		text, _, _ := strings.Cut(id, "\x00")
 		key, local := strings.CutSuffix(text, "/local")
-		if collection, ok := schema.IdentityOf(home(local), key); ok { // home names the collection that holds schema documents
+		catalogName := home(local)
+		if collection, ok := schema.IdentityOf(catalogName, key); ok {
 			b.redefined = append(b.redefined, collection)
 		}
 	}
@@ -219,8 +232,8 @@ func (b *followedBatch) updateSchema() (err error) {
 			continue
 		}
 		done[id] = true
-		holder, _ := edit.Reserved(home(id.Local))
-		coll, err := readSchemaDocument(c, schemaDocument{id, c.keys.Document(nil, holder.Number, schema.Key(id.Name, id.Generation))}, edit)
+		catalog, _ := edit.Reserved(home(id.Local))
+		coll, err := readSchemaDocument(c, schemaDocument{id, c.keys.Document(nil, catalog.Number, schema.Key(id.Name, id.Generation))}, edit)
 		if err != nil {
 			return err
 		}
@@ -228,8 +241,8 @@ func (b *followedBatch) updateSchema() (err error) {
 			edit.Add(coll)
 		}
 	}
-	// After an upgrade, reading the schema can assign collection or index numbers that the store lacks. Only those of the machine that
-	// runs the fabric are valid, so if there are such fresh numbers, discard them and read the numbers and the whole schema again.
+	// After an upgrade, reading the schema can assign fresh numbers to collections or indexes that have none in the store. Only the
+	// committing machine may assign numbers. So discard any fresh ones, and read the numbers and the whole schema again.
 	if len(c.numbers.fresh) == 0 {
 		c.schema, _ = edit.Schema()
 		return nil
@@ -253,11 +266,11 @@ func (b *followedBatch) publish() {
 	for i := range b.records {
 		c.observers.notify(&b.records[i])
 	}
-	// c.pub is the working copy of the state that readers see. Bring it up to date, including the end of the local log and the final
-	// log positions of former members, and publish it under the next commit number.
+	// Complete the draft, and show it under the next commit number.
 	c.pub.number++
 	c.pub.schema, c.pub.members = c.schema, c.members
 	c.pub.own, c.pub.ahead = sequencer.HeadIn(b.heads, c.pub.self).End, b.ahead
+	// The version vector omits former members, so add the final positions of their logs.
 	c.pub.seen = withClosed(c.pub.vector, c.members, true)
 	c.show()
 	// The batch was durable when it arrived, so changelog readers may have its records at once.

@@ -12,27 +12,35 @@ import (
 
 const notRepeatedMessage = "a change to the options of a collection, or its removal, is not repeated automatically: repeat it if it is still wanted"
 
-// redeclare repeats a schema change that this location had not replicated when it lost its membership, for example by an
-// eviction; see Recommit. d is the change of a schema document, the catalog entry of a collection. New collections and indexes
-// are created again, unless one with that name exists. Other changes are refused, because they affect what others have written
-// since. Declared constraints are refused too, because they name the former member as their owner. Geo-partitioned collections
-// are left to recreatePlaced and repeatSetting.
+// redeclare repeats the unreplicated changes d to one schema document, the catalog entry of a collection.
+//
+// Suppose that a location creates an index during a network partition, and is evicted from the fabric before the others hear of it.
+// When it rejoins, it takes their data, which lacks the index. Recommit then replays its unreplicated transactions, and this file
+// handles their schema changes.
+//
+// New collections and indexes are created again, unless the name exists. Other changes are refused, because they affect what others
+// have written since. So are constraints whose declaration names the evicted replica as their owner. Geo-partitioned collections
+// have their own rules, in recreatePlaced and repeatSetting.
+//
+// A refusal is final, and explains the reason to the user. An error leaves the change undecided.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {
 	for i := range d.ops {
 		op := &d.ops[i]
+		createsCollection := len(op.Path) == 0 && op.Kind == crdt.OpInsert
 		var change SchemaChange
 		switch {
-		case len(op.Path) == 0 && op.Kind == crdt.OpInsert && schema.IsCopy(op.Value): // creates a geo-partitioned collection
+		case createsCollection && schema.IsCopy(op.Value): // the collection is geo-partitioned
 			change = recreatePlaced(f.Scope, schema.ReadDefinition(op.Value))
 		case f.Scope.Region != "" && f.Schema().Definition(d.key) != nil:
-			continue // this region (geo-partition) will copy the definition from its parent fabric and activate its constraints again
+			// f is a geo-partition of another fabric. It will copy this collection's schema from there, and activate its constraints again.
+			continue
 		case len(op.Path) == 2 && op.Path[0] == schema.SettingsMember: // changes a setting of a geo-partitioned collection
 			change = repeatSetting(d.key, op.Path[1], op.Value)
-		case len(op.Path) == 0 && op.Kind == crdt.OpInsert:
+		case createsCollection:
 			change = recreateCollection(d.key, op.Value)
 		case len(op.Path) == 2 && op.Path[0] == "indexes" && op.Kind == crdt.OpAssign && !op.Value.IsNull():
 			change = recreateIndex(d.key, op.Path[1], op.Value)
-		case alreadyMoved(f.Schema(), d.key, op):
+		case alreadyRenamed(f.Schema(), d.key, op):
 			continue
 		default:
 			return notRepeatedMessage, nil
@@ -48,7 +56,8 @@ func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal strin
 	return "", nil
 }
 
-// splitSchemaKey returns the name and the generation from the key of a schema document. The generation counts how often the name has been created.
+// splitSchemaKey splits the key of a schema document, NAME/GENERATION. The generation grows each time that the name is created,
+// so that a dropped collection differs from a later one with its name.
 func splitSchemaKey(key string) (name, generation string) {
 	at := strings.LastIndexByte(key, '/')
 	return key[:max(at, 0)], key[at+1:]
@@ -60,11 +69,13 @@ func currentName(s *schema.Schema, key string) string {
 	return s.NameOf(id.Name, id.Generation)
 }
 
-// alreadyMoved reports whether an operation renames a collection to the name that it has now.
-func alreadyMoved(s *schema.Schema, key string, op *crdt.Op) bool {
+// alreadyRenamed reports whether an operation renames a collection to the name that it has now.
+func alreadyRenamed(s *schema.Schema, key string, op *crdt.Op) bool {
 	return op.Path.Equal(value.Path{"extra", schema.ExtraMovedTo}) && op.Value.Str() == currentName(s, key)
 }
 
+// recreateCollection inserts the schema document again. It does nothing if the collection exists, and fails if the generation
+// in key is not the next one for its name, or if doc declares constraints.
 func recreateCollection(key string, doc value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		name, _ := splitSchemaKey(key)
@@ -75,14 +86,15 @@ func recreateCollection(key string, doc value.Value) SchemaChange {
 			return nil, failure(CollectionNotFound, "the collection was dropped since").in(name, "")
 		}
 		extra, _ := doc.Get("extra")
-		promises, _ := extra.Get(schema.ExtraPromises)
-		if promises.Str() != "" || schema.HasEscrow(extra) {
+		constraints, _ := extra.Get(schema.ExtraPromises)
+		if constraints.Str() != "" || schema.HasEscrow(extra) {
 			return nil, failure(BadArgument, "a collection with strong documents, invariants or bounded counters is not recreated automatically: create it again").in(name, "")
 		}
 		return []Write{NewWrite(Insert, schema.Replicated, key, doc)}, nil
 	}
 }
 
+// recreateIndex adds an index to the schema document with the given key, unless the collection has an index of that name.
 func recreateIndex(key, index string, declared value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		c, exists := s.Described(schema.Replicated, key)
@@ -98,7 +110,8 @@ func recreateIndex(key, index string, declared value.Value) SchemaChange {
 	}
 }
 
-// redeclareAll repeats the schema changes of an old transaction.
+// redeclareAll repeats the schema changes of an unreplicated transaction. At the first refusal it stops, and stores the transaction
+// as conflict records, from which the user can see what was lost.
 func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (RecommitOutcome, error) {
 	for _, d := range old.schema {
 		refusal, err := redeclare(ctx, r.Fabric, d)
@@ -112,7 +125,7 @@ func (r *Recommit) redeclareAll(ctx context.Context, old *unsentTransaction) (Re
 	return RecommitDone, nil
 }
 
-// schemaConflicts returns a record for each operation of the transaction on the schema.
+// schemaConflicts returns a conflict record for each operation of the transaction on the schema.
 func (t *unsentTransaction) schemaConflicts() (out []ConflictRecord) {
 	for _, d := range t.schema {
 		name, _ := splitSchemaKey(d.key)

@@ -19,22 +19,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams (events)
-// of collections. A batch is what one Transaction publishes to one stream. Messages are read through a View.
+// A stream is a message log to which each location can publish. The messages that one transaction publishes to one stream are a
+// batch, which takes these steps:
 //
-// Streams belongs to one Core, the fabric's state machine. Installing a snapshot (a copy from another location) replaces both,
-// so callers do not keep it. Alter, DurableEnd and PublishedUpto need a running Fabric. The other methods also work on a Core
-// that the caller drives itself.
+//  1. Prepared.publish validates it and adds it to the transaction's log entry, which is replicated unless the stream is local.
+//  2. The sequencer, the fabric's single writer at this location, gives it the stream's next number and adds it to the open group
+//     commit. Batches from other locations enter here (merging.messages). Numbers follow arrival, so they differ between locations.
+//  3. Once the group is durable, streamWatchers wakes the readers, which read the batch from a View, a snapshot of the store.
+
+// Streams numbers the batches of a fabric's streams, wakes their readers, and tracks retention and the change streams of collections.
+//
+// Streams belongs to one Core, the state machine that a Fabric's goroutines drive. Both Streams and Core are replaced when the
+// location installs a copy of the data from a peer, so callers do not keep it. Alter, DurableEnd and PublishedUpto need a running
+// Fabric. The other methods also work on a bare Core, as in the simulator.
 type Streams struct {
 	core     *Core
-	fabric   *Fabric // nil for a Core that the caller drives itself
+	fabric   *Fabric // nil for a bare Core
 	watchers streamWatchers
 	counters sync.Map      // a *streamCounter by the number of its stream
 	erasedAt atomic.Uint64 // the number of the last commit that erased messages
 	// awaitsWatermark is set while the deletion of expired messages waits for the watermark, the time up to which the writes of all
 	// locations are applied here (see maxWatermarkLagMs). The fabric is not idle then.
 	awaitsWatermark atomic.Bool
-	// strippable is set once every member reads log entries from which expired messages can be removed.
+	// strippable is set once all locations understand the log format that lets expired messages be cut out of an entry.
 	strippable atomic.Bool
 
 	// The sequencer's lock guards the fields below.
@@ -52,7 +59,7 @@ func (c *Core) Streams() *Streams { return &c.streams }
 // Streams returns the streams of the current core.
 func (f *Fabric) Streams() *Streams { return &f.Core().streams }
 
-// load reads whether expired messages may be removed from new log entries. They may, unless mixedVersions says that members may run earlier versions.
+// load initializes ss. If other locations may run earlier versions (mixedVersions), strippable is set only if the store says so.
 func (ss *Streams) load(c *Core, mixedVersions bool) error {
 	ss.core, ss.tails = c, map[uint32]messages.Tail{}
 	_, known, err := c.db.Get(c.keys.State(layout.StateStrippable))
@@ -88,9 +95,9 @@ type PositionWrite struct {
 	// is stored as 1, the first number.
 	Passed uint64
 	Data   []byte // nil removes the position
-	// Partition, if set, makes this the position of a partition of a global subscription, which all locations share.
+	// Partition is set for a subscription that all locations share by dividing it into partitions. It says which one advances.
 	Partition *PartitionWrite
-	// Cells are writes to state tables. They are committed with the position, after those of the Transaction.
+	// Cells change the reader's key-value state atomically with its position. They apply after the Cells of the Transaction.
 	Cells []CellsWrite
 }
 
@@ -134,8 +141,8 @@ func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Erro
 	return coll, err
 }
 
-// prepareMessages adds the parts of a transaction that are not documents: messages, positions of readers, local records, and writes to
-// state tables. Some of these change only this location's store, and make no entry in the replicated log.
+// prepareMessages adds the parts of a transaction that are not documents: messages, and what stream readers store (positions,
+// raw records and key-value tables). Some of these change only this location's store, and make no entry in the replicated log.
 func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	for i := range t.Messages {
 		coll, err := publishableStream(p.schema, t.Messages[i].Stream)
@@ -154,11 +161,11 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if err := c.tables.prepare(p, t); err != nil {
 		return err
 	}
-	// A caller that stores positions, local records or state (p.Writers) must know whether they will survive a crash. So the reply
-	// waits for the disk sync (lasting), and reports the outcome even after the caller's deadline (certain).
-	unlogged := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
-	if p.certain = t.Certain || unlogged; p.certain {
-		p.lasting = true
+	// A reader that stores its state must know whether that will survive a crash. p.Writers has the changes to key-value tables.
+	storesReaderState := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
+	p.certain = t.Certain || storesReaderState // report the outcome even after the caller's deadline
+	if p.certain {
+		p.lasting = true // reply only after the disk sync
 	}
 	for i := range t.Positions {
 		if t.Positions[i].Partition != nil {
@@ -169,8 +176,8 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 			return err
 		}
 	}
-	// A transaction that has only such writes needs no log entry, and changes nothing that a query reads.
-	if len(p.Body)+len(p.Local) == 0 && unlogged {
+	// A transaction that has only such writes needs no log entry (Quiet), and changes nothing that a query reads (Unseen).
+	if len(p.Body)+len(p.Local) == 0 && storesReaderState {
 		p.Quiet, p.Unseen = true, true
 	}
 	return nil
@@ -185,13 +192,13 @@ func (p *Prepared) publish(c *Core, coll *schema.Collection, m *MessagesWrite) *
 	}
 	count, bad := checkBatch(c, coll, m)
 	if bad == nil {
-		bad = placementCheck{c, p, coll}.messages(m.Batch) // refuses messages that belong in another region (geo-partition)
+		bad = placementCheck{c, p, coll}.messages(m.Batch) // refuses messages that belong in another geo-partition
 	}
 	if bad != nil {
 		return bad
 	}
 	batch := p.spans.attachTraces(m.Batch, m.causes)
-	// In a region, a stream without a placement rule silently drops the messages of persons whose data was erased.
+	// If this fabric is a geo-partition, a stream without a partitioning rule silently drops messages about persons whose data was erased.
 	if c.region != "" && coll.Placement == nil {
 		if batch, count, bad = p.subjectRecords(c).withoutErased(batch); bad != nil || count == 0 {
 			return bad
@@ -245,7 +252,7 @@ func (ss *Streams) tail(stream uint32) (messages.Tail, error) {
 	return messages.Log{Keys: ss.core.keys, Collection: stream}.Tail(ss.core.db)
 }
 
-// numberBatch assigns a batch its number. The caller runs done once the batch is sequenced; until then nothing has changed.
+// numberBatch assigns a batch its number. The caller runs done once the batch is in the group commit; until then nothing has changed.
 func (ss *Streams) numberBatch(a pendingBatch, wallMs int64) (done func(), err error) {
 	t, err := ss.tail(a.stream)
 	if err != nil {
@@ -420,7 +427,7 @@ type streamWatchers struct {
 	closed  bool
 }
 
-// streamEnd is the end of a stream after a group.
+// streamEnd is the end of a stream after a group commit.
 type streamEnd struct {
 	stream    uint32
 	next      uint64      // number after its last batch; 0 when the stream was dropped

@@ -16,10 +16,16 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// A move closes a fabric on one machine of a location and opens it on another, which already has its data. Requests wait in
-// between. The leader machine (the owner) directs the move. A follower that runs a fabric is its delegate. The owner's instance of a
-// fabric is a hosted, whose field remote is set while the fabric has a delegate. On the owner the closed fabric stays registered
-// until the reopened one replaces it, so that it never appears to be missing.
+// In a location with several machines, each machine stores all the location's fabrics, but only one runs the writes and background
+// work of a given fabric. That is their Raft leader, called the owner, unless it delegates the fabric to a follower to spread the load.
+// The owner directs each such move, which copies no stored data:
+//
+//  1. suspend holds new requests and closes the fabric where it runs. If that is a follower (the delegate), it is fenced.
+//  2. delegate opens the fabric on a follower, or reopen opens it on the owner.
+//  3. finishMove sends the waiting requests there.
+//
+// Throughout, h is the owner's handle of the fabric, and h.remote is set while a follower runs it. The closed handle stays registered
+// until a new one replaces it, so that the fabric never appears to be missing.
 
 // drainTimeout is how long a move waits for running requests.
 const drainTimeout = 2 * time.Second
@@ -46,7 +52,8 @@ func (d *delegator) move(f routing.Fabric, to *followerLink, force bool) error {
 			return nil
 		case !to.acceptsFabrics():
 			return moveRefusedError("the machine takes no fabrics")
-		case d.node.memories.forFabric(h.reg.ID).generationsExhausted(): // each move uses up generation numbers of the fabric's replication, which are limited
+		case d.node.memories.forFabric(h.reg.ID).generationsExhausted():
+			// Each move restarts the fabric's replication, and the counter that tells those runs apart is close to its limit.
 			return moveRefusedError("it has moved too often since the owner started; drain the owner once")
 		case pinned: // it is held on the owner for a membership change or its removal
 			return moveRefusedError(locationsChanging)
@@ -87,8 +94,8 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		carried.Restore(n.web.service)
 		return d.revoke(h)
 	}
-	// The fabric runs on the owner. Decide whether it may leave and cancel its context under the lock for creating and dropping fabrics,
-	// so that this location cannot start to rejoin it in between.
+	// The fabric runs on the owner. n.making is the lock for creating and dropping fabrics. Hold it from the check until h.end has
+	// cancelled the fabric's context, so that this location cannot start to rejoin the fabric in between.
 	reason := "another fabric is being created or dropped"
 	if n.making.TryLock() {
 		if reason = d.reasonToStayOnOwner(h); reason == "" {
@@ -100,9 +107,9 @@ func (d *delegator) suspend(h *hosted, force bool) error {
 		d.routes.Set(f, "")
 		return moveRefusedError(reason)
 	}
-	// Drop the request forwarder that is left from the initial copy of the fabric, and stop the background services before closing it.
+	// While this location first copied the fabric, it forwarded requests to other locations. Drop what is left of that forwarder.
 	n.copied.Delete(fabricName{f.Tenant, f.Name})
-	h.Demote()
+	h.Demote() // stops the background services
 	return d.restartOnError(h.fabric.Close())
 }
 
@@ -143,7 +150,13 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 	defer cancel()
 	// The follower gets the grant's fencing token, and the in-memory state that moves with the fabric (the carryover). If the call
 	// fails, the owner takes both back.
-	request := adoptRequest{reg, remote.grant.Token(), n.memories.forFabric(reg.ID).reserveGeneration(), n.guard.trusted.WallMs(), n.web.service.TakeCarryover(h.reg.route())}
+	request := adoptRequest{
+		Registration: reg,
+		Token:        remote.grant.Token(),
+		Generation:   n.memories.forFabric(reg.ID).reserveGeneration(),
+		WallMs:       n.guard.trusted.WallMs(),
+		Carryover:    n.web.service.TakeCarryover(h.reg.route()),
+	}
 	if _, err := rpc.CallJSON[any](ctx, to.conn, callAdopt, request); err != nil {
 		request.Carryover.Restore(n.web.service)
 		to.conn.Close()
@@ -152,8 +165,8 @@ func (d *delegator) delegate(closed *hosted, to *followerLink) error {
 		}
 		return errors.Join(err, d.reopen(h))
 	}
-	// Report every connected peer to the delegate, including those reported before: it has missed the ones that connected before it had
-	// opened the fabric.
+	// Tell the follower which other locations are connected. Repeat those already in h.told, because the follower has missed any report
+	// that came before it had opened the fabric.
 	h.introduce()
 	h.mu.Lock()
 	for peer := range h.told {
@@ -171,7 +184,8 @@ func (d *delegator) reopen(closed *hosted) error {
 	if err != nil {
 		return d.restartOnError(err)
 	}
-	// If other locations rejected this replica while it was delegated, the owner now refuses its writes and handles the rejection.
+	// Other locations may have rejected this replica while it was delegated, for example because they had evicted it. The new handle
+	// must then refuse writes and act on the rejection.
 	if r := closed.rejection.Load(); r != nil {
 		h.mustEnd(*r)
 	}
@@ -182,11 +196,11 @@ func (d *delegator) reopen(closed *hosted) error {
 // finishMove completes a move: it routes the waiting requests to the named follower, or to the owner if the name is empty.
 func (d *delegator) finishMove(h *hosted, follower string) {
 	n := d.node
-	// Peers do not notice a move and resend nothing, so the reopened fabric gets their saved messages again.
+	// Other locations do not notice a move and resend nothing, so replay the messages that the owner has saved from them.
 	n.memories.forFabric(h.reg.ID).replay(h)
 	d.setRoute(h.reg.route(), follower)
 	d.balancer.postpone(h.reg.ID, cooldownAfterMove)
-	n.nudge() // triggers a round of reconciliation
+	n.nudge() // wakes the reconciliation loop, which skips a fabric while it moves
 	name := cmp.Or(follower, n.cfg.Machine.Name)
 	title, tenant := h.titled()
 	n.log.Info("a fabric has moved", "fabric", h.reg.ID, "to", name)
@@ -203,8 +217,11 @@ func (d *delegator) restartOnError(err error) error {
 
 const locationsChanging = "it is new, or its locations are changing"
 
-// reasonToStayOnOwner returns why a fabric must run on the owner, or "". It covers every case in which the owner has to reconcile
-// the fabric with the directory, the system fabric's list of fabrics and their locations.
+// reasonToStayOnOwner returns why a fabric must run on the owner, or "".
+//
+// The system fabric, which all locations hold, has a directory with a listing for each fabric: the locations that should hold it.
+// A reconciliation loop on the owner joins, leaves and drops fabrics to match. The cases below cover every fabric on which that loop
+// still has work to do.
 func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	n, status := d.node, h.fabric.Status()
 	localName, system := n.cfg.Location.Name, n.fabricByID(systemID)
@@ -226,22 +243,22 @@ func (d *delegator) reasonToStayOnOwner(h *hosted) string {
 	case !h.holdsAll() || h.isCopying() || !h.forwarder.Load().Idle() || unsent != nil || err != nil:
 		return "it is being copied to this location"
 	// The membership is about to change, or the directory does not agree with it yet.
-	case !l.Locations[localName],
-		h.registered.Load().Founding, // another location may have created the fabric concurrently
-		!h.found(l, nil),             // this copy is left over from a dropped fabric with the same id
-		h.evicted(), h.rejection.Load() != nil,
+	case !l.Locations[localName], // this location should no longer hold the fabric
+		h.registered.Load().Founding,           // another location may have created the fabric concurrently
+		!h.found(l, nil),                       // this copy is left over from a dropped fabric with the same id
+		h.evicted(), h.rejection.Load() != nil, // the other locations no longer accept this replica
 		h.departure.inProgress.Load(), h.departure.sent.Load(), // this location is leaving, or has handed over its data
 		status.Self == status.Members.Anchor() && l.Anchor != localName: // it coordinates the membership, but is not listed as doing so
 		return locationsChanging
 	}
-	// A region is a child fabric, and the machine that runs it must be able to read its parent.
+	// A geo-partition is a child fabric, and the machine that runs it must be able to read its parent.
 	if h.parent != nil && !h.parent.isReadableByFollowers(l) {
 		return "its parent is being copied to this location, or leaves it"
 	}
-	// Several locations can create a fabric concurrently, and a drop may cover only some of those creations. The membership is not
-	// settled while the location behind a dropped creation is still a member.
-	for founder := range l.Dropped {
-		if status.Members.StateOf(founder) == member.Joined {
+	// Two locations can create the same fabric concurrently, and a drop may cover only one of the creations. l.Dropped has the replicas
+	// whose creation was dropped. The membership is not settled while one of them is still a member.
+	for creator := range l.Dropped {
+		if status.Members.StateOf(creator) == member.Joined {
 			return locationsChanging
 		}
 	}
@@ -256,7 +273,8 @@ type listingCache struct {
 }
 
 func (c *listingCache) get(system *hosted, read func() (map[string]listing.Listing, error)) (map[string]listing.Listing, error) {
-	if system == nil || system.node.routes == nil || !system.fabric.Here() { // no caching on a single machine, where readers see commits before the version vector has them
+	// A single machine has no routes. It does not cache, because its readers see commits before the version vector has them.
+	if system == nil || system.node.routes == nil || !system.fabric.Here() {
 		return read()
 	}
 	seen := system.fabric.Seen()

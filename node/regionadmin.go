@@ -19,18 +19,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file creates, changes and drops regions. A region is a child fabric for rows that only some locations of its parent may
-// store. Its listing names those locations, and is part of the directory of all fabrics, which the system fabric replicates to
-// every location.
+// This file creates, changes and drops regions. Suppose that a fabric is in Frankfurt, Paris and New York, and some of its rows must
+// stay in Europe. They go into a region "eu": a child fabric that only Frankfurt and Paris hold.
 //
-// A creation goes first to the location that coordinates the parent's membership (its anchor), which refuses concurrent creations
-// of the same name. It then goes to one of the region's locations, which creates the first copy.
+// The system fabric replicates a directory of all fabrics to every location. A region's entry there, its listing, names the locations
+// that should hold it. The code here edits the listing, and the locations then join or leave the region in the background.
+//
+// A creation takes three steps, each possibly at another location:
+//
+//  1. create validates the request where the client sent it.
+//  2. claim refuses concurrent creations of the name. It runs at the parent's anchor, the one location that decides on its membership.
+//  3. createAsFounder writes the listing and creates the first copy, at one of the region's locations.
 
-// These methods run on the leading machine of a location. Each takes a regional.Change, and replies with the version vector of the system fabric.
+// These RPC methods run on the Raft leader of a location's machines. Each takes a regional.Change, and replies with the version
+// vector of the system fabric. A location may decline a call, and the caller then tries the next one.
 const (
 	methodCreateRegion = "admin.create" // at the location that received the client's request
 	methodClaimRegion  = "admin.claim"  // at the parent's anchor
-	methodFoundRegion  = "admin.found"  // at the first member
+	methodFoundRegion  = "admin.found"  // at the location that creates the first copy
 	methodProbeRegion  = "admin.probe"  // a member declines unless it has a complete copy
 	methodShrinkRegion = "admin.shrink" // at a member that stays
 )
@@ -81,9 +87,13 @@ func (c regionChange) callNearest(ctx context.Context, method string, locations 
 	if err != nil {
 		return err
 	}
-	call := regionCall{regioncall.Request{Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: c.ref.Region, Method: method, From: n.cfg.Location.Name, Body: body}, n}
-	_, planet := system.Known() // the member table of the whole installation
-	reply, err := call.tryEach(ctx, n.regions.byDistance(planet, locationSet(locations)))
+	request := regioncall.Request{
+		Tenant: c.ref.Tenant, Fabric: c.ref.Fabric, Region: c.ref.Region,
+		Method: method, From: n.cfg.Location.Name, Body: body,
+	}
+	call := regionCall{request, n}
+	_, allLocations := system.Known()
+	reply, err := call.tryEach(ctx, n.regions.byDistance(allLocations, locationSet(locations)))
 	if err != nil {
 		return err
 	}
@@ -111,7 +121,7 @@ func (d *regionDirectory) Create(ctx context.Context, ref regional.Ref, settings
 	if err != nil {
 		return err
 	}
-	return d.node.routes.Sync(ctx)
+	return d.node.routes.Sync(ctx) // waits until this machine has what the leader has written
 }
 
 // checkedParent returns the listing of the parent, after checking that every requested location holds the parent.
@@ -135,8 +145,10 @@ func (c regionChange) checkedParent() (listing.Listing, error) {
 	return parent, nil
 }
 
-// create checks the request, and passes it to the parent's anchor. A request without locations creates a shard: a region at all
-// locations of the parent. It skips the anchor, and does not wait for the other locations to join.
+// create checks the request, and passes it to the parent's anchor.
+//
+// Regions also serve as the shards of a collection. A request without locations creates such a shard, at all locations of the parent.
+// It skips the anchor, and does not wait for the other locations to join, so that the next shard can be created meanwhile.
 func (c regionChange) create(ctx context.Context) error {
 	parent, err := c.checkedParent()
 	if err != nil {
@@ -149,7 +161,7 @@ func (c regionChange) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Locations) == 0 { // the others join this shard while the next ones are created
+	if isShard := len(c.Locations) == 0; isShard {
 		c.Locations = slices.Collect(maps.Keys(parent.Locations))
 		return c.callNearest(ctx, methodFoundRegion, c.Locations...)
 	}
@@ -168,7 +180,8 @@ func (c regionChange) claim(ctx context.Context) error {
 		return regional.Exists(c.ref)
 	}
 	defer creating.Delete(c.ref)
-	return c.callNearest(ctx, methodFoundRegion, c.Locations...) // the receiver first catches up with this location's directory
+	// The receiver first catches up with this location's directory, so it sees an earlier creation that succeeded here.
+	return c.callNearest(ctx, methodFoundRegion, c.Locations...)
 }
 
 // awaitJoins gives new members a moment to copy the region. Slower ones do so in the background.
@@ -189,11 +202,13 @@ func (c regionChange) createAsFounder(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The commit that lists the region also stores what non-member locations may read (the defaults, with the requested changes), and
-	// ties the region to its parent, so that dropping the parent drops it too.
+	// The commit that writes the listing also stores what locations outside the region may read. BindTo makes a drop of the parent
+	// drop the region too.
 	l := listing.Listing{Tenant: c.ref.Tenant, Name: c.ref.FabricName(), Anchor: n.cfg.Location.Name, Locations: locationSet(c.Locations), Metadata: value.Object()}
 	err = n.placement().create(ctx, l, func(self clock.Origin, old listing.Listing) value.Value {
-		return listing.BindTo(old.ExposurePatch(c.applyTo(listing.Listing{}.Exposure()), n.env.Rand.Uint64()), self, parent)
+		defaultAccess := listing.Listing{}.Exposure()
+		accessPatch := old.ExposurePatch(c.applyTo(defaultAccess), n.env.Rand.Uint64())
+		return listing.BindTo(accessPatch, self, parent)
 	})
 	if err != nil && api.AsError(err).Code == api.FabricExists {
 		return regional.Exists(c.ref)
@@ -263,6 +278,7 @@ func (c regionChange) shrink(ctx context.Context) error {
 	if err != nil {
 		return regioncall.Declined("has no complete copy yet")
 	}
+	// The region has an anchor of its own. If that location is to be removed, take over its role first.
 	if !slices.Contains(c.Locations, anchorOf(h.fabric.Status().Members)) {
 		if err := n.SetAnchor(ctx, h.reg.Tenant, h.reg.Name, n.cfg.Location.Name, c.Force); err != nil {
 			return err
@@ -294,13 +310,13 @@ func (p placement) drop(ctx context.Context, l listing.Listing) error {
 	var writes []fabric.Write
 	var copies []*hosted
 	for _, l := range append(listings, l) {
-		defer n.delegator.pinID(l.ID)() // keeps the fabric on the location's leading machine
+		defer n.delegator.pinID(l.ID)() // keeps the fabric on the leader machine until drop returns
 		writes = append(writes, listingPatch(l.Key, l.Drop()))
 		if h := n.fabricByID(l.ID); h != nil {
 			copies = append(copies, h)
 		}
 	}
-	defer n.nudge() // triggers a round of reconciliation
+	defer n.nudge() // wakes the loop that matches the local fabrics to the directory
 	if _, err := p.system.fabric.Commit(ctx, fabric.Transaction{Writes: writes}); err != nil {
 		return err
 	}

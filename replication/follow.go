@@ -11,9 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// In a fabric that is too large for a full mesh, a plan (package plan) links each member to a few neighbours and relays each
-// log along a tree. To follow a log at a neighbour is to subscribe to it there. That neighbour is then a feeder, an upstream
-// source of the log. An origin is the local state about one member and its log.
+// Each member of a fabric writes its commits to its own log, and needs the logs of all others. In a small fabric they send them to
+// each other directly. A large one would need too many links, so a plan (package plan) gives each member a few neighbours, and
+// relays each log along a tree.
+//
+// Suppose that the log of A should reach C through B. C sends B a follow list, which names all logs that C wants from B, and resends
+// it until B confirms its version. C now follows A's log at B, and B is its feeder. If B falls silent, C also follows the log at the
+// next best neighbour. Once the best live feeder delivers new entries, C cancels the others.
+//
+// onFollow and resume are B's side, and the rest is C's. Throughout, m is this location's replication state machine, an *origin is
+// its state for one member's log, and a clock.Origin is that member's replica id.
 
 // Intervals of planned links, in milliseconds.
 const (
@@ -21,7 +28,7 @@ const (
 	replanDelayPerMember = 250   // per member; the total replaces replanInterval if it is shorter
 	livenessInterval     = 50    // between liveness checks of neighbours
 	followRetryInterval  = 200   // before an unconfirmed follow list is resent
-	maxMissedBeats       = 3     // missed beats before a neighbour counts as silent
+	maxMissedBeats       = 3     // missed heartbeats before a neighbour counts as silent
 )
 
 // maxFeeders bounds the feeders of one log.
@@ -29,14 +36,14 @@ const maxFeeders = 3
 
 // routes is the routing state of this location in a fabric that is too large for a full mesh.
 type routes struct {
-	plan              *plan.Plan  // nil or complete in a full mesh
+	plan              *plan.Plan  // in a full mesh: nil, or a plan that links all members
 	usesTrees         bool        // the plan has had trees at some time since the process started
 	stale             bool        // members changed after the plan was made
 	plannedAt         int64       // when the plan was made
 	treesSince        int64       // when usesTrees became true
 	dirty             bool        // logs may need other feeders
 	followsPending    bool        // a follow list may need to be sent
-	resendAt          int64       // when to resend one; zero if all are confirmed
+	resendAt          int64       // when to resend a follow list; zero if all are confirmed
 	alive             []neighbour // as of the last liveness check
 	peerRevived       bool        // a silent neighbour has spoken since that check
 	livenessCheckedAt int64       // time of that check
@@ -90,14 +97,20 @@ func sparse(m *Machine) bool { return m.routes.usesTrees }
 // replan makes a new plan after members have changed. It limits the rate of plans with trees.
 func replan(m *Machine) {
 	r := &m.routes
-	if m.cfg.Plans == nil || !r.stale || m.joining() || r.usesTrees && m.now.Mono-r.plannedAt < min(replanInterval, replanDelayPerMember*int64(len(m.origins))) {
+	if m.cfg.Plans == nil || !r.stale || m.joining() {
+		return
+	}
+	minInterval := min(replanInterval, replanDelayPerMember*int64(len(m.origins)))
+	if r.usesTrees && m.now.Mono-r.plannedAt < minInterval {
 		return
 	}
 	r.plan, r.stale, r.plannedAt, r.dirty = m.cfg.Plans.Of(m.progress.Members), false, m.now.Mono, true
-	// On the switch from a full mesh to relay trees, send the follow lists, and check all logs for entries to fetch or to send.
+	// Start to use follow lists if the plan is no full mesh. Do so too if peers may still hold lists from a predecessor of m,
+	// because only a newer list cancels those.
 	if !r.usesTrees && (!r.plan.Complete() || m.cfg.mayInheritTrees(m.progress.Members)) {
-		r.usesTrees, r.treesSince, r.followsPending, m.restless = true, m.now.Mono, true, true
-		lookAgain(m)
+		r.usesTrees, r.treesSince, r.followsPending = true, m.now.Mono, true
+		m.restless = true // check all logs for entries to fetch
+		lookAgain(m)      // and for entries to send
 	}
 }
 
@@ -180,7 +193,7 @@ func refreshLiveness(m *Machine) (changed bool) {
 
 func mayFeed(p *peer) bool { return p.ready && !p.joining && p.feature >= feature.Trees }
 
-// livePeer returns the neighbour with an origin (incarnation number), or nil if it is not alive.
+// livePeer returns the neighbour with a replica id, or nil if it is not alive.
 func livePeer(m *Machine, o clock.Origin) *peer {
 	for _, n := range m.routes.alive {
 		if n.origin == o && n.peer.ready {
@@ -194,8 +207,8 @@ func livePeer(m *Machine, o clock.Origin) *peer {
 // sent something.
 func reroute(m *Machine, o *origin) {
 	o.route.by = nil
-	// Follow only the logs of other current members. Those include a location that created the fabric concurrently and whose first
-	// entry has not arrived (founds).
+	// Follow only the logs of other current members. If another location created the same fabric concurrently, it is missing from the
+	// member table until its first entry arrives; m.founds covers that case.
 	if o.id == m.cfg.Self || o.state != member.Joined && !m.founds(o) {
 		for _, f := range o.feeders {
 			bumpFollowVersion(m, f.peer)
@@ -215,8 +228,8 @@ func reroute(m *Machine, o *origin) {
 	}
 }
 
-// bestFeeder returns the neighbour to get a log from, or nil. A new member that is not in
-// the plan yet feeds its own neighbours.
+// bestFeeder returns the neighbour to get a log from, or nil. The last resort is the member that writes
+// the log, which covers a new member that is not in the plan yet.
 func bestFeeder(m *Machine, o *origin) *peer {
 	r := &o.route
 	if r.plan != m.routes.plan {
@@ -259,8 +272,8 @@ func follow(m *Machine, o *origin, p *peer) {
 	m.count.Follows++
 }
 
-// onFeederEntries handles entries from a neighbour. Entries from the best feeder end the
-// other feeds. Unrequested entries cause a new follow list to be sent.
+// onFeederEntries updates the feeders of a log after p has sent its entries up to last. New entries from the best feeder cancel
+// the other feeders. Unrequested entries cause a new follow list to be sent.
 func onFeederEntries(m *Machine, o *origin, p *peer, last clock.Time) {
 	i := slices.IndexFunc(o.feeders, func(f feeder) bool { return f.peer == p })
 	if i < 0 {
@@ -339,11 +352,12 @@ func onFollow(m *Machine, p *peer, f Follow) {
 	}
 }
 
-// resume continues the feeds to a peer from its vector when a session starts. A peer in a
-// full mesh, or of an earlier version, gets this location's log without asking.
-func resume(m *Machine, p *peer, peerVector clock.Vector, newIncarnation bool) {
+// resume continues forwarding logs to a peer that has connected, from the positions in its version vector. A peer with a new
+// replica id loses its old follow list. A peer without a list gets this location's log unasked, in a full mesh or if its software
+// is too old for follow lists.
+func resume(m *Machine, p *peer, peerVector clock.Vector, newReplicaID bool) {
 	m.unsent = true
-	if newIncarnation {
+	if newReplicaID {
 		p.out.feeds, p.out.version = nil, 0
 	}
 	if p.out.version == 0 && (!sparse(m) || p.feature < feature.Trees) {

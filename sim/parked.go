@@ -18,10 +18,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, all locations share a key-shared subscription with a tiny window. Some messages are delayed, a few of them beyond
-// the end of the run, and deliveries fail at random. Each message that comes due must get one result, not early, and in the order of its key.
-// Delayed and failed messages are parked: stored in a table outside the window, so that the subscription can advance.
-// The subscription has a single partition (partition.Whole), which one location owns at a time.
+// This workload tests that delayed and failed messages do not block a subscription. A subscription keeps only a window of unfinished
+// messages in memory, which a few reminders for next week would fill. So it parks them: it copies them to a replicated table, advances
+// its checkpoint past them, and recalls them when they are due.
+//
+// Here every location publishes reminders, some delayed and some never due, and deliveries fail at random. A successful delivery inserts
+// a result document. Each reminder that comes due must get exactly one, and not early. Undelayed reminders from one replica with the same
+// key must stay in order.
+//
+// All locations share the subscription. It has a single partition, which one location at a time owns and consumes. The next owner
+// continues from the stored checkpoint and table.
 
 const (
 	remindersName       = "reminders" // the stream and its subscription
@@ -34,14 +40,15 @@ func parkedCollections() []fabric.CollectionSpec {
 	return []fabric.CollectionSpec{sharedStream(remindersName), {Name: reminderResultsName, Type: fabric.DocumentCollection}}
 }
 
-// reminderConsumer is the consumer of one location.
+// reminderConsumer publishes and consumes at one location. In its methods, k.s is that simulated location, and k.s.w the simulation.
 type reminderConsumer struct {
 	subscriber
-	term       string // the period of ownership of the partition for which the fields below were loaded, or empty
-	tracker    *partition.Tracker
-	machine    *subscription.Machine
-	parked     *parking.Lot // manages the parked messages
-	committing bool         // it waits for a commit
+	// term identifies one period of ownership, like a Raft term. The next three fields were loaded for it. Empty forces a reload.
+	term       string
+	tracker    *partition.Tracker    // converts between the shared checkpoint and this location's stream offsets
+	machine    *subscription.Machine // holds the window, and decides what to deliver next
+	parked     *parking.Lot          // manages the parked messages
+	committing bool                  // it waits for a commit
 }
 
 // start runs the consumer at a location.
@@ -75,7 +82,7 @@ func (k *reminderConsumer) ReadParked(read func(*parking.View) error) error {
 	return read(view)
 }
 
-// act publishes a message or consumes some, and schedules its next call. Once fault injection has ended (healed), it only consumes.
+// act publishes a message or consumes some, and schedules its next call. Once fault injection has ended, it only consumes.
 func (k *reminderConsumer) act() {
 	defer k.s.w.after(k.rng.between(50_000, 300_000), k.act)
 	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
@@ -85,7 +92,9 @@ func (k *reminderConsumer) act() {
 		k.term, k.committing = "", false
 	}
 	// Until the faults end, the consumer connects and disconnects at random, and some calls publish a message instead of consuming.
-	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.rng.chance(20) {
+	toggle, faultsEnded := k.rng.chance(4), k.s.w.healed
+	k.connected = k.connected != toggle || faultsEnded
+	if !faultsEnded && k.rng.chance(20) {
 		m := codec.Message{Key: []byte{byte(1 + k.rng.below(4))}, Due: pick(&k.rng, []int64{0, 0, 0, k.s.wall() + k.rng.between(0, 8000), neverDue})}
 		batch := codec.AppendMessage(codec.AppendMessagesHead(nil, codec.Producer{}, 1), &m)
 		k.commit(fabric.Transaction{Messages: []fabric.MessagesWrite{{Stream: k.stream, Batch: batch}}}, func(bool) {})
@@ -125,6 +134,7 @@ func (k *reminderConsumer) resumePartition(v *fabric.View, coll *fabric.Collecti
 func (k *reminderConsumer) durableMessages(v *fabric.View, coll *fabric.Collection, from uint64) (out []delivery.Message) {
 	durable := store{k.s}.Progress().Vector
 	k.ok(stream.EachBatch(v, coll, from, math.MaxUint64, func(_ uint64, batch []delivery.Message) bool {
+		// The version vector omits former members, so only the batches of current ones are checked against it.
 		if s := batch[0].Stamp; !durable.Covers(s) && k.core.Members().StateOf(s.Origin) == member.Joined {
 			return false
 		}
@@ -142,8 +152,9 @@ func (k *reminderConsumer) offerMessages(v *fabric.View, coll *fabric.Collection
 	_, after, room := k.machine.Wanted()
 	unread := k.durableMessages(v, coll, after.Number+1)
 	for _, m := range unread[:min(room, len(unread))] {
-		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.s.wall()), Done: !k.tracker.Wanted(m.Stamp, 0, nil)}
-		if k.s.w.mutant == "overtaken-retry" { // injected bug: bypass the parked messages of the same key
+		offer := subscription.Message{ID: m.ID, Key: uint64(m.Key[0]), Delay: parking.Until(m.Due, k.s.wall())}
+		offer.Done = !k.tracker.Wanted(m.Stamp, 0, nil) // the checkpoint already covers it
+		if k.s.w.mutant == "overtaken-retry" {          // injected bug: bypass the parked messages of the same key
 			k.machine.Offer([]subscription.Message{offer})
 		} else {
 			k.ok(k.parked.Offer([]parking.Message{{Message: offer, Ref: m.Ref()}}, k.s.wall()))
@@ -157,6 +168,7 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 		return // there is nothing to deliver or to store
 	}
 	all, t, handled := k.durableMessages(v, coll, 0), fabric.Transaction{}, map[clock.Stamp]bool{}
+	// A recalled message has a new ID, so it is found by its reference to the original.
 	find := func(id subscription.ID) int {
 		ref, _ := k.parked.Ref(id)
 		return slices.IndexFunc(all, func(m delivery.Message) bool { return m.ID == id || m.Ref() == ref })
@@ -186,7 +198,8 @@ func (k *reminderConsumer) deliverAndCommit(v *fabric.View, coll *fabric.Collect
 	reached, next, err := k.tracker.Advance(v, coll, &c.Position)
 	t.Positions = []fabric.PositionWrite{{Stream: k.stream, Cells: k.parkedTable(coll, partition.Whole()).Writes(c),
 		Partition: &fabric.PartitionWrite{Key: k.subscription().Key(partition.Whole()), Term: k.term, Checkpoint: reached}}}
-	if k.committing = k.ok(err); k.s.w.mutant == "unparked-position" { // injected bug: store the position without the parked messages
+	k.committing = k.ok(err)
+	if k.s.w.mutant == "unparked-position" { // injected bug: store the position without the parked messages
 		t.Positions[0].Cells = nil
 	}
 	k.commit(t, func(ok bool) {
@@ -206,7 +219,7 @@ func hasReminderResult(v *fabric.View, s clock.Stamp) bool {
 }
 
 // checkDelivery checks that m is not delivered early or twice. If m is undelayed, it must not overtake an earlier undelayed message
-// with the same key. It compares only messages of one origin, whose order is the same at every location.
+// with the same key. It compares only messages that one replica published, whose order is the same at every location.
 func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.Message, done func(clock.Stamp) bool) {
 	if done(m.Stamp) || m.Due > k.s.wall() {
 		k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d, is delivered early or twice at %d", m.Stamp, m.Due, k.s.wall())
@@ -221,6 +234,7 @@ func (k *reminderConsumer) checkDelivery(m delivery.Message, earlier []delivery.
 // checkParked checks that in the end each location has either the result of a message, or the parked copy of one that is not due.
 func checkParked(consumers []*reminderConsumer) {
 	for _, k := range consumers {
+		// Skip a location that is out of service, or has reopened the fabric since its consumer last ran.
 		if !k.s.serves() || k.s.state.dead || k.core != k.s.core {
 			continue
 		}
@@ -230,7 +244,9 @@ func checkParked(consumers []*reminderConsumer) {
 		}
 		for _, m := range k.durableMessages(v, coll, 0) {
 			parked, err := parking.ReadCopy(k, m.Ref())
-			if done := hasReminderResult(v, m.Stamp); k.ok(err) && (done == (parked != nil) || !done && m.Due < k.s.wall()-5000) {
+			done := hasReminderResult(v, m.Stamp)
+			bothOrNeither := done == (parked != nil)
+			if k.ok(err) && (bothOrNeither || !done && m.Due < k.s.wall()-5000) {
 				k.s.w.fail(check.Delivery, k.s, "the reminder %v, due at %d: done %v, parked %v", m.Stamp, m.Due, done, parked != nil)
 			}
 		}

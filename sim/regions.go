@@ -12,9 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// planet is a simulation run with a parent fabric and its regions, child fabrics that only some locations hold. Each of these
-// fabrics (a scope) is simulated by a world with its own members, logs and ledger (the record of all commits, for checks). The
-// worlds share time, trace and report. A site is one replica of one scope, and the sites with the same name form a location.
+// planet is a simulation run that tests geo-partitioning. Five locations hold a parent fabric. Rows that must stay in one area are
+// stored in a region ("eu", "us" or "ap"), a child fabric that only some of the five hold. While faults are injected, one workload
+// changes schemas, and another moves persons' rows between regions or erases them. Then the faults stop, and the replicas must converge.
+//
+// The simulator's type world models one fabric, and a site is one replica in it. So a planet has four worlds, its scopes, which share
+// the virtual clock, the trace and the report of violations. A location consists of the sites that have its name.
 type planet struct {
 	*schedule
 	cfg              Config
@@ -40,6 +43,7 @@ const (
 	regionalTick      = 100_000 // microseconds between two rounds of a member's background work
 )
 
+// runRegions sets up a planet, runs its workloads under faults for cfg.Duration, and checks the outcome.
 func runRegions(cfg Config) (Result, error) {
 	p := &planet{schedule: &schedule{}, cfg: cfg, rng: random{cfg.Seed}, members: map[*site]*regionMember{}}
 	p.definitions, p.people = newSchemaDriver(p), newPopulation(p)
@@ -77,14 +81,18 @@ func (p *planet) addScope(region string, locations ...int) error {
 		cfg.Trace = func(line string) { p.cfg.Trace(fmt.Sprintf("%-6s %s", cmp.Or(region, "parent"), line)) }
 	}
 	w := newWorld(cfg)
+	// The first world that is added is the parent.
 	p.parent, p.scopes = cmp.Or(p.parent, w), append(p.scopes, w)
 	w.scope, w.schedule, w.hash, w.report = scope{p, region}, p.schedule, p.parent.hash, p.parent.report
+	// The ledger records all commits of this fabric. The checks compare each replica with it.
 	w.ledger = check.NewLedger(w.report)
 	w.ledger.Strong(reserved.Subjects) // these documents must have one writer at a time
 	w.member = membership{places: w.places(regionalLocations), founders: 1, rng: w.rng.split()}
 	for i, location := range locations {
 		s := w.addSite(fmt.Sprintf("l%02d", location), i, newDisk())
-		s.place, s.self, s.timing = w.member.places[location], clock.Origin(i+1), timing{offset: p.parent.siteNamed(s.name).timing.offset}
+		// The replicas of one location share its coordinates and clock skew, but each fabric assigns its own replica ids.
+		replicaID, clockSkew := clock.Origin(i+1), p.parent.siteNamed(s.name).timing.offset
+		s.place, s.self, s.timing = w.member.places[location], replicaID, timing{offset: clockSkew}
 		if region != "" {
 			p.members[s] = newRegionMember(p, s)
 		}
@@ -98,11 +106,13 @@ func (p *planet) addScope(region string, locations ...int) error {
 	return err
 }
 
-// initialSchema returns the collections with which a scope is created.
-func (p *planet) initialSchema(w *world, anchor clock.Origin) (changes []fabric.SchemaChange) {
+// initialSchema returns the collections with which a fabric is created. The parent declares the geo-partitioned ones, which the
+// regions copy later. A region starts with two system collections: Subjects records the persons who are moving, have moved or were
+// erased, and Confirmations which replicas have purged an erased person.
+func (p *planet) initialSchema(w *world, defaultWriter clock.Origin) (changes []fabric.SchemaChange) {
 	specs := []fabric.CollectionSpec{placedSpec(personsName, byKey), placedSpec(accountsName, byKey), placedSpec(paymentsName, byKey)}
 	if w != p.parent {
-		records := fabric.PartitionsSpec(anchor) // borrows the spec of another system collection with single-writer documents
+		records := fabric.PartitionsSpec(defaultWriter) // borrows the spec of another system collection with single-writer documents
 		records.Name = reserved.Subjects
 		specs = []fabric.CollectionSpec{records, {Name: reserved.Confirmations, Type: fabric.DocumentCollection, System: true}}
 	}
@@ -118,7 +128,8 @@ func (p *planet) region(name string) *world {
 	return p.scopes[slices.IndexFunc(p.scopes, func(w *world) bool { return w.scope.region == name })]
 }
 
-// isIdle reports whether a site takes requests and all its visible commits are durable. Production waits for that before it acts on a read.
+// isIdle reports whether a site takes requests and all its visible commits are durable.
+// A real server waits until what it has read is durable before it acts on it; the simulation acts on idle sites instead.
 func (p *planet) isIdle(s *site) bool {
 	return s.serves() && len(s.flight)+len(s.open) == 0 && !s.sealing // no group commit is open or awaits its sync
 }
@@ -139,12 +150,12 @@ func (p *planet) repeat(mean int64, run func()) {
 	})
 }
 
-// repeatUntilHealed repeats an action during the safety phase, in which faults are injected. mean is the mean interval in microseconds.
+// repeatUntilHealed repeats an action for as long as faults are injected. mean is the mean interval in microseconds.
 func (p *planet) repeatUntilHealed(mean int64, run func()) {
 	p.parent.repeatedly(&p.rng, mean, p.cfg.Duration.Microseconds(), func(*random) { run() })
 }
 
-// commit submits t, and does nothing if t is nil. The optional callback gets a zero stamp if the transaction changed nothing.
+// commit submits t, and does nothing if t is nil. The optional callback gets a zero commit timestamp if the transaction changed nothing.
 func (p *planet) commit(s *site, t *fabric.Transaction, then func(clock.Stamp, error)) {
 	if t == nil {
 		return

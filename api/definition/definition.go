@@ -1,10 +1,8 @@
-// Package definition describes everything that a fabric holds as one JSON value, and the results of comparing it with a fabric.
-// It is pure. Package api/apply checks and applies definitions.
+// Package definition is the declarative configuration of a fabric: one JSON value with its collections, streams, roles and code.
+// A developer sends it to one location, "the location that applies", where package api/apply changes the fabric to match it.
+// This package does no I/O. It has the format, and the results of comparing a definition with a fabric.
 //
-// A placed collection or stream is geo-partitioned: its Placement assigns each row to a Region. The compatible API is the part
-// of the HTTP API that serves the clients of another service.
-//
-// The struct tags are the one source of Decode and Schema: doc describes a member, enum lists its values, and a member
+// The struct tags are the one source of Decode and Schema: doc describes a JSON field, enum lists its values, and a field
 // without omitempty or omitzero is required.
 package definition
 
@@ -36,7 +34,8 @@ type Region struct {
 	Public    []string `json:"public,omitempty" doc:"The fields by which aggregates that leave it may be grouped, each as COLLECTION.FIELD."`
 }
 
-// Placement says in which region each row is stored. It has one of By, Here and ShardBy.
+// Placement geo-partitions ("places") a collection or stream: it chooses the Region that stores each row. It has one of By, Here
+// and ShardBy. The field that By names holds a region, such as eu, or a key with a region as its prefix, such as eu:ana.
 type Placement struct {
 	By      string   `json:"by,omitempty" doc:"The field that holds a region or a regional key."`
 	Here    []string `json:"here,omitempty" doc:"Regions; a row goes to the first one that has the receiving location."`
@@ -52,7 +51,7 @@ const (
 	TimeSeries = "timeseries"
 )
 
-// Collection declares a collection.
+// Collection declares a collection. Its flag Stream exists for the clients of another service, whose API Selvedge also serves.
 type Collection struct {
 	Type        string                 `json:"type,omitempty" enum:"document edge keyvalue timeseries" doc:"What it holds; document by default. It cannot change."`
 	Local       bool                   `json:"isLocal,omitempty" doc:"It exists only at the location that applies. This cannot change."`
@@ -72,7 +71,7 @@ type Collection struct {
 	Indexes     []Index                `json:"indexes,omitempty" doc:"Its indexes."`
 }
 
-// Invariants are the constraints of a collection.
+// Invariants are the constraints of a collection. Sealing an increasing field, such as the highest bid, closes it to later writes.
 type Invariants struct {
 	Unique     [][]string             `json:"unique,omitempty" doc:"Unique keys, each a list of fields."`
 	Check      []string               `json:"check,omitempty" doc:"Conditions that each document meets."`
@@ -135,7 +134,7 @@ type Subscription struct {
 	After      string `json:"after,omitempty" enum:"earliest latest" doc:"Where it begins when it is created; latest by default."`
 }
 
-// Role declares a role. Package access/policy checks its members.
+// Role declares a set of permissions. Package access/policy validates its fields.
 type Role struct {
 	Fabric      value.Value            `json:"fabric,omitzero" doc:"Rights to the whole fabric: read, write, admin."`
 	Collections map[string]value.Value `json:"collections,omitempty" doc:"Rights by collection or stream: read, write, admin."`
@@ -147,7 +146,7 @@ type Role struct {
 	Operations  value.Value            `json:"operations,omitzero" doc:"{deny: [operations]}."`
 }
 
-// Query declares a saved query.
+// Query declares a saved query. C8QL, the query language, is a dialect of AQL.
 type Query struct {
 	Query      string                 `json:"query" doc:"The text in C8QL."`
 	Parameters map[string]value.Value `json:"parameters,omitempty" doc:"Defaults of its bind parameters."`
@@ -159,7 +158,7 @@ type Materialized struct {
 	Indexes []Index `json:"indexes,omitempty" doc:"Indexes of its rows."`
 }
 
-// Function declares a function.
+// Function declares server-side code. The tickets that it may issue are short-lived signed credentials for browsers and devices.
 type Function struct {
 	Code      string   `json:"code" doc:"The module; base64 for WebAssembly."`
 	Language  string   `json:"language,omitempty" enum:"js ts wasm" doc:"js by default."`
@@ -185,7 +184,7 @@ type Limits struct {
 	Streams              int `json:"streams,omitempty" doc:"Open streams; of a function, calls in flight."`
 }
 
-// Pipeline declares a pipeline.
+// Pipeline declares a stream processing job.
 type Pipeline struct {
 	Program   string   `json:"program" doc:"The text in streaming SQL."`
 	Active    *bool    `json:"active,omitempty" doc:"false lets its messages wait."`

@@ -15,14 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/node/backup/s3"
 )
 
-// restoreFlags are the flags of the restore command. A restored location is a new incarnation: it rejoins the cluster (planet) under its
-// old name, but with a new replica identity.
+// restoreFlags are the flags of the restore command, which has two modes.
+//
+// With --data it rebuilds a location's data folder, for example after a disk failure. The location keeps its name, but gets a new
+// replica id (the help says "incarnation"), because it must not reuse the commit timestamps that it issued after the backup.
+// With --collection it writes one collection back into the running cluster (the help says "planet").
 type restoreFlags struct {
-	restorer   node.Restorer
-	bucket     bucketFlags
-	at         string
-	erasures   []string     // files that list the persons (data subjects) whose rows must stay erased; see erasureList
-	point      backup.Point // the time to restore and, if several log sequences cover it, which of them (the generation)
+	restorer node.Restorer
+	bucket   bucketFlags
+	at       string
+	// A backup still has the rows of persons whose data was erased after it was taken. erasures names the files that list
+	// those persons, so that the restore can erase them again.
+	erasures []string
+	// point is the time to restore. If the backup has several histories that cover that time, its Generation chooses one.
+	point      backup.Point
 	collection collectionRestoreFlags
 }
 
@@ -98,6 +104,7 @@ func (o *restoreFlags) parse(cmd *cobra.Command) error {
 func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	r := o.restorer
 	result := map[string]any{"data": r.Data}
+	// A bucket holds snapshots and shipped log segments. The plan selects those that rebuild the requested time.
 	if s3.IsURL(r.Backup) {
 		repository, release, err := o.bucket.open(ctx, a, r.Backup, r.Encryption)
 		if err != nil {
@@ -107,15 +114,16 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		if r.Plan, err = repository.Plan(ctx, o.point); err != nil {
 			return err
 		}
-		if o.point != (backup.Point{}) { // a restore to an earlier point must still apply the erasures of the newest state
+		// Persons who were erased after the requested time must stay erased. The newest state in the bucket says who they are.
+		if o.point != (backup.Point{}) {
 			r.Newest = func(ctx context.Context) (*backup.Plan, error) { return repository.Plan(ctx, backup.Point{}) }
 		}
 		result["location"], result["at"] = repository.Location, r.Plan.Time
 		fmt.Fprintf(a.err, "restoring from %s as of %s\n", repository.Location, backup.FormatTime(r.Plan.Time))
-		if later := r.Plan.LaterLog; !later.IsZero() { // the end time of a log that is newer than the restored state
-			result["laterLog"] = later
+		if unusedLogEnd := r.Plan.LaterLog; !unusedLogEnd.IsZero() {
+			result["laterLog"] = unusedLogEnd
 			fmt.Fprintf(a.err, "warning: later writes are not restored: the backup also has a log dated up to %s, which lacks a complete snapshot "+
-				"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(later))
+				"or comes from a wrong clock; if the location still runs, repeat the restore after its next snapshot\n", backup.FormatTime(unusedLogEnd))
 		}
 	}
 	if o.collection.name != "" {
@@ -125,6 +133,7 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 	r.Progress = bar.Set
 	var missing []string
 	r.OnMissing = func(tenant, fabric string) { missing = append(missing, tenant+"."+fabric) }
+	// Erasures are reported for each region, a geo-partition of a fabric.
 	var regions []node.RestoredRegion
 	r.OnRegion = func(g node.RestoredRegion) { regions = append(regions, g) }
 	discarded, err := r.Run(ctx)
@@ -142,7 +151,8 @@ func (o *restoreFlags) run(ctx context.Context, a *app) error {
 		fmt.Fprintf(a.err, "warning: the backup has no complete copy of these fabrics: %s; unless a running location has them, "+
 			"use a backup of another time or location\n", strings.Join(missing, ", "))
 	}
-	if o.point.Time != nil && !r.Alone { // Alone: the location continues without its former peers
+	// A location that rejoins its peers copies their current data, which undoes a restore to an earlier time.
+	if o.point.Time != nil && !r.Alone {
 		fmt.Fprintln(a.err, "warning: without --alone, the location takes the present data of each fabric that has other members")
 	}
 	return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "%s is ready to start, as a new incarnation\n", r.Data) })
