@@ -9,75 +9,91 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CopyDefinitions returns the schema change that copies the definitions of placed collections from a parent fabric to a region or back.
-// A region is a child fabric that only some locations hold, and the rows of a placed collection are stored in regions.
-// The change writes only the settings that the destination lacks.
-// It is one commit, so a reference arrives together with its target. Existing rows never make it fail: Promises.Activate reports their violations.
+// This file prepares schema changes, above all those of geo-partitioned ("placed") collections. Suppose that "customers" keeps its rows
+// in the regions "eu" and "us". Each region is a child fabric with its own log, stored by only some locations. A user adds an index in
+// the parent fabric, and both regions must build it. So the collection's schema, a schema.Definition, is copied between the fabrics.
+// No shared log orders those copies, so each setting, such as one index, is a last-writer-wins register with its own version.
+
+// CopyDefinitions returns the schema change that copies definitions from a parent fabric to a region or back. It writes only the
+// settings that the destination lacks. It is one commit, so a foreign key arrives together with the collection that it refers to.
+// Existing rows that violate a copied constraint never make it fail: Promises.Activate reports them later.
 func CopyDefinitions(definitions []*schema.Definition) SchemaChange {
 	return func(s *schema.Schema) (writes []Write, _ error) {
 		for _, d := range definitions {
-			if patch, needed := d.Patch(s.Definition(d.Text())); needed {
-				writes = append(writes, NewWrite(UpsertPatch, schema.Replicated, d.Text(), patch))
+			key := d.Text()
+			if patch, needed := d.Patch(s.Definition(key)); needed {
+				writes = append(writes, NewWrite(UpsertPatch, schema.Replicated, key, patch))
 			}
 		}
 		return writes, nil
 	}
 }
 
-// schemaWrite validates one write of a schema document, the replicated or local catalog entry of a collection, and adds what the write implies.
+// schemaWrite is one write to the catalog, which has a document for each collection, placed or not. The documents of replicated
+// collections are in the system collection schema.Replicated.
 type schemaWrite struct {
 	core  *Core
-	p     *Prepared
+	p     *Prepared // the transaction that contains the write
 	write *Write
 
-	expels      *schema.Collection // the collection whose expired documents the write must remove, or nil
-	needsOwners bool               // the write declares constraints or bounded counters, which need OwnersCollection
+	// expels is the collection whose expired documents the same commit must delete, or nil.
+	expels *schema.Collection
+	// needsOwners is set if the write declares constraints or bounded counters. These need OwnersCollection, through which
+	// locations coordinate, for example on which of them may use a unique value.
+	needsOwners bool
 }
 
+// prepare validates and completes the write, and sets expels and needsOwners for the caller.
 func (s *schemaWrite) prepare() error {
-	if err := (constraintCheck{s.core, s.p}).prepareBounds(s.write); err != nil { // assigns the initial escrow of new bounded counters
+	// A new bounded counter needs its initial escrow: the amount by which a location may change it without asking the others.
+	if err := (constraintCheck{s.core, s.p}).prepareBounds(s.write); err != nil {
 		return err
 	}
-	if !schema.IsCopy(s.write.Document) { // not a write from CopyDefinitions
+	// Check the change against foreign keys, unless it comes from CopyDefinitions.
+	if !schema.IsCopy(s.write.Document) {
 		if err := s.core.promises.declareReferences(s.p, s.write); err != nil {
 			return err
 		}
 	}
 	// Expired documents must be removed first if the write drops a ttl index or adds a unique one.
 	s.expels, _ = expels(s.p.schema, s.write)
-	extra, _ := s.write.Document.Get("extra")
-	s.needsOwners = stringField(extra, schema.ExtraPromises) != "" || schema.HasEscrow(extra)
-	_, setsPlacement := extra.Get(schema.ExtraPlacement)
+	options, _ := s.write.Document.Get("extra")
+	declaresConstraints := stringField(options, schema.ExtraPromises) != ""
+	s.needsOwners = declaresConstraints || schema.HasEscrow(options)
+	_, setsPlacement := options.Get(schema.ExtraPlacement)
 	if setsPlacement && s.write.Op != Insert && s.write.Collection == schema.Replicated {
 		return failure(BadArgument, "placement is set when a collection is created: create another collection, and copy the rows")
 	}
 	// A collection is placed if it already has a Definition, or if this write creates it with a placement or copies its definition.
 	current := s.p.schema.Definition(s.write.Key)
-	if s.write.Collection == schema.Replicated && (current != nil || stringField(extra, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
+	if s.write.Collection == schema.Replicated &&
+		(current != nil || stringField(options, schema.ExtraPlacement) != "" || schema.IsCopy(s.write.Document)) {
 		s.preparePlaced(cmp.Or(current, &schema.Definition{}))
 	}
 	return nil
 }
 
-// preparePlaced converts the write to the versioned settings of a schema.Definition. A parent and its regions have separate
-// logs, so each setting carries its own version, and the highest wins. A write from CopyDefinitions already has versions. In a
-// region, preparePlaced also records the default owner of the constraints, and when each new foreign key takes effect.
+// preparePlaced gives a version to each setting that the write changes; a write from CopyDefinitions has versions already.
+// In a region, it also adds what is needed to enforce the definition on that region's rows.
 func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	p, patch := s.p, s.write.Document
-	// The versions of the settings must be later than the clock, and than the time up to which this location has declared its log complete.
-	now := max(p.seen.now, clock.Time(s.core.vouched.Load()))
+	// New versions must be later than the clock, and than the time up to which this location has declared its log complete.
+	closedTimestamp := clock.Time(s.core.vouched.Load())
+	now := max(p.seen.now, closedTimestamp)
 	if !schema.IsCopy(patch) {
 		patch = current.Stamp(patch, clock.Stamp{Time: max(now.Next(), clock.TimeOf(p.wallMs)), Origin: p.seen.self})
 	}
 	next, patch := current.Apply(patch)
 	if s.core.region != "" && !next.Dropped {
-		defaultOwner := p.seen.members.Anchor() // the location that decides on the region's membership
+		// Record what differs from region to region: when each new foreign key takes effect, and which location initially owns
+		// all unique values and single-writer documents. That is the region's membership coordinator, unless one is recorded already.
+		defaultOwner := p.seen.members.Anchor()
 		patch = current.AddScoped(patch, next, defaultOwner, now)
-		promises := next.Promises()
-		s.needsOwners = s.needsOwners || !promises.Empty()
-		// A new foreign key takes effect at the time now, which must be later than every earlier commit (as in setSince). So p.alone is
-		// set, which makes this commit conflict with every concurrent one.
-		p.alone = p.alone || !slices.Equal(promises.Reference, current.Promises().Reference)
+		constraints := next.Promises()
+		s.needsOwners = s.needsOwners || !constraints.Empty()
+		// A new foreign key takes effect at the time now, which must be later than every earlier commit. Setting p.alone ensures
+		// that: it makes this commit conflict with every concurrent one.
+		p.alone = p.alone || !slices.Equal(constraints.Reference, current.Promises().Reference)
 		// If a ttl index is dropped or changed, remove the documents that have expired under it, so that they do not reappear.
 		endsExpiry := func(x Index) bool { return x.Type == schema.TTL && !current.SameIndex(next, x.Name) }
 		if coll, ok := p.schema.Identified(next.Identity); ok && slices.ContainsFunc(coll.Indexes, endsExpiry) {
@@ -87,17 +103,17 @@ func (s *schemaWrite) preparePlaced(current *schema.Definition) {
 	s.write.Document, s.write.KeepNull = patch, false
 }
 
-// checkReferenceRegions allows a reference between two collections without placement, or to a collection that is stored in every region
-// that stores the referring one.
+// checkReferenceRegions refuses a foreign key that could not be checked within one fabric. Either neither collection is placed, or
+// every region that stores the referring collection must also store the one referred to.
 func checkReferenceRegions(from, to *Collection, field string) error {
 	source, target := schema.PlacementOf(from.Extra), schema.PlacementOf(to.Extra)
 	var colocated bool
 	switch {
 	case source == nil || target == nil:
 		colocated = source == nil && target == nil
-	case len(source.Here) > 0: // Here lists the regions among which the receiving location selects
+	case len(source.Here) > 0: // the rows are confined to the regions in this list
 		colocated = !slices.ContainsFunc(source.Here, func(name string) bool { return !target.Includes(name) })
-	default:
+	default: // a field of each row names its region, or is hashed to a shard
 		colocated = len(target.Here) == 0 && source.Shards == target.Shards
 	}
 	if colocated {
@@ -107,9 +123,9 @@ func checkReferenceRegions(from, to *Collection, field string) error {
 		"place both collections alike, or leave out the reference", field, to.Name).in(from.Name, "")
 }
 
-// recreatePlaced repeats the creation of a placed collection, or of its copy in a region, for a location whose membership ended
-// before that commit was replicated; see Recommit. It fails if another collection has taken the name in the parent. It detects
-// that by the generation, which counts how often the name has been created.
+// recreatePlaced replays the lost creation of a placed collection, or of its copy in a region. A commit is lost if its location is
+// removed from the fabric before replicating it; the location replays it after it has rejoined (Recommit). The replay fails if another
+// collection has since taken the name in the parent. The generation shows that: it counts how often the name has been created.
 func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
 		parent := s
@@ -126,11 +142,11 @@ func recreatePlaced(scope Scope, d *schema.Definition) SchemaChange {
 	}
 }
 
-// repeatSetting is like recreatePlaced for one lost setting of a placed collection. key is that of the schema document, member
-// the setting's stored name with its version, and text its value. Only the creation of an index can be repeated.
-func repeatSetting(key, member string, text value.Value) SchemaChange {
+// repeatSetting is like recreatePlaced for one lost setting. key is the collection's key in the catalog, versionedName has the form
+// "VERSION NAME", and text is the setting's value as JSON. Only the creation of an index can be replayed.
+func repeatSetting(key, versionedName string, text value.Value) SchemaChange {
 	return func(s *schema.Schema) ([]Write, error) {
-		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(member)
+		index, missing := cmp.Or(s.Definition(key), &schema.Definition{}).Missing(versionedName)
 		if !missing || text.IsNull() {
 			return nil, nil // a region has kept the setting, or the operation removed a superseded one
 		}

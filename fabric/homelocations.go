@@ -9,43 +9,51 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A document of a strong collection has one writer at a time: the location that owns it, called its home. homeScanLimit is how
-// many records of ownership transfers HomeLocations reads before it assumes that every location of the fabric owns a document.
+// A collection can be declared single-writer ("strong"), so that reads can be linearizable. Each document may then be written only by
+// the location that owns it, its home. One default owner starts with all documents, and transfers to other locations are recorded in
+// OwnersCollection. So if Frankfurt is the default and has handed one document to Tokyo, only those two can write to the collection.
+
+// homeScanLimit is how many transfer records HomeLocations reads before it assumes that every location owns a document.
 const homeScanLimit = 1000
 
-// HomeLocations lists the locations that may currently own a document of a strong collection, as far as this location knows.
-// These are the collection's default owner and every location to which ownership was transferred; a location that has left is
-// replaced by its successor. It lists all members while the single-writer constraint is not active yet, because any of them may
-// still write; see Collection.Active.
+// HomeLocations returns the replica IDs of the locations that may own a document of coll, as far as this location knows: the default
+// owner and the recipients of transfers. An owner that has left the fabric is replaced by its successor, which inherited its documents.
+//
+// It returns all locations of the fabric if there are too many transfers, or if the single-writer rule is declared but not yet in
+// force, because writes from any location may then still arrive.
 func (ps *Promises) HomeLocations(coll *Collection) ([]clock.Origin, error) {
 	v := ps.fabric.View()
 	defer func() { _ = v.Close() }()
 	owners := &v.core.promises.owners
-	found, count := []clock.Origin{owners.successor(coll.Promises.Owner)}, 0
+	defaultOwner := owners.successor(coll.Promises.Owner)
+	homes, scanned := []clock.Origin{defaultOwner}, 0
 	if _, ok := v.Collection(OwnersCollection); ok {
-		// owners.go describes these keys.
+		// A transfer record is {"to": REPLICA} under the key "t:COLLECTION_ID:", followed by one byte for the kind of thing that is
+		// owned, and by its hash. Build a key for coll, and cut off those last two parts.
 		prefix := "t:" + resource{collection: coll}.name()
-		prefix = prefix[:strings.LastIndexByte(prefix, ':')+1] // without kind and hash
+		prefix = prefix[:strings.LastIndexByte(prefix, ':')+1]
 		err := v.Each(OwnersCollection, prefix, false, func(d Document) bool {
-			rest, hasPrefix := strings.CutPrefix(d.Key, prefix)
-			if !hasPrefix || rest[0] == uniqueValueRight { // unique values sort after homes
+			kindAndHash, hasPrefix := strings.CutPrefix(d.Key, prefix)
+			// The values of unique constraints have owners too. Their records sort after those of documents.
+			if !hasPrefix || kindAndHash[0] == uniqueValueRight {
 				return false
 			}
-			if at := owners.successor(originIn(value.Lazy(d.Text), "to")); !slices.Contains(found, at) {
-				found = append(found, at)
+			recipient := originIn(value.Lazy(d.Text), "to")
+			if home := owners.successor(recipient); !slices.Contains(homes, home) {
+				homes = append(homes, home)
 			}
-			count++
-			return count < homeScanLimit
+			scanned++
+			return scanned < homeScanLimit
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	if count == homeScanLimit || !coll.Active(schema.StrongName) {
-		found = found[:0]
-		for _, m := range v.state.members.Counted() { // the joined members, and those that are being evicted
-			found = append(found, m.Origin)
+	if scanned == homeScanLimit || !coll.Active(schema.StrongName) {
+		homes = homes[:0]
+		for _, m := range v.state.members.Counted() { // all current replicas, including those whose removal is under way
+			homes = append(homes, m.Origin)
 		}
 	}
-	return found, nil
+	return homes, nil
 }

@@ -7,49 +7,61 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
+// Stream processors keep their state, such as a running count per key, in ordered key-value maps called state tables. This file
+// collects the two kinds of garbage that those leave behind:
+//
+//   - Updates of a replicated table travel in the replication log, which would keep every value that the count ever had. Once all
+//     replicas have a log entry, stripLog rewrites it without these key-value pairs ("cells").
+//   - Each table belongs to an object such as a subscription or a collection, its owner. When the owner has been deleted,
+//     deleteOwnerless finds the table and deletes it too.
+//
+// Each replica does this for itself, in bounded rounds that write no log entries.
+
 const (
 	tableSweepIntervalMs = 1000    // between two searches for state tables without an owner
 	maxStripRoundBytes   = 8 << 20 // bytes of log records that one round reads
 )
 
-// tableSweep is the progress of the search for state tables whose owner, such as a subscription or a collection, is gone.
+// tableSweep is the progress of deleteOwnerless. One pass over all tables can take many rounds.
 type tableSweep struct {
 	cursor []byte // the record at which it continues; nil at the beginning
 	lastMs int64  // wall time of the last round
-	// missingOwners maps each missing owner that this pass has found to the vector that this location had applied when it first
+	// missingOwners maps each missing owner that this pass has found to the version vector that this location had applied when it first
 	// noticed. previousMissingOwners is the same for the previous pass.
 	missingOwners, previousMissingOwners map[tableOwner]clock.Vector
 }
 
-// upkeep does a bounded round of garbage collection in the open group commit, and reports whether more is waiting.
+// upkeep adds one round of garbage collection to the pending write batch, and reports whether more work is waiting.
 func (ts *Tables) upkeep(wallMs int64) (more bool, err error) {
 	c := ts.core
-	// The round reads the store, so it waits while the open group has added (openLog) or truncated (cut) log entries. It also waits
-	// while the fabric's data is still being copied to this location (Self is 0), because local tables then lack their owners.
-	if len(c.openLog) > 0 || c.cut || c.Self() == 0 {
+	// The round reads the store, so it must wait while the pending batch appends to or truncates the log. It also waits while the
+	// fabric is still being copied to this location (Self is 0): unreplicated tables would look orphaned until their owners arrive.
+	batchChangesLog := len(c.openLog) > 0 || c.cut
+	if batchChangesLog || c.Self() == 0 {
 		return false, nil
 	}
+	// Only subscriptions that all locations share write replicated tables. If the fabric uses those, and every replica runs a
+	// version that can read such tables, persist the latter fact.
 	if _, subscribed := c.schema.Collection(PartitionsCollection); subscribed && ts.replicates.Load() {
-		ts.storeLevel() // records that all members run a version that reads replicated tables
+		ts.storeLevel()
 	}
 	if more, err = ts.stripLog(); err != nil {
 		return false, err
 	}
-	again, err := ts.deleteOwnerless(wallMs)
-	return more || again, err
+	moreOwnerless, err := ts.deleteOwnerless(wallMs)
+	return more || moreOwnerless, err
 }
 
-// stripLog removes the cells (keys and values of tables) from the log entries that every member has. The history would otherwise keep each
-// version of each cell.
+// stripLog removes the table updates from the log entries that every replica has.
 func (ts *Tables) stripLog() (more bool, err error) {
 	if ts.unstripped == nil {
 		return false, nil
 	}
 	c := ts.core
 	// This key range is a queue of the log entries that still carry cells, and ts.unstripped is where its scan resumes. Rewrite and
-	// dequeue the entries in order, until the round is full or an entry has not reached every member.
+	// dequeue the entries in order, until the round is full or an entry has not reached every replica.
 	space := c.keys.Space(nil, layout.Stripping)
-	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1)
+	queue, err := c.take(ts.unstripped, layout.End(space), upkeepChunk+1) // one key more than a round handles
 	if err != nil {
 		return false, err
 	}
@@ -60,7 +72,8 @@ func (ts *Tables) stripLog() (more bool, err error) {
 		if err != nil {
 			return false, corrupt(queued, err)
 		}
-		if more = i == upkeepChunk || size >= maxStripRoundBytes; more || !c.pub.stable.Covers(stamp) {
+		more = i == upkeepChunk || size >= maxStripRoundBytes
+		if more || !c.pub.stable.Covers(stamp) { // stable is the version vector that all replicas have reached
 			ts.unstripped = queued
 			break
 		}
@@ -109,18 +122,18 @@ func (ts *Tables) deleteOwnerless(wallMs int64) (more bool, err error) {
 		return false, err
 	}
 	if more = s.cursor != nil && len(work.Writers) > 0; more {
-		s.lastMs = 0
+		s.lastMs = 0 // the next round need not wait for the interval
 	}
 	return more, c.quietly(&work)
 }
 
-// ownerRemovalIsStable reports whether the removal of a missing owner has reached every member. Before that, evicting the
-// location that made the removal can undo it.
+// ownerRemovalIsStable reports whether the deletion of an owner has reached every replica. Until then the owner can come back: if the
+// location that deleted it is forced out of the fabric, its last writes may be discarded.
 func (ts *Tables) ownerRemovalIsStable(o tableOwner) bool {
 	if o.isLocal() {
 		return true
 	}
-	// The vector that was applied when the owner was first missed covers the removal, so wait until every member has reached it.
+	// The vector that was applied when the owner was first missed covers the removal, so wait until every replica has reached it.
 	s := &ts.sweep
 	applied, noticed := s.previousMissingOwners[o]
 	if !noticed {

@@ -17,19 +17,26 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// followerFabrics opens and closes the fabrics on a follower machine. A followed fabric is a read-only replica, which is opened
-// at its first read; its hosted.remote is set. A delegated fabric is run by this machine, and is opened on the order of the
-// location's leader (the owner).
+// A location can consist of several machines, whose stores a Raft log keeps equal. By default the leader runs every fabric: it orders
+// the commits, and replicates with other locations. A follower takes load off the leader in two ways:
+//
+//   - It follows a fabric: at the first read, it opens the fabric read-only on its own copy of the store (ensureReadable).
+//   - The leader delegates a fabric to it (adopt). The follower then runs that fabric until the leader takes it back (release), and
+//     sends each write batch to the leader for the Raft log.
+//
+// Either way, the open fabric is a *hosted, whose field remote is nil only if this machine runs it.
+
+// followerFabrics opens and closes the fabrics on a follower machine.
 type followerFabrics struct {
 	node           *Node
-	owner          *rpc.Conn
-	replica        *replicated.Replica
-	catchUp        func(context.Context) error   // waits until the store here has caught up with the owner's
+	owner          *rpc.Conn                     // the connection to the leader
+	replica        *replicated.Replica           // this machine's copy of the store
+	catchUp        func(context.Context) error   // waits until the store here has caught up with the leader's
 	awaitApplied   func(replicated.Commit) error // waits until the commit is applied here
-	planetLevel    atomic.Uint32                 // the lowest feature level of all locations
-	catalogVersion atomic.Uint64                 // the version of the owner's mapping of names to fabrics, as of the last read index
-	confirmedAt    sync.Map                      // routing.Fabric to the catalogVersion at which the owner has last confirmed it
-	tokens         sync.Map                      // the id of a delegated fabric to its replicated.Token
+	planetLevel    atomic.Uint32                 // version gate: the newest feature set that all locations support
+	catalogVersion atomic.Uint64                 // the version of the leader's mapping of names to fabrics, as of the last read index
+	confirmedAt    sync.Map                      // routing.Fabric to the catalogVersion at which the leader has last confirmed it
+	tokens         sync.Map                      // the id of a delegated fabric to its fencing token (replicated.Token)
 
 	mu           sync.Mutex // held while a fabric is opened or closed
 	closed       bool
@@ -63,11 +70,11 @@ func (f *followerFabrics) delegated(id string) *hosted {
 	return nil
 }
 
-// followSystem opens the system fabric read-only. It holds the users and the list of fabrics, so entries of other fabrics can depend on
-// its entries.
+// followSystem opens the system fabric read-only. It holds the users and the list of fabrics, so other fabrics depend on it causally:
+// every location applies a commit only after the system changes that the committing location had applied.
 func (f *followerFabrics) followSystem(reg registration) error {
-	// Before a commit here can depend on the system fabric, that fabric's local log may need an empty entry (a mark) that covers
-	// everything applied so far. Only the owner can write it.
+	// To express that dependency, this location's log of the system fabric may need a no-op entry (a mark) that follows
+	// everything applied so far. Only the leader can write it, so ask the leader, and wait for the entry to arrive.
 	marks := rpc.NewBatcher(f.owner.Context(), func(ctx context.Context) error {
 		if _, err := f.owner.Call(ctx, callMark, nil); err != nil {
 			return err
@@ -75,12 +82,12 @@ func (f *followerFabrics) followSystem(reg registration) error {
 		return f.catchUp(ctx)
 	})
 	// When the system fabric advances, the other fabrics retry the replicated entries that were waiting for it.
-	wake := func() {
+	retryWaiting := func() {
 		for _, h := range f.node.all() {
 			h.runner().Durable()
 		}
 	}
-	_, err := new(remoteRunner).follow(f.node, reg, fabric.Config{Feature: f.planetLevel.Load, Mark: marks.Do, OnDurable: wake})
+	_, err := new(remoteRunner).follow(f.node, reg, fabric.Config{Feature: f.planetLevel.Load, Mark: marks.Do, OnDurable: retryWaiting})
 	return err
 }
 
@@ -90,6 +97,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	h := newHosted(reg, nil)
 	h.node, h.remote, r.fabric = n, r, reg.ID
 	cfg.Name, cfg.DB, cfg.Env, cfg.OnFailure = reg.Name, n.db, n.fabricEnv(), n.storeFailed
+	// A fabric can be a geo-partition (region) of a parent fabric. n.regions keeps track of those relations.
 	cfg.Scope = n.regions.scope(h)
 	cfg.Options = fabric.Options{Number: reg.Number, Limits: n.cfg.Limits.ofFabric(), Compile: compileCheck}
 	if h.fabric, err = n.shared.followed.Open(cfg); err != nil {
@@ -97,7 +105,7 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	}
 	h.lasts, h.end = context.WithCancel(n.ctx)
 	_, h.members = h.fabric.Known()
-	h.serve()
+	h.serve() // marks it ready, and does not block
 	n.regions.opened(h)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -105,10 +113,10 @@ func (r *remoteRunner) follow(n *Node, reg registration, cfg fabric.Config) (_ *
 	return h, nil
 }
 
-// ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. The owner decides
-// which fabric a name stands for.
+// ensureReadable reports whether this machine can answer reads of a fabric, and opens the fabric if necessary. A name can be dropped
+// and reused, so it asks the leader again which fabric the name stands for whenever the catalog has changed.
 func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
-	if !f.parentReadable(name) { // a region (child fabric) also needs its parent open here
+	if !f.parentReadable(name) { // a geo-partition also needs its parent fabric open here
 		return false
 	}
 	version := f.catalogVersion.Load()
@@ -120,7 +128,7 @@ func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
 		}
 		f.confirmedAt.Store(name, version)
 	}
-	// An open fabric is readable only while its data is at this location.
+	// Here is false while the data is still being copied from another location.
 	h, err := f.node.find(name.Tenant, name.Name)
 	return err == nil && h.fabric.Here()
 }
@@ -128,7 +136,7 @@ func (f *followerFabrics) ensureReadable(name routing.Fabric) bool {
 // follow opens a fabric for reads unless it is open, and first closes an older fabric of the same name. The caller holds f.mu.
 func (f *followerFabrics) follow(reg registration) error {
 	if h, _ := f.node.find(reg.Tenant, reg.Name); h != nil {
-		if h.reg.Number >= reg.Number { // numbers only grow, so a late answer replaces nothing
+		if h.reg.Number >= reg.Number { // a newer fabric has a higher number, so a delayed reply replaces nothing
 			return nil
 		}
 		if err := h.close(); err != nil {
@@ -163,10 +171,11 @@ func (f *followerFabrics) closeDropped() error {
 	return nil
 }
 
-// maxTransitTime is how old the owner's clock reading in a request may be.
+// maxTransitTime is how old the leader's clock reading in a request may be.
 const maxTransitTime = time.Second
 
-// adopt begins to run a fabric that the owner has closed.
+// adopt handles the leader's order to run a fabric here. The leader has already closed it. adopt catches up with the leader's store,
+// drains the fabric's requests, and replaces the read-only instance, if any, with a writable one.
 func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error) {
 	n, reg := f.node, r.Registration
 	if offset := time.Duration(n.env.Clock.WallMs()-r.WallMs) * time.Millisecond; offset.Abs() > n.cfg.Limits.ClockOffset+maxTransitTime {
@@ -185,10 +194,11 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 				return err
 			}
 		}
-		// Continue where the owner stopped: take over the counter that numbers the fabric's replication runs, and its in-memory state.
-		// Then open the fabric for writes, on a store that commits each batch through the owner under the fencing token.
+		// Continue where the leader stopped: take over the counter that tells restarts of replication apart, and the state that is
+		// only in memory, such as the outcomes of recent transactions.
 		n.memories.forFabric(reg.ID).generation.Store(r.Generation)
 		r.Carryover.Restore(n.web.service)
+		// Open the fabric for writes, on a store that commits each batch through the leader under the fencing token.
 		db := f.replica.Delegate(f.owner.Context(), r.Token, f.commitFunc(reg.Number))
 		n.db.delegated.Store(reg.Number, db)
 		if _, err := n.host(reg, false, nil); err != nil {
@@ -200,7 +210,7 @@ func (f *followerFabrics) adopt(ctx context.Context, r adoptRequest) (any, error
 	})
 }
 
-// commitFunc returns the function that commits a fabric's batch through the owner, and waits until it is applied here.
+// commitFunc returns the function that commits a fabric's batch through the leader, and waits until it is applied here.
 func (f *followerFabrics) commitFunc(number uint32) func(context.Context, []byte) (replicated.Commit, error) {
 	return func(ctx context.Context, batch []byte) (replicated.Commit, error) {
 		reply, err := f.owner.Call(ctx, callApply, binary.BigEndian.AppendUint32(batch, number))
@@ -215,7 +225,8 @@ func (f *followerFabrics) commitFunc(number uint32) func(context.Context, []byte
 	}
 }
 
-// release closes a delegated fabric. It returns nil if the fabric is in use and the request is not forced.
+// release closes a delegated fabric, and returns the in-memory state for the machine that runs it next. If the fabric is in use and
+// the request is not forced, it stays open, and release returns nil, nil.
 func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried *api.Carryover, err error) {
 	n, h := f.node, f.delegated(r.ID)
 	if h == nil {
@@ -232,20 +243,23 @@ func (f *followerFabrics) release(_ context.Context, r releaseRequest) (carried 
 		defer n.db.delegated.Delete(h.reg.Number)
 		f.tokens.Delete(r.ID)
 		f.confirmedAt.Delete(name)
-		// Stop the background services before the close, because they still look the fabric up while they stop.
+		// Demote stops the background services before the close, because they still look the fabric up while they stop.
 		h.Demote()
 		carried = n.web.service.TakeCarryover(name)
-		// followForRegions reopens the fabric read-only if regions on this machine need it as their parent.
+		// followForRegions reopens the fabric read-only if geo-partitions on this machine need it as their parent.
 		return errors.Join(h.close(), n.db.of(h.reg.Number).Close(), f.followForRegions(h))
 	})
 	return carried, err
 }
 
+// reports returns the status of each delegated fabric by id, for the leader.
 func (f *followerFabrics) reports() map[string]fabricReport {
 	reports := map[string]fabricReport{}
 	for id, token := range f.tokens.Range {
 		if h := f.delegated(id.(string)); h != nil {
-			reports[h.reg.ID] = fabricReport{token.(replicated.Token), fabric.ReportOf(h.fabric), h.runner().Status(), h.neighbours(), h.rejection.Load()}
+			reports[h.reg.ID] = fabricReport{
+				token.(replicated.Token), fabric.ReportOf(h.fabric), h.runner().Status(), h.neighbours(), h.rejection.Load(),
+			}
 		}
 	}
 	return reports

@@ -18,8 +18,19 @@ import (
 	"github.com/selvedge-db/selvedge/node/regioncall"
 )
 
-// A location with several machines has one leader, the owner; the others are followers. A call to a region takes up to three hops:
-// from a follower to its owner, on to the owner of a location that holds the region (a member), and on to the machine that runs the region.
+// A client in Tokyo asks for a row that may be stored only in Europe. The row is in a region: a child fabric that only some locations
+// of its parent fabric store, the region's members. Tokyo must therefore send an RPC to a member. This file routes and serves such calls.
+//
+// A location can have several machines. Its leader talks to other locations, but may have assigned the region to a follower. So a call
+// takes up to three hops:
+//
+//  1. from a follower to its leader (relay, serveRelayedCall);
+//  2. to the leader of a member, the nearest first (route, send, serveLocationCall);
+//  3. to the machine there that runs the region (run, runOnMachine), which calls the handler (handle).
+//
+// An attempt that certainly did not execute returns regioncall.Declined, and the next member is tried. A call that was sent but not
+// answered may have taken effect, so it fails without another attempt.
+
 const (
 	methodRegion = "region" // between locations, and in both directions between machines
 
@@ -27,35 +38,37 @@ const (
 	regionCatchUpTimeout = 2 * time.Second  // limits the wait for entries that the caller has seen; the caller then tries another member
 )
 
-// regionCall is one RPC to a region (a geo-partition of a parent fabric) as it passes through this machine.
+// regionCall is one RPC to a region as it passes through this machine.
 type regionCall struct {
 	regioncall.Request
 	node *Node
 }
 
-// Handle implements regional.Directory.
+// Handle registers the handler of a method.
 func (d *regionDirectory) Handle(method string, h regional.Handler) { d.handlers.Store(method, h) }
 
-// Call implements regional.Directory.
+// Call runs a method at any member of the region.
 func (d *regionDirectory) Call(ctx context.Context, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	return d.CallAt(ctx, "", ref, method, body)
 }
 
-// CallAt implements regional.Directory.
+// CallAt is like Call, but asks only the given location, unless that is empty.
 func (d *regionDirectory) CallAt(ctx context.Context, location string, ref regional.Ref, method string, body []byte) ([]byte, error) {
 	n, here := d.node, d.node.cfg.Location.Name
-	c := regionCall{regioncall.Request{Tenant: ref.Tenant, Fabric: ref.Fabric, Region: ref.Region, Method: method, From: here, At: location, Body: body}, n}
-	f := n.shared.follower
-	if f == nil {
+	c := regionCall{regioncall.Request{
+		Tenant: ref.Tenant, Fabric: ref.Fabric, Region: ref.Region, Method: method, From: here, At: location, Body: body,
+	}, n}
+	follower := n.shared.follower
+	if follower == nil { // this machine is the leader, or the only one
 		return c.route(ctx)
 	}
-	// A follower first tries the call itself. Calls that administer regions always go to the owner.
+	// A follower first tries the call itself. Calls that administer regions always go to the leader.
 	if cmp.Or(location, here) == here && c.adminHandler() == nil {
 		if reply, err := c.run(ctx); !isDeclined(err) {
 			return reply, err
 		}
 	}
-	return c.relay(ctx, f.Owner)
+	return c.relay(ctx, follower.Owner) // the connection to the leader
 }
 
 // isDeclined reports whether the receiver has not run the call, so that it can be tried elsewhere.
@@ -65,7 +78,7 @@ func (c regionCall) ref() regional.Ref {
 	return regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: c.Region}
 }
 
-// route runs on the owner, and tries the members in turn.
+// route runs on the leader, and tries the members in turn.
 func (c regionCall) route(ctx context.Context) ([]byte, error) {
 	if c.At != "" {
 		return c.tryEach(ctx, []string{c.At})
@@ -88,6 +101,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		locations, reasons = locations[1:], append(reasons, c.From+" "+err.Error())
 	}
 	if len(locations) > 1 {
+		// Every location replicates the system fabric, so its replication knows which ones are alive.
 		isUp := c.node.regions.system.Load().heard()
 		up := filterUp(locations, isUp)
 		locations = append(up, slices.DeleteFunc(slices.Clone(locations), func(name string) bool { return isUp[name] })...)
@@ -99,18 +113,19 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		}
 		reasons = append(reasons, location+" "+err.Error())
 	}
-	if c.Method == methodClaimRegion { // sent only to the parent's anchor, the location that decides on its membership
+	// This call is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
+	if c.Method == methodClaimRegion {
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")
 	}
 	return nil, api.Fail(api.RegionUnreachable, "no member of region %q answers: %s", c.Region, cmp.Or(strings.Join(reasons, "; "), "all have left the planet"))
 }
 
-// send calls another location. Its errors omit the addresses of the mesh, because clients read them.
+// send calls another location. Its errors omit internal network addresses, because clients read them.
 func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	n := c.node
-	seen, planet := n.regions.system.Load().fabric.Known() // the system fabric's version vector and member table
-	m, joined := planet.ByName(location)
+	systemVector, allLocations := n.regions.system.Load().fabric.Known()
+	m, joined := allLocations.ByName(location)
 	if !joined {
 		return nil, regioncall.Declined("is not part of the planet")
 	}
@@ -118,7 +133,7 @@ func (c regionCall) send(ctx context.Context, location string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.System, c.Parent = seen, parent.fabric.Seen() // the version vectors that the receiver must catch up with
+	c.System, c.Parent = systemVector, parent.fabric.Seen() // the version vectors that the receiver must catch up with
 	ctx, cancel := context.WithTimeout(ctx, c.timeLeft(ctx))
 	defer cancel()
 	reply, err := n.transport.CallPooled(ctx, mesh.Peer{Name: location, Address: n.addressOf(m)}, methodRegion, c.Encode())
@@ -194,8 +209,8 @@ func (d *regionDirectory) serveLocationCall(ctx context.Context, from string, me
 	return reply, nil
 }
 
-// admit waits until this location has a copy of the region's parent, and has caught up with the caller's version vectors. It
-// declines a caller that is not a member of the parent.
+// admit waits until this location has applied all that the caller had seen of the system fabric (users, the list of regions) and of
+// the parent fabric (schemas). It declines the call if that takes too long, or if the calling location is not a replica of the parent.
 func (c regionCall) admit(ctx context.Context) error {
 	n := c.node
 	if !n.started.Load() {
@@ -249,20 +264,24 @@ func (c regionCall) runOnMachine(ctx context.Context, name routing.Fabric) ([]by
 	n := c.node
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// Enter counts the call as in flight until Finish.
 	visit := routing.Visit{Abort: cancel}
 	if n.routes.Enter(&visit, name, routing.NeedWritable) == nil { // this machine runs the region
 		defer visit.Finish(routing.RequestWork)
-		if n.routes.Sync(ctx) != nil { // a follower first catches up with the owner
+		if n.routes.Sync(ctx) != nil { // a follower first catches up with the leader
 			return nil, errRegionMoving
 		}
 		return c.handle(ctx)
 	}
-	if h, _ := n.find(name.Tenant, name.Name); h != nil && h.remote != nil && h.remote.delegate != nil && h.remote.delegate.conn.Context().Err() == nil { // a connected follower runs the region
+	h, _ := n.find(name.Tenant, name.Name)
+	runsOnFollower := h != nil && h.remote != nil && h.remote.delegate != nil
+	if runsOnFollower && h.remote.delegate.conn.Context().Err() == nil { // and that follower is still connected
 		return c.relay(ctx, h.remote.delegate.conn)
 	}
 	return nil, errRegionMoving
 }
 
+// handle calls the registered handler on this machine.
 func (c regionCall) handle(ctx context.Context) ([]byte, error) {
 	d := c.node.regions
 	handler, known := d.handlers.Load(c.Method)

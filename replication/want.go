@@ -8,14 +8,23 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
+// Replication is asynchronous, but a request can ask for more: "reply once my write is at three locations", or "read data that is at
+// most 500 ms old". This file implements those waits. The caller registers a condition with Machine.Want, which does not block. The
+// state machine emits Met when the condition holds, unless the caller has cancelled it with GiveUp.
+//
+// Each member (a location that replicates the fabric) appends its commits to its own log, and applies the logs of the others. Heartbeats
+// carry progress reports (type claim), which say how far their author has got in each log. A wait asks for new reports at once, and
+// is checked again as reports and log entries arrive.
+
 // Want is a wait condition that depends on other members: a write concern (Held, Copies), a freshness bound for a read (Fresh),
 // or both. All fields that are set must hold. The zero Want always holds.
 type Want struct {
-	// Held names the entries that must be durable at Copies locations, including this one, or at every member if Copies is Everywhere.
+	// Held is a version vector. The entries up to it must be durable at Copies locations, including this one, or at every member if
+	// Copies is Everywhere.
 	Held   clock.Vector
 	Copies int
 	// Fresh requires that everything that was durable at a member AgeMs ago is applied here.
-	// With Now, the reference is the start of the wait.
+	// If Now is set, AgeMs is ignored, and everything that was durable at the start of the wait is required.
 	Fresh bool
 	AgeMs int64
 	Now   bool
@@ -42,7 +51,7 @@ func (Met) effect() {}
 
 const (
 	beatEager   = 2    // milliseconds between heartbeats to a peer that has asked
-	eagerWindow = 1000 // how long a peer that asked gets changes immediately
+	eagerWindow = 1000 // milliseconds for which a peer that asked gets changes immediately
 )
 
 // wants holds the conditions that callers wait for.
@@ -64,7 +73,7 @@ type pendingWant struct {
 // Want starts a wait and asks the other members immediately. The machine emits Met with the
 // same id when w holds.
 func (m *Machine) Want(now Instant, id uint64, w Want) {
-	if !m.enter(now) { // this location was rejected by the fabric, and must do nothing more
+	if !m.enter(now) { // the other members have rejected this replica, so it must do nothing more
 		return
 	}
 	if w.Fresh && !w.Now {
@@ -125,7 +134,7 @@ func (m *Machine) meetWants() {
 	m.wants.list = unmet
 }
 
-// awaitedMembers returns the members that a want waits for, judging by their progress reports (claims). If stopAtFirst is true,
+// awaitedMembers returns the members that a want waits for, judging by their progress reports. If stopAtFirst is true,
 // it may stop after finding one.
 func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 	var out []Lack
@@ -143,21 +152,23 @@ func (m *Machine) awaitedMembers(w *pendingWant, stopAtFirst bool) []Lack {
 	}
 	// Count the other current members that have the entries. For a number of copies, a member's newest report is enough, or the
 	// version vector in its last heartbeat. Everywhere is stricter: a report counts only once everything that its author had written
-	// by then is applied here.
-	stale := len(out)
+	// by then is applied here. o.said.counted holds such a report.
+	staleCount := len(out)
 	copies := 1
 	for _, o := range m.origins {
 		switch {
-		case !counted(o) || o.id == m.cfg.Self:
-		case w.Copies != Everywhere && o.state == member.Evicting: // the location may have rejoined without that disk
-		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held), w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
+		case !counted(o) || o.id == m.cfg.Self: // not a current member, or this location
+		case w.Copies != Everywhere && o.state == member.Evicting:
+			// The member is being removed by force. Its copy may be gone: the location may have rejoined with another disk.
+		case w.Copies == Everywhere && m.claimCovers(&o.said.counted, w.Held),
+			w.Copies != Everywhere && (m.claimCovers(&o.said.newest, w.Held) || neighbourCovers(m, o, w.Held)):
 			copies++
 		default:
 			out = append(out, Lack{o.id, -1})
 		}
 	}
 	if w.Copies != Everywhere && copies >= w.Copies {
-		return out[:stale]
+		return out[:staleCount]
 	}
 	if len(out) == 0 { // no other member is known
 		out = append(out, Lack{AgeMs: -1})
@@ -176,7 +187,8 @@ func (w *pendingWant) staleMembers(m *Machine, stopAtFirst bool) (out []Lack) {
 		}
 	}
 	if len(w.Of) == 0 && m.progress.Founders != nil {
-		out = append(out, Lack{AgeMs: -1}) // a location that created the fabric concurrently is not known here yet, and may have written anything
+		// Several locations created the fabric concurrently. One of them is not known here yet, and may have written anything.
+		out = append(out, Lack{AgeMs: -1})
 	}
 	for _, o := range m.origins {
 		if stopAtFirst && len(out) > 0 {
@@ -204,8 +216,9 @@ func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
 		w.requiredVector = clock.Vector{}
 		for _, o := range m.origins {
 			if counted(o) && o.id != m.cfg.Self && w.appliesTo(o.id) {
-				w.requiredVector = w.requiredVector.Max(o.said.newest.vector)
-				w.requiredTime = max(w.requiredTime, o.said.newest.newest)
+				report := &o.said.newest
+				w.requiredVector = w.requiredVector.Max(report.vector)
+				w.requiredTime = max(w.requiredTime, report.newest)
 			}
 		}
 	}
@@ -220,25 +233,26 @@ func (w *pendingWant) firstIncompleteLog(m *Machine) []Lack {
 	return nil
 }
 
-// claimCovers reports whether the author of a claim (a member's report of its progress) has all of w.
+// claimCovers reports whether the author of the progress report c has all entries up to the version vector w.
 func (m *Machine) claimCovers(c *claim, w clock.Vector) bool {
 	return !slices.ContainsFunc(w, func(row clock.Row) bool { return !m.claimHasEntry(c, row) })
 }
 
-// claimHasEntry reports whether the author of a claim has an entry. When a member leaves or is evicted, a membership entry closes
-// its log, and version vectors omit that log from then on. The author may not know of that yet, so it counts as having the whole
-// log only if it has the closing entry.
+// claimHasEntry reports whether the author of c has the log row.Origin up to row.Time.
+//
+// When a member leaves or is removed, an entry in another member's log records where its log ends, and version vectors omit the ended
+// log from then on. A report that omits it could also predate that, so it proves the whole log only if it covers the closing entry.
 func (m *Machine) claimHasEntry(c *claim, row clock.Row) bool {
 	if claimed(m, c, row.Origin) >= row.Time {
 		return true
 	}
 	mem, _ := m.progress.Members.ByOrigin(row.Origin)
-	return mem.State == member.Closed && row.Time <= mem.End && m.claimHasEntry(c, clock.Row{Origin: mem.Closed.Origin, Time: mem.Closed.Time})
+	closingEntry := clock.Row{Origin: mem.Closed.Origin, Time: mem.Closed.Time}
+	return mem.State == member.Closed && row.Time <= mem.End && m.claimHasEntry(c, closingEntry)
 }
 
-// freshness tracks the local time as of which another member's log is complete here. It
-// needs no remote clock: the answer to a heartbeat names the end of its author's log at a
-// moment after that heartbeat was sent.
+// freshness tracks how old the local copy of another member's log is, without comparing clocks. Suppose that a heartbeat leaves at
+// local time 100, and the member answers that its log ends at entry E. Once E is applied here, the copy is complete as of 100.
 type freshness struct {
 	known      bool
 	completeAt int64 // monotonic milliseconds here
@@ -292,7 +306,7 @@ type eagerState struct {
 // asked records that a peer wants an immediate answer.
 func (m *Machine) asked(p *peer) {
 	p.eager.answer, p.eager.until = true, m.now.Mono+eagerWindow
-	m.sleep, m.beatsAt = 0, 0
+	m.sleep, m.beatsAt = 0, 0 // recompute the next wakeup and the next heartbeat
 }
 
 // asks reports whether a heartbeat should request an answer. An answer does not ask again,

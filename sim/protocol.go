@@ -10,9 +10,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// Locations join, leave and are evicted by the production state machines of package cluster. Those return effects, such as an
-// RPC, a sleep or a commit, which this file performs in virtual time at a site, a simulated location. RPCs have the delays of
-// the simulated network, and can be lost.
+// The simulator tests the production code by which locations join a fabric, leave it, or are removed by force (evicted). Package
+// cluster writes each of these protocols as a state machine without I/O. A joining location, for example, returns the effect "send this
+// RPC", is given the reply or a timeout, and returns its next effect, until that is cluster.Done.
+//
+// This file performs those effects for a simulated location (site) in the simulated world (site.w), where RPCs are delayed and can be
+// lost. The world's virtual time is in microseconds, and the protocols use milliseconds.
 
 var (
 	errTimeout = errors.New("no answer in time")
@@ -30,10 +33,10 @@ func (s *site) run(next stepFunc, done func(body []byte, err error)) {
 
 // runProtocolUntil is run with a deadline, in microseconds of virtual time, for sleeps and calls.
 func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []byte, err error)) {
-	life, up := s.life, s.up
+	startedIn, expectUp := s.life, s.up
 	var step func(last cluster.Outcome)
 	step = func(last cluster.Outcome) {
-		if s.life != life || s.up != up { // the location has stopped or restarted
+		if s.life != startedIn || s.up != expectUp { // the location has stopped or restarted
 			return
 		}
 		switch e := next(s.mono(), last).(type) {
@@ -51,10 +54,10 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 		case cluster.Append:
 			s.commitMember(e.Change, step)
 		case cluster.Flush:
-			s.seal() // write the open group commit to the store
+			s.seal() // write the pending batch to the store
 			s.whenDurable(func() { step(cluster.Outcome{}) })
 			s.settle() // carry out the pending effects of replication
-		case cluster.Remember:
+		case cluster.Remember: // record which replica ID a join request was given
 			s.admitted[e.Name] = e.Admission
 			step(cluster.Outcome{})
 		case cluster.Await:
@@ -63,13 +66,14 @@ func (s *site) runProtocolUntil(deadline int64, next stepFunc, done func(body []
 			s.applyGate(e) // refuse client requests while leaving, or accept them again
 			step(cluster.Outcome{})
 		case cluster.Salvage:
-			s.salvage() // note from where on this location's commits may be unreplicated
+			// Production saves the commits that other replicas may lack to a file. The simulator only notes where they begin.
+			s.salvage()
 			step(cluster.Outcome{})
 		case cluster.Retire:
-			step(cluster.Outcome{}) // the simulated location needs no record of its former identity
+			step(cluster.Outcome{}) // the simulated location needs no record of its former replica ID
 		case cluster.Drop, cluster.Empty:
-			s.emptied() // discard the location's data
-			up = false
+			s.emptied()      // discard the location's data
+			expectUp = false // the protocol itself has stopped the location, so it continues
 			step(cluster.Outcome{})
 		}
 	}
@@ -85,13 +89,15 @@ func (s *site) canCommitMembers() bool {
 
 // commitMember commits a membership change, and runs the callback once the change is durable or refused.
 func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
-	if s.w.mutant == "early-newcomer" && change.Kind == member.Join { // an injected bug
+	// A mutant is a bug that is injected to prove that the checks find it. This one needs the disk as it was before the join.
+	if s.w.mutant == "early-newcomer" && change.Kind == member.Join {
 		s.w.member.before = s.disk.Clone()
 	}
 	stamp, err := s.appendMember(change)
 	if err != nil {
 		if s.up {
-			s.renewCeiling() // raise the durable upper bound of the clock
+			// Timestamps must stay below a persisted bound, which may be what refused the commit. Raise it for the next attempt.
+			s.renewCeiling()
 		}
 		then(cluster.Outcome{Err: errBusy})
 		return
@@ -103,7 +109,7 @@ func (s *site) commitMember(change member.Change, then func(cluster.Outcome)) {
 	s.settle()
 }
 
-// awaitEntry runs the callback once an entry of another location is applied here.
+// awaitEntry runs the callback once a log entry of another location is applied here. It polls every 50 ms.
 func (s *site) awaitEntry(entry clock.Stamp, then func(cluster.Outcome)) {
 	if (store{s}).Progress().Vector.At(entry.Origin) >= entry.Time {
 		then(cluster.Outcome{})
@@ -150,7 +156,9 @@ func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte,
 	view := fabricView{s}
 	switch c.Method {
 	case cluster.MethodJoin:
-		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: s.founders(s.core.Members()) != nil}}
+		// Several locations can create the fabric concurrently. The reply says whether this one has yet to hear from any of them.
+		creatorsMissing := s.founders(s.core.Members()) != nil
+		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: creatorsMissing}}
 		s.runHandler(c.Body, &a.Request, deadline, a.Next, reply)
 	case cluster.MethodEvict:
 		e := &cluster.Evict{Fabric: view}
@@ -179,13 +187,13 @@ func (f fabricView) ID() string { return fabricName }
 // Title returns the fabric's display name.
 func (f fabricView) Title() string { return fabricName }
 
-// Members returns the location's own origin and the member table.
+// Members returns the location's own replica ID and the member table.
 func (f fabricView) Members() (clock.Origin, member.Table) { return f.core.Self(), f.core.Members() }
 
 // Address returns the name of a member, which is its address in the simulation.
 func (f fabricView) Address(m member.Member) string { return m.Name }
 
-// Remembered returns the last admission of the named location that a cluster.Remember effect stored here.
+// Remembered returns the last join request of the named location, with the replica ID that it was given here.
 func (f fabricView) Remembered(name string) (cluster.Admission, error) { return f.admitted[name], nil }
 
 // Up reports whether there is a connection to a location.
@@ -196,7 +204,7 @@ func (f fabricView) Up(name string) bool {
 
 // LaggingMember names a member that has yet to acknowledge some commit of this location, or returns "".
 func (f fabricView) LaggingMember() string {
-	if f.w.mutant == "hasty-leave" {
+	if f.w.mutant == "hasty-leave" { // the injected bug: leave without waiting for replication
 		return ""
 	}
 	p := store(f).Progress()

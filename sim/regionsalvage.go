@@ -8,19 +8,23 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// salvager recovers the writes that a replica had not replicated when it was evicted, that is, removed without its cooperation.
-// In production the location saves them to a salvage file, rejoins under a new replica ID and commits them again with
-// fabric.Recommit; here the file is a slice. In the meantime, the person whose documents they changed may have been erased, or
-// moved to another geo-partition. Such writes must be refused and deleted from the file, or they would bring that person's data
-// back.
+// salvager simulates the recovery of lost writes, to test that it cannot bring back a person's erased data:
+//
+//  1. A replica commits a write to Alice's document, but is cut off before it can replicate it.
+//  2. The other replicas evict it: they remove it from the fabric, and decide where its log ends. The write is beyond that end.
+//  3. Alice's data is erased, or moved to another geo-partition.
+//  4. The replica saves its lost writes to a "salvage" file, rejoins under a new replica ID, and commits them again.
+//
+// Alice's write must now be refused, and deleted from the file. Production uses fabric.Recommit for step 4; here the file is a slice.
+// Error codes and checks call a person a subject, as the GDPR does.
 type salvager struct {
 	p           *planet      // the simulation run
 	s           *site        // the simulated replica
-	self        clock.Origin // its replica ID at the last collect; each rejoin assigns a new one
+	replicaID   clock.Origin // its replica ID at the last collect; each rejoin assigns a new one
 	localWrites []localWrite // local writes that an eviction could still lose
 	file        []localWrite // the writes that evictions have discarded
 	queue       []localWrite // the part of file that is still to be committed
-	retryAt     int64
+	retryAt     int64        // the virtual time before which step submits nothing
 }
 
 type localWrite struct {
@@ -29,6 +33,7 @@ type localWrite struct {
 	recommit bool // false if the write copied a person's documents in from another geo-partition
 }
 
+// recordCommit remembers a commit's writes to the collection of persons, in case an eviction discards them.
 func (v *salvager) recordCommit(stamp clock.Stamp, writes []fabric.Write, recommit bool) {
 	for _, w := range writes {
 		if w.Collection == personsName && !stamp.IsZero() {
@@ -37,12 +42,15 @@ func (v *salvager) recordCommit(stamp clock.Stamp, writes []fabric.Write, recomm
 	}
 }
 
-func (v *salvager) isDone() bool { return v.self == v.s.self && len(v.queue) == 0 }
+// hasNewID reports whether the replica has changed its ID, as it does to rejoin, since collect last completed.
+func (v *salvager) hasNewID() bool { return v.replicaID != v.s.self }
+
+func (v *salvager) isDone() bool { return !v.hasNewID() && len(v.queue) == 0 }
 
 // step submits the next queued write, and reports whether the recovery is complete. A write is retried while its person is
 // being moved; any other refusal drops it from the queue.
 func (v *salvager) step() bool {
-	if v.self != v.s.self {
+	if v.hasNewID() {
 		v.collect()
 	}
 	if len(v.queue) == 0 || v.p.now < v.retryAt {
@@ -50,8 +58,9 @@ func (v *salvager) step() bool {
 	}
 	next := v.queue[0]
 	v.retryAt = v.p.now + stepRetryInterval
-	// This mutant, a deliberately injected bug, skips the check for erased and moved persons.
-	t := &fabric.Transaction{Writes: []fabric.Write{next.Write}, IgnoreSubjects: v.p.cfg.Mutant == "salvage-ignores-fence"}
+	// A mutant is a bug that is injected to prove that the checks find it.
+	skipPersonCheck := v.p.cfg.Mutant == "salvage-ignores-fence"
+	t := &fabric.Transaction{Writes: []fabric.Write{next.Write}, IgnoreSubjects: skipPersonCheck}
 	v.p.commit(v.s, t, func(stamp clock.Stamp, refusal error) {
 		if codeOf(refusal) != fabric.SubjectMoving {
 			v.p.count.Salvaged++
@@ -66,19 +75,20 @@ func (v *salvager) step() bool {
 // nothing until the remaining replicas have decided how much of the evicted replica's log they keep.
 func (v *salvager) collect() {
 	ledger := v.s.w.ledger // the simulator's record of all commits
-	if _, decided := ledger.End(v.self); !decided && v.self != 0 {
+	if _, decided := ledger.End(v.replicaID); !decided && v.replicaID != 0 {
 		return
 	}
 	v.localWrites = slices.DeleteFunc(v.localWrites, func(w localWrite) bool {
-		end, decided := ledger.End(w.stamp.Origin)
-		if decided && w.stamp.Time > end {
-			if v.file = append(v.file, w); w.recommit {
+		keptUntil, decided := ledger.End(w.stamp.Origin) // Origin is the replica ID that made the write
+		if decided && w.stamp.Time > keptUntil {
+			v.file = append(v.file, w)
+			if w.recommit {
 				v.queue = append(v.queue, w)
 			}
 		}
 		return decided
 	})
-	v.self = v.s.self
+	v.replicaID = v.s.self
 	v.pruneFile()
 }
 
@@ -90,6 +100,7 @@ func (v *salvager) pruneFile() {
 	})
 }
 
+// fileContains reports whether the file still has a write for a person. canary is the unique string in all of that person's keys.
 func (v *salvager) fileContains(canary string) bool {
 	return slices.ContainsFunc(v.file, func(w localWrite) bool { return strings.Contains(w.Key, canary) })
 }

@@ -2,22 +2,26 @@ package operation
 
 import "strings"
 
-// Regional specifies how an operation chooses between a fabric (the parent) and its regions, the child fabrics that only some locations hold.
-// A placed collection has its definition in the parent and its rows in regions.
+// Regional is the rule that routes an API operation when data is geo-partitioned.
+//
+// Suppose that the fabric "shop" must keep the rows of European customers in Europe. It gets a region "eu": a child database that only
+// the European locations store. The collection "customers" is then "placed": its schema stays in "shop", the parent, and each row is
+// stored in one region. So creating an index must run in the parent, and reading the key "eu:alice" in "eu". Where no key or document
+// implies the region, the client can name it in the HTTP header Selvedge-Region.
 type Regional uint8
 
 // The routing classes. A request that names a cursor or a transaction runs where that was opened.
 const (
-	// Unclassified never runs in a region, and refuses placed collections. No operation of the table has it.
+	// Unclassified never runs in a region, and refuses placed collections. An operation on a fabric gets it only if regionalIDs omits it.
 	Unclassified Regional = iota
-	// InParent concerns definitions, or no fabric at all. It refuses the region header.
+	// InParent is for operations on the schema or the configuration, or on no fabric at all. It refuses the header.
 	InParent
-	// ByHeader runs in the region that the header names, and otherwise in the parent, where it refuses placed collections unless
-	// the gateway spreads it over their regions.
+	// ByHeader runs in the region that the header names. Without the header, an ordinary collection is served by the parent. For a placed
+	// one, the gateway fans the request out to the regions if the operation supports that; otherwise it fails unless a region can be inferred.
 	ByHeader
-	// ByHeaderMetadata is like ByHeader, but the parent answers for placed collections too, because it has their definitions.
+	// ByHeaderMetadata is like ByHeader, but the parent answers for placed collections too, because it has their schemas.
 	ByHeaderMetadata
-	// ByHeaderCount is like ByHeader, but its result may leave a region whose policy is region.Aggregates.
+	// ByHeaderCount is like ByHeader, but returns only a count, so it also works from outside a region that lets only aggregates out.
 	ByHeaderCount
 	// ByPath is ByHeader with the region in the path.
 	ByPath
@@ -27,16 +31,16 @@ const (
 	ByBody
 	// ByBatch runs in the region, or the parent, that all operations in its body share.
 	ByBatch
-	// ByDeclaration begins a transaction in the one region that its declared collections can have.
+	// ByDeclaration begins a transaction. The request lists its collections in advance, and runs in the one region that fits them all.
 	ByDeclaration
 	// ByQuery is like ByHeader, but in the parent the handler fans the query out to the regions, or names the one region in which
 	// the request must be retried.
 	ByQuery
-	// ByParts passes the header on to the requests that it contains.
+	// ByParts is for a request that wraps other requests. It passes the header on to them.
 	ByParts
 )
 
-// regionalIDs classifies the operations that run in a fabric. The others are InParent unless they are listed.
+// regionalIDs lists the operations of each class by Spec.ID. An operation that addresses no fabric may be omitted, and is then InParent.
 var regionalIDs = map[Regional]string{
 	InParent: `listIssuers getIssuer setIssuer dropIssuer revokeTickets
 		listRoles showRole setRole removeRole createTicket getUserRoles setUserRoles freeUser getKeyRoles setKeyRoles freeKey

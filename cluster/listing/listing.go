@@ -1,4 +1,9 @@
-// Package listing reads and writes a fabric's entry in the directory that all locations share.
+// Package listing encodes a fabric's entry in the catalog of fabrics: whether it exists, and which locations store it.
+//
+// The catalog is a collection of the system fabric, which every location stores and writes without consensus. So Frankfurt and Tokyo
+// may both create "shop" during a network partition, or one may drop it while the other creates it. The entry resolves this like an
+// add-wins set. Both creators write the same document, and each adds itself to "founders". A drop copies the founders that it has seen
+// to "dropped". The fabric exists while some founder is not dropped, so a concurrent creation survives the drop.
 //
 // # Shape
 //
@@ -6,28 +11,22 @@
 //
 //	{tenant, name, id, anchor, metadata, locations: {NAME: true, ...}, founders: {ORIGIN: NAME, ...}, dropped: {ORIGIN: true, ...}}
 //
-// An ORIGIN is the number that a location has as a member of a fabric. The planet is all locations of the installation.
-//
-// The key is the fabric's id. The number is its generation, which grows when a name is
-// reused after the fabric was dropped everywhere. Locations that create one name
-// concurrently therefore write the same document. Each adds itself as a founder, and the
-// merged document names them all. A drop adds the founders that it has seen to dropped, so a
-// concurrent creation survives it.
+// The key is the fabric's id. NUMBER is its generation, which grows when a name is reused after the fabric was dropped everywhere.
+// An ORIGIN is a replica ID (clock.Origin); a location gets a new one each time it joins a fabric.
 //
 // A fabric that lives at all locations, future ones included, also has {everywhere: true, excluded: {ORIGIN: true, ...}}. Its locations
 // are computed by [Listing.Resolve], so a join needs no write that could race with a change of the list.
 //
-// Earlier versions wrote _fabrics/TENANT:NAME with a random id and no founders. Those
-// fabrics keep that form.
+// Earlier versions wrote _fabrics/TENANT:NAME with a random id and no founders. Those fabrics keep that form.
 //
 // # Guarantees
 //
 // Merging concurrent creations and drops never loses a founder that was not dropped.
-// [Identity] never returns the same origin twice within a fabric.
+// [Identity] never returns the same replica ID twice within a fabric.
 //
 // # Not guaranteed
 //
-// [Identity] may find no free origin.
+// [Identity] may find no free replica ID.
 package listing
 
 import (
@@ -41,23 +40,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Listing is a fabric's entry in the directory.
+// Listing is a fabric's entry in the catalog.
 type Listing struct {
 	Key              string      // the document's key
 	Rev              string      // the document's revision
-	Stamp            clock.Stamp // of the document's last write
+	Stamp            clock.Stamp // the timestamp of the document's last write
 	Tenant, Name, ID string
-	Anchor           string // the location that decides on membership
+	Anchor           string // the membership coordinator: the location that admits and removes replicas
 	Locations        map[string]bool
-	Founders         map[clock.Origin]string // the locations that created the fabric, by origin; empty in old documents
+	Founders         map[clock.Origin]string // the locations that created the fabric, by replica ID; empty in old documents
 	Dropped          map[clock.Origin]bool   // founders whose creation was dropped
 	Metadata         value.Value
 	Everywhere       bool // it lives at all locations, future ones included
 
-	storedLocations map[string]bool       // the locations in the document
-	excluded        map[clock.Origin]bool // exceptions to Everywhere, by origin in the system fabric
+	storedLocations map[string]bool       // Locations as stored, before Resolve
+	excluded        map[clock.Origin]bool // exceptions to Everywhere, by replica ID in the system fabric
 
-	parents, policies value.Value // of a region; see region.go
+	// Set only if the fabric is a geo-partition of another: which one, and what data may leave the partition. See region.go.
+	parents, policies value.Value
 }
 
 // Key returns the document key, which is also the id, of one generation of a fabric.
@@ -183,6 +183,7 @@ func (l Listing) Creations() (ids []string) {
 func (l Listing) Drop() value.Value {
 	founders := l.Founders
 	if len(founders) == 0 {
+		// An old document names no founders. Any entry in "dropped" makes Lives false for it.
 		founders = map[clock.Origin]string{1: ""}
 	}
 	dropped := make([]value.Member, 0, len(founders))
@@ -208,17 +209,18 @@ func Newer(a, b Listing) int {
 	return cmp.Compare(a.Generation(), b.Generation())
 }
 
-// epochStride is added to the epoch, the upper half of an origin, each time a location takes a new identity.
+// A replica ID has two 16-bit halves: an epoch, which grows when the role of membership coordinator moves, and a serial number within
+// that epoch (the ordinal). Identity counts a location's rejoins in the high byte of the epoch, by adding epochStride for each.
 const epochStride = 0x100
 
-// Identity returns the origin that a location proposes for itself when it enters a fabric.
-// Several anchors may be admitting members at once, so the origin must be unique without
-// their agreement. It therefore derives from system, the location's origin in the system
-// fabric, which is unique on the planet. last is the location's previous origin in this
-// fabric, or zero.
+// Identity returns the replica ID that a location proposes for itself when it creates or joins a fabric. system is the location's ID
+// in the system fabric, and last is its previous ID in this fabric, or zero.
 //
-// Identity returns zero if no origin is certainly free: after 256 identities, or after the system fabric's anchor has moved 256
-// times. A sole anchor then assigns one.
+// After concurrent creations, several coordinators may be admitting replicas at once, so the ID must be unique without their agreement.
+// It therefore derives from system, which no other location has: 0x0000_0003 at first, then 0x0100_0003, 0x0200_0003 and so on.
+//
+// Identity returns zero if no ID is certainly free: after 256 IDs, or for a rejoin if the epoch of system already uses the high byte.
+// The coordinator then assigns an ID, provided that it is the only coordinator.
 func Identity(system, last clock.Origin) clock.Origin {
 	switch {
 	case last == 0:
@@ -226,7 +228,7 @@ func Identity(system, last clock.Origin) clock.Origin {
 	case system.Epoch() >= epochStride || last.Epoch() >= 0xff00:
 		return 0
 	case last.Ordinal() != system.Ordinal() || last.Epoch()%epochStride != system.Epoch():
-		return system // last was assigned by an anchor, or belongs to an earlier incarnation
+		return system // last was assigned by a coordinator, or derives from an earlier ID in the system fabric
 	}
 	return clock.OriginOf(last.Epoch()+epochStride, last.Ordinal())
 }

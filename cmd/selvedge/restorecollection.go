@@ -18,15 +18,20 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// collectionRestoreFlags are the flags of `restore --collection`. The collection is exported from an isolated copy of the
-// backup and imported with the caller's permissions, so that the running cluster checks and replicates it like any other
-// writes.
+// `restore --collection` brings one collection back from a backup, say after an accidental drop, while the cluster (in messages, the
+// "planet") keeps running. It opens the backup in a temporary server, exports the collection to a file, and imports that file with the
+// caller's permissions. So the cluster checks and replicates the rows like any other writes.
+//
+// An ordinary ("global") collection is whole in the backup of one location. A geo-partitioned ("placed") one may not be: its rows are
+// divided among regions, such as "eu", and only some locations store each region. It is restored one region at a time, with --data-region.
+
+// collectionRestoreFlags holds the flags and the state of one such restore.
 type collectionRestoreFlags struct {
 	name, target, tenant, onError string
 	replace, overwrite, rowsOnly  bool
 	confirmation                  confirmation
-	region                        string // required for a placed collection, whose rows are divided among regions (subsets of the locations)
-	omittedSubjects               int    // erased or moved persons (data subjects) whose rows are not restored
+	region                        string // --data-region; empty for an ordinary collection
+	omittedSubjects               int    // the number of persons whose rows are left out; see addLiveErasures
 }
 
 func (o *collectionRestoreFlags) bind(c *cobra.Command) {
@@ -100,7 +105,8 @@ func (o *collectionRestoreFlags) run(ctx context.Context, a *app, r node.Restore
 
 // checkTarget refuses an existing collection unless the flags say what to do with it.
 func (o *collectionRestoreFlags) checkTarget(ctx context.Context, cluster *client.Client) (exists bool, err error) {
-	existing, err := cluster.InRegion("").Collection(ctx, o.target) // the definition belongs to the whole fabric, not to one region
+	// InRegion("") addresses the fabric as a whole, which has the schemas of all collections.
+	existing, err := cluster.InRegion("").Collection(ctx, o.target)
 	switch missing := client.NumOf(err) == client.NumCollectionNotFound; {
 	case o.region != "" && (missing && o.rowsOnly || err == nil && existing.Placement == nil):
 		return !missing, advise(fmt.Errorf("%s is not a placed collection, so its rows would not stay in region %s", o.target, o.region),
@@ -131,7 +137,8 @@ func placedRestoreError(name string) error {
 		"restore each with --data-region, from the backup of one of its members")
 }
 
-// addLiveErasures makes the restore omit the data subjects that the running region has erased or moved away.
+// addLiveErasures keeps the restore from bringing back a person (a GDPR data subject) whose rows have since been erased or moved to
+// another region. It fetches the list of such persons from the running cluster, and adds it to those that r omits.
 func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *client.Client, r *node.Restorer) error {
 	name := node.RegionName{Tenant: o.tenant, Fabric: cluster.FabricName(), Region: o.region}
 	if _, listed := r.Erasures[name]; !listed && len(r.Erasures) > 0 {
@@ -148,6 +155,7 @@ func (o *collectionRestoreFlags) addLiveErasures(ctx context.Context, cluster *c
 	return nil
 }
 
+// callerTenant returns the tenant to which the credentials belong.
 func callerTenant(ctx context.Context, a *app, cluster *client.Client) (string, error) {
 	settings, _, err := a.settings()
 	if err != nil {
@@ -166,7 +174,7 @@ func callerTenant(ctx context.Context, a *app, cluster *client.Client) (string, 
 	return users[0].Tenant, nil
 }
 
-// extract writes the collection of the backup to a file, with its definition beside it. It starts a temporary server on the
+// extract writes the collection of the backup to a file, with its schema in a second file. It starts a temporary server on the
 // backup that has no contact with the cluster (OpenIsolated), and exports from that.
 func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Restorer, fabric, file string) error {
 	bar := progress.OfBytes(a.err, "read")
@@ -199,7 +207,8 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 		return advise(fmt.Errorf("the backup has no collection %s in the fabric %s", o.name, fabric), "if it was dropped, use an earlier backup, or a time before the drop with --at")
 	}
 	if err == nil {
-		err = o.extractSeals(ctx, a, source, file) // records which increase-only fields are frozen
+		// An increase-only field can be frozen ("sealed"). The export does not record that, so save it separately.
+		err = o.extractSeals(ctx, a, source, file)
 	}
 	if err != nil {
 		return fmt.Errorf("read %s from the backup: %w", o.name, err)
@@ -207,7 +216,8 @@ func (o *collectionRestoreFlags) extract(ctx context.Context, a *app, r node.Res
 	return nil
 }
 
-// load imports an extracted collection. It passes the file as the standard input, because a temporary file cannot be resumed.
+// load imports an extracted collection. It passes the file as the standard input, so that the import does not offer to resume from a
+// file that is about to be deleted.
 func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *client.Client, file string) error {
 	definition, err := readDefinitionFile(file + definitionSuffix)
 	if err != nil {
@@ -232,20 +242,21 @@ func (o *collectionRestoreFlags) load(ctx context.Context, a *app, cluster *clie
 		err = o.loadSeals(ctx, a, cluster, file) // freezes the increase-only fields that were frozen in the backup
 	}
 	if err != nil {
-		flag := "--replace"
+		retryFlag := "--replace"
 		if _, series := definition.Collection.Properties["timeseries"]; series && (o.rowsOnly || o.region != "") {
-			flag = "--as and a new name, so that the points are not appended again"
+			retryFlag = "--as and a new name, so that the points are not appended again"
 		} else if !series && (exists && o.overwrite || o.rowsOnly || o.region != "") {
-			flag = "--overwrite"
+			retryFlag = "--overwrite"
 		}
-		fmt.Fprintf(a.err, "warning: the restore of %s may be incomplete; when the error below is corrected, repeat the command with %s\n", o.target, flag)
+		fmt.Fprintf(a.err, "warning: the restore of %s may be incomplete; when the error below is corrected, repeat the command with %s\n",
+			o.target, retryFlag)
 	}
 	return err
 }
 
-// dropTarget drops the existing collection. It first checks the references of d, which would otherwise fail the import after the drop.
+// dropTarget drops the existing collection. It first checks the foreign keys of d, which would otherwise fail the import after the drop.
 func (o *collectionRestoreFlags) dropTarget(ctx context.Context, cluster *client.Client, d client.Definition) error {
-	early, _ := splitDefinition(d) // the declarations that an import makes before the rows
+	early, _ := splitDefinition(d) // the part of the schema that an import applies before the rows
 	if err := (&collectionRestore{client: cluster, file: "the backup", early: early}).checkReferences(ctx); err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
-// Package reserved is the table of system collections: their names, their options, and whether API operations can see them. The
-// package that uses a collection describes its documents, and calls Ensure before the first write.
+// Package reserved lists the system collections, in which the server keeps its own state, such as users and deployed functions.
+// They are stored like user data, so the API must know which names to hide (Hidden). Most are created on first use: the package
+// that writes one calls Ensure first, and also documents its contents.
 //
 // Users can create any other name that begins with an underscore and has no
 // dot. A new system collection is therefore named "_system.NAME".
@@ -15,7 +16,7 @@ import (
 	"github.com/selvedge-db/selvedge/internal/invariant"
 )
 
-// The system collections of the fabric _system.
+// The system collections of the fabric _system, which every location stores.
 const (
 	Locations = "_locations" // the directory of all locations
 	Fabrics   = "_fabrics"
@@ -26,17 +27,18 @@ const (
 	Config    = "_config"
 	Audit     = "_audit"
 
-	TenantNames = "_system.tenantnames" // the location that owns a name's document may create the tenant
+	// TenantNames has a single-writer document for each name. Only the location that may write it may create that tenant.
+	TenantNames = "_system.tenantnames"
 )
 
-// The system collections that any fabric can have. Package fabric, which is below this one, repeats the names that it needs.
+// The system collections that any fabric can have. Package fabric cannot import this one, so it repeats the names that it needs.
 const (
 	Schema          = "_schema"
 	LocalSchema     = "_schema_local"
-	Owners          = "_owners"       // the owning locations of strong documents and unique values
-	Slices          = "_slices"       // partitions of global subscriptions
-	Materialized    = "_materialized" // definitions; it is also the prefix of the collections with their state
-	Pipelines       = "_pipelines"
+	Owners          = "_owners"       // which location may write a single-writer document, or use a unique value
+	Slices          = "_slices"       // the partitions of stream subscriptions that all locations consume together
+	Materialized    = "_materialized" // the definitions of materialized views; also the prefix of the collections with their state
+	Pipelines       = "_pipelines"    // streaming SQL programs
 	PipelineStates  = "_pipelinestates"
 	Functions       = "_functions"
 	FunctionCode    = "_functioncode"
@@ -44,20 +46,24 @@ const (
 	QueryFunctions  = "_queryfunctions"
 	Schedules       = "_schedules"
 	Timers          = "_timers"
-	QueryWorkers    = "_restql"
+	QueryWorkers    = "_restql" // saved queries
 	Graphs          = "_graphs"
 
 	MQTTClients = "_system.mqttclients" // when each client last connected to each location
 
-	Application = "_system.application" // the deployment lock, the applied version and the checkpoints of migrations
-	AppliedData = "_system.applieddata" // the applied definition and the seeded keys; written only under that lock
-	Site        = "_system.site"        // static files
-	EndUsers    = "_system.endusers"    // trusted token issuers and the limits of end users
-	Revocations = "_system.revocations" // end users whose earlier tickets (signed credentials) are refused
+	// For an application, whose collections, functions and files are deployed together from one declaration.
 
-	Subjects      = "_system.subjects"      // the data subjects (persons with their rows) of a region that are moving, have moved or were erased
-	Confirmations = "_system.confirmations" // which members of a region have purged an erased data subject
-	Exports       = "_system.exports"       // the rows of a region that wait to be written to its parent
+	Application = "_system.application" // the deployment lock, the deployed version and the checkpoints of migrations
+	AppliedData = "_system.applieddata" // the deployed declaration and the keys of its seed data; written only under that lock
+	Site        = "_system.site"        // the static files of its website
+	EndUsers    = "_system.endusers"    // the token issuers that its users sign in with, and the limits of those users
+	Revocations = "_system.revocations" // its users whose earlier signed credentials are refused
+
+	// For data residency. A region is a child fabric that keeps rows at only some locations of its parent, such as those in the EU.
+
+	Subjects      = "_system.subjects"      // persons whose rows were erased, or are moving or have moved to another region
+	Confirmations = "_system.confirmations" // which locations have purged an erased person from their logs and files
+	Exports       = "_system.exports"       // a region's outbox of rows to be written to its parent
 	ExportCursors = "_system.exportcursors" // in a parent: the last batch of rows from each region
 )
 
@@ -67,9 +73,9 @@ type collection struct {
 	visible          bool   // API operations and queries may read it
 	local            bool   // it does not replicate
 	expires          bool   // its documents can expire
-	strong           bool   // each document has one owning location, at first the one that decides on membership
-	noModel          bool   // released versions created it with an empty Model
-	level            uint32 // the feature level that all members need before it is created
+	strong           bool   // single-writer: only one location at a time may write each document
+	noModel          bool   // CollectionSpec.Model stays empty, to match what released versions created
+	level            uint32 // version gate: all locations of the fabric must support it before the creation
 	createdElsewhere bool   // Ensure does not create it: package fabric or an API operation does
 }
 
@@ -127,8 +133,8 @@ func Hidden(name string) bool {
 	return ok && !c.visible || strings.HasPrefix(name, Materialized)
 }
 
-// Ensure creates a system collection unless it exists. It fails with UpgradeNeeded while a member of the fabric lacks the
-// feature level of the collection.
+// Ensure creates a system collection unless it exists. During a rolling upgrade, it fails with UpgradeNeeded while some location of
+// the fabric runs a version that is too old for the collection.
 func Ensure(ctx context.Context, f *fabric.Fabric, name string) error {
 	if _, ok := f.Collection(name); ok {
 		return nil
@@ -153,7 +159,10 @@ func (c collection) spec(f *fabric.Fabric) fabric.CollectionSpec {
 	}
 	if c.strong {
 		_, members := f.Membership()
-		spec.Extra = fabric.PartitionsSpec(members.Anchor()).Extra // declares strong documents, with the membership coordinator as their default owner
+		// Borrow the options of another single-writer collection. Several locations may create this one concurrently, so all name
+		// the same initial writer: the location that coordinates membership.
+		initialWriter := members.Anchor()
+		spec.Extra = fabric.PartitionsSpec(initialWriter).Extra
 	}
 	return spec
 }
