@@ -352,12 +352,12 @@ func onFollow(m *Machine, p *peer, f Follow) {
 	}
 }
 
-// resume continues forwarding logs to a peer that has connected, from the positions in its version vector. A peer with a new
-// replica id loses its old follow list. A peer without a list gets this location's log unasked, in a full mesh or if its software
-// is too old for follow lists.
-func resume(m *Machine, p *peer, peerVector clock.Vector, newReplicaID bool) {
+// resume continues forwarding logs to a peer that has connected, from the positions in its version vector. A peer that has restarted
+// or has a new replica id loses its old follow list. A peer without a list gets this location's log unasked, in a full mesh or if
+// its software is too old for follow lists.
+func resume(m *Machine, p *peer, peerVector clock.Vector, peerStartedAnew bool) {
 	m.unsent = true
-	if newReplicaID {
+	if peerStartedAnew {
 		p.out.feeds, p.out.version = nil, 0
 	}
 	if p.out.version == 0 && (!sparse(m) || p.feature < feature.Trees) {
