@@ -16,13 +16,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Roles and grants are stored under the name of their fabric. A location that has not yet learned of a drop can still write them,
-// and the name may belong to a new fabric when that write arrives. Creation ids tell the two apart: a fabric has one for each location
-// that created it. Every write of roles or grants therefore adds a marker, a JSON field with the creation ids of the intended fabric,
-// and removes the markers that it has seen. A marker has a random name, so no concurrent write can overwrite it.
+// This file keeps the permissions of a dropped fabric from applying to a new fabric of the same name. Suppose that location A drops
+// "shop" and creates it again, while location B, cut off from A, gives Alice a role in the old "shop". Permissions are stored by
+// fabric name, so once B's write replicates, Alice would have that role in the new "shop".
 //
-// The late values cannot be separated from the merged document. If a marker reveals them, the document is stale for that fabric: a
-// stale holder (a user or API key) has no access to it, and a stale role gives its holders none, until an administrator writes them again.
+// Each role and each holder (a user or API key) is a JSON document in the system fabric, and concurrent writes to it merge field by
+// field. So a write of permissions also adds a marker: a field with the creation ids of the fabric that the writer meant. A fabric has
+// one such id, or several if locations created it concurrently. The write removes the markers that it has seen for that fabric name. A
+// marker's field name is random, so no concurrent write can overwrite it.
+//
+// After the merge, Alice's document has a marker that does not match the new "shop", but nothing says which values came with it. The
+// whole document is therefore stale for that fabric: a stale holder has no access to it, and a stale role gives its holders none,
+// until an administrator writes them again.
 
 // markerPrefix begins the field names of these markers, "assigned:RANDOM".
 const markerPrefix = "assigned:"
@@ -30,13 +35,14 @@ const markerPrefix = "assigned:"
 // fabricMarker is one marker in the document of a holder or role.
 type fabricMarker struct {
 	fieldName string
-	creations []string // empty if the write was made after the drop
-	// origin and droppedAt are set only in a tombstone: the marker that a drop leaves where it has removed roles or grants. Those
-	// removals can arrive late as well, and lift a restriction in the new fabric.
+	creations []string // the creation ids; empty if the write was made after the drop
+	// origin and droppedAt are set only in a tombstone: the marker that a drop leaves where it has removed permissions. A late removal
+	// is dangerous too, because it can delete an entry that restricts the holder in the new fabric.
 	origin    clock.Origin // the location that wrote the tombstone
 	droppedAt int64        // Unix milliseconds
 }
 
+// isAssignment reports whether m comes from a write of permissions, as opposed to a drop.
 func (m fabricMarker) isAssignment() bool { return m.origin == 0 }
 
 // tombstoneMargin is the time that a drop may need to commit its tombstones.
@@ -81,20 +87,20 @@ func markerRemovals(markers []fabricMarker) (patch []value.Member) {
 	return patch
 }
 
-// fabricDirectory writes and checks markers.
+// fabricDirectory writes markers, and checks them against the directory: the system fabric's list of all fabrics.
 type fabricDirectory struct {
 	system *fabric.Fabric
 	random random
 	lookup func(tenant, name string) (creations []string, listed bool, err error) // Config.FabricCreations
 }
 
-// changesFabrics reports whether a group of commits has changed the directory entry of a fabric. It ignores regions, which have the
-// roles of their parent.
+// changesFabrics reports whether a group of commits has changed the directory entry of a fabric. It ignores the entries of regions
+// (geo-partitions of a fabric), which have no roles of their own.
 func changesFabrics(r *changelog.Record) bool {
 	for i := range r.Transactions {
 		for k := range r.Transactions[i].Changes {
 			if c := &r.Transactions[i].Changes[k]; c.Name == reserved.Fabrics {
-				_, name, _ := strings.Cut(c.Key, ":") // after the tenant, which may contain dots
+				_, name, _ := strings.Cut(c.Key, ":") // the key is TENANT:NAME; a dot in TENANT must not be read as a region
 				if _, regionName := region.SplitFabric(name); regionName == "" {
 					return true
 				}
@@ -135,7 +141,8 @@ func (d fabricDirectory) marker(name string, members ...value.Member) []value.Me
 // other fabrics that every location has received, because no assignment can be concurrent with those any more.
 func (d fabricDirectory) tombstonePatch(name string, held *privileges) (patch []value.Member) {
 	self, locations := d.system.Membership()
-	alone, receivedByAll := len(locations.Counted()) == 1, d.system.Core().Stable()
+	alone := len(locations.Counted()) == 1
+	receivedByAll := d.system.Core().Stable() // a version vector
 	mayBeNeeded := func(m fabricMarker) bool {
 		return m.isAssignment() || !alone && receivedByAll.At(m.origin).Millis() < m.droppedAt+tombstoneMargin.Milliseconds()
 	}
@@ -175,12 +182,14 @@ func (f currentFabric) isStale(markers map[string][]fabricMarker) bool {
 	return len(f.creations) > 0 && slices.ContainsFunc(markers[f.name], isForeign) && slices.ContainsFunc(markers[f.name], fabricMarker.isAssignment)
 }
 
-// assignmentPatch returns the patch that sets a holder's roles in the fabric, unless roles is nil, and its levels there by resource.
-// An empty level revokes a grant.
+// assignmentPatch returns the JSON merge patch that changes a holder's permissions in the fabric. held is what the holder has now.
+// roles replaces its roles, unless it is nil. levels sets its grants: an access level, such as read-only, for each resource, such as a
+// collection. An empty level revokes the grant.
 //
-// A stale holder is shown as having no roles and the level none. The patch stores that state first, so that the holder gains only
-// what the administrator assigns now.
+// Administrators see a stale holder as having no roles and NoAccess. The patch starts from that state, so that the holder gains only
+// what is assigned now.
 func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels map[string]Level) []value.Member {
+	const wholeFabric = "" // the resource that stands for the fabric itself
 	changes := map[string]Level{}
 	if f.isStale(held.markers) {
 		if _, hasRoles := held.roles[f.name]; hasRoles && roles == nil {
@@ -189,9 +198,9 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 		for resource := range held.grants[f.name] {
 			changes[resource] = ""
 		}
-		grants := slices.ContainsFunc(slices.Collect(maps.Values(levels)), func(l Level) bool { return l != "" })
-		if grants || len(held.grants) > 0 {
-			changes[""] = NoAccess
+		addsGrant := slices.ContainsFunc(slices.Collect(maps.Values(levels)), func(l Level) bool { return l != "" })
+		if addsGrant || len(held.grants) > 0 {
+			changes[wholeFabric] = NoAccess
 		}
 	}
 	maps.Copy(changes, levels)
@@ -202,9 +211,11 @@ func (f currentFabric) assignmentPatch(held *privileges, roles []string, levels 
 	}
 	if len(changes) > 0 {
 		grants := value.Object(field(f.name, levelsPatch(changes)))
-		if held.grants.revokesLastGrant(f.name, changes) { // also remove the placeholder grant with which a drop kept the holder restricted
-			all, _ := grants.Get(Default)
-			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{inertResource: ""}), all))
+		// A holder without roles and grants is unrestricted, so a drop may have left a placeholder grant on inertResource to keep it
+		// restricted. An explicit revocation of the last real grant removes the placeholder too.
+		if held.grants.revokesLastGrant(f.name, changes) {
+			allFabrics, _ := grants.Get(Default)
+			grants = grants.With(Default, overlay(levelsPatch(map[string]Level{inertResource: ""}), allFabrics))
 		}
 		patch = append(patch, field(grantsMember, grants))
 	}

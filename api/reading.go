@@ -17,8 +17,10 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// This file makes reads wait until the local copy is as fresh as their consistency level requires. A collection's Promises are the
-// guarantees that it declares, such as unique constraints or linearizable ("strong") documents.
+// Reads are served from the local copy, which may lag behind other locations. This file makes a read wait until that copy is fresh enough for its
+// consistency level. The hard case is the level strong (linearizable). In a collection that is declared strong, each document has one writing
+// location, its home. To read a document whose home is Paris, Tokyo first catches up with Paris. The home may move during that wait, so the read
+// then looks it up again, and repeats the wait if needed.
 
 // strongStore begins the transactions of queries at the consistency level strong (linearizable reads).
 type strongStore struct{ *rowset.Store }
@@ -32,28 +34,27 @@ func (s strongStore) Begin(ctx context.Context) (rows.Transaction, error) {
 	return t, nil
 }
 
-// readRequirement is the barrier that a read passes before it opens its snapshot, as set by the request's consistency level or the collection's default. In a
-// strong collection only one location, the home, may write a document, so a linearizable read first catches up with that location.
+// readRequirement says what a read must wait for before it opens its snapshot.
 type readRequirement struct {
 	strong            bool           // the read must see every write that was acknowledged before the request
-	homes             []clock.Origin // the home (sole writing location) of each strong document that is read; nil for all locations
+	homes             []clock.Origin // the locations to catch up with; nil for all
 	appliedBefore     clock.Vector   // what this location had applied before the homes were looked up
-	includesNonStrong bool           // documents without a home must be as fresh as the home's snapshot
+	includesNonStrong bool           // other collections are read too, and must be as fresh as they are at the home
 	maxAge            time.Duration  // the maximum lag of the local copy; 0 for any
 	homeMayMove       bool           // another location may have become the home
 	collection        string         // for error messages
 }
 
-// coveredBy reports whether a wait for other also satisfies d.
-func (d *readRequirement) coveredBy(other *readRequirement) bool {
-	return (!d.strong || other.strong && slices.Equal(d.homes, other.homes) && (other.includesNonStrong || !d.includesNonStrong)) &&
-		(d.maxAge == 0 || other.maxAge > 0 && other.maxAge <= d.maxAge)
+// coveredBy reports whether a wait for other also satisfies need.
+func (need *readRequirement) coveredBy(other *readRequirement) bool {
+	return (!need.strong || other.strong && slices.Equal(need.homes, other.homes) && (other.includesNonStrong || !need.includesNonStrong)) &&
+		(need.maxAge == 0 || other.maxAge > 0 && other.maxAge <= need.maxAge)
 }
 
-// awaitReadable waits until this location can serve the given keys of a collection, or all if there are none, at the request's consistency level. Every operation
-// that reads documents calls it before it opens a snapshot, in addition to the wait in Service.Begin.
+// awaitReadable waits until this location can serve the given keys of a collection, or all if there are none. Every operation that reads documents
+// calls it before it opens a snapshot. Service.Begin has already done the waiting that does not depend on the collection.
 func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string, keys ...string) error {
-	// A placed (geo-partitioned) collection must be read in one of its regions. An open transaction (c.joined) checks that against its own snapshot.
+	// Refuse a geo-partitioned collection outside its partitions. An open transaction (c.joined) checks that against its own snapshot.
 	if err := refusePlaced(c.Fabric, collection); err != nil && c.joined == nil {
 		return err
 	}
@@ -75,53 +76,53 @@ func (s *Service) awaitReadable(ctx context.Context, c *Call, collection string,
 		if !ok {
 			return nil // the read reports the missing collection
 		}
-		d, err := c.readRequirementOf(coll, keys)
+		need, err := c.readRequirementOf(coll, keys)
 		if err != nil {
 			return err
 		}
-		if d.coveredBy(&satisfied) { // the home may have moved during the wait
-			c.newest = c.newest || d.strong // records that the level strong is satisfied
+		if need.coveredBy(&satisfied) { // the home may have moved during the wait
+			c.newest = c.newest || need.strong // for checkStrongRead
 			return nil
 		}
-		if err := s.awaitAndRecheckRights(ctx, c, &d); err != nil {
+		if err := s.awaitAndRecheckRights(ctx, c, &need); err != nil {
 			return err
 		}
-		satisfied = d
+		satisfied = need
 	}
 }
 
 // readRequirementOf returns the requirement for a read of one collection.
 func (c *Call) readRequirementOf(coll *fabric.Collection, keys []string) (readRequirement, error) {
-	d := readRequirement{collection: coll.Name}
+	need := readRequirement{collection: coll.Name}
 	l := c.level
 	if !l.explicit {
 		l = defaultLevel(coll, len(keys) > 0)
-		d.maxAge, c.stable = l.maxAge, c.stable || l.stable // stable holds the reply until every location has what was read
+		need.maxAge, c.stable = l.maxAge, c.stable || l.stable // stable holds the reply until every location has what was read
 	}
 	switch {
 	case !l.strong:
 	case isLocalOnly(coll):
-		d.strong, d.homes = true, []clock.Origin{c.localOrigin()}
+		need.strong, need.homes = true, []clock.Origin{c.localOrigin()}
 	case !coll.Promises.Strong():
-		return d, Fail(BadParameter, `Selvedge-Consistency: strong; the documents of %s have no home that could say which state is the newest: `+
+		return need, Fail(BadParameter, `Selvedge-Consistency: strong; the documents of %s have no home that could say which state is the newest: `+
 			`declare the collection "strong", or ask for bounded=500ms or stable`, quote(coll.Name))
 	case len(keys) == 0 && coll.Promises.Home != schema.HomeCollection:
-		return d, Fail(BadParameter, `Selvedge-Consistency: strong; each document of %s has a home of its own, so no location can show all of them as of one moment: `+
+		return need, Fail(BadParameter, `Selvedge-Consistency: strong; each document of %s has a home of its own, so no location can show all of them as of one moment: `+
 			`read them by key, declare "strong": {"home": "collection"}, or ask for bounded=500ms or stable`, quote(coll.Name))
 	default:
 		homes, err := c.homesOf(coll, keys)
-		d.strong, d.homeMayMove, d.homes = true, true, homes
-		return d, err
+		need.strong, need.homeMayMove, need.homes = true, true, homes
+		return need, err
 	}
-	return d, nil
+	return need, nil
 }
 
-// isLocalOnly reports whether no other location contributes to a collection's content.
+// isLocalOnly reports whether only local writes reach a collection: it is neither replicated nor a materialized view (Derived).
 func isLocalOnly(coll *fabric.Collection) bool { return coll.Local && !coll.Derived }
 
 // checkWriteLevel refuses a write at the level strong to a collection without homes, which another location could write concurrently.
 func (c *Call) checkWriteLevel(collection string) error {
-	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong { // an unreplicated collection cannot have copies at other locations
+	if err := checkCopiesPossible(c, collection); err != nil || !c.level.strong { // checks the write concern
 		return err
 	}
 	if coll, ok := c.Fabric.Collection(collection); ok && !coll.Promises.Strong() && !coll.Local {
@@ -131,14 +132,14 @@ func (c *Call) checkWriteLevel(collection string) error {
 	return nil
 }
 
-// localOrigin returns this location's origin, its number in the fabric.
+// localOrigin returns this location's replica id.
 func (c *Call) localOrigin() clock.Origin {
 	self, _ := c.Fabric.Membership()
 	return self
 }
 
 // homesOf lists the homes of the given keys of a strong collection. Without keys it returns the home that all documents
-// share. It returns nil, meaning every member, until all locations know that the collection is strong.
+// share. It returns nil, meaning every location, until all locations know that the collection is strong.
 func (c *Call) homesOf(coll *fabric.Collection, keys []string) ([]clock.Origin, error) {
 	if !coll.Active(schema.StrongName) {
 		return nil, nil
@@ -160,34 +161,33 @@ func (c *Call) homesOf(coll *fabric.Collection, keys []string) ([]clock.Origin, 
 	return out, nil
 }
 
-// awaitAndRecheckRights waits for other locations. It fails if the caller's rights changed during the wait, because the
-// data may then be newer than that change.
-func (s *Service) awaitAndRecheckRights(ctx context.Context, c *Call, d *readRequirement) error {
-	if err := s.awaitRequirement(ctx, c, d); err != nil {
+// awaitAndRecheckRights waits for need. It fails if the caller's rights changed meanwhile, as the data may be newer than that change.
+func (s *Service) awaitAndRecheckRights(ctx context.Context, c *Call, need *readRequirement) error {
+	if err := s.awaitRequirement(ctx, c, need); err != nil {
 		return err
 	}
 	return s.CheckRightsUnchanged(c)
 }
 
-// awaitRequirement waits until this location satisfies d.
-func (s *Service) awaitRequirement(ctx context.Context, c *Call, d *readRequirement) error {
-	if d.maxAge > 0 {
-		if err := s.catchUp(ctx, c, level{maxAge: d.maxAge}); err != nil {
+// awaitRequirement waits until this location satisfies need.
+func (s *Service) awaitRequirement(ctx context.Context, c *Call, need *readRequirement) error {
+	if need.maxAge > 0 {
+		if err := s.catchUp(ctx, c, level{maxAge: need.maxAge}); err != nil {
 			return err
 		}
 	}
-	if d.homeMayMove {
-		if err := c.Fabric.Promises().AwaitMembership(ctx, cpuShareOf(c)); err != nil { // after a restart, another member must confirm that this location was not evicted
+	if need.homeMayMove { // after a restart, a peer must confirm that this location was not evicted
+		if err := c.Fabric.Promises().AwaitMembership(ctx, cpuShareOf(c)); err != nil {
 			return AsError(err)
 		}
 	}
-	if !d.strong || len(d.homes) == 1 && d.homes[0] == c.localOrigin() {
+	if !need.strong || len(need.homes) == 1 && need.homes[0] == c.localOrigin() {
 		return nil
 	}
-	return awaitHomes(ctx, s, c, d)
+	return awaitHomes(ctx, s, c, need)
 }
 
-// checkStrongRead refuses a reply at the level strong unless a read has passed that level's barrier (c.newest), because its result may be stale.
+// checkStrongRead refuses a reply at the level strong unless a read has set c.newest, which records that it satisfied that level.
 func (c *Call) checkStrongRead() error {
 	if !c.level.strong || c.newest || c.Fabric == nil {
 		return nil
@@ -219,8 +219,8 @@ func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, 
 			return state, nil
 		}
 		_ = state.Close() // nothing was written
-		var stale *staleSnapshotError
-		if !errors.As(err, &stale) {
+		stale, ok := errors.AsType[*staleSnapshotError](err)
+		if !ok {
 			return nil, err
 		}
 		if err := q.await(ctx, stale); err != nil {
@@ -232,14 +232,14 @@ func (s *Service) openTransaction(ctx context.Context, c *Call, t *transaction, 
 // queryReads tracks the collections that a query reads, and the waits that they require.
 type queryReads struct {
 	service    *Service
-	staleViews []string // materialized queries that lagged when the request arrived, and were not waited for yet
+	staleViews []string // materialized views that lagged when the request arrived, and were not waited for yet
 	call       *Call
-	names      []string // the collections that the query reads
-	satisfied  readRequirement
-	awaited    []string // strong collections that the query discovered at run time, and whose homes it has waited for
+	names      []string        // the collections that the query reads
+	satisfied  readRequirement // what the query last waited for
+	awaited    []string        // strong collections that the query discovered at run time, and whose homes it has waited for
 }
 
-// newQueryReads must be called before the first snapshot: a materialized query that catches up later is still stale in that snapshot.
+// newQueryReads must be called before the first snapshot: a materialized view that catches up later is still stale in that snapshot.
 func newQueryReads(s *Service, c *Call) queryReads {
 	return queryReads{service: s, call: c, staleViews: staleViews(s, c)}
 }
@@ -249,7 +249,7 @@ func newQueryReads(s *Service, c *Call) queryReads {
 type staleSnapshotError struct {
 	readRequirement
 	name           string
-	views          []string // materialized queries that lag behind the session; the requirement is then zero
+	views          []string // materialized views that lag behind the client's session; the requirement is then zero
 	lateCollection string   // a strong collection whose homes must be waited for; the requirement is then zero
 }
 
@@ -280,30 +280,30 @@ func (q *queryReads) checkReads(names []string) error {
 			q.names = append(q.names, name)
 		}
 	}
-	d, err := c.snapshotRequirementOf(q.names)
+	need, err := c.snapshotRequirementOf(q.names)
 	if err != nil {
 		return err
 	}
 	// The snapshot is too old if no earlier wait covers the requirement, or if a linearizable read of several collections saw a home move.
-	stale := !d.coveredBy(&q.satisfied)
-	if !stale && d.strong && len(q.names) > 1 {
+	stale := !need.coveredBy(&q.satisfied)
+	if !stale && need.strong && len(q.names) > 1 {
 		if stale, err = q.homeMoved(); err != nil {
 			return AsError(err)
 		}
 	}
 	if stale {
-		return &staleSnapshotError{readRequirement: d, name: quote(q.names[len(q.names)-1])}
+		return &staleSnapshotError{readRequirement: need, name: quote(q.names[len(q.names)-1])}
 	}
 	c.newest = true
 	return nil
 }
 
-// checkLateRead is checkReads for a collection that the query discovers while it runs.
+// checkLateRead is checkReads for a collection that the query discovers while it runs, as in DOCUMENT(id) with a computed id.
 func (q *queryReads) checkLateRead(collection string, streamed bool) error {
 	if slices.Contains(q.names, collection) {
 		return nil
 	}
-	// A streamed query may be unable to restart, so it accepts a materialized query that has caught up since the request arrived.
+	// A streamed query may be unable to restart, so it accepts a materialized view that has caught up since the request arrived.
 	if streamed && staleView(q.service, q.call, collection) == nil {
 		q.staleViews = slices.DeleteFunc(q.staleViews, func(name string) bool { return name == collection })
 	}
@@ -359,8 +359,8 @@ func (q *queryReads) homeMoved() (bool, error) {
 	return false, nil
 }
 
-// snapshotRequirementOf returns the requirement for reading several collections at one point in time. One location must define that point, so
-// all strong collections among them must have the same home. The others are read as that location has them.
+// snapshotRequirementOf returns the requirement for reading several collections at one point in time. One location must define that point, so all
+// strong collections among them must have the same home. The others are read as that location has them.
 func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
 	all := readRequirement{appliedBefore: c.Fabric.Core().VisibleVector()}
 	for _, name := range names {
@@ -369,19 +369,19 @@ func (c *Call) snapshotRequirementOf(names []string) (readRequirement, error) {
 			all.includesNonStrong = true
 			continue
 		}
-		d, err := c.readRequirementOf(coll, nil)
+		need, err := c.readRequirementOf(coll, nil)
 		if err != nil {
-			return d, err
+			return need, err
 		}
-		if d.strong && all.strong && !slices.Equal(d.homes, all.homes) {
-			return d, Fail(BadParameter, "Selvedge-Consistency: strong; %s and %s have different homes, so no location can show both as of one moment: "+
-				"read them one after the other, or ask for bounded=500ms or stable", quote(all.collection), quote(d.collection))
+		if need.strong && all.strong && !slices.Equal(need.homes, all.homes) {
+			return need, Fail(BadParameter, "Selvedge-Consistency: strong; %s and %s have different homes, so no location can show both as of one moment: "+
+				"read them one after the other, or ask for bounded=500ms or stable", quote(all.collection), quote(need.collection))
 		}
-		if d.strong {
-			all.strong, all.homeMayMove, all.homes, all.collection = true, all.homeMayMove || d.homeMayMove, d.homes, d.collection
+		if need.strong {
+			all.strong, all.homeMayMove, all.homes, all.collection = true, all.homeMayMove || need.homeMayMove, need.homes, need.collection
 		}
-		if d.maxAge > 0 && (all.maxAge == 0 || d.maxAge < all.maxAge) {
-			all.maxAge = d.maxAge
+		if need.maxAge > 0 && (all.maxAge == 0 || need.maxAge < all.maxAge) {
+			all.maxAge = need.maxAge
 		}
 	}
 	if c.level.strong && !all.strong && len(names) > 0 {

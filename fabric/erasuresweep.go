@@ -16,25 +16,31 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// When a person (a data subject) is erased or moves to another geo-partition, replicated commits delete their documents. But their
+// data also remains in stream messages, time series, records of write conflicts, idempotency records, tombstones and the replication
+// log. This file finds those remains in one location's store. It recognizes them by the subject's name, which is the prefix of the
+// subject's keys. A string called subject below is the hash of that name, or "" for none.
+//
+// There are two kinds of pass. An early pass can run as soon as the person is marked as erased. The final pass runs once all locations
+// have applied the deletions, and ends by truncating the log. Only the final pass deletes tombstones, masks idempotency records and
+// searches the content of messages.
+
 // The limits of one round of a sweep. Commits wait during a round.
 const (
 	maxSweepRecords = 2048
 	maxSweepBytes   = 2 << 20
 )
 
-// sweep scans this location's store for the data of the subjects of an Erasure: persons who were erased or have moved to
-// another region. Replicated commits remove their documents, but their data also remains in messages, time series, conflict
-// records, idempotency records, tombstones and the log. A sweep collects the changes that delete it there. Purge drives it in
-// bounded rounds, and commits the changes without replicating them.
+// sweep is the state of one pass. Purge drives it in bounded rounds, and commits the changes of each round without replicating them.
 type sweep struct {
 	core     *Core
 	reader   kv.Reader
-	set      *SubjectSet
-	final    bool              // all locations have applied the removals, so tombstones and messages that name a subject only in their content are deleted too
-	closedAt clock.Time        // when the last of the subjects was marked as erased or moved
-	blocked  map[string]string // what a subject waits for, by its key in SubjectsCollection
-	cut      purgeMark         // the log position up to which entries may hold the subjects' data; the log will be truncated there
-	work     sequencer.Prepared
+	set      *SubjectSet        // the subjects to erase
+	final    bool               // this is the final pass
+	closedAt clock.Time         // when the last of the subjects was marked as erased or moved
+	blocked  map[string]string  // the subjects that this pass cannot finish, with what each waits for
+	cut      purgeMark          // the log position up to which entries may hold the subjects' data; the log will be truncated there
+	work     sequencer.Prepared // the writes of the current round
 }
 
 // sweepScan is the progress of a sweep through the keys with a prefix.
@@ -43,7 +49,7 @@ type sweepScan struct {
 	from    []byte             // the key at which the next round begins; nil at the end
 	coll    *schema.Collection // nil if the keys belong to none
 	round   func(*sweepScan) error
-	changed bool
+	changed bool // erasePoints has erased something since the scan last started
 }
 
 func newSweepScan(prefix []byte, coll *schema.Collection, round func(*sweepScan) error) *sweepScan {
@@ -83,7 +89,7 @@ func (s *sweep) delete(key []byte) {
 	s.work.Deletes = append(s.work.Deletes, sequencer.Put{Key: bytes.Clone(key), Guard: guard(key)})
 }
 
-// scans returns a scan for each key range that can hold a subject's data. It runs under the sequencer's lock.
+// scans returns a scan for each key range that can hold a subject's data. It runs while commits are locked out.
 func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	c := s.core
 	for _, coll := range c.schema.All() {
@@ -95,8 +101,8 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 	}
 	tables := c.keys.Space(nil, layout.Tables)
 	err = eachTable(s.reader, tables, layout.End(tables), func(id TableID, _ int64) (bool, error) {
-		if id.parksMessages() { // the state table holds copies of delayed or failed messages
-			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), s.eraseParkedCopy))
+		if id.parksMessages() { // a subscription keeps copies of delayed or failed messages in this table
+			list = append(list, s.newRecordScan(append(id.cellSpace(c.keys), id.copyPrefix()...), s.eraseRedeliveryCopy))
 		}
 		return true, nil
 	})
@@ -111,14 +117,17 @@ func (s *sweep) scans(erasers []RecordEraser) (list []*sweepScan, err error) {
 		}))
 	}
 	if s.final {
-		// Folding (compacting merge metadata) drops the removed rows of materialized queries, whose keys name no subject.
-		fold := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
-		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord), s.newRecordScan(c.keys.Space(nil, layout.Folding), fold))
+		// The keys of a materialized view's deleted rows name no subject. Ordinary garbage collection of CRDT metadata (foldOne) drops
+		// those rows, so run it on everything in its queue (layout.Folding).
+		collectGarbage := func(key, _ []byte) error { return c.foldOne(bytes.Clone(key)) }
+		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Idempotency), s.maskIdempotencyRecord))
+		list = append(list, s.newRecordScan(c.keys.Space(nil, layout.Folding), collectGarbage))
 	}
 	return list, err
 }
 
-// scansOf returns the scans of one collection. They cover all kinds of data, because concurrent creations can leave a collection with several.
+// scansOf returns the scans of one collection. They ignore its type: if locations concurrently create it with different types, it can
+// hold messages, time series points and documents at once.
 func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	keys := s.core.keys
 	list := []*sweepScan{newSweepScan(logOf(s.core, coll).BatchSpace(), coll, s.eraseMessages)}
@@ -126,7 +135,7 @@ func (s *sweep) scansOf(coll *schema.Collection) ([]*sweepScan, error) {
 	for _, hash := range layouts {
 		list = append(list, newSweepScan(points.Space(keys, coll.Number, hash), coll, s.erasePoints))
 	}
-	if s.final && !coll.Derived { // Derived: the rows of a materialized query
+	if s.final && !coll.Derived { // Derived: the rows of a materialized view
 		list = append(list, newSweepScan(keys.DocumentSpace(coll.Number), coll, s.eraseTombstones))
 	}
 	return list, err
@@ -141,6 +150,8 @@ func (s *sweep) subjectOfMessage(m *codec.Message, searchContent bool) string {
 	return s.set.OfKey(string(m.Key))
 }
 
+// eraseMessages deletes the subjects' messages from a stream. The replication log has a second copy of them, which the final pass
+// handles too.
 func (s *sweep) eraseMessages(scan *sweepScan) error {
 	coll := scan.coll
 	round := messages.Compaction{Log: logOf(s.core, coll), Reader: s.reader}
@@ -151,7 +162,8 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 		}
 		var subjects []string
 		erased, err := round.Erase(&b, func(m *codec.Message) bool {
-			subject := s.subjectOfMessage(m, coll.Placement == nil)
+			geoPartitioned := coll.Placement != nil
+			subject := s.subjectOfMessage(m, !geoPartitioned)
 			if subject != "" {
 				subjects = append(subjects, subject)
 			}
@@ -161,7 +173,7 @@ func (s *sweep) eraseMessages(scan *sweepScan) error {
 			return err
 		}
 		s.work.Counts = append(s.work.Counts, sequencer.Count{Collection: coll.Number, Delta: -int64(erased)})
-		if !s.final || s.cut.vector.Covers(b.Stamp) {
+		if !s.final || s.cut.vector.Covers(b.Stamp) { // truncating the log will delete a covered entry
 			return nil
 		}
 		return s.stripEntry(b.Stamp, coll, subjects)
@@ -195,7 +207,8 @@ func (s *sweep) stripEntry(stamp clock.Stamp, stream *schema.Collection, subject
 	return nil
 }
 
-// block makes the purge of a subject start again, because entries after its purgeMark hold its data, or will.
+// block keeps this pass from finishing a subject, because log entries after the truncation point hold its data, or will. It deletes
+// the truncation point stored for the subject, so that the next pass chooses a new one.
 func (s *sweep) block(subject, waitsFor string) {
 	if s.blocked[subject] == "" {
 		s.blocked[subject] = waitsFor
@@ -203,8 +216,9 @@ func (s *sweep) block(subject, waitsFor string) {
 	}
 }
 
-// emptyEntry removes all changes from a log entry that all locations have, unless it has been truncated. The entry keeps its chain hash and lists
-// all its dependencies, so the log can begin with it. It is marked as stripped, so replication never sends it.
+// emptyEntry turns the log entry at the truncation point, if it still exists, into one that the log can begin with. All locations must
+// have the entry. It loses its changes, keeps its place in the log's hash chain, and lists its causal dependencies in full, so that
+// decoding needs no earlier entry. It is marked as stripped, so replication never sends it.
 func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	key := s.core.keys.LogRecord(nil, stamp.Origin, stamp.Time)
 	record, found, err := s.reader.Get(key)
@@ -226,6 +240,7 @@ func (s *sweep) emptyEntry(stamp clock.Stamp) error {
 	return nil
 }
 
+// erasePoints deletes the subjects' points from a time series.
 func (s *sweep) erasePoints(scan *sweepScan) error {
 	eraser := points.NewEraser(s.reader, scan.prefix, func(text string) bool { return s.set.OfKey(text) != "" })
 	if err := s.visitRound(scan, eraser.Visit); err != nil {
@@ -246,15 +261,16 @@ func (s *sweep) erasePoints(scan *sweepScan) error {
 	return nil
 }
 
-// eraseParkedCopy deletes a subject's message that a subscription has stored for a later delivery.
-func (s *sweep) eraseParkedCopy(key, data []byte) error {
+// eraseRedeliveryCopy deletes a subject's message that a subscription has stored for a later delivery.
+func (s *sweep) eraseRedeliveryCopy(key, data []byte) error {
 	if m := parkedMessage(data); s.subjectOfMessage(&m, true) != "" {
 		s.delete(key)
 	}
 	return nil
 }
 
-// eraseConflict deletes a conflict record that may hold a subject's data. If only its reason names a subject, it replaces the reason.
+// eraseConflict deletes the record of a write conflict if its key or its winning or losing value may hold a subject's data. That is
+// always so for stored function results (repliesCollection). If only the reason names a subject, it replaces the reason.
 func (s *sweep) eraseConflict(key, data []byte) error {
 	r, err := decodeConflict(data)
 	switch {
@@ -296,8 +312,8 @@ func (s *sweep) maskIdempotencyRecord(key, data []byte) error {
 	return nil
 }
 
-// eraseTombstones deletes the subjects' tombstones, including those that ordinary garbage collection keeps for their bounded
-// counters. A document that cannot be deleted yet blocks its subject.
+// eraseTombstones deletes the subjects' tombstones, even those that ordinary garbage collection keeps because they hold the state of a
+// bounded counter. A document that cannot be deleted yet blocks its subject.
 func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	coll := scan.coll
 	return s.visitRound(scan, func(dkey, record []byte) error {
@@ -322,9 +338,9 @@ func (s *sweep) eraseTombstones(scan *sweepScan) error {
 	})
 }
 
-// removalIsStable reports whether a record is a tombstone that all locations have, and that no reference still needs.
+// removalIsStable reports whether a record is a tombstone that all locations have, and that no foreign key still needs.
 func (s *sweep) removalIsStable(d *writing, record []byte) (bool, error) {
-	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) { // it is visible, or hidden only because its parent is missing
+	if !codec.RecordHidden(record) || codec.RecordOrphaned(record) { // it is visible, or hidden only because its foreign key dangles
 		return false, nil
 	}
 	doc, err := codec.DecodeDocument(record)

@@ -14,16 +14,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PartitionsCollection holds the global subscriptions of streams, whose progress all locations share. Its documents are strong:
-// only one location, their home, may write them. owners.go describes how homes move.
+// A global subscription is a consumer group that spans locations: a message of a stream that Paris has handled need not be handled in
+// Tokyo. The subscription is split into partitions, and one location at a time consumes each. This file stores the progress of
+// partitions, fences a consumer that has lost its partition, and tells stream retention which messages are still needed.
+
+// PartitionsCollection holds the global subscriptions. Each of its documents has a home: the only location that may write it. Another
+// location that wants to write requests the home for itself; see owners.go. There are two kinds of document:
 //
 //	d:STREAM:SUBSCRIPTION {"id": ID, "slices": N, "start": CHECKPOINT, ...}
 //	s:ID:PARTITION        {"term": TERM, "reached": CHECKPOINT, "state": STATE, "final": true}
 //
-// The first declares a subscription with N partitions, or with one for each origin (incarnation of a location) if N is 0. The second is a
-// partition; without it the partition is at the declaration's start. STREAM is Collection.ID. CHECKPOINT and STATE, the state of a
-// pipeline, are in base64. A location takes over a partition by writing a new term, which makes it the home. It advances the
-// partition only while it is the home and the term is unchanged, so it never undoes the work of another location.
+// The first declares a subscription with N partitions. If N is 0, there is one for each origin: the replica id under which a location
+// publishes. The second holds the progress of a partition; without it the partition is at "start". STREAM is Collection.ID. STATE is
+// the consumer's own state. CHECKPOINT and STATE are in base64.
+//
+// TERM is a fencing token. A location takes over a partition by writing a new term, which makes it the home. It advances the partition
+// only while it is the home and the term is unchanged, so it never undoes the work of another location.
 const PartitionsCollection = "_slices"
 
 // Checkpoint is the set of handled messages. MessageRun is a run of unhandled messages within a batch.
@@ -37,8 +43,8 @@ type (
 type PartitionWrite struct {
 	Key, Term  string
 	Checkpoint Checkpoint
-	State      []byte // what the reader keeps with the position; nil leaves it as it is
-	Final      bool   // the partition has ended, and the next incarnation of its location continues with its state
+	State      []byte // the consumer's state at the checkpoint; nil leaves it as it is
+	Final      bool   // the partition has ended: its publisher has a new origin, whose partition inherits State
 }
 
 // PartitionIsFinal reads PartitionWrite.Final from the document of a partition.
@@ -86,28 +92,29 @@ func StateIn(doc value.Value) ([]byte, error) {
 	return base64.StdEncoding.DecodeString(text.Str())
 }
 
-// PublishedUpto returns a time up to which a view that is opened afterwards shows all commits of an origin, or of all origins if
-// origin is 0. Normally that is the watermark, the time up to which all logs are applied here. For this location's own origin it
-// can be later: the time up to which the location has declared its log complete (Vouched).
+// PublishedUpto returns a time up to which any snapshot opened afterwards has all commits of an origin, or of all origins if origin is
+// 0. Normally that is the watermark, up to which the logs of all locations are applied here. For this location's own origin, its
+// closed timestamp may be later: the time up to which it has promised to commit nothing more.
 func (ss *Streams) PublishedUpto(origin clock.Origin) (t clock.Time) {
 	ss.fabric.pipeline.betweenGroups(func(c *Core) {
 		t = c.watermark
 		if origin != 0 && origin == c.Self() {
-			t = max(t, c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched)
+			closedTimestamp := c.Progress(ss.fabric.pipeline.checkClock(c)).Vouched
+			t = max(t, closedTimestamp)
 		}
 	})
 	return t
 }
 
-// PartitionsSpec declares PartitionsCollection. Several locations may do so concurrently, so all name the same owner: the anchor,
-// the member that decides on membership.
+// PartitionsSpec declares PartitionsCollection. Several locations may do so concurrently, and must agree on the default home of its
+// documents. So all pass the same anchor: the location that coordinates membership changes.
 func PartitionsSpec(anchor clock.Origin) CollectionSpec {
 	p := schema.Promises{Home: schema.HomeDocument, Owner: anchor}
 	return CollectionSpec{Name: PartitionsCollection, Type: DocumentCollection, Model: "DOC", System: true, Extra: map[string]string{schema.ExtraPromises: p.Text()}}
 }
 
-// preparePartitions advances partitions of global subscriptions. It never requests a home, because another location may have
-// advanced a partition whose home has moved.
+// preparePartitions adds the PartitionWrites of t to the commit. Unlike an ordinary write, it never requests a home that is elsewhere,
+// because the other location may have advanced the partition.
 func (p *Prepared) preparePartitions(c *Core, t *Transaction) error {
 	for i := range t.Positions {
 		w := t.Positions[i].Partition
@@ -144,8 +151,8 @@ func (p *Prepared) preparePartitions(c *Core, t *Transaction) error {
 	return nil
 }
 
-// PinHome refuses to transfer the home of a document while busy returns true, except to one location. busy runs while
-// transactions are sequenced and must not wait for any.
+// PinHome keeps the home of a document at this location while busy returns true, so that a consumer does not lose its partition in the
+// middle of its work. Only the location except may still take it. busy runs on the commit path and must not wait for a transaction.
 func (ps *Promises) PinHome(collection, key string, except clock.Origin, busy func() bool) {
 	coll, ok := ps.core.state.Load().schema.Collection(collection)
 	if !ok {
@@ -189,7 +196,8 @@ func (ps *Promises) RecheckPins() {
 	}
 }
 
-// EachStamp visits the batches of a stream by their stamps, in order, with their numbers at this location. It does not read messages.
+// EachStamp visits the message batches of a stream in the order of their commit timestamps (stamps). number is the batch's sequence
+// number at this location. It does not read messages.
 func (v *View) EachStamp(stream *Collection, visit func(stamp clock.Stamp, number uint64) bool) error {
 	r, err := v.stream(stream)
 	if err != nil {
@@ -222,8 +230,8 @@ func readSkippedCount(r kv.Reader, key []byte) (uint64, error) {
 	return dec.Uvarint(), dec.Done()
 }
 
-// Skipped returns how many messages this location has deleted, after twice their retention, before a global subscription had
-// handled them.
+// Skipped returns how many messages this location has deleted before a global subscription had handled them. A lagging subscription
+// delays deletion only up to twice the stream's retention.
 func (v *View) Skipped(stream *Collection, id string) (uint64, error) {
 	return readSkippedCount(v.reader, skippedKey(v.core, stream, id))
 }
@@ -248,7 +256,7 @@ func (s *globalSubscription) needsBatch(stamp clock.Stamp) bool {
 	return false
 }
 
-// globalSubscriptions reads the global subscriptions of a stream under the sequencer's lock.
+// globalSubscriptions reads the global subscriptions of a stream while commits are locked out.
 func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalSubscription, err error) {
 	c := ss.core
 	coll, ok := c.schema.Collection(PartitionsCollection)
@@ -258,10 +266,11 @@ func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalS
 	err = eachStored(c, coll, SubscriptionKey(stream, ""), func(_ string, doc value.Value) error {
 		id, _ := doc.Get("id")
 		n, _ := doc.Get("slices")
-		slices, _ := n.Int64()
+		partitions, _ := n.Int64()
 		start, _, err := CheckpointIn(doc, "start")
 		skippedCount, countErr := readSkippedCount(c.db, skippedKey(c, stream, id.Str()))
-		out = append(out, globalSubscription{id: id.Str(), partitions: int(slices), start: start, checkpoints: map[string]Checkpoint{}, skipped: skippedCount})
+		out = append(out, globalSubscription{id: id.Str(), partitions: int(partitions), start: start,
+			checkpoints: map[string]Checkpoint{}, skipped: skippedCount})
 		return errors.Join(err, countErr)
 	})
 	for i := range out {
@@ -304,12 +313,13 @@ func eachStored(c *Core, coll *schema.Collection, prefix string, visit func(rest
 	})
 }
 
-// advancesPartition reports whether a transaction has handled messages of a global subscription: it writes a partition or a
-// replicated state table (codec.Cells). Those messages are delivered again after an eviction, so Recommit, which replays the
-// evicted location's unsent transactions, must skip it.
+// advancesPartition reports whether a transaction has handled messages of a global subscription: it writes a partition or a consumer's
+// replicated key-value state (codec.Cells). When an evicted location rejoins, Recommit replays the transactions that it never
+// replicated. It must skip these, because the eviction causes their messages to be delivered again.
 func advancesPartition(changes []codec.Change) bool {
 	for i := range changes {
-		if changes[i].Kind == codec.Cells || changes[i].Kind == codec.Document && changes[i].Collection == PartitionsCollection && strings.HasPrefix(changes[i].Key, "s:") {
+		ch := &changes[i]
+		if ch.Kind == codec.Cells || ch.Kind == codec.Document && ch.Collection == PartitionsCollection && strings.HasPrefix(ch.Key, "s:") {
 			return true
 		}
 	}

@@ -14,8 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// stepFunc is the Next method of a membership protocol of package cluster, such as a join or an eviction. A protocol is a state
-// machine: it takes the outcome of its last effect and returns the next effect to perform.
+// A membership change, such as adding a location to a fabric or evicting one, takes several RPCs and commits. Package cluster has each
+// such protocol as a state machine without I/O, which only returns effects: "call this peer", "sleep", "commit this change". This file
+// performs the effects, for the server (Node) or for its replica of one fabric (hosted). It also dispatches incoming RPCs.
+
+// stepFunc is the Next method of a protocol. It takes the monotonic time in milliseconds and the outcome of the last effect, and
+// returns the next effect.
 type stepFunc func(now int64, last cluster.Outcome) cluster.Effect
 
 // run drives a protocol to its end. do performs the effects that need a fabric.
@@ -51,7 +55,7 @@ func (h *hosted) performEffect(ctx context.Context, e cluster.Effect) error {
 		return h.appendMember(ctx, e)
 	case cluster.Flush:
 		return h.fabric.Flush(ctx)
-	case cluster.Await:
+	case cluster.Await: // waits until another location's log entry is applied here
 		return h.fabric.Await(ctx, clock.VectorOf(clock.Row{Origin: e.Stamp.Origin, Time: e.Stamp.Time}))
 	case cluster.Remember: // stores a join request before it is granted
 		return h.node.registry.setAdmission(h.reg.ID, e.Name, e.Admission)
@@ -71,12 +75,12 @@ func (h *hosted) appendMember(ctx context.Context, e cluster.Append) error {
 	if err == nil && e.Change.Kind == member.Anchor {
 		m, _ := h.fabric.Status().Members.ByOrigin(e.Change.Origin)
 		n.log.Info("the anchor moves", "fabric", h.reg.ID, "to", m.Name)
-		n.nudge() // triggers a reconciliation
+		n.nudge() // wakes the reconciliation loop
 	}
 	return err
 }
 
-// answer dispatches the calls of other locations.
+// answer dispatches an RPC from the location named from.
 func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]byte, error) {
 	switch method {
 	case cluster.MethodJoin:
@@ -84,19 +88,19 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	case cluster.MethodEvict:
 		e := &cluster.Evict{}
 		return n.serveProtocol(ctx, body, &e.Request, &e.Request.Fabric, &e.Fabric, e.Next)
-	case cluster.MethodAnchor:
+	case cluster.MethodAnchor: // moves the role of membership coordinator
 		p := &cluster.PassAnchor{}
 		return n.serveProtocol(ctx, body, &p.Request, &p.Request.Fabric, &p.Fabric, p.Next)
-	case forwarding.Method:
+	case forwarding.Method: // a client's request that another location has passed on
 		return forwardedHandler(n).Answer(ctx, from, body)
-	case methodRegion:
+	case methodRegion: // a request for a geo-partition of a fabric
 		return n.regions.serveLocationCall(ctx, from, body)
-	case methodProbe:
+	case methodProbe: // the body names the location that the caller expects at this address
 		if string(body) == n.cfg.Location.Name {
 			n.founder.contact(from) // records that the caller takes this location for a member of its cluster
 		}
 		return nil, nil
-	case methodSurvey: // asks for an eviction.Report
+	case methodSurvey: // asks for this location's view of its peers, to decide on evictions
 		return new(surveyRequest).serve(n, from, body)
 	case methodOrder: // tells this location to evict others
 		return nil, new(evictionOrder).serve(ctx, n, body)
@@ -108,14 +112,16 @@ func (n *Node) answer(ctx context.Context, from, method string, body []byte) ([]
 	return nil, &mesh.CallError{Code: codeUnknownMethod, Message: fmt.Sprintf("method %q is not known", method)}
 }
 
-// serveProtocol decodes a request, finds its fabric and runs the protocol that answers it.
-// request, id and view point into the protocol's state: decoding sets *id, and *view receives the fabric.
-func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, id *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
+// serveProtocol answers an RPC by running a protocol. The three pointers are fields of the state machine behind next: it decodes body
+// into request, which also sets *fabricID, and stores that fabric in *view before the first step.
+func (n *Node) serveProtocol(ctx context.Context, body []byte, request any, fabricID *string, view *cluster.Fabric, next stepFunc) ([]byte, error) {
 	if err := json.Unmarshal(body, request); err != nil {
 		return nil, &mesh.CallError{Code: "malformed", Message: err.Error()}
 	}
-	defer n.delegator.pinID(*id)() // keeps the fabric on this location's leading machine while the protocol runs
-	h, err := n.requestedFabric(*id)
+	// A location with several machines may have delegated the fabric to another one. Run it on this machine until the protocol ends.
+	unpin := n.delegator.pinID(*fabricID)
+	defer unpin()
+	h, err := n.requestedFabric(*fabricID)
 	if err != nil {
 		return nil, err
 	}
@@ -146,16 +152,16 @@ func (n *Node) requestedFabric(id string) (*hosted, error) {
 	return h, nil
 }
 
-// fabricView adapts a hosted fabric to cluster.Fabric.
+// fabricView is what a protocol may read of the local replica.
 type fabricView struct{ *hosted }
 
 // ID implements cluster.Fabric.
 func (v fabricView) ID() string { return v.reg.ID }
 
-// Title implements cluster.Fabric.
+// Title implements cluster.Fabric. It returns the fabric's name.
 func (v fabricView) Title() string { return v.reg.Name }
 
-// Members implements cluster.Fabric.
+// Members implements cluster.Fabric. It returns this location's replica id and the membership table.
 func (v fabricView) Members() (clock.Origin, member.Table) {
 	status := v.fabric.Status()
 	return status.Self, status.Members
@@ -164,15 +170,15 @@ func (v fabricView) Members() (clock.Origin, member.Table) {
 // Address implements cluster.Fabric.
 func (v fabricView) Address(m member.Member) string { return v.node.addressOf(m) }
 
-// Remembered implements cluster.Fabric.
+// Remembered implements cluster.Fabric. It returns the join request that cluster.Remember stored for a location.
 func (v fabricView) Remembered(name string) (cluster.Admission, error) {
 	return v.node.registry.admission(v.reg.ID, name)
 }
 
-// Up implements cluster.Fabric.
+// Up implements cluster.Fabric. It reports whether a location is connected or was recently heard from.
 func (v fabricView) Up(name string) bool { return v.heard()[name] }
 
-// LaggingMember implements cluster.Fabric.
+// LaggingMember implements cluster.Fabric. It names a member that has not acknowledged this location's whole log, or returns "".
 func (v fabricView) LaggingMember() string {
 	status := v.fabric.Status()
 	return v.runner().Status().Lacking(status.Members, status.Vector.At(status.Self))

@@ -18,9 +18,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Before a fabric's data is deleted here, the parts that may exist nowhere else are written
-// to a salvage file beside the store: this location's own log entries, and the documents of
-// local (unreplicated) collections.
+// Replication is asynchronous, so a location that is evicted during a network partition may hold acknowledged writes that no other
+// location has. Its replica of the fabric (hosted) is then deleted or replaced. Before that, this file salvages what may exist nowhere
+// else: the log entries that this location wrote, and the documents of local collections, which are never replicated. They go into a
+// JSON Lines file in the data folder, for the operator. A location that leaves gracefully has delivered its log, so only its local
+// collections are at risk.
+
+// holdsLocalUserData reports whether a collection is unreplicated, and neither internal nor a materialized view.
+func holdsLocalUserData(c *fabric.Collection) bool { return c.Local && !c.System && !c.Derived }
 
 // describeLocalData describes the local collections that hold documents, or returns "".
 func (h *hosted) describeLocalData() (string, error) {
@@ -28,7 +33,7 @@ func (h *hosted) describeLocalData() (string, error) {
 	v := h.fabric.View()
 	defer func() { _ = v.Close() }()
 	for _, c := range v.Collections() {
-		if !c.Local || c.System || c.Derived {
+		if !holdsLocalUserData(&c) {
 			continue
 		}
 		count, err := v.Count(c.Name)
@@ -76,9 +81,9 @@ func checkNoLocalData(leaving []*hosted) error {
 	return api.Fail(api.Refused, "%s: %s", strings.Join(losses, "; "), howToForce)
 }
 
-// keepOwn stops this location's writes to a fabric and writes the salvage file, once. It saves the log entries
-// later than after, or none if the location has left gracefully, because the other members then have them.
-func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
+// keepOwn stops this location's writes to a fabric and writes the salvage file, once. replicatedUpto is the time up to which all
+// locations are known to have this location's log, or 0. Only later entries are saved.
+func (n *Node) keepOwn(ctx context.Context, h *hosted, replicatedUpto clock.Time) error {
 	h.salvaging.Lock()
 	defer h.salvaging.Unlock()
 	if h.salvaged {
@@ -90,10 +95,11 @@ func (n *Node) keepOwn(ctx context.Context, h *hosted, after clock.Time) error {
 	}
 	name := fmt.Sprintf("%s%d.jsonl", salvageFilePrefix(h.reg.ID), n.env.Clock.WallMs())
 	s := salvageWriter{fs: n.db.Files(), name: n.shared.fs.PathJoin(n.cfg.Data, name)}
-	if err := s.write(h, after); err != nil {
+	if err := s.write(h, replicatedUpto); err != nil {
 		return fmt.Errorf("salvage: %w", err)
 	}
-	h.saveUnsent(after) // also stores the transactions, to commit them again after rejoining
+	// Keep a second copy of the transactions in the store, from which they are committed again if this location rejoins.
+	h.saveUnsent(replicatedUpto)
 	h.salvaged = true
 	if s.count > 0 {
 		n.log.Warn("entries that others may not have were salvaged", "fabric", h.reg.ID, "entries", s.count, "file", s.name)
@@ -109,6 +115,7 @@ type salvagedEntry struct {
 	Changes []salvagedChange `json:"changes"`
 }
 
+// salvagedChange is one CRDT operation on a document, or one change of another kind, such as a batch of stream messages.
 type salvagedChange struct {
 	Collection string          `json:"collection,omitempty"`
 	Key        string          `json:"key,omitempty"`
@@ -128,12 +135,14 @@ type salvageWriter struct {
 	count int
 }
 
-// write saves this location's log entries later than after, and the local collections. The file gets its final name once it is durable.
-func (s *salvageWriter) write(h *hosted, after clock.Time) error {
+// write saves this location's log entries after replicatedUpto, and the local collections. The file gets its final name once it is
+// durable.
+func (s *salvageWriter) write(h *hosted, replicatedUpto clock.Time) error {
 	var err error
-	if !h.departure.sent.Load() { // after a graceful leave, the other members have the whole log
-		err = h.fabric.OwnLog(after, func(stamp clock.Stamp, changes []codec.Change) error {
-			if fabric.WritesSubjectRecord(changes) { // a step in moving or erasing a person's data, which the remaining members repeat
+	if peersHaveWholeLog := h.departure.sent.Load(); !peersHaveWholeLog {
+		err = h.fabric.OwnLog(replicatedUpto, func(stamp clock.Stamp, changes []codec.Change) error {
+			// Skip the database's own steps in erasing or relocating a person's data: the remaining locations repeat them.
+			if fabric.WritesSubjectRecord(changes) {
 				return nil
 			}
 			return s.add(stamp, salvagedChanges(changes, h.fabric.AppendPoints))
@@ -164,7 +173,7 @@ func (s *salvageWriter) write(h *hosted, after clock.Time) error {
 func (s *salvageWriter) addLocalDocuments(v *fabric.View) (err error) {
 	defer func() { err = errors.Join(err, v.Close()) }()
 	for _, c := range v.Collections() {
-		if !c.Local || c.System || c.Derived {
+		if !holdsLocalUserData(&c) {
 			continue
 		}
 		var failed error
@@ -195,11 +204,12 @@ func (s *salvageWriter) add(stamp clock.Stamp, changes []salvagedChange) error {
 	return err
 }
 
-func salvagedChanges(changes []codec.Change, points func(dst []byte, ch codec.Change) []byte) []salvagedChange {
+// salvagedChanges converts the changes of a log entry to their form in the file. appendPoints renders time series points as JSON.
+func salvagedChanges(changes []codec.Change, appendPoints func(dst []byte, ch codec.Change) []byte) []salvagedChange {
 	out := []salvagedChange{}
 	for _, ch := range changes {
 		if ch.Kind == codec.Points {
-			out = append(out, salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Value: points(nil, ch)})
+			out = append(out, salvagedChange{Kind: ch.Kind.String(), Collection: ch.Collection, Value: appendPoints(nil, ch)})
 			continue
 		}
 		if ch.Kind == codec.Messages {

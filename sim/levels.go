@@ -5,7 +5,12 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// pendingWants holds, by id, the client requests at one location that wait for a replication.Want: a condition on the progress of replication.
+// This file tests that a request waits as long as its consistency level demands. For example, a read that tolerates 500 ms of
+// staleness must wait until its location has all older durable commits. A simulated location (site) hands such a wait condition, a
+// replication.Want, to the real replication state machine. When the machine reports it as met, the simulation (world) checks that
+// against its ledger, an independent record of all commits and of who has them. Times are in microseconds unless named otherwise.
+
+// pendingWants holds the unfinished waits of one location by id.
 type pendingWants struct {
 	lastID uint64
 	wants  map[uint64]pendingWant
@@ -29,14 +34,15 @@ func (w *world) planLevels() {
 		if s := pick(&rng, w.sites); s.serves() { // the location accepts requests
 			s.requestLevel(&rng)
 		}
-		w.after(w.shared(&rng, 50_000, 400_000), tick)
+		pause := w.shared(&rng, 50_000, 400_000) // random, and scaled up beyond ten locations
+		w.after(pause, tick)
 	}
 	w.after(1_000_000, tick)
 }
 
 // requestLevel starts a request with a random consistency level.
 func (s *site) requestLevel(rng *random) {
-	p := (store{s}).Progress()
+	progress := (store{s}).Progress()
 	var want replication.Want
 	switch rng.below(4) {
 	case 3:
@@ -44,26 +50,27 @@ func (s *site) requestLevel(rng *random) {
 	case 0:
 		want = replication.Want{Fresh: true, AgeMs: rng.between(1, 800)} // read with bounded staleness
 	case 1:
-		want = replication.Want{Held: p.Vector.Clone(), Copies: replication.Everywhere} // stable read
+		want = replication.Want{Held: progress.Vector.Clone(), Copies: replication.Everywhere} // wait until all have what is applied here
 	default:
-		if p.OwnEnd == 0 {
+		if progress.OwnEnd == 0 { // this location has committed nothing
 			return
 		}
-		want = replication.Want{Held: clock.VectorOf(clock.Row{Origin: p.Self, Time: p.OwnEnd}), Copies: 2 + rng.below(2)} // wait for 2 or 3 copies of the last local commit
+		lastLocalCommit := clock.VectorOf(clock.Row{Origin: progress.Self, Time: progress.OwnEnd})
+		want = replication.Want{Held: lastLocalCommit, Copies: 2 + rng.below(2)} // write concern of 2 or 3 copies
 	}
 	s.waitFor(want, nil)
 }
 
 // waitFor registers a replication condition, and abandons it after three seconds.
-func (s *site) waitFor(want replication.Want, then func()) {
+func (s *site) waitFor(want replication.Want, onMet func()) {
 	s.pending.lastID++
 	id := s.pending.lastID
 	if s.pending.wants == nil {
 		s.pending.wants = map[uint64]pendingWant{}
 	}
-	s.pending.wants[id] = pendingWant{want, s.w.now, then}
+	s.pending.wants[id] = pendingWant{want, s.w.now, onMet}
 	s.machine.Want(s.instant(), id, s.w.tamperWant(s, want))
-	s.settle() // carry out the replication machine's effects
+	s.settle() // perform the I/O that the state machine now asks for
 	s.later(3_000_000, func() {
 		if _, pending := s.pending.wants[id]; pending {
 			delete(s.pending.wants, id)
@@ -72,7 +79,8 @@ func (s *site) waitFor(want replication.Want, then func()) {
 	})
 }
 
-// wantMet handles a want that replication reports as met. The ledger, the simulator's record of all commits, must agree.
+// wantMet ends a wait that replication reports as met. It calls onMet if there is one, and otherwise checks the claim against the
+// ledger.
 func (s *site) wantMet(id uint64) {
 	want, found := s.pending.wants[id]
 	if !found {
@@ -96,7 +104,8 @@ func (s *site) wantMet(id uint64) {
 	}
 }
 
-// tamperWant applies the injected bugs (mutants) that wait for less than the client asked for.
+// tamperWant weakens a wait if the run has one of these deliberate bugs (w.mutant), which prove that the checks can fail. A
+// linearizable read sets want.Of to the location that it must catch up with: the only writer of the document, its "home".
 func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	switch {
 	case w.mutant == "copy-too-few" && want.Copies > 1:
@@ -111,8 +120,8 @@ func (w *world) tamperWant(s *site, want replication.Want) replication.Want {
 	return want
 }
 
-// tamperAnswer is a mutant that replaces the send time that a heartbeat echoes with the arrival time, so that the peer's state
-// seems fresher than it is.
+// tamperAnswer injects another deliberate bug. A peer's heartbeat echoes the send time of one of ours, which proves that its state is
+// at least that recent. The bug substitutes the arrival time, so that the state seems fresher than it is.
 func (w *world) tamperAnswer(s *site, msg replication.Message) replication.Message {
 	if h, ok := msg.(replication.Heartbeat); ok && w.mutant == "age-by-arrival" && h.Echo >= 0 {
 		h.Echo = s.mono()

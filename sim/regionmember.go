@@ -9,31 +9,40 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
+// This file simulates the background work that moves and erases personal data. A fabric can be geo-partitioned into regions, such as
+// "eu" and "us": child fabrics that only their member locations store. The documents of one person (a subject) live in one region,
+// under a key prefix that is the subject's name. Progress is tracked by the hash of that name.
+//
+//   - In a move, the source region offers the documents to the target, which imports them under a new name or refuses them.
+//   - An erasure deletes the documents, and is passed on to the regions in which the subject had other names.
+//   - After either, each member purges the traces of the deleted documents from its store and log, and commits a confirmation.
+//
+// The production code, subject.State, plans each step. This file commits and sends the steps in virtual time. Code that mentions
+// Mutant or tamper injects a deliberate bug, to prove that the simulator's checks catch it.
+
 // stepRetryInterval is how long a member waits for the outcome of a step before it plans it again, in microseconds.
 const stepRetryInterval = 500_000
 
-// regionMember runs the background work at one replica of a region, a child fabric that only some locations store. It takes the
-// place of regionschema.Copier and subject.Runner: it copies schemas from the parent, and moves and erases subjects, each a
-// person with all their documents. In a move, the source region offers the documents to the target, which imports or refuses
-// them. Deleted documents leave traces in the store and log, so after a move or an erasure each replica purges those and
-// confirms it.
+// regionMember does that work at one replica of a region, and copies schemas from the parent fabric. It stands in for subject.Runner
+// and regionschema.Copier.
 type regionMember struct {
 	p        *planet          // the simulation run
 	s        *site            // the simulated replica
-	retryAt  map[string]int64 // when a running step may be retried; mostly by the hash that identifies its subject's record
+	retryAt  map[string]int64 // when a running step may be retried, by a key such as its subject's hash
 	salvage  salvager         // recovers this replica's unreplicated writes after an eviction
-	purging  bool             // the open batch belongs to a purge; read by mutants (injected bugs)
-	deciding bool             // an import or a refusal is being prepared, for a mutant
+	purging  bool             // tells injected bugs that the current write batch belongs to a purge
+	deciding bool             // tells injected bugs that an import or a refusal is being prepared
 }
 
 func newRegionMember(p *planet, s *site) *regionMember {
 	m := &regionMember{p: p, s: s, retryAt: map[string]int64{}, salvage: salvager{p: p, s: s}}
-	// Each round first brings the schema up to date. Purges wait until this replica's recovered writes are committed again.
+	// A round runs only while the replica is idle: it serves requests and has no commit in flight. It first brings the schema up to
+	// date. After an eviction, purges wait until the replica's unreplicated writes are committed again.
 	p.repeat(regionalTick, func() {
 		if p.isIdle(s) && p.definitions.copySchema(s) {
-			salvaged := m.salvage.step()
+			recoveryDone := m.salvage.step()
 			m.advanceMovesAndErasures()
-			if salvaged && p.isIdle(s) {
+			if recoveryDone && p.isIdle(s) {
 				m.purge()
 			}
 		}
@@ -41,19 +50,21 @@ func newRegionMember(p *planet, s *site) *regionMember {
 	return m
 }
 
+// openState opens a read snapshot of the replica, from which the next steps are planned.
 func (m *regionMember) openState() *subject.State {
 	return subject.Open(m.s.core, m.s.w.scope.region, m.s.wall())
 }
 
-// tryBegin starts the step with the given key in retryAt, and blocks that key for stepRetryInterval. It returns false if the key is still blocked.
-func (m *regionMember) tryBegin(hash string) bool {
-	if m.retryAt[hash] > m.p.now {
+// tryBegin reports whether the step with this key may start now. If so, it blocks the key for stepRetryInterval.
+func (m *regionMember) tryBegin(key string) bool {
+	if m.retryAt[key] > m.p.now {
 		return false
 	}
-	m.retryAt[hash] = m.p.now + stepRetryInterval
+	m.retryAt[key] = m.p.now + stepRetryInterval
 	return true
 }
 
+// commit starts to commit t, unless t is nil or tryBegin still blocks the hash.
 func (m *regionMember) commit(hash string, t *fabric.Transaction) {
 	if t != nil && m.tryBegin(hash) {
 		m.p.commit(m.s, t, func(clock.Stamp, error) { delete(m.retryAt, hash) })
@@ -80,8 +91,9 @@ func (m *regionMember) advanceMovesAndErasures() {
 	m.p.ok(m.s, err)
 	for _, hash := range active {
 		step, err := state.Step(hash)
-		switch step = m.tamperStep(state, hash, step); { // tamperStep injects bugs
-		case !m.p.ok(m.s, err):
+		step = m.tamperStep(state, hash, step)
+		switch {
+		case !m.p.ok(m.s, err): // ok has failed the run
 		case step.Commit != nil:
 			m.commit(hash, step.Commit)
 		case step.Offer != nil && m.tryBegin("call "+hash):
@@ -121,11 +133,11 @@ func (m *regionMember) receiveOffer(o subject.Offer, polls int, reply func(*subj
 	if !p.isIdle(s) {
 		return
 	}
-	if who := p.people.findByName(o.To); !slices.Contains(who.offeredNames, o.To) {
-		who.offeredNames = append(who.offeredNames, o.To)
+	if person := p.people.findByName(o.To); !slices.Contains(person.offeredNames, o.To) {
+		person.offeredNames = append(person.offeredNames, o.To)
 	}
 	decided := o
-	if p.rng.chance(25) {
+	if p.rng.chance(25) { // pretend that the documents violate a constraint
 		decided.Refusal = "a promise or a schema stands against it"
 	}
 	state := m.openState()
@@ -160,7 +172,7 @@ func (m *regionMember) commitDecision(t *fabric.Transaction) {
 		},
 		judge: func(*check.Entry) { // called with the log entry of the decision
 			if p.rng.chance(30) && p.hasFault("evict") {
-				s.w.isolate(s, 4_000_000) // only within the region, so that it can still answer
+				s.w.isolate(s, 4_000_000) // cut it off from its own region only, so that it can still answer the source
 				p.after(3*regionalTick, func() { p.evict(s.name, 0) })
 			}
 		},
@@ -205,7 +217,7 @@ func (m *regionMember) purge() {
 	// Run the purges that are due, and confirm those that finish. Then commit the last step of any finished move or erasure.
 	due = slices.DeleteFunc(due, func(one subject.Purge) bool { return !m.tryBegin("purge "+one.Hash) || !m.runPurgePass(one) })
 	if len(due) > 0 {
-		m.salvage.pruneFile()
+		m.salvage.pruneFile() // the writes saved at an eviction may hold personal data too
 		m.p.commit(m.s, state.Confirm(due), nil)
 	}
 	for _, t := range completions {

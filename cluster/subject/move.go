@@ -13,9 +13,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Offer carries the documents of a data subject (a person) to the region that it moves to. A region is a geo-partition of the
-// fabric that only some locations, its members, store. The source region has rewritten the documents for the subject's new name
-// (key prefix). From has only a hash of the old name, so the target never sees that name.
+// This file moves the documents of a person (a data subject) between regions: geo-partitions of a fabric, each stored only by its
+// member locations. The keys of those documents begin with the subject's name, REGION:ID, so a move from "eu" to "us" also renames the
+// subject. No transaction spans two regions, so the move takes these steps:
+//
+//  1. Move: the source marks the old name as moving.
+//  2. buildOffer: the source builds an Offer with the documents, which is sent to the target, repeatedly if needed.
+//  3. Import: the target inserts or refuses the documents. It decides once, and answers when all its members have the decision.
+//  4. ApplyAnswer: the source closes the old name to writes for good, or reopens it after a refusal.
+//
+// A region stores its progress in one record per name. A task document under activePrefix tells the background Runner that the name
+// has steps left. The methods here only read a snapshot (State), and the caller commits the transactions that they return.
+
+// Offer carries a subject's documents to the target region, already rewritten for the new name, To. From has only a hash of the old
+// name, so the target never sees that name.
 type Offer struct {
 	From      Link       `json:"from"`
 	To        string     `json:"to"`
@@ -27,13 +38,13 @@ type Offer struct {
 // Document is one document of an offer.
 type Document struct {
 	Collection string   `json:"collection"`
-	Generation uint32   `json:"generation"`
+	Generation uint32   `json:"generation"` // tells the collection from a dropped one of the same name
 	Key        string   `json:"key"`
 	Text       []byte   `json:"text"`
-	Sealed     []string `json:"sealed,omitempty"` // the increase-only fields that are sealed against further change
+	Sealed     []string `json:"sealed,omitempty"` // the increase-only fields that are frozen at their final value
 }
 
-// Answer is the target region's decision on an Offer. It is sent once it is stable: stored at all members of that region.
+// Answer is the target region's decision on an Offer.
 type Answer struct {
 	Imported bool   `json:"imported"`
 	Refusal  string `json:"refusal,omitempty"`
@@ -67,9 +78,10 @@ func notMovedError(reason string) error {
 	return errcode.Fail(errcode.Refused, "the data subject was not moved: %s", reason).WithHelp("It stays where it was. Remove the cause and repeat the move.")
 }
 
-// Move returns the transaction that begins to move a subject to a newly generated name, or nil if the subject is moving or has moved to that region.
+// Move returns the transaction that begins to move a subject to a newly generated name. It returns nil if the subject is already
+// moving or has moved to the region of that name.
 func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
-	r, err := s.record(region.RecordKey(name)) // the stored progress of its move or erasure
+	r, err := s.record(region.RecordKey(name))
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +105,7 @@ func (s *State) Move(name, newName string) (*fabric.Transaction, error) {
 		return nil, errcode.Fail(errcode.DocumentNotFound, "region %s has no document of this data subject", s.region)
 	}
 	r.State, r.To = region.Moving, newName
-	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil // the task marks the subject as having steps left
+	return r.transaction(put(activePrefix+r.hash, task{Name: name})), nil
 }
 
 // buildOffer is like offerDocuments, but refuses a subject that has stream messages, time series points or timers. It reads all
@@ -126,8 +138,8 @@ func (s *State) offerDocuments(name, newName string) (*Offer, error) {
 	return o, nil
 }
 
-// Import returns the transaction that decides on an offer, or the answer once the decision is stable. If the commit fails with a
-// Refusal, the caller puts that into the offer and calls Import again.
+// Import returns the transaction that decides on an offer. Later calls return nothing until all members have that decision, and then
+// the answer. If the commit fails and Refusal gives a reason, the caller sets o.Refusal and calls Import again.
 func (s *State) Import(o *Offer) (*fabric.Transaction, *Answer, error) {
 	r, err := s.record(region.RecordKey(o.To))
 	if err != nil || !s.Stable.Covers(r.stamp) { // wait until all members have the record's latest write
@@ -171,10 +183,11 @@ func (s *State) importWrites(documents []Document) (writes []fabric.Write, err e
 	return writes, nil
 }
 
-// withLocalHome reassigns a single-writer (strong) document to this location if its home field, which names the owning
-// location, names no member of the region.
+// withLocalHome handles collections in which a field of each document names its home, the only location that may write it. If that
+// location is no member of the target region, it sets the field to this location.
 func (s *State) withLocalHome(c *fabric.Collection, doc value.Value) value.Value {
-	if slices.Contains([]string{"", schema.HomeDocument, schema.HomeCollection}, c.Promises.Home) {
+	homeIsField := !slices.Contains([]string{"", schema.HomeDocument, schema.HomeCollection}, c.Promises.Home)
+	if !homeIsField {
 		return doc
 	}
 	path, _, err := schema.FieldPath(c.Promises.Home)
@@ -205,7 +218,7 @@ func (s *State) ApplyAnswer(o *Offer, a *Answer) (*fabric.Transaction, error) {
 		r.State, r.Next, r.ClosedMs, r.Refusal = region.Closed, LinkTo(o.To), s.wallMs, ""
 		return r.transaction(), nil
 	}
-	// Links remembers the refusing region, so that a later erasure reaches it too.
+	// Links remembers the refusing region, so that a later request to erase the person reaches it too.
 	r.State, r.To, r.Refusal, r.Links = "", "", a.Refusal, append(r.Links, LinkTo(o.To))
 	return r.transaction(put(activePrefix+r.hash, task{})), nil
 }

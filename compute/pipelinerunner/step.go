@@ -19,22 +19,26 @@ const (
 	maxStepAttempts = 10 // after this many attempts the pipeline restarts
 )
 
-// partitionRun drives one partition of a pipeline, a stream processing job. Each step reads a batch of messages, runs the
-// program, and commits the output with a checkpoint in one transaction, so each message takes effect once. One location at a
-// time owns the partition. The exception is the placement "everywhere", with which each location processes the input by itself
-// and keeps a local checkpoint.
+// partitionRun drives one partition of a pipeline: a stream processing job, such as one that counts orders per minute. Each message
+// must take effect exactly once, even after a crash. So each step reads a batch of messages, runs the pipeline's program, and commits
+// the output in one transaction with a checkpoint: the input position and the program's state.
+//
+// Normally one location at a time owns the partition, and the checkpoint is replicated so that another can take over. A pipeline that
+// is declared to run "everywhere" has no owner: each location processes the input by itself and keeps a local checkpoint.
 type partitionRun struct {
 	*pipelineRun
 	processor    *Processor
-	owned        *partition.Owned        // nil with the placement "everywhere"
-	subscription *partition.Subscription // nil with the placement "everywhere"
-	record       []byte                  // the stored checkpoint, as far as the processor knows
+	owned        *partition.Owned        // nil if the pipeline runs everywhere
+	subscription *partition.Subscription // nil if the pipeline runs everywhere
+	record       []byte                  // the checkpoint's state as this run last read or wrote it
 	idleUntil    time.Duration           // before this monotonic time, only the partition's own messages cause a step
 
-	// The fields below apply once the partition's location has rejoined or been restored. The location then publishes under a new
-	// replica id, its next incarnation, whose partition takes over the state of this one; see handover.go.
-	timeLimit  int64 // event time is not advanced past this Unix millisecond, so that no event of the next incarnation is late; 0 for no limit
-	handedOver bool  // the partition is final, and the next one has an owner
+	// A pipeline may have one partition for each replica id that publishes messages. A location that rejoins or is restored gets a new
+	// id, so its old partition must end and pass its state to a successor. The fields below serve that; see handover.go.
+
+	// timeLimit caps event time, in Unix milliseconds, so that none of the successor's events counts as late. 0 means no limit.
+	timeLimit  int64
+	handedOver bool // the partition has ended, and its successor has an owner
 }
 
 // step processes the partition's next messages, and returns how long to wait before the next step.
@@ -45,16 +49,17 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 	if err := r.read(ctx); err != nil || r.processor.Idle() {
 		return idleInterval, err
 	}
-	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()                // the watermark of an idle single-location fabric advances only with a commit
-	r.processor.needsCheckpoint = r.processor.needsCheckpoint || forceCommit // forces that commit
-	cpuSlot, releaseCPU := r.DB.AcquireCPU(ctx)                              // wait for the tenant's CPU slot
+	// In an idle single-location fabric, only a commit advances the watermark. Force a checkpoint if a window waits for that.
+	forceCommit := r.needsWatermark() && r.Fabric.IdleAlone()
+	r.processor.needsCheckpoint = r.processor.needsCheckpoint || forceCommit
+	cpuSlot, releaseCPU := r.DB.AcquireCPU(ctx) // wait for the tenant's CPU slot
 	defer releaseCPU(0)
 	more, err := r.process(ctx, cpuSlot)
 	if err != nil || more {
 		return 0, err
 	}
 	if forceCommit {
-		return min(r.processor.nextStepDelay(), time.Second), nil // that wait was computed from the old watermark
+		return min(r.processor.nextStepDelay(), time.Second), nil // nextStepDelay was computed from the old watermark
 	}
 	return r.processor.nextStepDelay(), nil
 }
@@ -62,16 +67,17 @@ func (r *partitionRun) step(ctx context.Context) (delay time.Duration, err error
 // needsWatermark reports whether, by the wall clock, a window is due within two idle intervals. To close it, the watermark must
 // advance: the time up to which all messages have arrived.
 func (r *partitionRun) needsWatermark() bool {
-	wait := r.processor.run.MillisUntilDue()
-	return wait > 0 && r.processor.horizon.upto+wait <= r.Clock.WallMs()+2*idleInterval.Milliseconds()
+	untilDue := r.processor.run.MillisUntilDue()
+	watermark := r.processor.horizon.upto
+	return untilDue > 0 && watermark+untilDue <= r.Clock.WallMs()+2*idleInterval.Milliseconds()
 }
 
 // read hands the next messages to the processor.
 func (r *partitionRun) read(ctx context.Context) error {
 	_, r.processor.members = r.Fabric.Membership()
-	upto := int64(0)
+	watermark := int64(0)
 	if r.processor.needsUpto() {
-		upto = r.publishedUpto() // read before the view opens, so that the view has all messages up to that time
+		watermark = r.publishedUpto() // read first, so that the snapshot v has all messages up to that time
 	}
 	if r.owned != nil {
 		if err := r.owned.Verify(); err != nil {
@@ -85,16 +91,17 @@ func (r *partitionRun) read(ctx context.Context) error {
 		return err
 	}
 	defer closeView(v)
-	return r.processor.Read(v, upto, func(coll *fabric.Collection) (uint64, error) {
+	return r.processor.Read(v, watermark, func(coll *fabric.Collection) (uint64, error) {
 		end, err := r.Fabric.Streams().DurableEnd(ctx, v, coll)
 		return end, stream.CommitError(err)
 	})
 }
 
-// publishedUpto returns the Unix millisecond up to which this location has all messages of the partition.
+// publishedUpto returns the watermark: the Unix millisecond up to which this location has all messages of the partition.
 func (r *partitionRun) publishedUpto() int64 {
 	if r.owned == nil {
-		return r.Fabric.Streams().PublishedUpto(0).Millis()
+		const allPublishers = 0
+		return r.Fabric.Streams().PublishedUpto(allPublishers).Millis()
 	}
 	upto := r.Fabric.Streams().PublishedUpto(r.owned.Origin).Millis()
 	if r.timeLimit != 0 {
@@ -105,9 +112,9 @@ func (r *partitionRun) publishedUpto() int64 {
 
 // process runs the pending events through the program and commits the output. It reports whether the next step should follow at once.
 //
-// Rows for collections without constraints are committed as one batch. If that batch is refused, or if constraints apply, each
-// row is written in an interactive transaction as soon as it is produced, so that only the refused rows become faults (dead
-// letters). A failed attempt is rolled back and repeated.
+// Rows for collections without constraints are committed as one batch. If that batch is refused, or if constraints apply, a rowWriter
+// writes each row to an open transaction as soon as it is produced, so that only the refused rows go to the dead-letter stream. An
+// attempt that fails because of a row is rolled back and repeated.
 func (r *partitionRun) process(ctx context.Context, cpuSlot rows.Turn) (more bool, err error) {
 	var writer *rowWriter
 	defer func() { writer.close() }()
@@ -146,7 +153,8 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	if err != nil {
 		return false, err
 	}
-	if r.processor.region, err = r.beginRegionStep(); err != nil { // nil unless the fabric is a region (a geo-partition)
+	// region stays nil unless geo-partitioning is in use. Its attach and end methods accept nil.
+	if r.processor.region, err = r.beginRegionStep(); err != nil {
 		closeView(v)
 		return false, err
 	}
@@ -156,7 +164,7 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	}
 	r.processor.region.attach(v, &step)
 	scripts := attachScripts(ctx, &r.Env, r.program.def.Name, r.program.plan.Program, &step)
-	size := r.processor.cells.size() // the size of the pipeline's state before the step
+	stateSizeBefore := r.processor.cells.size()
 	out, more, err := r.processor.Run(v, step, limit, r.Clock.Monotonic())
 	closeView(v)
 	if err := cmp.Or(r.processor.region.end(), scripts.err); err != nil {
@@ -165,15 +173,16 @@ func (r *partitionRun) attempt(ctx context.Context, cpuSlot rows.Turn, limit int
 	if out == nil {
 		return more, err
 	}
-	if r.CheckGrowth != nil && (r.processor.cells.size() > size || out.storesDocuments()) {
-		if err := r.CheckGrowth(); err != nil { // out of storage: leave the events unprocessed, because faults would need storage too
+	if r.CheckGrowth != nil && (r.processor.cells.size() > stateSizeBefore || out.storesDocuments()) {
+		// If storage is used up, leave the events unprocessed, because dead letters would need storage too.
+		if err := r.CheckGrowth(); err != nil {
 			return false, err
 		}
 	}
 	return more, r.commit(ctx, cpuSlot, out, writer)
 }
 
-// stateView is like inputView, but also fails if the stored checkpoint has changed since the last step, because the cached
+// stateView opens a read snapshot. It fails if the stored checkpoint has changed since the last step, because the cached
 // state is then stale. That happens when the partition moves to another location and back, or when the pipeline is dropped.
 func (r *partitionRun) stateView() (*fabric.View, error) {
 	v, err := r.inputView()
@@ -196,12 +205,15 @@ func (r *partitionRun) stateView() (*fabric.View, error) {
 // commit stores the output of a step together with its checkpoint.
 func (r *partitionRun) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, writer *rowWriter) error {
 	if r.owned == nil {
-		ctx = context.WithoutCancel(ctx) // no partition ownership fences this commit, so it must finish before the next run reads the state
+		// No partition ownership fences this commit, so it must finish before the next run reads the state.
+		ctx = context.WithoutCancel(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	t := fabric.Transaction{Turn: cpuSlot, Writes: out.exports, Messages: out.Messages()}
-	if len(t.Messages) > 0 { // a recreated stream has lost its read restrictions
+	// Reading the pipeline's own streams, such as its dead letters, requires permission to read the sources of their data. A stream
+	// that was dropped and recreated has lost its list of sources, so restore that before publishing.
+	if len(t.Messages) > 0 {
 		if err := AddSources(ctx, r.Fabric, r.program.def.Name, r.program.plan.Program); err != nil {
 			return stream.CommitError(err)
 		}
@@ -233,9 +245,11 @@ func (r *partitionRun) commit(ctx context.Context, cpuSlot rows.Turn, out *Outpu
 	return nil
 }
 
-// addCheckpoint makes a transaction store a checkpoint: in the partition, or in a local document. The caller calls committed after the commit.
+// addCheckpoint makes t store a checkpoint: in the partition's replicated document, or in a local one if the pipeline runs everywhere.
+// The caller calls committed after a successful commit.
 func (r *partitionRun) addCheckpoint(t *fabric.Transaction, c *Checkpoint) (committed func(), err error) {
-	if t.Cells = c.Cells; r.owned == nil {
+	t.Cells = c.Cells // the changes to the program's key-value state
+	if r.owned == nil {
 		t.Writes = append(t.Writes, r.program.def.localStateWrite(c.State))
 		return func() { r.record = c.State }, nil
 	}

@@ -9,35 +9,42 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A geo-partitioned ("placed") collection stores its rows in child fabrics called regions. Its definition is copied between the
-// parent fabric and the regions, each of which is a scope. A region enforces the collection's constraints (Promises) on its own
-// rows, so some options belong to one scope and are never copied: which constraints are active, which locations hold the escrow
-// of bounded counters, and the following, which override parts of Promises in a region.
+// A geo-partitioned collection is declared in a parent fabric, but keeps its rows in child fabrics called regions, such as "eu" and
+// "us". Its schema document (Definition) is copied between them. Yet each region enforces the constraints (Promises) by itself, on its
+// own rows: a new unique constraint may already be verified and active in "eu", but not yet in "us".
+//
+// Such state must not be copied. It lives in scoped options: entries in the "extra" object of the schema document that belong to one
+// fabric only. AddScoped writes those below when a region's definition changes, and withScoped applies them when it is read.
+
+// The names of the scoped options that override parts of Promises in a region.
 const (
 	scopedPrefix = "region:"
-	// scopedOwner stores Promises.Owner, the location that by default owns unique values and the keys of single-writer documents.
-	// It is set to the region's membership coordinator (anchor), so that locations that copy the Definition into the region
-	// concurrently choose the same owner.
+	// scopedOwner stores Promises.Owner: the location that decides on a unique value, or on the key of a single-writer document, until
+	// another location takes that over. It is set only in regions.
 	scopedOwner = scopedPrefix + "owner"
 	// scopedSince, followed by a field, stores Reference.Since: when a foreign key on that field was added to the existing collection.
 	scopedSince = scopedPrefix + "since:"
-	// scopedWithdrawn, followed by the name of a constraint, stores the version of the settings that last removed or replaced it.
-	// Each declaration of a constraint has an identifying number. A concurrent change can bring the constraint back with its old
-	// number, so withScoped mixes the version into that number, and the constraint has to be activated again.
+	// scopedWithdrawn, followed by the name of a constraint, stores the version of the schema change that last removed or replaced it.
+	// A region activates a constraint by its id in Promises.Numbers. A concurrent change can bring a removed constraint back with its
+	// old id, although rows may have violated it in between. So withScoped mixes the version into the id, and the constraint has to be
+	// activated again.
 	scopedWithdrawn = scopedPrefix + "withdrawn:"
 )
 
+// promisesSetting is the key of the declared constraints in Definition.settings.
 const promisesSetting = extraPrefix + ExtraPromises
 
+// isScoped reports whether an option is never copied. Besides those above, these say which constraints are active, and which locations
+// hold the escrow of bounded counters.
 func isScoped(option string) bool {
 	return option == ExtraActive || option == ExtraEscrowHolder || strings.HasPrefix(option, extraEscrow) || strings.HasPrefix(option, scopedPrefix)
 }
 
-// DefinitionOnly reports whether this is a placed collection in the parent fabric. It has no rows there, so its promises never
-// become active there, and the state of its indexes says nothing about the regions.
+// DefinitionOnly reports whether this is a geo-partitioned collection as the parent fabric sees it. It has no rows there, so its
+// constraints never become active there, and the state of its indexes says nothing about the regions.
 func (c *Collection) DefinitionOnly() bool { return c.Definition != nil && c.Extra[scopedOwner] == "" }
 
-// Promises returns the promises as they were declared.
+// Promises returns the constraints as they were declared, without a region's overrides.
 func (d *Definition) Promises() Promises {
 	return readPromises(d.settings[promisesSetting].value().Str())
 }
@@ -52,7 +59,8 @@ func (d *Definition) scopedNumber(option string) uint64 {
 	return n
 }
 
-// withScoped adds the options of this scope to an ordinary schema document.
+// withScoped returns the schema document doc with d's scoped options added and applied to its constraints. In the parent fabric it
+// returns doc unchanged.
 func (d *Definition) withScoped(doc value.Value) value.Value {
 	if d.scopedOption(scopedOwner) == "" {
 		return doc
@@ -64,8 +72,8 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 	}
 	p := d.Promises()
 	p.Owner = clock.Origin(d.scopedNumber(scopedOwner))
-	for i, r := range p.Reference {
-		p.Reference[i].Since = clock.Time(d.scopedNumber(scopedSince + r.Field))
+	for i, foreignKey := range p.Reference {
+		p.Reference[i].Since = clock.Time(d.scopedNumber(scopedSince + foreignKey.Field))
 	}
 	for name, number := range p.Numbers {
 		if version := d.scopedOption(scopedWithdrawn + name); version != "" {
@@ -75,7 +83,9 @@ func (d *Definition) withScoped(doc value.Value) value.Value {
 	return withNested(doc, "extra", ExtraPromises, value.String(p.Text()))
 }
 
-// AddScoped adds the options of a region to the patch that turns d into next. now is later than every log entry that this location has.
+// AddScoped adds a region's scoped options to the patch that turns d into next. anchor is the location that coordinates the region's
+// membership. It becomes the owner if there is none, so that locations that copy the definition concurrently choose the same one. now
+// is later than every log entry that this location has.
 func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock.Origin, now clock.Time) value.Value {
 	set := func(option, text string) { patch = withNested(patch, "extra", option, value.String(text)) }
 	if d.scopedOption(scopedOwner) == "" {
@@ -87,10 +97,10 @@ func (d *Definition) AddScoped(patch value.Value, next *Definition, anchor clock
 			set(scopedWithdrawn+name, next.settings[promisesSetting].version)
 		}
 	}
-	for _, r := range after.Reference {
-		withCollection := r.Since == 0 && d.settings == nil
-		if !withCollection && !slices.Contains(before.Reference, r) {
-			set(scopedSince+r.Field, strconv.FormatUint(uint64(now), 10))
+	for _, foreignKey := range after.Reference {
+		declaredWithCollection := foreignKey.Since == 0 && d.settings == nil
+		if !declaredWithCollection && !slices.Contains(before.Reference, foreignKey) {
+			set(scopedSince+foreignKey.Field, strconv.FormatUint(uint64(now), 10))
 		}
 	}
 	return patch

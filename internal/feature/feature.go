@@ -1,13 +1,12 @@
 // Package feature is the table of feature levels.
 //
-// Feature levels make rolling upgrades safe, like a cluster version. Each location announces Current to its peers. A level
-// includes all lower ones, so the lowest level among the members (locations) of a fabric decides which features the fabric may
-// use. That level is 0 until every member has been heard from since this location started.
+// During a rolling upgrade, the locations of a fabric (its members) run different versions. If an upgraded one published to a stream,
+// a member from before streams could no longer apply the log. Feature levels prevent that, like etcd's cluster version. Each location
+// announces Current to its peers. A level includes all lower ones, so the lowest level among the members decides which features the
+// fabric may use. It is 0, for unknown, until every member has been heard from since this location started.
 //
-// A feature that an older version would get wrong is guarded twice: Require
-// refuses to declare it while such a version is a member, and the anchor (the
-// member that decides on membership) refuses such a version as a new member
-// once the feature is stored. The other levels only select a format or a
+// A feature that an older version would get wrong is guarded twice. While such a version is a member, Require refuses the request that
+// would start using the feature. Once the feature is in use, such a version may not join. The other levels only select a format or a
 // message that both sides can read.
 //
 // To add a level, append a constant and an entry in table, and raise Current. Numbers go over the wire, so they are never changed or reused.
@@ -21,61 +20,63 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// The feature levels. Each comment says what a location at that level does. Level 1 is version 0.1.0, and 12 is unused.
+// The feature levels. Level 1 is version 0.1.0, and 12 is unused.
 const (
-	// Forms reads snapshots in the current storage formats. Lower levels get a converted snapshot.
+	// Forms adds the current storage formats in snapshots. A peer at a lower level gets a converted snapshot.
 	Forms = 2
-	// Eager sends a heartbeat early when a peer's heartbeat asks for one (the Ask flag).
+	// Eager adds heartbeats that ask the peer to send its own heartbeat early.
 	Eager = 3
-	// Promises enforces the constraints of collections: documents with one writing location, invariants and the bounds of counters.
+	// Promises adds constraints on collections: single-writer documents, invariants and bounded counters.
 	Promises = 4
-	// Roles enforces the roles and grants of users and API keys.
+	// Roles adds access control by roles and grants for users and API keys.
 	Roles = 5
-	// Streams reads log entries with messages.
+	// Streams adds publish/subscribe streams, whose messages travel in the replication log.
 	Streams = 6
-	// Compaction keeps the last message of each key in a compacted stream.
+	// Compaction adds compacted streams, which keep the last message of each key.
 	Compaction = 7
-	// Strippable reads log entries whose expired messages were removed.
+	// Strippable adds log entries from which expired stream messages can be removed.
 	Strippable = 8
-	// GlobalSubscriptions keeps the messages that a global subscription has not acknowledged.
+	// GlobalSubscriptions adds consumer groups that span locations. Each location retains the messages that they have not
+	// acknowledged.
 	GlobalSubscriptions = 9
-	// Materialized maintains materialized queries.
+	// Materialized adds materialized views.
 	Materialized = 10
-	// Events publishes the changes of collections to streams.
+	// Events adds change data capture from collections to streams.
 	Events = 11
-	// Trees receives the logs of distant members through nearer ones, in fabrics that are too large for a full mesh.
+	// Trees adds the relaying of logs through nearer members, in fabrics that are too large for a full mesh.
 	Trees = 13
-	// Functions runs functions that use secrets, timers or WebAssembly.
+	// Functions adds secrets, timers and WebAssembly to user-defined functions.
 	Functions = 14
-	// Generators reads log entries that list only the few causal dependencies (generators) that imply all others.
+	// Generators adds log entries that omit the causal dependencies that their other dependencies imply.
 	Generators = 15
-	// PackedSessions reads packed session tokens.
+	// PackedSessions adds a compact encoding of session tokens, which record what a client has seen.
 	PackedSessions = 16
-	// Handover passes the state of a pipeline on when its location rejoins the fabric under a new replica id (incarnation).
+	// Handover adds the transfer of state in a pipeline (a stream processing job) when a location rejoins under a new replica id.
 	Handover = 17
-	// ChunkRecords answers a repeated bulk request from the idempotency records that each cover a chunk of its items.
+	// ChunkRecords adds idempotency records that each cover a chunk of the items in a bulk request.
 	ChunkRecords = 18
-	// TimeZones reads schedules with time zones, macros such as @daily, full names and ranges that wrap around.
+	// TimeZones adds cron schedules with time zones, macros such as @daily, full names and ranges that wrap around.
 	TimeZones = 19
-	// Topics reads roles with topic patterns, and pipelines that read topics.
+	// Topics adds patterns for publish/subscribe topics in roles, and topics as inputs of pipelines.
 	Topics = 20
-	// Webhooks signs the outgoing HTTP requests of functions and pipelines, lets them have their own idempotency key, and keeps the key
-	// of a request that is queued again.
+	// Webhooks adds signatures and custom idempotency keys to the outgoing HTTP requests of functions and pipelines. A request that is
+	// queued again keeps its key.
 	Webhooks = 21
-	// Cells reads log entries and snapshots with the key-value pairs (cells) of state tables, and version 2 of the pipeline language.
+	// Cells adds the key-value state of stream consumers to log entries and snapshots. It also adds version 2 of the pipeline
+	// language.
 	Cells = 22
-	// Applications runs actions (functions that are not one transaction) and the newer options of functions, and trusts token issuers.
-	// It enforces revocations, the limits of end users, and roles that look up a caller's attributes in a collection.
+	// Applications adds functions that are not one transaction, further function options, trusted token issuers, revocations, limits
+	// for end users, and roles that look up a caller's attributes in a collection.
 	Applications = 23
-	// Regions keeps the rows of placed collections in their regions: child fabrics that only some locations hold.
+	// Regions adds geo-partitioned collections, whose rows are each stored at only some locations.
 	Regions = 24
-	// IdleHeartbeats suspends the heartbeats of idle fabrics.
+	// IdleHeartbeats adds the suspension of heartbeats in idle fabrics.
 	IdleHeartbeats = 25
-	// LargeClasses compiles schemas whose patterns repeat a large character class many times, such as \p{L}{1,50}.
+	// LargeClasses adds regular expressions in schemas that repeat a large character class many times, such as \p{L}{1,50}.
 	LargeClasses = 26
-	// SecretEncodings resolves the secrets of a queued request in the encodings of all parts of a URL.
+	// SecretEncodings adds the substitution of secrets into a queued HTTP request with the escaping of any part of a URL.
 	SecretEncodings = 27
-	// AssignmentMarkers keeps the markers that stop the roles and grants of a dropped fabric from applying to a later one of the same name.
+	// AssignmentMarkers adds markers that stop the permissions of a dropped fabric from applying to a later one of the same name.
 	AssignmentMarkers = 28
 
 	// Current is the level of this program.
@@ -85,7 +86,7 @@ const (
 // levelInfo describes a level in error messages.
 type levelInfo struct {
 	name string
-	risk string // what an older version would do wrong; empty for a level that no declaration requires
+	risk string // what an older version would do wrong; empty for a level that is never passed to Require
 	// ignoreUnreachable lets Require pass while a member is unreachable.
 	ignoreUnreachable bool
 }
@@ -138,14 +139,15 @@ const (
 // Require fails unless every member of the named fabric has level. The function lowest returns the lowest level of
 // the members. Require waits a few seconds for members that have not been heard.
 func Require(ctx context.Context, clock env.Clock, fabric string, lowest func() uint32, level uint32) error {
-	r := table[level]
+	info := table[level]
 	deadline := clock.Monotonic() + contactTimeout
 	for {
 		switch lowestLevel := lowest(); {
-		case lowestLevel >= level, lowestLevel == 0 && r.ignoreUnreachable:
+		case lowestLevel >= level, lowestLevel == 0 && info.ignoreUnreachable:
 			return nil
 		case lowestLevel > 0:
-			return fmt.Errorf("a location of fabric %s runs a version that does not know %s, and %s: upgrade all locations, then declare again", fabric, r.name, r.risk)
+			return fmt.Errorf("a location of fabric %s runs a version that does not know %s, and %s: upgrade all locations, then declare again",
+				fabric, info.name, info.risk)
 		case clock.Monotonic() >= deadline || env.Sleep(ctx, clock, pollInterval) != nil:
 			return fmt.Errorf("a location of fabric %s cannot be reached, so its version is unknown: declare again when all locations are up", fabric)
 		}
