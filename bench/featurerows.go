@@ -1,8 +1,13 @@
 package bench
 
-// This file defines the benchmark report rows of individual features. A row shows one metric of a workload, with a target
-// unless it is untargeted; limit means that lower is better. Workloads named go-NAME are Go benchmarks, whose output
-// bench/parts.sh converts.
+// This file lists what the benchmark report shows for individual features. A benchmark run executes named workloads, and each of
+// them yields named metrics. For example,
+//
+// 	atMost("the same, p99", "ms", 5, "subscribe", "p99_ms")
+//
+// is a table row that shows the metric p99_ms of the workload subscribe, with a target of at most 5 ms. "The same" in a label continues
+// the rows above. In a row literal, the target is a minimum unless limit is set; one(workload, metric) takes the median of the runs, and
+// ratio divides two medians. Workloads named go-NAME are Go benchmarks, whose output bench/parts.sh converts.
 
 func streamRows() []row {
 	return []row{
@@ -19,12 +24,14 @@ func streamRows() []row {
 	}
 }
 
-// applicationRows measure deployment, authorisation and function calls. A membership is an attribute that a role looks up, such as the caller's teams.
+// applicationRows measure the deployment of an application, the authorisation of its users, and calls of its server-side functions.
 func applicationRows() []row {
 	return []row{
 		atMost("`selvedge apply` of over 50 objects without changes, with ten bundles", "ms", 500, "go-UnchangedApply", "ms"),
 		atMost("From saving a function under `dev --app` to its answer", "ms", 1000, "go-SaveToAnswer", "ms"),
+		// The token is a JWT from an external identity provider.
 		atMost("Check of a cached provider token", "µs", 5, "go-CachedToken", "us"),
+		// Memberships are what an access rule looks up about the caller, such as the caller's teams.
 		untargeted("A caller's 10 of a million memberships, cached", "µs", "go-MillionMemberships/cached/10", "us"),
 		untargeted("the same after a change", "µs", "go-MillionMemberships/changed/10", "us"),
 		untargeted("Warm call of a function", "µs", "go-WarmCall", "us"),
@@ -35,8 +42,7 @@ func applicationRows() []row {
 	}
 }
 
-// promiseTables measure the cost of promises: the constraints that a collection declares. A strong document is written only at one
-// location, its home. The rights of a location are its escrow share of a bounded counter.
+// promiseTables measure what a constraint on a collection, such as a unique key, adds to a write. The API calls constraints promises.
 func promiseTables() []table {
 	commit := func(what, benchmark string) row {
 		r := untargeted(what, "µs", "go-"+benchmark, "us")
@@ -50,9 +56,11 @@ func promiseTables() []table {
 	return []table{
 		{"Single commits", []row{
 			commit("Replace a document, no promise", "Promises/none"),
+			// A strongly consistent document is written by one location at a time, its home.
 			commit("the same, strong, at its home", "Promises/strong"),
 			commit("the same, with a new unique value, at the location that manages the key", "Promises/unique"),
 			commit("Decrement a counter", "Decrement/plain"),
+			// The counter's distance to 0 is split among the locations (escrow). Each spends its share, its rights, without coordination.
 			commit("the same with `min: 0`, within the rights of the location", "Decrement/bounded"),
 		}},
 		{"Bulk requests", []row{
@@ -93,20 +101,21 @@ func roleRows() []row {
 	}
 }
 
-// machineRows measure a location with several machines. The owner is their leader, and a delegate is a follower that runs a fabric in its place.
+// machineRows measure a location of three machines. The leader ("owner") ships its log to two followers, which pass writes on to it.
+// It can also hand a fabric to a follower ("delegate"), which then executes that fabric's writes itself.
 func machineRows() []row {
 	const workload = "machines"
-	againstOne := func(name string) row {
+	againstOneMachine := func(name string) row {
 		return row{what: "the same against one machine", unit: "x", target: 0.35, value: ratio(workload, name, workload, "alone-inserts/s")}
 	}
 	return []row{
 		untargeted("Inserts at one machine alone", "/s", workload, "alone-inserts/s"),
 		untargeted("Inserts at the owner of three", "/s", workload, "owner-inserts/s"),
-		againstOne("owner-inserts/s"),
+		againstOneMachine("owner-inserts/s"),
 		untargeted("Inserts at a follower that runs the fabric", "/s", workload, "delegate-inserts/s"),
-		againstOne("delegate-inserts/s"),
+		againstOneMachine("delegate-inserts/s"),
 		untargeted("Inserts that a follower passes on", "/s", workload, "follower-inserts/s"),
-		againstOne("follower-inserts/s"),
+		againstOneMachine("follower-inserts/s"),
 		untargeted("The owner's processor time for an insert", "µs", workload, "owner-inserts-µs"),
 		untargeted("the same if a follower runs the fabric", "µs", workload, "delegate-inserts-owner-µs"),
 		untargeted("Processor time of a read at the owner", "µs", workload, "owner-reads-µs"),

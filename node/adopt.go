@@ -16,13 +16,15 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// A location that asks to join a fabric may become a member without knowing it: the reply was lost, or the location stopped
-// waiting because it was removed from the fabric's list. It therefore stores a registration (its local record of the fabric)
-// before it asks, and keeps that record until it has joined or withdrawn.
+// An administrator adds this location to a fabric. That changes the fabric's entry (listing) in the directory: the catalogue of all
+// fabrics, which the system fabric replicates to every location. This location notices it when it next compares its own fabrics with
+// the directory; a comparison value is one such round. It then adopts the fabric: it asks to join, gets a replica id and copies the data.
+//
+// It may become a member without knowing it: the reply is lost, or it stops waiting because it was taken off the listing again. It
+// therefore stores a local record (registration) before it asks. If the join is abandoned, that record reminds it to withdraw, that
+// is, to ask for its own eviction.
 
-// adopt joins a fabric that the directory assigns to this location. The directory is the replicated catalogue of all fabrics,
-// and l is this fabric's entry, with the locations that should hold it. A comparison is one round of reconciling the local
-// fabrics with the directory.
+// adopt starts to join a fabric whose listing includes this location.
 func (c comparison) adopt(ctx context.Context, l listing.Listing) {
 	c.startJoinOrWithdrawal(ctx, l.ID, true, func(ctx context.Context) error { return c.node.registerAndJoin(ctx, l) })
 }
@@ -69,8 +71,7 @@ func (c comparison) stopAdopting() {
 	}
 }
 
-// withdrawJoins cancels abandoned joins: it tells each fabric's anchor, the member that decides on membership, that this location
-// is not a member. It returns true if no such join is left.
+// withdrawJoins starts a withdrawal for each abandoned join. It returns true if no such join is left.
 func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	n := c.node
 	regs, err := n.registry.fabrics()
@@ -81,9 +82,10 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	done = true
 	for _, reg := range regs {
 		l, exists := c.listings[reg.ID]
-		// A join is abandoned if it never got a replica id, the fabric is not open here, and the directory no longer assigns it to this
-		// location.
-		if reg.ID == systemID || reg.Self != 0 || l.Locations[n.cfg.Location.Name] || n.fabricByID(reg.ID) != nil {
+		hasReplicaID := reg.Self != 0
+		assignedHere := l.Locations[n.cfg.Location.Name]
+		// A join is abandoned if it was never confirmed, is no longer wanted, and the fabric is not open here.
+		if reg.ID == systemID || hasReplicaID || assignedHere || n.fabricByID(reg.ID) != nil {
 			continue
 		}
 		done = false
@@ -111,14 +113,15 @@ func (c comparison) withdrawJoins(ctx context.Context) (done bool) {
 	return done
 }
 
-// identityIn returns this location's replica id (origin) in a fabric, which is new for each join. If the join is unconfirmed, it returns
-// the id that may have been granted. That id follows from the location's id in the system fabric and its previous id in this fabric; if
-// none can be derived, the result is the previous id.
+// identityIn returns this location's replica id in a fabric, which is new for each join. If the join is unconfirmed, it computes the id
+// that may have been granted. If none can be derived, it returns the id of the previous membership.
 func (n *Node) identityIn(reg registration) clock.Origin {
 	if reg.Self != 0 {
 		return reg.Self
 	}
-	return cmp.Or(listing.Identity(n.fabricByID(systemID).fabric.Status().Self, reg.Replaces), reg.Replaces)
+	idInSystemFabric := n.fabricByID(systemID).fabric.Status().Self
+	previousID := reg.Replaces
+	return cmp.Or(listing.Identity(idInSystemFabric, previousID), previousID)
 }
 
 // requestEviction ends a membership that this location may have been granted without knowing it.
@@ -129,7 +132,8 @@ func (c comparison) requestEviction(ctx context.Context, reg registration) error
 		return err
 	}
 	err = cluster.ErrNoAddress
-	for _, p := range n.directoryOf(reg) { // the other locations that should hold the fabric, its anchor first
+	// Try the other locations that should hold the fabric, beginning with the one that decides on membership.
+	for _, p := range n.directoryOf(reg) {
 		_, err = n.transport.Call(ctx, p.Address, cluster.MethodEvict, body)
 		var answer *mesh.CallError
 		if err == nil || errors.As(err, &answer) && answer.Code == cluster.CodeNoMember {
@@ -167,12 +171,14 @@ func (n *Node) registerAndJoin(ctx context.Context, l listing.Listing) error {
 		return err
 	}
 	if !registered {
-		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last} // last is the replica id of an earlier membership, which the join ends
+		// last is the replica id of an earlier membership, if any, which the join ends.
+		reg = registration{ID: l.ID, Tenant: l.Tenant, Name: l.Name, Replaces: last}
 	}
 	// Remember the locations that created the fabric (its founders). Until the data arrives, comparing them with the directory is the only
 	// way to detect that the fabric was dropped and created again under the same id.
 	reg.Founders = l.LiveFounders()
-	if reg.Number == 0 { // the registration is new: register assigns the fabric's number in the store, and saves the record
+	// A new registration has no number for the fabric's storage keys yet. register assigns one, and saves the record.
+	if reg.Number == 0 {
 		regs, err := n.register(nil, reg)
 		if err != nil {
 			return err

@@ -11,29 +11,33 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// In an installation that is too large for a full mesh, each location links to only a few others; see package replication/plan.
-// It dials the locations that the replication of any of its fabrics requests. Their addresses come from the directory, the
-// catalogue of locations that the system fabric replicates everywhere. A link is the mesh connection to another location.
+// This file decides which other locations this one keeps a connection (link) to. A few locations form a full mesh. With hundreds that
+// costs too much, so package replication/plan computes a sparse topology for each fabric, in which neighbours relay the writes.
+//
+// Each fabric that is open here (a hosted) names the neighbours that it needs, and the node gives the union to the transport.
+// Addresses come from the directory, the catalogue of locations. It is stored in the system fabric, which all locations are members of.
 
 // maxCopySources bounds the locations from which a new member copies a large fabric.
 const maxCopySources = 8
 
-// livenessTimeoutMs is how long a location without a link counts as up after its last relayed progress report. In a quiescent
-// fabric, reports come every 5 s and take up to 2 s per hop.
+// livenessTimeoutMs is how long a location without a link counts as up after its last report of replication progress, which serves
+// as a heartbeat. In an idle fabric, reports come every 5 s, and relaying them takes up to 2 s per hop.
 const livenessTimeoutMs = 20_000
 
 // dial records the links that the fabric's replication wants. It updates the transport in
 // the background, so that replication does not wait for the directory.
 func (h *hosted) dial(locations []string) {
 	h.wanted.Store(&locations)
-	if h.node.ctx.Err() == nil && h.node.shared.follower == nil { // only the location's leading machine dials
+	// If the location consists of several machines, only their leader dials.
+	if h.node.ctx.Err() == nil && h.node.shared.follower == nil {
 		h.node.go_(func(context.Context) { h.node.introducePeers() })
 	}
 }
 
-// neighbours returns the locations that the fabric needs a link to. Presence messages are not
-// relayed, so a location whose clients in presence rooms are visible to other locations links to all others.
+// neighbours returns the locations that the fabric needs a link to.
 func (h *hosted) neighbours() (names []string) {
+	// Presence messages (which clients are online in a room) are not relayed. A location with clients that other locations should
+	// see therefore links to all members.
 	if rooms := h.rooms.Load(); rooms != nil && rooms.HasSharedGuests() {
 		for _, m := range h.fabric.Status().Members.Counted() { // the current members, including those that are being evicted
 			names = append(names, m.Name)
@@ -48,19 +52,19 @@ func (h *hosted) neighbours() (names []string) {
 	if status.Members.IsZero() {
 		return h.sources // the fabric has not been copied here yet, so it needs the members that it is copied from
 	}
-	for _, o := range h.node.shared.plans.Of(status.Members).Links(status.Self) {
-		m, _ := status.Members.ByOrigin(o)
+	topology := h.node.shared.plans.Of(status.Members)
+	for _, replicaID := range topology.Links(status.Self) {
+		m, _ := status.Members.ByOrigin(replicaID)
 		names = append(names, m.Name)
 	}
 	return names
 }
 
-// linkGracePerMember is how long, per member, unplanned links stay after a membership
-// change. Each of many consecutive joins changes the plan slightly, and links are expensive
-// to set up.
+// linkGracePerMember, times the number of members, is how long links that are no longer needed stay open after a membership change.
+// Each of many consecutive joins changes the topology slightly, and links are expensive to set up.
 const linkGracePerMember = time.Second / 4
 
-// linkGrace delays the closing of unplanned links after a membership change.
+// linkGrace delays the closing of unneeded links after a membership change.
 type linkGrace struct {
 	mu         sync.Mutex
 	members    member.Table
@@ -107,12 +111,11 @@ func (l *linkGrace) period() time.Duration {
 	return linkGracePerMember * time.Duration(len(l.members.Members()))
 }
 
-// sourcesOf picks the members from which a new member copies a fabric. In a full mesh it
-// picks all. Otherwise it picks the anchor (the member that decides on membership), which is first in the list, and some random
-// others to spread the load.
+// sourcesOf picks the members from which a new member copies a fabric. In a full mesh it picks all. Otherwise it picks the first,
+// which is the one that decides on membership, and some random others to spread the load.
 func sourcesOf(n *Node, members []mesh.Peer) []mesh.Peer {
-	if n.shared.member != nil {
-		return members[:1] // the locations start together (startBarrier), so the others have no data yet
+	if startingTogether := n.shared.member != nil; startingTogether {
+		return members[:1] // the others wait at the same startBarrier, and have no data yet
 	}
 	if len(members) <= n.shared.plans.Mesh() { // the fabric is small enough for a full mesh
 		return members

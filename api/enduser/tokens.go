@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// An application's user logs in at an external identity provider, and sends its JWT straight to the database. Each fabric lists the
+// providers that it trusts, its issuers. This file verifies such a token against the issuer's public keys (JWKS), maps its claims to
+// roles and attributes, and caches the result.
+
 // TokenOf returns an external identity provider's JWT from an Authorization header, or "".
 func TokenOf(authorization string) string {
 	scheme, token, _ := strings.Cut(authorization, " ")
@@ -24,7 +28,8 @@ func TokenOf(authorization string) string {
 // Credential is the JWT of an external identity provider, with the fabric that it was sent to.
 type Credential struct {
 	Tenant, Fabric, Token string
-	// Device is set for MQTT. Its gateway checks the expiry itself, because it must publish the will message of a connection whose token has expired.
+	// Device is set for MQTT clients, and skips the expiry check. The MQTT gateway makes that check itself, because it must still
+	// publish the will message of a connection whose token has expired.
 	Device bool
 	// ReadReplica is set on a machine with a read-only copy of the fabric. It cannot store fetched keys, so it refuses a token with an unknown key.
 	ReadReplica bool
@@ -36,7 +41,7 @@ type tokenKey struct{ tenant, fabric, token string }
 // revision, which is a hash of the issuer's settings.
 type verifiedToken struct {
 	identity         access.Identity
-	subject          string // for Identity.Subject
+	subject          string // the end user; only the identity of a device gets it
 	expires          time.Time
 	issuer, revision string
 	keys             *issuer.Keys
@@ -62,7 +67,8 @@ func (r *Registry) Identify(ctx context.Context, c Credential) (id access.Identi
 		if v, err = r.verify(ctx, f, current, c); err != nil {
 			return id, expires, err
 		}
-		r.tokens.put(tokenKey{v.identity.Tenant, strings.Clone(c.Fabric), strings.Clone(c.Token)}, v, len(c.Token)+len(v.identity.Scope)+len(v.identity.Origin))
+		size := len(c.Token) + len(v.identity.Scope) + len(v.identity.Origin)
+		r.tokens.put(tokenKey{v.identity.Tenant, strings.Clone(c.Fabric), strings.Clone(c.Token)}, v, size)
 	}
 	if !c.Device && !r.now().Before(v.expires) {
 		return id, expires, errExpired()
@@ -82,8 +88,7 @@ func (v *verifiedToken) isCurrent(ctx context.Context, f *fabric.Fabric, s *issu
 	return t != nil && t.revision == v.revision && t.conflict == nil && t.ring.current(ctx, f) == v.keys
 }
 
-// verify checks a token against s, the issuers that the fabric currently trusts, and maps its claims to an identity. The
-// identity's Origin records what Check needs to detect a later revocation.
+// verify checks a token against s, the issuers that the fabric currently trusts, and maps its claims to an identity.
 func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *issuerSnapshot, c Credential) (*verifiedToken, error) {
 	token, err := issuer.ParseToken(c.Token, r.now())
 	if err != nil {
@@ -110,7 +115,10 @@ func (r *Registry) verify(ctx context.Context, f *fabric.Fabric, s *issuerSnapsh
 	scope := access.Scope{Fabric: c.Fabric}
 	scope.Roles, scope.Attributes = t.Map(token)
 	subject := scope.Subject()
-	scope.Origin = jsonText(provenance{Fabric: fabricID(f), Issuer: t.name, Revision: t.revision, After: map[string]int64{subject: token.Issued.UnixMilli() - 1}})
+	// Origin records how the identity was obtained. Check uses it to reject the identity if the issuer's settings change, or if the
+	// user is revoked at or after the time at which the token was issued.
+	revocationsAfter := map[string]int64{subject: token.Issued.UnixMilli() - 1}
+	scope.Origin = jsonText(provenance{Fabric: fabricID(f), Issuer: t.name, Revision: t.revision, After: revocationsAfter})
 	id, err := access.Visitor{Tenant: strings.Clone(c.Tenant), Scope: scope}.Identify(r.cfg.Access())
 	if err != nil && errcode.From(err).Code == errcode.BadParameter {
 		err = unauthorized("the claims of the token do not fit the issuer %s: %v", t.name, err)

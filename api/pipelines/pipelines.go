@@ -26,9 +26,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Verbs implements the operations on pipelines: programs in a streaming SQL that read streams, and write streams and collections.
-// A pipeline whose input is geo-partitioned is defined in the parent fabric, but runs in the regions (child fabrics) that store
-// that input. Its Scope says which those are.
+// Verbs implements the API operations on pipelines. A pipeline is a streaming SQL program: it might read a stream of orders and write
+// the totals of each minute to a collection. Usually the locations share that work through a subscription to an input stream, which
+// is like a Kafka consumer group: each partition has one owner and a checkpoint.
+//
+// If the input is geo-partitioned, each region (say "eu") stores its share in a child fabric. The pipeline is then defined once, in
+// the parent fabric, and runs in the regions that its Scope includes. A call addresses either the parent or one region.
 type Verbs struct{ service *api.Service }
 
 // Of returns the pipeline operations of a service.
@@ -49,7 +52,7 @@ type Info struct {
 	Writes           []string
 	Placement        string // a pipeline.Placement: how its work is divided among locations
 	Regional         bool   // it runs in the regions of its input, and only they know its progress
-	Faults           string // the stream for messages that it cannot process
+	Faults           string // its dead-letter stream, for messages that it cannot process
 	FaultMessages    int64  // the messages in that stream, including refused requests and failed queries of sinks
 	Counts           flow.Counts
 	State            pipelinerunner.Status
@@ -64,14 +67,16 @@ type Info struct {
 
 // Run runs the pipelines of a fabric at this location until the context ends.
 func (p Verbs) Run(ctx context.Context, env compute.Env) {
-	root := p.service.ForRunners(env.Tenant, env.Name, env.Fabric)
+	// The runner has no client request to act for, so it makes API calls of its own.
+	internal := p.service.ForRunners(env.Tenant, env.Name, env.Fabric)
 	runner := pipelinerunner.New(pipelinerunner.Config{Env: env, RoundTrip: roundTrip,
 		Subscribe: func(ctx context.Context, d *pipelinerunner.Definition, plan *flow.Plan, from string) error {
-			_, err := api.StreamsOf(p.service).Subscribe(ctx, root.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name), from, subscriptionSpec(d, plan))
+			_, err := api.StreamsOf(p.service).Subscribe(ctx, internal.Call(""), d.SubscribedStream(plan), d.Scope.Subscription(d.Name),
+				from, subscriptionSpec(d, plan))
 			return err
 		},
 		EnsureTarget: func(ctx context.Context, target *pipeline.Stream) error {
-			return p.ensureTarget(ctx, root.Call(""), target)
+			return p.ensureTarget(ctx, internal.Call(""), target)
 		}})
 	p.service.Compute.Pipelines.Store(env.Fabric, runner)
 	defer p.service.Compute.Pipelines.CompareAndDelete(env.Fabric, runner)
@@ -110,7 +115,8 @@ func (p Verbs) List(_ context.Context, c *api.Call) ([]Info, error) {
 			out = append(out, p.describe(c, &all[i]))
 		}
 	}
-	c.Observe(c.Fabric.Seen()) // the caller's session token now covers this read
+	// Add this replica's version vector to the caller's session token, for monotonic reads.
+	c.Observe(c.Fabric.Seen())
 	return out, nil
 }
 
@@ -139,19 +145,23 @@ func (p Verbs) describe(c *api.Call, d *pipelinerunner.Definition) Info {
 	}
 	out.Reads, out.Writes, out.Placement = pipelinerunner.InputNames(plan), pipelinerunner.OutputNames(plan), string(plan.Program.Placement)
 	progress, err := p.progress(c, d, plan, &out)
-	if out.Counts, out.State, out.Backlog = progress.Counts, progress.Status, out.Backlog+progress.Backlog; err != nil && out.BlockedReason == "" {
+	out.Counts, out.State = progress.Counts, progress.Status
+	out.Backlog += progress.Backlog
+	if err != nil && out.BlockedReason == "" {
 		out.BlockedReason = api.AsError(err).Message
 	}
 	out.Connections = d.Connections(&p.service.Compute.Log(c.Tenant, c.FabricName).PipelineTraffic, plan, &progress, out.Backlog)
-	compute.HideCounts(out.Connections, func(name string) bool { return c.Rights.Collection(name).SeesAll() })
+	mayReadAll := func(name string) bool { return c.Rights.Collection(name).SeesAll() }
+	compute.HideCounts(out.Connections, mayReadAll)
 	return out
 }
 
 // progress reads the stored states of a pipeline, and adds the partitions and the backlog of its subscription to out.
 func (p Verbs) progress(c *api.Call, d *pipelinerunner.Definition, plan *flow.Plan, out *Info) (empty pipelinerunner.Progress, err error) {
 	subscribed := d.SubscribedStream(plan)
-	if subscribed == "" {
-		if !d.RunsAt(p.service.Planet().Local().Name) {
+	if subscribed == "" { // each location runs the pipeline independently
+		thisLocation := p.service.Planet().Local().Name
+		if !d.RunsAt(thisLocation) {
 			return empty, nil
 		}
 		return d.LocalProgress(c.Fabric, plan)
@@ -169,7 +179,9 @@ func (p Verbs) progress(c *api.Call, d *pipelinerunner.Definition, plan *flow.Pl
 	if err != nil {
 		return empty, err
 	}
-	if out.Partitions = info.Partitions; pipelinerunner.Reads(plan, subscribed) {
+	out.Partitions = info.Partitions
+	// A pipeline without inputs subscribes to its dead-letter stream only to store its state. Those messages are no backlog.
+	if pipelinerunner.Reads(plan, subscribed) {
 		out.Backlog = info.Backlog
 	}
 	progress, err := d.Progress(v, plan, subscription)
@@ -203,7 +215,7 @@ func (p Verbs) QueryTable(ctx context.Context, c *api.Call, name, text string) (
 	return p.service.Query(ctx, c, &api.QueryRequest{Text: query, Bind: value.Object(value.Member{Name: "@table", Value: value.String(table.Target)}), BatchSize: maxTableQueryRows})
 }
 
-// Drop removes a pipeline. Its output and its dead-letter (fault) stream are kept.
+// Drop removes a pipeline. Its output and its dead-letter stream are kept.
 func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	if err := c.RequireAdmin(); err != nil {
 		return err
@@ -215,7 +227,8 @@ func (p Verbs) Drop(ctx context.Context, c *api.Call, name string) error {
 	defer unlock()
 	d, err := findPipeline(c, name)
 	if err == nil {
-		err = pipelinerunner.CheckDrop(c.Fabric, d) // fails while early results of open windows may still need to be retracted
+		// A window may emit provisional results before it closes. The drop fails while those may still need to be retracted.
+		err = pipelinerunner.CheckDrop(c.Fabric, d)
 	}
 	if err != nil {
 		return err

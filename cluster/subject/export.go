@@ -8,31 +8,35 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A data subject is a person with their documents. These constants limit the size of a subject that can move to another region
-// (geo-partition), because the move sends one message, the Offer, which the target imports in one transaction.
+// A customer moves from Europe to the US, and her documents must move from the geo-partition (region) "eu" to "us". She is a data
+// subject, as in the GDPR, and her name here is the prefix that all her keys share, say "eu:ana". Since the prefix includes the region,
+// the move changes every key and every reference to one. This file builds the rewritten copies at the source; it writes nothing.
+
+// These constants limit the size of a subject that can move. All its documents travel in one message, which the target region imports
+// in one transaction.
 const (
 	maxOfferBytes     = 32 << 20
-	maxOfferDocuments = 100_000 - 1 // the subject's progress record takes one write too
+	maxOfferDocuments = 100_000 - 1 // recording the state of the move takes one write too
 	documentOverhead  = 64          // bytes of an encoded Document besides its strings
 )
 
-// export reads the documents of a moving subject, and rewrites their keys and references for its new name. A name is the key
-// prefix REGION:ID. An error from obstaclef says why the subject cannot move.
+// export collects the rewritten documents of one subject. Errors made by obstaclef say why the subject cannot move.
 type export struct {
-	view      *fabric.View
-	from, to  string // the subject's old and new names
+	view      *fabric.View // a snapshot of the source region
+	from, to  string       // the subject's old and new key prefixes
 	documents []Document
 	bytes     int
 }
 
 func (e *export) run() error {
-	placed := placedCollections(e.view) // the collections that are partitioned by region
-	for _, c := range placed {
+	geoPartitioned := placedCollections(e.view)
+	for _, c := range geoPartitioned {
 		if err := eachStored(e.view, c, e.from, func(key string) error { return e.add(c, key) }); err != nil {
 			return err
 		}
 	}
-	return eachForeignEdge(e.view, placed, e.from, e.checkReferrer)
+	// Another subject's graph edge to or from one of these documents prevents the move.
+	return eachForeignEdge(e.view, geoPartitioned, e.from, e.checkReferrer)
 }
 
 func (e *export) add(c *fabric.Collection, key string) error {
@@ -42,7 +46,8 @@ func (e *export) add(c *fabric.Collection, key string) error {
 	}
 	source, _ := region.OfKey(e.from)
 	target, _ := region.OfKey(e.to)
-	if c.Placement.ShardBy != "" || !c.Placement.Includes(target) {
+	hashSharded := c.Placement.ShardBy != ""
+	if hashSharded || !c.Placement.Includes(target) {
 		return obstaclef("the placement of %s keeps its documents out of region %s", c.Name, target)
 	}
 	doc, err := stored.Value()
@@ -53,11 +58,12 @@ func (e *export) add(c *fabric.Collection, key string) error {
 		return err
 	}
 	// Placement.By is the field that selects a document's region. If it names the old region, it must now name the new one.
-	if placing, _ := doc.Get(c.Placement.By); c.Placement.By != "" && placing.Str() == source {
+	if regionField, _ := doc.Get(c.Placement.By); c.Placement.By != "" && regionField.Str() == source {
 		doc = doc.With(c.Placement.By, value.String(target))
 	}
 	d := Document{Collection: c.Name, Generation: c.Generation, Key: e.rename(key), Text: value.AppendJSON(nil, e.rewrite(doc))}
-	for _, field := range c.Promises.Increasing { // increase-only fields, which may be sealed against further change
+	// An increase-only field can be sealed, which forbids further change. The JSON does not show that, so it is sent separately.
+	for _, field := range c.Promises.Increasing {
 		state, err := e.view.Increase(c.Name, key, field)
 		if err != nil {
 			return err
@@ -67,13 +73,14 @@ func (e *export) add(c *fabric.Collection, key string) error {
 		}
 	}
 	e.documents = append(e.documents, d)
-	if e.bytes += len(d.Collection) + len(d.Key) + len(d.Text) + documentOverhead; e.bytes > maxOfferBytes || len(e.documents) > maxOfferDocuments {
+	e.bytes += len(d.Collection) + len(d.Key) + len(d.Text) + documentOverhead
+	if e.bytes > maxOfferBytes || len(e.documents) > maxOfferDocuments {
 		return obstaclef("it has more than %d MiB or %d documents", maxOfferBytes>>20, maxOfferDocuments)
 	}
 	return nil
 }
 
-// checkReferences refuses references and edges that would cross regions after the move.
+// checkReferences refuses foreign keys and graph edges that would cross regions after the move.
 func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Value) error {
 	for _, f := range c.References {
 		if target, ok := f.Target(doc); ok && !belongsTo(e.from, target) {
@@ -83,12 +90,13 @@ func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Val
 	for _, end := range []string{"_from", "_to"} {
 		id, _ := doc.Get(end)
 		collection, vertex, _ := strings.Cut(id.Str(), "/")
-		if _, placed := e.view.Collection(collection); c.Type == fabric.EdgeCollection && placed && !belongsTo(e.from, vertex) {
+		if _, inRegion := e.view.Collection(collection); c.Type == fabric.EdgeCollection && inRegion && !belongsTo(e.from, vertex) {
 			return obstaclef("an edge of %s joins it to another data subject", c.Name)
 		}
 	}
 	for _, f := range c.ReferencedBy {
-		if f.Unindexed { // the move could not remove the original
+		// Without an index that finds the referring documents, the move could not remove the original.
+		if f.Unindexed {
 			return obstaclef("the references of %s on %s and %s share an index: drop one of them", f.From.Name, f.Field, f.Index.Fields[0])
 		}
 		if err := eachReferrer(e.view, f, key, func(child string) error { return e.checkReferrer(f.From, child) }); err != nil {
@@ -98,6 +106,7 @@ func (e *export) checkReferences(c *fabric.Collection, key string, doc value.Val
 	return nil
 }
 
+// checkReferrer is given a document that refers to the subject. It fails if that document exists and would stay behind.
 func (e *export) checkReferrer(c *fabric.Collection, key string) error {
 	if belongsTo(e.from, key) {
 		return nil
@@ -108,7 +117,7 @@ func (e *export) checkReferrer(c *fabric.Collection, key string) error {
 	return obstaclef("another data subject refers to it in %s", c.Name)
 }
 
-// rename converts a key or an _id of the subject, and returns any other text unchanged.
+// rename gives the new prefix to a key or an _id (COLLECTION/KEY) of the subject, and returns any other text unchanged.
 func (e *export) rename(text string) string {
 	if belongsTo(e.from, text) {
 		return e.to + text[len(e.from):]

@@ -1,19 +1,22 @@
-// Package matview maintains the materialized queries of a fabric at one location, following the plans of package materialized.
+// Package matview keeps materialized views, which the API calls materialized queries, up to date at one location. A user names a
+// query, say the revenue per customer, and then reads its result like a collection while the orders keep changing.
 //
 // The definitions replicate with the fabric, as options of the collection Catalogue. The rows do not: each location computes
 // them from its own documents, into a local collection with the name of the query. Locations with equal documents have equal
 // rows.
 //
-// Here a view is one materialized query. An incremental view runs a circuit (package circuit), whose state is in cells: the entries of a
-// key-value table. An order is the sequence number of a group commit. Orders restart when a state transfer replaces the fabric.Core.
-// A full refresh reruns the whole query instead. A part is one of the commits into which a build or a large change is split.
-// A region is a child fabric that only some locations hold, and the rows of a placed collection are stored in regions (regions.go).
+// Package materialized plans how a view is maintained. An incremental view reads the log of commits, and feeds the changes through a
+// dataflow graph (package circuit). Any other view needs full refreshes, which rerun the whole query.
+//
+// A geo-partitioned collection keeps its documents in one child fabric per region. Each child has its own Views, which reads the
+// definitions from the parent fabric (regions.go).
 //
 // # Guarantees
 //
-//   - The checkpoint, the cells of the circuit and the rows change in one commit. A crash loses nothing and
+//   - The position in the log, the dataflow state and the rows change in one commit. A crash loses nothing and
 //     counts nothing twice.
-//   - Transactions are applied whole, in the order in which this location applied them, while the rows are complete.
+//   - Transactions are applied whole, in the order in which this location applied them, while State.Complete is true.
+//     It is false during a build, and between the commits into which a large change is split.
 //   - A fabric without materialized queries has no goroutine here.
 //   - If one location makes a collection and another one a materialized query of the same name at the same moment, the collection keeps the name
 //     and the query gets another one (collision.go).
@@ -21,7 +24,7 @@
 // # Storage
 //
 // Each incremental query has a local state table that goes with its collection (writer.go). A query with rows and no usable state
-// is rebuilt in that table, and its old rows stay readable until the swap (swap.go).
+// is rebuilt in that table, and its old rows stay readable until the new ones replace them (swap.go).
 package matview
 
 import (
@@ -64,12 +67,12 @@ type Config struct {
 // Views maintains the materialized queries of one fabric. It is safe for concurrent use.
 type Views struct {
 	cfg            Config
-	visibleStore   rows.Store // without the hidden collections; created with the first definition
-	watches        livequery.Dispatchers
+	visibleStore   rows.Store                        // without the hidden collections; created with the first definition
+	watches        livequery.Dispatchers             // wake views when their inputs change
 	schema         atomic.Pointer[schema.Schema]     // as of the last Notify
-	catalogue      atomic.Pointer[fabric.Collection] // in that schema
+	catalogue      atomic.Pointer[fabric.Collection] // holds the definitions; as of the last Notify
 	builtCatalogue atomic.Pointer[fabric.Collection] // the last catalogue whose queries had all finished their first build
-	commitGroups   atomic.Uint64                     // counts durable commit groups
+	commitGroups   atomic.Uint64                     // counts durable group commits
 	dirty          chan struct{}                     // holds an element when the catalogue has changed
 	ctx            context.Context
 	stop           context.CancelFunc
@@ -77,7 +80,7 @@ type Views struct {
 
 	mu      sync.Mutex
 	running map[string]*view
-	changed chan struct{} // closed after each reconcile
+	changed chan struct{} // closed and replaced after each reconcile
 	started bool
 	closed  bool
 }
@@ -97,7 +100,8 @@ func New(cfg Config) *Views {
 		cfg.RefreshSlots = make(chan struct{}, MaxRefreshes)
 	}
 	v := &Views{cfg: cfg, dirty: make(chan struct{}, 1), running: map[string]*view{}, changed: make(chan struct{})}
-	v.watches.Ignore = func(name string) bool { // a query that watches everything must not be woken by derived rows
+	v.watches.Ignore = func(name string) bool {
+		// A view that watches all collections must not be woken by the Derived ones, which hold the rows of views.
 		coll, exists := cfg.Fabric.Collection(name)
 		return exists && coll.Derived
 	}
@@ -105,7 +109,7 @@ func New(cfg Config) *Views {
 	return v
 }
 
-// Notify starts a reconcile if the definitions have changed. Call it after each durable commit group; it is cheap otherwise.
+// Notify starts a reconcile if the definitions have changed. Call it after each durable group commit; it is cheap otherwise.
 func (v *Views) Notify() {
 	if v.commitGroups.Add(1)%advanceEveryGroups == 0 {
 		v.wakeIdle()
@@ -116,13 +120,13 @@ func (v *Views) Notify() {
 	}
 	parent, err := scope.DefiningFabric(v.cfg.Fabric) // the parent if this is a region, or else the fabric itself
 	if err != nil {
-		return // FollowParent notifies when the parent is back
+		return // the parent is unavailable; FollowParent calls Notify when it is back
 	}
 	catalogue, _ := parent.Collection(Catalogue)
-	same := v.catalogue.Swap(catalogue) == catalogue
+	sameDefinitions := v.catalogue.Swap(catalogue) == catalogue
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.closed || same && !v.hasCollision(all) {
+	if v.closed || sameDefinitions && !v.hasCollision(all) {
 		return
 	}
 	if !v.started {
@@ -135,7 +139,8 @@ func (v *Views) Notify() {
 	}
 }
 
-// advanceEveryGroups is how often, in commit groups, idle incremental views read the log. Log truncation does not wait for them.
+// advanceEveryGroups is how often, in group commits, idle incremental views are woken to advance their position in the log.
+// Otherwise log truncation, which does not wait for them, could overtake them.
 const advanceEveryGroups = 100
 
 func (v *Views) wakeIdle() {
@@ -217,7 +222,8 @@ func (v *Views) reconcile() (done bool) {
 	defer v.mu.Unlock()
 	close(v.changed)
 	v.changed = make(chan struct{})
-	return done && !v.hasCollision(v.cfg.Fabric.Schema()) // Notify did not see the views that have just started
+	// Look for name collisions again: Notify checks only running views, so it missed those that have just started.
+	return done && !v.hasCollision(v.cfg.Fabric.Schema())
 }
 
 // dropObsolete drops the collections of materialized queries whose definitions were removed or changed, and those in which
@@ -262,17 +268,18 @@ func (v *Views) State(name string) (State, bool) {
 // IsBehind reports whether Await would wait for a materialized query.
 func (v *Views) IsBehind(name string) bool {
 	w := v.find(name)
-	return w != nil && w.status.isBehind(v.cfg.Fabric.NewestOrder()) || slices.Contains(v.Unbuilt(), name)
+	lagsBehindLog := w != nil && w.status.isBehind(v.cfg.Fabric.NewestOrder())
+	return lagsBehindLog || slices.Contains(v.Unbuilt(), name)
 }
 
 // AllBehind lists the materialized queries that Await would wait for.
 func (v *Views) AllBehind() (names []string) {
 	names = v.Unbuilt()
-	newest := v.cfg.Fabric.NewestOrder()
+	lastCommit := v.cfg.Fabric.NewestOrder()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for name, w := range v.running {
-		if w.status.isBehind(newest) {
+		if w.status.isBehind(lastCommit) {
 			names = append(names, name)
 		}
 	}
@@ -280,10 +287,13 @@ func (v *Views) AllBehind() (names []string) {
 }
 
 // Await returns when the rows of the named queries include all that was durable here at the time of the call. It does not wait
-// for a query that is in its first build outside a region, needs full refreshes, or has failed.
+// for a query that needs full refreshes or has failed. It waits for a first build only in a region, because the creation of a query
+// waits only for the build in the parent fabric.
 func (v *Views) Await(ctx context.Context, names []string) error {
+	// lastCommit is a local sequence number, valid only for this core. Installing a snapshot from another location replaces the core
+	// and restarts the numbers.
 	core := v.cfg.Fabric.Core()
-	newest := v.cfg.Fabric.NewestOrder()
+	lastCommit := v.cfg.Fabric.NewestOrder()
 	for _, name := range names {
 		if slices.Contains(v.Unbuilt(), name) { // in a region, the first build has not finished yet
 			if err := v.AwaitBuilt(ctx, name); err != nil {
@@ -291,7 +301,7 @@ func (v *Views) Await(ctx context.Context, names []string) error {
 			}
 		}
 		if w := v.find(name); w != nil {
-			if err := w.status.awaitOrder(ctx, core, newest); err != nil {
+			if err := w.status.awaitOrder(ctx, core, lastCommit); err != nil {
 				return err
 			}
 		}

@@ -15,14 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// subscriptionRun runs the partitions of a pipeline's subscription (a consumer group across locations) that this location owns,
-// and requests ownership of those that it should own. A pipeline subscribes to only one input; the partitions' checkpoints hold
-// its positions in the others.
+// Several locations run the same pipeline (a streaming SQL program), but only one of them should process each message. They share the
+// input through a subscription, which works like a Kafka consumer group. Its messages are partitioned, for example by publishing
+// location or by key hash, and each partition has one owner at a time. A location claims a partition that has a backlog: at once if
+// it is the partition's preferred owner, and otherwise when the checkpoint has stalled.
+//
+// A pipeline with several inputs subscribes to only one. The partitions' checkpoints also hold its positions in the others, and
+// this file watches those inputs for backlogs itself.
+
+// subscriptionRun processes the partitions that this location owns, and claims those that it should own.
 type subscriptionRun struct {
 	*pipelineRun
 	subscription    *partition.Subscription
-	subscriptionKey string // see fabric.SubscriptionKey
-	set             *partition.Set
+	subscriptionKey string                      // see fabric.SubscriptionKey
+	set             *partition.Set              // tracks and claims ownership
 	owned           map[string]*partitionRun    // by the name of the partition
 	watches         map[string]*partition.Watch // by the name of an input without a subscription
 	closed          atomic.Bool                 // until it is set, this location keeps its partitions
@@ -46,8 +52,8 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 		return nil, errcode.Fail(errcode.SubscriptionNotFound, "the subscription %s of %s does not exist, as after a drop of the pipeline or the stream: resume the pipeline to run it again, or drop it",
 			errcode.Quote(name), errcode.Quote(log.Name))
 	}
-	// Restart if this run's definition is outdated. Before a lost subscription is created again, the definition gets new start positions
-	// (MoveLostStarts), and the supervisor may not have seen that commit yet.
+	// Restart if the stored definition differs from the one being run. When a lost subscription is created again, MoveLostStarts first
+	// writes new start positions into the definition, and this run may have been started with the old ones.
 	if stored, err := Find(r.Fabric, r.program.def.Name); err != nil || stored == nil || *stored != r.program.def {
 		return nil, cmp.Or(err, compute.ErrRestart)
 	}
@@ -63,7 +69,8 @@ func (r *pipelineRun) openSubscription(ctx context.Context) (*subscriptionRun, e
 	}
 	closeView(v)
 	s.subscriptionKey = fabric.SubscriptionKey(coll, name)
-	return s, s.dropEarlierTables(ctx) // removes the local state from before this location last rejoined the fabric
+	// If this location has rejoined the fabric, remove the local state from its earlier membership.
+	return s, s.dropEarlierTables(ctx)
 }
 
 // close lets other locations take the partitions.
@@ -92,7 +99,8 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 		delay = min(delay, next)
 	}
 	s.updateAssignment()
-	if err := s.set.Poll(s.wake); err != nil { // requests, in the background, the partitions that this location should take over
+	// Poll claims, in the background, the partitions that this location should take over.
+	if err := s.set.Poll(s.wake); err != nil {
 		return 0, err
 	}
 	if err := s.pollInputs(); err != nil {
@@ -104,12 +112,13 @@ func (s *subscriptionRun) step(ctx context.Context) (delay time.Duration, err er
 	return delay, nil
 }
 
-// nextPartitions lists the partitions to step next. While some key groups (hash partitions) have pending events, it lists only
-// those and sets partial. That keeps the key groups at the same position, so they share decoded batches.
+// nextPartitions lists the partitions to step next. Hash partitions all read the same messages, and share the decoding if they stay
+// at the same position. So while some have pending events and may run, it lists only those and sets partial.
 func (s *subscriptionRun) nextPartitions() (parts []partition.Partition, partial bool) {
 	all := s.subscription.Partitions()
 	for _, part := range all {
-		if run := s.owned[part.Name]; run != nil && part.Origin == 0 && run.processor.Pending() > 0 && run.processor.notBefore <= s.Clock.Monotonic() {
+		byPublisher := part.Origin != 0
+		if run := s.owned[part.Name]; run != nil && !byPublisher && run.processor.Pending() > 0 && run.processor.notBefore <= s.Clock.Monotonic() {
 			parts = append(parts, part)
 		}
 	}
@@ -146,8 +155,9 @@ func (s *subscriptionRun) stepPartition(ctx context.Context, part partition.Part
 	if owns {
 		delay, err = s.stepOwned(ctx, part)
 	}
-	// A stale position means lost ownership, unless a state transfer has replaced the local copy of the stream (IsStale).
-	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() { // another location owns the partition
+	// ErrStalePosition means that another location has taken the partition, unless the cause is a snapshot that has replaced the local
+	// copy of the stream (IsStale).
+	if !owns || errors.Is(err, delivery.ErrStalePosition) && !s.subscription.Log.IsStale() {
 		delete(s.owned, part.Name)
 		return idleInterval, nil
 	}
@@ -171,8 +181,9 @@ func (s *subscriptionRun) stepOwned(ctx context.Context, part partition.Partitio
 	return delay, err
 }
 
-// pollInputs requests ownership of a partition in the two cases that Set.Poll cannot see. Either the partition has never had an
-// owner (its Term is empty), which triggers need even without messages, or it has a backlog in an input without a subscription.
+// pollInputs claims a partition in the two cases that Set.Poll cannot see:
+//   - It has never had an owner. The pipeline's timers (triggers) need one even if no message arrives.
+//   - It has a backlog in an input other than the subscribed one.
 func (s *subscriptionRun) pollInputs() error {
 	now := s.Clock.Monotonic()
 	if inputs := s.program.plan.Inputs; len(inputs) == 1 && len(s.watches) == 0 {
@@ -190,7 +201,10 @@ func (s *subscriptionRun) pollInputs() error {
 		if err != nil {
 			return err
 		}
-		if preferred := s.set.Preferred(part); status.Term == "" && (preferred == self || preferred == 0) && s.mayOwn(part) {
+		neverOwned := status.Term == ""
+		preferred := s.set.Preferred(part)
+		prefersOther := preferred != self && preferred != 0
+		if neverOwned && !prefersOther && s.mayOwn(part) {
 			s.set.RequestClaim(part, s.wake)
 			return nil
 		}
@@ -230,7 +244,8 @@ func (s *subscriptionRun) pollInput(v *fabric.View, name string, now time.Durati
 		if err != nil {
 			return false, err
 		}
-		if watch.Due(part, checkpointIn(coll.ID(), positions, s.program.starts), now, s.set.Preferred(part) == self) {
+		checkpoint := checkpointIn(coll.ID(), positions, s.program.starts)
+		if watch.Due(part, checkpoint, now, s.set.Preferred(part) == self) {
 			s.set.RequestClaim(part, s.wake)
 			return true, nil
 		}

@@ -9,6 +9,15 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
+// This file is the in-memory catalogue of collections. It is built from schema documents, the stored records that each define one.
+//
+// A name alone does not identify a collection. If "orders" is dropped and created again, a late write from another location must not
+// land in the new one, so each creation has a generation number. And a location may have a local (unreplicated) "orders" when a
+// replicated one arrives. There are therefore three ways to find a collection:
+//   - by name, as users do;
+//   - by Identity, which includes the generation and survives a rename;
+//   - by number, which stands for it in this location's storage keys. Those of users begin at FirstNumber.
+
 // Schema is all collections of a fabric at one moment. It never changes. A schema shares its unchanged parts with the schema that
 // it was derived from, so a change takes about as long in a fabric with 50,000 collections as in one with ten.
 type Schema struct {
@@ -18,15 +27,15 @@ type Schema struct {
 	upkeep *btreemap.BTreeMap[uint32, *Collection]
 	// streams has the streams of byNumber.
 	streams *btreemap.BTreeMap[uint32, *Collection]
-	// references has a row for each declared reference, whether or not the collection that it names exists.
+	// references has an entry for each declared foreign key, whether or not its target collection exists.
 	references *btreemap.BTreeMap[reference, *Collection]
-	// definitions has the schema document of each geo-partitioned (placed) collection, live or dropped, by its key.
+	// definitions has the schema document of each geo-partitioned collection, live or dropped, by its key.
 	definitions *btreemap.BTreeMap[string, *Definition]
-	// placed counts the collections of byNumber that are placed: their rows are stored in regions (child fabrics).
+	// placed counts the collections of byNumber that are geo-partitioned, that is, have a Placement.
 	placed int
 }
 
-// nameEntry is what the schema knows of a name. A collection that is dropped and created again gets the next generation number.
+// nameEntry is what the schema knows of a name.
 type nameEntry struct {
 	newest uint32 // highest generation, dropped ones included
 	// live lists the live collections with that name; the name resolves to the first. The slice is replaced, never
@@ -36,7 +45,7 @@ type nameEntry struct {
 	moved []*Collection
 }
 
-// reference is a declared reference from a collection to a name.
+// reference is a declared foreign key from a collection to a name.
 type reference struct {
 	to   string
 	from uint32 // number of the collection
@@ -107,7 +116,8 @@ func (s *Schema) Names() []string {
 func (s *Schema) All() []*Collection { return userCollections(s.byNumber) }
 
 // WithUpkeep lists, in order of number, the collections that may need background work: those whose documents
-// expire, time series, and those with declared promises (constraints), pending escrow or indexes that are being filled.
+// expire, time series, and those with constraints (Promises), with indexes that are being filled, or with counter bounds that
+// some locations may not know yet (PendingEscrow).
 func (s *Schema) WithUpkeep() []*Collection { return userCollections(s.upkeep) }
 
 // Streams lists up to limit streams in order of number, starting at from.
@@ -136,7 +146,7 @@ func (c *Collection) needsUpkeep() bool {
 		slices.ContainsFunc(c.Indexes, func(x Index) bool { return !x.Ready })
 }
 
-// Referring lists the live collections that declare a reference to a name, in order of number.
+// Referring lists the live collections that declare a foreign key to a name, in order of number.
 func (s *Schema) Referring(to string) (out []*Collection) {
 	for _, c := range s.references.Ascend(btreemap.GE(reference{to, 0}), btreemap.LE(reference{to, math.MaxUint32})) {
 		out = append(out, c)
@@ -159,7 +169,7 @@ type Builder struct {
 	relink []string
 }
 
-// NewBuilder starts a schema that holds the reserved collections.
+// NewBuilder starts a schema with only the two system collections that hold schema documents.
 func NewBuilder() *Builder {
 	b := &Builder{own: map[*Collection]bool{}, schema: &Schema{
 		byName:      btreemap.New[string, nameEntry](treeDegree, strings.Compare),
@@ -181,14 +191,14 @@ func (s *Schema) Edit() *Builder {
 		upkeep: s.upkeep.Clone(), streams: s.streams.Clone(), references: s.references.Clone(), placed: s.placed}}
 }
 
-// Reserved finds one of the two collections that hold schema documents: Replicated or Private.
+// Reserved finds one of the two collections that hold schema documents: Replicated, or Private for those of local collections.
 func (b *Builder) Reserved(name string) (*Collection, bool) { return b.schema.Collection(name) }
 
 // Add adds a live collection, replacing the one with the same identity. If several share a name, it resolves to the local one,
-// or else to a placed one, or else to the highest generation.
+// or else to a geo-partitioned one, or else to the highest generation.
 func (b *Builder) Add(c *Collection) {
 	b.Remove(c.Identity())
-	b.Record(c)
+	b.Record(c) // marks the generation as used
 	b.own[c] = true
 	if c.Placement != nil {
 		b.schema.placed++
@@ -215,7 +225,7 @@ func (b *Builder) Add(c *Collection) {
 	for _, r := range c.Promises.Reference {
 		b.schema.references.ReplaceOrInsert(reference{r.Collection, c.Number}, c)
 	}
-	if c.EventStream != nil {
+	if c.EventStream != nil { // its change feed, which is a collection too
 		events := *c.EventStream // copied, because an earlier schema may share it
 		c.EventStream = &events
 		b.Add(c.EventStream)
@@ -284,8 +294,9 @@ func (b *Builder) Schema() (*Schema, []*Collection) {
 
 func byNumber(a, b *Collection) int { return cmp.Compare(a.Number, b.Number) }
 
-// collectForRelink lists, in order of number, the collections that are connected by references to the added or removed ones. It
-// replaces them with copies without foreign keys, because a foreign key holds pointers to both of its collections.
+// collectForRelink lists, in order of number, the collections that foreign keys connect, even indirectly, to the added or removed ones.
+// A resolved foreign key points to both of its collections, so all of these must be linked again. Those that an earlier schema
+// shares must not change, and are replaced with unlinked copies.
 func (b *Builder) collectForRelink() (out []*Collection) {
 	seen := map[string]bool{}
 	for len(b.relink) > 0 {

@@ -16,16 +16,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A user deploys code, a function or a streaming SQL pipeline, that is to handle each message of a stream. This file feeds it from a
+// subscription, which works like a queue: a pulled message is leased, and is then acknowledged, retried later, or replaced by an error
+// record (a fault) in a dead-letter stream.
+//
+// Faults copy the message, which matters for personal data. A region is a geo-partition of a fabric, whose keys can name the person
+// that the data belongs to, the data subject of the GDPR. Once that person is erased or has moved away, no fault may bring the data back.
+
 // Database has the operations of a consumer that are subject to the limits of the tenant.
 type Database interface {
-	// Subscribe declares a shared subscription, unless it exists. It is global unless the stream is local.
+	// Subscribe creates a subscription whose consumers compete for messages, unless it exists. It spans all locations, unless the stream
+	// is local (not replicated).
 	Subscribe(ctx context.Context, stream, subscription, from string) error
 	// Forward acknowledges a message and publishes others to a stream, in one transaction. There may be none to publish.
 	Forward(ctx context.Context, m *stream.LeasedMessage, to string, messages []Message) error
 }
 
-// Consumer reads a subscription for a function or pipeline at this location. The locations share a global subscription, so each message is handled
-// once across all locations: where it was published, as long as that location is up. The messages of a local stream stay at their location.
+// Consumer reads a subscription at this location. For a replicated stream, all locations share the subscription, so each message is
+// handled once: where it was published, as long as that location is up. The messages of a local stream stay at their location.
 type Consumer struct {
 	Fabric       *fabric.Fabric
 	Streams      *partition.Coordinator
@@ -38,8 +46,9 @@ type Consumer struct {
 }
 
 const (
-	pullWait     = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
-	pullLease    = time.Hour        // must outlast a batch even if Run splits and retries it; leases are in memory, so a restart does not wait for them
+	pullWait = 20 * time.Second // how long a pull waits for messages before the subscription is looked up again
+	// pullLease must outlast a batch even if Run splits and retries it. Leases are in memory, so a restart does not wait for them.
+	pullLease    = time.Hour
 	maxPullBytes = 8 << 20
 
 	// declareTimeout is how long a consumer waits for the deployment of its function or pipeline to create the subscription, before doing so itself.
@@ -64,7 +73,8 @@ func (c Consumer) Declare(ctx context.Context, from string) error {
 	return c.DB.Subscribe(ctx, c.Stream, c.Subscription, from)
 }
 
-// Consume runs a handler as Run does, and releases the unhandled messages before it returns.
+// Consume passes batches of up to maxBatch messages to h, until ctx ends or an error occurs that the messages did not cause.
+// It releases the unhandled messages before it returns.
 func (c Consumer) Consume(ctx context.Context, h Handler[stream.LeasedMessage], maxBatch int) error {
 	s := &session{Handler: h, consumer: c}
 	defer s.release()
@@ -101,8 +111,7 @@ func (s *session) Receive(ctx context.Context, limit int) ([]stream.LeasedMessag
 		case errcode.From(err).Code != errcode.SubscriptionNotFound:
 			return nil, err
 		case c.Clock.WallMs() < c.Since+declareTimeout.Milliseconds() && c.Fabric.Scope.Region == "":
-			// The deployment is about to declare the subscription. It never does so in a region (a geo-partition of the fabric), so there
-			// the consumer declares it at once.
+			// The deployment is about to create the subscription. It never does so in a region, where the consumer creates it at once.
 			err = env.Sleep(ctx, c.Clock, waitDelay(checks))
 		default:
 			err = c.Declare(ctx, time.UnixMilli(c.Since).UTC().Format(time.RFC3339Nano))
@@ -138,15 +147,15 @@ func Retry(m *stream.LeasedMessage, minDelay time.Duration) error {
 	return MarkUnavailable(stream.Translate(m.Receipt.Fail(minDelay)))
 }
 
-// DeadLetter acknowledges a message and publishes a fault (an error record) for it, in one transaction. The fault holds
+// DeadLetter acknowledges a message and publishes a fault for it, in one transaction. The fault holds
 // the reason, the message as an event, and the JSON fields in handlerFields, which identify the handler.
 func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reason string, handlerFields ...value.Member) error {
 	coll, ok := c.Fabric.Collection(c.Stream)
 	if err := stream.EnsureDerived(ctx, c.Fabric, c.DeadLetters, ok && coll.Local, c.Stream); err != nil { // a user may have dropped it
 		return MarkUnavailable(err)
 	}
-	depth := Depth(&m.Message)
-	if depth > MaxDepth { // the message loops through dead-letter streams
+	depth := Depth(&m.Message) // how many handlers in a row have led to this message
+	if depth > MaxDepth {      // a loop through dead-letter streams: acknowledge, and publish nothing
 		return MarkUnavailable(c.DB.Forward(ctx, m, c.DeadLetters, nil))
 	}
 	forward := func(key, reason string, event value.Value) error {
@@ -170,8 +179,7 @@ func (c Consumer) DeadLetter(ctx context.Context, m *stream.LeasedMessage, reaso
 // ErasedOrMovedReason is the error text of a dead letter whose content is left out because SubjectErasedOrMoved is true.
 const ErasedOrMovedReason = "the data subject was erased or has moved, so this fault has none of its data"
 
-// SubjectErasedOrMoved reports whether the person that a key belongs to (its data subject) was erased from the region, or has moved to another.
-// A region is a child fabric for data that only some locations may store. It must not store that person's data again.
+// SubjectErasedOrMoved reports whether the person that a key belongs to was erased from the region, or has moved to another.
 func SubjectErasedOrMoved(scope fabric.Scope, v *fabric.View, key string) bool {
 	code := fabric.CodeOf(scope.CheckSubject(v, key))
 	return code == fabric.SubjectErased || code == fabric.SubjectMoved
@@ -188,7 +196,8 @@ func (c Consumer) subjectErasedOrMoved(m *stream.LeasedMessage) bool {
 	if subject, named := region.SubjectOf(string(m.Key)); named {
 		return SubjectErasedOrMoved(c.Fabric.Scope, v, subject)
 	}
-	return slices.ContainsFunc(Content(m.Payload, m.JSON).Value.Members(), func(field value.Member) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, field.Value.Str()) })
+	fields := Content(m.Payload, m.JSON).Value.Members()
+	return slices.ContainsFunc(fields, func(field value.Member) bool { return SubjectErasedOrMoved(c.Fabric.Scope, v, field.Value.Str()) })
 }
 
 // IsTooLarge reports whether a transaction failed because of the size of its messages.
