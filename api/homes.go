@@ -6,8 +6,8 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
-// Home returns the document's home, the only location that may currently write
-// it, or "" if every location may.
+// Home returns the name of the only location that may currently write a document, or "" if every location may. Documents have such
+// a home in collections declared strong, where concurrent writes, such as two bookings of one seat, must be ordered instead of merged.
 func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (string, error) {
 	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return "", err
@@ -22,12 +22,12 @@ func (s *Service) Home(ctx context.Context, c *Call, collection, key string) (st
 	if home == 0 {
 		return "", nil
 	}
-	names, err := s.locationNames(c)
+	nameOf, err := s.locationNames(c)
 	if err != nil {
 		return "", err
 	}
-	c.saw(c.Fabric.Seen()) // advances the session token
-	return names(home), nil
+	c.saw(c.Fabric.Seen()) // the reply's session token keeps the client's later reads at least this fresh
+	return nameOf(home), nil
 }
 
 // MoveHome makes another location the home of a document.
@@ -40,11 +40,11 @@ func (s *Service) MoveHome(ctx context.Context, c *Call, collection, key, locati
 
 // Homes summarises which locations own the documents of a strong collection, in which each document has a single writer.
 type Homes struct {
-	Home  string // the declared rule for homes
+	Home  string // "document" (a home each), "collection" (one for all), or the field that names the home; "" unless strong
 	Owner string // the location that is the home of all documents that were not moved
-	// Locations counts the documents that were moved to each location, and Waiting those that each has requested.
+	// Locations counts the homes that were moved to each location, and Waiting those that each has requested and not yet received.
 	Locations, Waiting map[string]int
-	More               bool // the counts are incomplete
+	More               bool // counting stopped at its limit
 }
 
 // Homes counts the documents of a collection by their home.
@@ -57,10 +57,10 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	if !ok {
 		return out, Fail(CollectionNotFound, "%s", quote(collection))
 	}
-	if coll.DefinitionOnly() { // its rows are stored in regions
+	if coll.DefinitionOnly() { // the collection is geo-partitioned: this fabric has its schema, and the regions have its rows
 		return out, Fail(WrongScope, "each region has its own homes of %s", quote(collection))
 	}
-	names, err := s.locationNames(c)
+	nameOf, err := s.locationNames(c)
 	if err != nil {
 		return out, err
 	}
@@ -71,20 +71,19 @@ func (s *Service) Homes(_ context.Context, c *Call, collection string) (Homes, e
 	byName := func(byOrigin map[clock.Origin]int) map[string]int {
 		counts := map[string]int{}
 		for o, n := range byOrigin {
-			counts[names(o)] += n
+			counts[nameOf(o)] += n
 		}
 		return counts
 	}
 	out = Homes{Home: coll.Promises.Home, Locations: byName(homes.Given), Waiting: byName(homes.Waiting), More: homes.More}
 	if coll.Promises.Strong() {
-		out.Owner = names(homes.Owner)
+		out.Owner = nameOf(homes.Owner)
 	}
 	c.saw(c.Fabric.Seen())
 	return out, nil
 }
 
-// locationNames returns a function that maps an origin (the number that a
-// location gets each time it joins a fabric) to the location's name.
+// locationNames returns a function that maps a replica id (clock.Origin) to the name of its location.
 func (s *Service) locationNames(c *Call) (func(clock.Origin) string, error) {
 	state, err := s.planet.MeshState(c.Tenant, c.FabricName)
 	if err != nil {

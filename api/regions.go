@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Regions manages the regions of the call's fabric. A region is a geo-partition: a child fabric that only its member locations store.
+// Regions manages the geo-partitions of the call's fabric. To keep European customers' rows in Europe, a user creates a region "eu"
+// with the locations Frankfurt and Paris. The region is stored as a child fabric, which only those locations replicate.
 type Regions struct {
 	Service *Service
 	Call    *Call
@@ -45,10 +46,10 @@ func (r Regions) Get(name string) (regional.Info, error) {
 	return regional.Info{}, cmp.Or[error](err, regional.NotFound(r.ref(name)))
 }
 
-// URLs returns the addresses of the members of a listed region, the nearest first.
+// URLs returns the addresses of the locations that store an existing region, the nearest first.
 func (r Regions) URLs(name string) []string { return r.Service.Regions.URLs(r.ref(name)) }
 
-// PublicFields returns the fields of visible collections by which locations outside a region may group its aggregates.
+// PublicFields returns the fields by which a query from outside the region may GROUP BY. It omits collections hidden from the caller.
 func (r Regions) PublicFields(info *regional.Info) []string {
 	return slices.DeleteFunc(slices.Clone(info.Public), func(field string) bool {
 		collection, _, _ := strings.Cut(field, ".")
@@ -112,7 +113,8 @@ func (r Regions) check(settings regional.Change, added int) (regional.Admin, err
 	return r.admin()
 }
 
-// EnsureShards creates any missing shards (regions chosen by hash) of a set of n, at the locations of the parent. It can be repeated after a failure.
+// EnsureShards creates the missing shards for collections that are hash-partitioned n ways. Each shard is a region, and starts at the
+// locations of the parent fabric. The call can be repeated after a failure.
 func (r Regions) EnsureShards(ctx context.Context, n int) error {
 	missing := slices.DeleteFunc(shardNames(n), func(name string) bool {
 		_, err := r.Get(name)
@@ -121,8 +123,7 @@ func (r Regions) EnsureShards(ctx context.Context, n int) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	forward := region.Forward
-	settings := regional.Change{Outside: &forward}
+	settings := regional.Change{Outside: new(region.Forward)} // a location without the shard may proxy requests to it
 	admin, err := r.check(settings, len(missing))
 	if err != nil {
 		return err
@@ -131,7 +132,7 @@ func (r Regions) EnsureShards(ctx context.Context, n int) error {
 		if err := admin.Create(ctx, r.ref(name), settings); err != nil && AsError(err).Code != RegionExists {
 			return AsError(err).WithHelp("Repeat the request: it continues with the shards that are missing.")
 		}
-		suspendable.Suspend(ctx)() // this restarts the default deadline, because the work grows with n
+		suspendable.Suspend(ctx)() // suspending and resuming restarts the default timeout, because the work grows with n
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func (r Regions) Update(ctx context.Context, name string, change regional.Change
 	return orNil(admin.Update(ctx, r.ref(name), change))
 }
 
-// Drop removes a region with its rows. Without force it refuses one that the placement of a collection names.
+// Drop removes a region with its rows. Without force it refuses a region that a collection lists by name or uses as a shard.
 func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 	if _, err := r.Get(name); err != nil {
 		return err
@@ -171,7 +172,7 @@ func (r Regions) Drop(ctx context.Context, name string, force bool) error {
 		return errStillCopying(r.Call, "its collections may need the region")
 	}
 	for _, c := range r.Call.Fabric.Schema().All() {
-		if p := c.Placement; !force && p != nil && p.By == "" && p.Includes(name) {
+		if p := c.Placement; !force && p != nil && p.By == "" && p.Includes(name) { // with By, each row names its own region
 			return Fail(Refused, "the placement of collection %q names region %q", c.Name, name).
 				WithHelp("Drop the collection first. To replace a lost region by an empty one, drop it with force and create it again.")
 		}
@@ -198,7 +199,7 @@ func (r Regions) forget(fabrics ...string) {
 	s.transactions.Evict(inDropped)
 }
 
-// refuseRegion refuses the name of a region's child fabric, which the operations that manage fabrics must not touch.
+// refuseRegion keeps the operations that manage fabrics away from regions: it fails if name is that of a region's child fabric.
 func refuseRegion(name string) error {
 	if _, regionName := region.SplitFabric(name); regionName != "" {
 		return Fail(FabricNotFound, "%s; to change a region, use `selvedge region`", quote(name))

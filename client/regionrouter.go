@@ -13,11 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Placement says in which regions the rows of a collection or stream are stored. A region is a geo-partition of a fabric.
+// A fabric can be geo-partitioned into regions, each stored at only some locations. A client connected to Virginia that reads a row of
+// region "eu" has to ask, say, Frankfurt. It derives the region from the request, and finds its locations in a cached regionTable.
+// If the table is stale or cannot tell, the location may answer 421 Misdirected Request; the client then reloads the table and resends.
+
+// Placement says in which regions the rows of a collection or stream are stored.
 type Placement = region.Placement
 
-// InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a location that stores it (a member).
-// Calls about one row need no such client, because the row names its region.
+// InRegion returns a client with the same identity and session whose calls run in one region of the fabric, at a location that stores it.
+// Calls about one row need no such client, because the region follows from the row.
 func (c *Client) InRegion(name string) *Client {
 	other := *c
 	other.region = name
@@ -29,8 +33,7 @@ const (
 	maxReroutes       = 8 // resends to another region; a person's rows may have moved several times (Subjects.Move)
 )
 
-// routedCall routes a call to a location that stores the region of its rows. A write that may already have committed somewhere
-// (call.held) is never rerouted.
+// routedCall sends a call to a location that stores the region of its rows.
 type routedCall struct {
 	*call
 	client *Client
@@ -40,8 +43,11 @@ type routedCall struct {
 // a cursor or transaction.
 func (r routedCall) isPinned() bool {
 	first, rest, _ := strings.Cut(strings.TrimPrefix(r.path, "/"), "/")
-	return r.absolute || r.client.transaction != "" || first == "cursor" && rest != "" || strings.HasPrefix(r.path, "/restql/fetch/") ||
-		first == "transaction" && rest != "" && rest != "begin"
+	if r.absolute || r.client.transaction != "" {
+		return true
+	}
+	continuesCursor := first == "cursor" && rest != "" || strings.HasPrefix(r.path, "/restql/fetch/")
+	return continuesCursor || first == "transaction" && rest != "" && rest != "begin"
 }
 
 func (r routedCall) send(ctx context.Context, consume func(*http.Response) error) (*http.Response, error) {
@@ -54,24 +60,28 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 		return nil, err
 	}
 	name := r.regionIn(table)
-	var previous error
+	var previousRefusal error
 	for reroutes := 0; ; reroutes++ {
-		path := r.path
+		sentPath := r.path // followMove may change r.path during the attempt
 		response, err := r.clientForRegion(table, name).send(ctx, r.call, consume)
 		if err == nil {
-			if r.method == http.MethodPost && createsPlaced(r.path) {
+			if r.method == http.MethodPost && mayChangeRouting(r.path) {
 				c.regions.expire(c.cfg.Fabric)
 			}
 			return response, nil
 		}
 		var refusal *Error
-		if !errors.As(err, &refusal) || refusal.Status != http.StatusMisdirectedRequest || refusal.Function != nil || r.held != "" { // a status that a user function throws says nothing about routing
+		// A 421 that a user-defined function throws says nothing about routing.
+		misdirected := errors.As(err, &refusal) && refusal.Status == http.StatusMisdirectedRequest && refusal.Function == nil
+		// r.held is a location that may already have committed the write. Only that location can deduplicate a retry.
+		if !misdirected || r.held != "" {
 			return nil, err
 		}
-		if reroutes > 0 && r.path == path { // refused again without a redirect, so the call spans regions: report the earlier refusal
-			return nil, previous
+		// A second refusal without a redirect means that the call spans regions. Report the earlier refusal.
+		if reroutes > 0 && r.path == sentPath {
+			return nil, previousRefusal
 		}
-		if previous = err; reroutes == maxReroutes {
+		if previousRefusal = err; reroutes == maxReroutes {
 			return nil, err
 		}
 		table, _ = c.regions.load(ctx, c) // if this fails, the refusal is returned below
@@ -82,8 +92,9 @@ func (r routedCall) send(ctx context.Context, consume func(*http.Response) error
 	}
 }
 
-// followMove handles a redirect to the new key of a row that Subjects.Move has moved. If the location refused the redirected request because
-// it does not store the new region, the call keeps the new path for its next attempt.
+// followMove keeps the target of a redirect for the next attempt. Moving a person's rows to another region (Subjects.Move) changes
+// their keys, and a request for an old key is redirected to the new one. The HTTP client follows that redirect, and may get a 421
+// because the location does not store the new region. Only in that case does followMove change the path.
 func (k *call) followMove(response *http.Response) {
 	if response.StatusCode != http.StatusMisdirectedRequest || response.Request == nil || response.Request.Response == nil {
 		return
@@ -93,13 +104,14 @@ func (k *call) followMove(response *http.Response) {
 	}
 }
 
-// createsPlaced reports whether a POST to the path may add a region or a collection with a Placement.
-func createsPlaced(path string) bool {
+// mayChangeRouting reports whether a POST to the path may add a region or a collection with a Placement.
+func mayChangeRouting(path string) bool {
 	first, rest, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	return rest == "" && (first == "collection" || first == "regions") || (first == "kv" || first == "streams") && !strings.Contains(rest, "/")
 }
 
-// regionIn returns the one region of the call, or "".
+// regionIn returns the region chosen with InRegion, or else the one that holds all rows of the call. It returns "" if that is unknown,
+// if the rows span regions, or if the client's own location serves every region.
 func (r routedCall) regionIn(table *regionTable) string {
 	if r.client.region != "" || !table.hasRemoteRegions() {
 		return r.client.region
@@ -110,21 +122,23 @@ func (r routedCall) regionIn(table *regionTable) string {
 	return ""
 }
 
-// clientForRegion returns the client for the members of a region. It returns the call's own client if the table has no route to that region.
+// clientForRegion returns a client for the locations of a region. It returns the call's own client if the table has no route to that region.
 func (r routedCall) clientForRegion(table *regionTable, name string) *Client {
 	if table == nil || table.members[name] == nil {
 		return r.client
 	}
-	member := *r.client
-	member.locations, member.bound = table.members[name], "" // bound pins a client to one location
+	regionClient := *r.client
+	regionClient.locations, regionClient.bound = table.members[name], "" // not bound to one location, so it can fail over
 	acknowledges := slices.ContainsFunc(r.operations(), func(o Operation) bool { return o.Op == "ack" })
 	if acknowledges || strings.HasPrefix(r.path, "/streams/") && (strings.Contains(r.path, "/subscriptions") || strings.HasSuffix(r.path, "/backlog")) {
-		member.bound = slices.Min(member.locations.list) // a subscription and its leases may exist at one location only
+		// A stream subscription and its message leases may exist at one location only, so always choose the same one.
+		regionClient.bound = slices.Min(regionClient.locations.list)
 	}
-	return &member
+	return &regionClient
 }
 
-// writeMany sends the items of a bulk write to their regions.
+// writeMany splits a bulk write by region. If the table gives no way to split it, the whole write goes to the client's own location,
+// and the items that it refuses as outside its regions are resent with a fresh table.
 func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 	c := r.client
 	if r.isPinned() || c.region != "" || r.query.Has("transaction") {
@@ -134,7 +148,7 @@ func (r routedCall) writeMany(ctx context.Context) ([]Item, error) {
 	if err != nil {
 		return nil, err
 	}
-	original := routedCall{new(*r.call), c}
+	original := routedCall{new(*r.call), c} // a copy, because sending changes the call
 	if table.hasRemoteRegions() {
 		if regions, bodies := table.regionsOf(r.call); len(bodies) > 0 {
 			return original.writeParts(ctx, table, regions, bodies, nil)

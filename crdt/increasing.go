@@ -8,21 +8,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field is a maximum that can be sealed. Each write adds a candidate value, and the field shows the best candidate
-// that is not later than the earliest seal.
+// An increasing field is a max register that can be closed, like the top bid of an auction. Each write (a raise) adds a candidate
+// value, and a seal ends the bidding. Both carry a stamp: the commit timestamp and the id of the replica that wrote them. Readers see
+// the best candidate that is not later than the earliest seal.
 //
-// A plain maximum keeps only the last candidate of each origin (incarnation of a location). That is not enough here: a seal that
-// has not arrived yet may fall between two candidates of one origin, so that only the earlier one counts. Every candidate is
-// therefore kept until it is stable, that is, until every location has it. A seal that arrives afterwards cannot exclude it, so
-// only the best stable candidate is needed.
+// A plain max register keeps only the last candidate of each replica. That is not enough here. Suppose Paris bids 10 at time 1 and 20
+// at time 3, and then learns that Tokyo sealed at time 2: the result must go back to 10. Every candidate is therefore kept until it
+// is stable, that is, until every location has it. A seal that arrives afterwards cannot exclude it, so only the best stable
+// candidate is needed. Discarding such stable history is called folding; the parameter stable is the version vector that covers it.
+//
+// A field is a Node of the document's tree. The node's register holds the value that was assigned to it, and its Slots hold the
+// candidates and the seals, the earliest seal first.
 
-// Seal closes an increasing field. Folding, which compacts stable history, removes its stamp but keeps its time.
+// Seal closes an increasing field to later writes.
 type Seal struct {
 	Stamp clock.Stamp
 	At    clock.Time // the time of Stamp, which is kept when folding clears the stamp
 }
 
-// excludes reports whether a candidate with this stamp came too late for the seal.
+// excludes reports whether a candidate with this stamp came too late for the seal. A folded (zero) stamp never does.
 func (s Seal) excludes(stamp clock.Stamp) bool {
 	return !stamp.IsZero() && (clock.Stamp{Time: s.At, Origin: s.Stamp.Origin}).Less(stamp)
 }
@@ -55,7 +59,7 @@ func compareSeals(a, b Seal) int {
 	return clock.Stamp{Time: a.At, Origin: a.Stamp.Origin}.Compare(clock.Stamp{Time: b.At, Origin: b.Stamp.Origin})
 }
 
-// raise adds a candidate to Slots.Raises, the node's list of candidates. It replaces an earlier candidate of the same transaction.
+// raise adds the value of the operation being merged as a candidate. It replaces an earlier candidate of the same transaction.
 func (m *merge) raise(n *Node) {
 	s := n.slots()
 	if m.refuseSealed(s) {
@@ -66,8 +70,8 @@ func (m *merge) raise(n *Node) {
 	sortCandidates(s.Raises)
 }
 
-// seal adds a seal. All seals are kept until they are stable, because an insert clears the seals that it has seen, and
-// one in flight may have seen only the earliest.
+// seal adds a seal. Keeping only the earliest would be wrong: inserting the document again clears the seals that the writer has
+// seen, and an insert in flight may have seen only the earliest. So all seals are kept until they are stable.
 func (m *merge) seal(n *Node) {
 	s := n.slots()
 	if m.refuseSealed(s) || slices.ContainsFunc(s.Seals, func(x Seal) bool { return x.Stamp == m.stamp }) {
@@ -101,8 +105,8 @@ func (s *Slots) eligible() []Candidate {
 	})
 }
 
-// highest returns the value of an increasing field: the best among the eligible candidates and base, the value assigned at
-// stamp. The contest c ranks them. The field is absent if it was sealed before any raise.
+// highest returns the value of an increasing field: the best, in the order that c defines, of the eligible candidates and base.
+// base, if present, is the register's value, assigned at stamp. The field is absent if it was sealed before any raise.
 func (c contest) highest(base value.Value, present bool, stamp clock.Stamp, s *Slots) (value.Value, bool) {
 	if present && len(s.Seals) > 0 && s.Seals[0].excludes(stamp) {
 		base, present = value.Value{}, false
@@ -148,9 +152,9 @@ func foldSeals(list []Seal, stable clock.Vector) []Seal {
 // It returns false, and changes nothing, if the children of the node must be folded first.
 func (n *Node) foldIncreasing(decl *declared) bool {
 	s := n.Slots
-	var rest *Slots
+	var sealOnly *Slots
 	if len(s.Seals) > 0 {
-		rest = &Slots{Seals: []Seal{{At: s.Seals[0].At}}}
+		sealOnly = &Slots{Seals: []Seal{{At: s.Seals[0].At}}}
 	}
 	shown, present := n.show(decl) // the value that readers see
 	switch {
@@ -164,7 +168,7 @@ func (n *Node) foldIncreasing(decl *declared) bool {
 	default:
 		return false
 	}
-	n.Slots = rest
+	n.Slots = sealOnly
 	return true
 }
 

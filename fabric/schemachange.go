@@ -13,14 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A fabric builds its in-memory schema from all schema documents when it opens. After that, a group commit that writes some of them
-// rebuilds only their collections and those that references connect with them. The cost must not depend on the number of other
-// collections.
+// Each collection is defined by a schema document in an internal collection. Creating an index or dropping a collection is a write
+// to that document, made here or replicated from another location. This file makes the in-memory schema and the stored data follow.
+//
+// A fabric reads all schema documents when it opens. After that, a group commit that writes some of them rebuilds only their
+// collections and those connected to them by foreign keys. The cost must not depend on the number of other collections.
 
 // readSchema makes the schema from all schema documents.
 func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 	b := schema.NewBuilder()
-	for _, reserved := range []string{schema.Replicated, schema.Private} { // the two collections that hold schema documents
+	for _, reserved := range []string{schema.Replicated, schema.Private} { // for replicated and for unreplicated collections
 		holder, _ := b.Reserved(reserved)
 		space := c.keys.DocumentSpace(holder.Number)
 		err := each(r, space, layout.End(space), func(_, record []byte) error {
@@ -29,7 +31,7 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 			case err != nil || coll == nil:
 				return err
 			case dropped:
-				b.Record(coll) // keeps only the name, the generation and the Definition
+				b.Record(coll) // remembers it without making it usable
 			default:
 				b.Add(coll)
 			}
@@ -43,8 +45,9 @@ func (c *Core) readSchema(r kv.Reader) (*schema.Schema, error) {
 	return s, nil
 }
 
-// readCollection decodes the record of a schema document. It returns nil if the record is absent or hidden. For a dropped
-// collection it returns only the name, the generation and the Definition.
+// readCollection decodes a stored schema document. It returns nil if the record is absent or a tombstone. A dropped collection
+// still has a document. For it, coll has only the name, the generation (which tells successive collections of one name apart) and,
+// if it was geo-partitioned, the Definition.
 func (c *Core) readCollection(record []byte) (coll *schema.Collection, dropped bool, err error) {
 	if record == nil || codec.RecordHidden(record) {
 		return nil, false, nil
@@ -62,7 +65,7 @@ type schemaDocument struct {
 	key      []byte // in the store
 }
 
-// describes identifies d as a schema document. ok is false for documents of users.
+// describes returns the schema document that the write d targets. ok is false for documents of users.
 func (d *writing) describes() (s schemaDocument, ok bool) {
 	if d.collection.Number >= schema.FirstNumber {
 		return s, false
@@ -85,22 +88,23 @@ func (p *Prepared) schemaWrites() (out []schemaDocument) {
 type redefinition struct{ was, now *schema.Collection } // nil: did not exist, or was dropped
 
 // changeSchema applies the schema documents that the current group commit wrote. It deletes dropped collections and indexes,
-// and assigns storage ids (numbers) to new ones. It then recomputes when documents expire, and which ones are visible under the
-// changed foreign keys. It calls dropped before it deletes a collection. dropped is nil for a drop made at this location,
-// because none of the writes applied here is concurrent with it.
-func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Collection) error) error {
+// and assigns new ones the numbers that identify them in storage keys.
+//
+// A drop from another location can destroy writes that its author had not seen. onDrop runs before a collection is deleted, so
+// that the caller can record them. It is nil for a drop made at this location, which has seen every write applied here.
+func (c *Core) changeSchema(written []schemaDocument, onDrop func(*schema.Collection) error) error {
 	old := c.schema
 	edit := old.Edit()
-	changes, err := redefine(c, written, edit, dropped)
+	changes, err := redefine(c, written, edit, onDrop)
 	if err != nil {
 		return err
 	}
-	// Before the new schema takes effect, bring the stored data in line with it: build the indexes of new foreign keys, recompute
-	// expiry times whose rule has changed, store the new storage ids, and rewrite documents whose CRDT declarations have changed.
+	// Before the new schema takes effect, bring the stored data in line with it. First build the indexes of new foreign keys.
 	next, touched := edit.Schema()
 	if err := c.promises.fillReferences(touched); err != nil {
 		return err
 	}
+	// Recompute expiry times where the TTL rule has changed.
 	for _, ch := range changes {
 		if ch.now == nil {
 			continue
@@ -116,29 +120,32 @@ func (c *Core) changeSchema(written []schemaDocument, dropped func(*schema.Colle
 	if err := c.writeNumbers(); err != nil {
 		return err
 	}
+	// Rewrite documents where the CRDT types of fields have changed, because the type decides which value readers see.
 	for _, ch := range changes {
 		if err := c.showDeclarations(ch); err != nil {
 			return err
 		}
 	}
-	// Switch to the new schema, and invalidate the time-series maintenance that was planned with the old one. Then update what readers
-	// see: changed foreign keys can hide or show documents, and dropping a local collection can reveal a replicated one of that name.
+	// Switch to the new schema.
 	c.schema = next
-	c.upkeep.pointsTurn++
+	c.upkeep.pointsTurn++ // invalidates the time-series maintenance that was planned with the old one
+	// A document whose foreign key dangles can be hidden from readers, so changed foreign keys can hide or show documents.
 	if err := c.promises.recomputeVisibility(old, touched); err != nil {
 		return err
 	}
+	// An unreplicated collection shadows a replicated one of the same name. If it was dropped, tell change feeds what now shows.
 	for _, ch := range changes {
 		if err := ch.reportUncovered(c); err != nil {
 			return err
 		}
 	}
-	return c.promises.owners.load(c) // loads the table of what each location owns, if its collection has just been created
+	// Load the table of which location holds each exclusive write right, if its internal collection has just been created.
+	return c.promises.owners.load(c)
 }
 
 // redefine reads the written schema documents, deletes the collections and indexes that they drop, and adds the rest to the
 // schema.
-func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped func(*schema.Collection) error) (changes []redefinition, err error) {
+func redefine(c *Core, written []schemaDocument, edit *schema.Builder, onDrop func(*schema.Collection) error) (changes []redefinition, err error) {
 	slices.SortFunc(written, func(a, b schemaDocument) int { return bytes.Compare(a.key, b.key) })
 	written = slices.CompactFunc(written, func(a, b schemaDocument) bool { return a.identity == b.identity })
 	// First delete the data of the dropped change streams, indexes and collections, in a local commit without a log entry.
@@ -158,8 +165,8 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 			c.endIndexes(before, after, &deletions)
 			continue
 		}
-		if dropped != nil {
-			if err := dropped(before); err != nil {
+		if onDrop != nil {
+			if err := onDrop(before); err != nil {
 				return nil, err
 			}
 		}
@@ -169,7 +176,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 		return nil, err
 	}
 	// Then add the remaining collections to the schema. An index that was redefined under the same name needs a new
-	// storage id, so its collection is read a second time.
+	// number, so its collection is read a second time.
 	for i, document := range written {
 		after := changes[i].now
 		if after == nil {
@@ -187,7 +194,7 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, dropped f
 	return changes, nil
 }
 
-// readSchemaDocument reads a schema document, including the writes of the open group. If the collection is gone, it removes it from the
+// readSchemaDocument reads a schema document, including the writes of the current group commit. If the collection is gone, it removes it from the
 // schema and returns nil.
 func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) (*schema.Collection, error) {
 	record, err := c.current(document.key)
@@ -207,9 +214,10 @@ func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) 
 
 // reloadCollection reads the schema document of one collection again, after the state of an index has changed.
 func reloadCollection(c *Core, coll *schema.Collection) error {
-	reserved, _ := c.schema.Collection(home(coll.Local)) // the function home returns the name of the collection that holds schema documents
+	holderName := home(coll.Local) // schema.Private or schema.Replicated
+	holder, _ := c.schema.Collection(holderName)
 	edit := c.schema.Edit()
-	current, err := readSchemaDocument(c, schemaDocument{coll.Identity(), c.keys.Document(nil, reserved.Number, coll.Key())}, edit)
+	current, err := readSchemaDocument(c, schemaDocument{coll.Identity(), c.keys.Document(nil, holder.Number, coll.Key())}, edit)
 	if err != nil {
 		return err
 	}

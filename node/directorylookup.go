@@ -13,12 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// listingReader reads the directory, the catalogue of all fabrics that is stored in the system fabric. A listing is the entry
-// of one fabric. The reader derives two things that listings do not store: the locations of a fabric that is replicated
-// everywhere, and whether a region (a child fabric) was dropped with its parent.
+// To serve a request for the fabric "shop", a location has to know whether it exists and which locations store it. The answer is in
+// the directory: a collection of the system fabric, which every location replicates. Its documents are called listings. If "shop" is
+// dropped and created again, it gets another listing with a higher generation number, so a lookup has to choose among several.
+// It takes the latest: a live listing before a dropped one, and then the highest generation.
+
+// listingReader looks up fabrics in the directory. It derives two things that listings do not store: the locations of a fabric that
+// is replicated everywhere, and whether a region (a geo-partition, listed as a child fabric) was dropped with its parent.
 type listingReader struct {
-	system   *fabric.Fabric // nil until it is open
-	parentIn func(map[fabricName]listing.Listing, regional.Ref) listing.Listing
+	system   *fabric.Fabric                                                     // nil until it is open
+	parentIn func(map[fabricName]listing.Listing, regional.Ref) listing.Listing // finds the listing of a region's parent
 }
 
 func (d *regionDirectory) reader() listingReader {
@@ -28,7 +32,7 @@ func (d *regionDirectory) reader() listingReader {
 	return listingReader{}
 }
 
-// latestOf is like Node.latest, but returns only the newest listings of one fabric and its parent. Its cost does not depend on the number of fabrics.
+// latestOf returns the latest listing of a name and, for a region, of its parent. Its cost does not depend on the number of fabrics.
 func (r listingReader) latestOf(name fabricName) (map[fabricName]listing.Listing, error) {
 	return r.resolve(func(visit func(fabric.Document, value.Value)) error {
 		v := r.system.View()
@@ -41,21 +45,22 @@ func (r listingReader) latestOf(name fabricName) (map[fabricName]listing.Listing
 	})
 }
 
-// byName returns the newest listing of a name, which may be that of a dropped fabric. It is zero if the name was never listed.
+// byName returns the latest listing of a name, which may be that of a dropped fabric. It is zero if the name was never listed.
 func (r listingReader) byName(name fabricName) (listing.Listing, error) {
 	latest, err := r.latestOf(name)
 	return latest[name], err
 }
 
-// fabricCreations implements access.Config.FabricCreations. Its result distinguishes a fabric from a dropped one of the same name.
-// It runs during authorization, so unlike resolve it never waits for the commit pipeline.
+// fabricCreations returns ids by which access control tells a fabric from a dropped one of the same name. There can be several,
+// because locations can create the same fabric concurrently. It implements access.Config.FabricCreations and runs during
+// authorization, so unlike resolve it never waits for the commit pipeline.
 func (r listingReader) fabricCreations(tenant, name string) (creations []string, listed bool, err error) {
 	v := r.system.View()
 	defer func() { _ = v.Close() }()
 	var latest listing.Listing
 	err = eachGeneration(v, fabricName{tenant, name}, func(d fabric.Document, doc value.Value) {
 		l := listing.Of(d.Key, doc)
-		onlyMetadata := name == systemID && l.Generation() == 0
+		onlyMetadata := name == systemID && l.Generation() == 0 // not a listing, but the system fabric's metadata
 		if !onlyMetadata && (!listed || listing.Newer(l, latest) > 0) {
 			latest, listed = l, true
 		}
@@ -63,8 +68,7 @@ func (r listingReader) fabricCreations(tenant, name string) (creations []string,
 	return latest.Creations(), listed, err
 }
 
-// eachGeneration visits the listings of one name: a fabric that is dropped and created again gets a new listing. It visits
-// nothing until the directory has been copied to this location.
+// eachGeneration visits all listings of one name. It visits nothing until the directory has been copied to this location.
 func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document, value.Value)) error {
 	var decodeErr error
 	decode := func(d fabric.Document) {
@@ -74,7 +78,7 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 		}
 	}
 	key := name.tenant + ":" + name.name
-	d, found, err := v.Get(fabricsCollection, key) // the key format of earlier versions
+	d, found, err := v.Get(fabricsCollection, key) // earlier releases wrote keys without a generation
 	switch code := fabric.CodeOf(err); {
 	case code == fabric.CollectionNotFound, code == fabric.BadKey:
 		return nil
@@ -97,12 +101,13 @@ func eachGeneration(v *fabric.View, name fabricName, visit func(fabric.Document,
 func decodeEntry(d fabric.Document) (value.Value, error) {
 	doc, err := d.Value()
 	if err != nil {
-		return value.Null(), fmt.Errorf("%w: entry %s: %v", kv.ErrCorrupt, d.Key, err) // wrapping err would blame the JSON of the request
+		// err is not wrapped, because callers would take it for bad JSON in the request.
+		return value.Null(), fmt.Errorf("%w: entry %s: %v", kv.ErrCorrupt, d.Key, err)
 	}
 	return doc.Clone(), nil
 }
 
-// find returns the current listing of a fabric, as Node.listings would. It returns false if the fabric was dropped or replaced.
+// find returns the current listing of f. It returns false if f was dropped, or its name now belongs to a fabric with another id.
 func (r listingReader) find(f named) (_ listing.Listing, exists bool, err error) {
 	l, err := r.byName(fabricName{f.Tenant, f.Name})
 	if err != nil || l.ID != f.ID || !l.Lives() {

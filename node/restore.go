@@ -16,12 +16,16 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// Restorer copies a backup into a data folder, which must be empty or absent. The restored
-// location takes a new member identity (incarnation) in every fabric, because it must not reuse commit timestamps from
-// after the backup.
+// Restorer rebuilds a location from a backup, for example after the loss of its disk. It fills a data folder, which must be empty
+// or absent, and the operator then starts the server on it.
+//
+// The backup lacks what happened after it was taken, which has two consequences. Other locations may hold later commits of this one,
+// so it takes a new replica id in every fabric and cannot reuse their timestamps. And a person may since have had their data erased
+// from a region (a geo-partition of a fabric). Unless that region will be copied from other locations, the restore repeats the
+// erasures that it learns from Erasures or Newest.
 type Restorer struct {
-	Backup, Data string
-	// Plan is the state to restore from an object store. If it is nil, Backup is a folder.
+	Backup, Data string // the source and the destination
+	// Plan lists the snapshot and the log segments to download from an object store. If it is nil, Backup is a folder.
 	Plan *backup.Plan
 	// Alone declares all other locations permanently gone, so the location continues
 	// from the backup without them. Otherwise it rejoins them, copies their data, and keeps
@@ -35,15 +39,16 @@ type Restorer struct {
 	Progress func(done, total int64)
 	// OnMissing, if set, receives each fabric that the location should hold but that is missing or incomplete in the backup.
 	OnMissing func(tenant, fabric string)
-	// Erasures has the hashed names (region.RecordKey) of erased persons, whose data must not come back.
+	// Erasures lists the erased persons of each region, each by the hash (region.RecordKey) of the key prefix of their documents.
 	Erasures map[RegionName][]string
 	// Newest, if set, returns a later backup state than Plan. Its erasures apply to the regions that have no entry in Erasures.
 	Newest func(context.Context) (*backup.Plan, error)
-	// OnRegion, if set, receives each region of the backup.
+	// OnRegion, if set, receives a report on the erasures in each region of the backup.
 	OnRegion func(RestoredRegion)
 
-	filter   backup.Filter // selects the keys of Plan to restore
-	isolated *fabricName   // the fabric or region of an IsolatedCopy; the filter may have left out parts of the others
+	filter backup.Filter // selects the keys of Plan to restore
+	// isolated is set for a temporary restore of one fabric or region (IsolatedCopy). The filter may have left out parts of the others.
+	isolated *fabricName
 }
 
 // withoutLostAndFound removes the folder that the file system keeps in every mount point.
@@ -57,12 +62,14 @@ func Restore(ctx context.Context, folder, data string, alone bool, e EncryptionC
 	return err
 }
 
-// Run copies the backup and verifies the copy. It returns what it has discarded, and leaves the data folder empty when it fails.
+// Run copies the backup and verifies the copy. It returns the unreadable ends of log or manifest files that were discarded.
+// If it fails, it removes what it has copied.
 func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	fs := disk.Real()
 	if names, err := fs.List(r.Data); err == nil && len(withoutLostAndFound(names)) > 0 {
 		return nil, fmt.Errorf("data folder %s is not empty: a restore needs a new one", r.Data)
-	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) { // a failed restore empties the folder
+	} else if err != nil && !errors.Is(err, iofs.ErrNotExist) {
+		// A failed restore empties the folder, so it must not start on one whose contents are unknown.
 		return nil, fmt.Errorf("checking that data folder %s is empty: %w", r.Data, err)
 	}
 	if r.Progress == nil {
@@ -84,6 +91,7 @@ func (r Restorer) Run(ctx context.Context) (discarded []Tail, err error) {
 	if err := fs.MkdirAll(r.Data, 0o700); err != nil {
 		return nil, err
 	}
+	// Skip what a server keeps beside its store, such as caches, temporary files and the Raft log.
 	names = slices.DeleteFunc(withoutLostAndFound(names), func(name string) bool {
 		return name == engineFolder || name == spoolName || name == handoffFile || name == machine.LogFolder || name == machine.DamagedFolder
 	})
@@ -159,7 +167,8 @@ func emptyFolder(fs disk.FS, folder string) error {
 	return err
 }
 
-// markRestored records that every fabric in a data folder needs a new incarnation, and applies erasures.
+// markRestored makes the copied store safe to start. It flags every fabric to take a new replica id, removes the position in the
+// Raft log that the store has if its location ran on several machines, and repeats erasures.
 func (r Restorer) markRestored(ctx context.Context, data string) error {
 	db, err := r.Encryption.openKeyed(data, pebble.Options{})
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, a shop sells from the same few stocks at every location. No stock may fall below 0.
-// Each location holds a share of a stock in escrow (its "rights"), which it may sell without asking the others.
+// This workload tests bounded counters. A shop sells from the same few stocks at every simulated location (site), and no stock may
+// fall below 0. Each location holds a share of a stock in escrow, which the API calls its rights. With a stock of 10 split 6 to 4,
+// the first location may sell 6 without coordination. To sell more, it needs a transfer (crdt.OpGive) from the second.
 
 const (
 	shopName   = "shop"
@@ -38,11 +39,13 @@ func (w *world) planShop() {
 		if list := w.writable(); len(list) > 0 {
 			pick(&rng, list).trade(randomTrade(rng.split()))
 		}
-		w.after(w.shared(&rng, 20_000, 250_000), tick) // a random pause in microseconds; longer in runs with many locations
+		pauseMicros := w.shared(&rng, 20_000, 250_000) // random in this range, and scaled up in runs with many locations
+		w.after(pauseMicros, tick)
 	}
 	w.after(500_000, tick)
 }
 
+// randomTrade picks one of three stocks, and a sale (delta < 0), a restocking (delta > 0) or a removal (0).
 func randomTrade(rng random) (key string, delta int64) {
 	key, delta = fmt.Sprint("s", rng.below(3)), -1-int64(rng.below(5))
 	if rng.chance(35) {
@@ -55,16 +58,17 @@ func randomTrade(rng random) (key string, delta int64) {
 }
 
 // trade changes a stock, whether its document exists or was removed. A delta of zero removes the document.
+// Otherwise it writes the new total, and checks that the database has logged that write as an increment by delta.
 func (s *site) trade(key string, delta int64) {
 	c := &commit{done: func(bool, clock.Stamp) {}}
 	c.prepare = func() (*fabric.Prepared, error) {
 		v := s.core.NewView(s.wall())
-		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
+		counter, _, err := v.CounterRights(shopName, key, value.Path{stockField})
 		_ = v.Close()
 		if err != nil {
 			return nil, err
 		}
-		stock, _ := r.Value.Int64()
+		stock, _ := counter.Value.Int64()
 		c.writes = []fabric.Write{fabric.NewWrite(fabric.UpsertPatch, shopName, key, parse(fmt.Sprintf(`{"stock":%d}`, stock+delta)))}
 		return s.core.Prepare(fabric.Transaction{Writes: c.writes}, s.wall())
 	}
@@ -96,7 +100,7 @@ func counterDelta(e *check.Entry) (sum int64) {
 	return sum
 }
 
-// countEscrowTransfers counts the transfers of escrow in an entry.
+// countEscrowTransfers counts the transfers of escrow in a log entry, for the run's statistics.
 func (s *site) countEscrowTransfers(e *check.Entry) {
 	for i := range e.Changes {
 		for _, op := range e.Changes[i].Ops {
@@ -108,23 +112,27 @@ func (s *site) countEscrowTransfers(e *check.Entry) {
 }
 
 // checkShop compares every stock at a location with the sum of all its changes, including those of removed documents.
+// The changes come from the ledger, the simulator's own record of all commits.
 func (s *site) checkShop(v *fabric.View) {
 	c, ok := v.Collection(shopName)
 	if !ok {
 		return
 	}
 	for _, key := range s.w.ledger.Places("", c.Name, c.Generation) { // every key that was ever written
-		r, _, err := v.CounterRights(shopName, key, value.Path{stockField})
-		got, _ := r.Value.Int64()
-		// The ledger is the simulator's record of all commits. Holding adds the logs of former members, which a version vector omits.
-		want, _ := check.CounterState(s.w.ledger, c.Name, c.Generation, key, stockField, s.w.ledger.Holding(v.Vector()))
+		counter, _, err := v.CounterRights(shopName, key, value.Path{stockField})
+		got, _ := counter.Value.Int64()
+		// The view's version vector omits replicas that have left the fabric. Holding adds their commits.
+		applied := s.w.ledger.Holding(v.Vector())
+		want, _ := check.CounterState(s.w.ledger, c.Name, c.Generation, key, stockField, applied)
 		if err != nil || got != want {
 			s.w.fail(check.Bounds, s, "the stock of %s is %d, all changes add up to %d, %v", key, got, want, err)
 		}
 	}
 }
 
-// tamperRights applies the injected bugs that mishandle a transfer of escrow: the giver keeps it, or the receiver gets it early.
+// tamperRights injects the bug that w.mutant names into a transfer of escrow that s is about to commit, to show that the simulator's
+// checks catch it. With "kept-rights" the giver logs the transfer but does not update its own document. With "early-rights" the
+// receiver gets the escrow before the transfer has committed.
 func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 	if w.mutant != "kept-rights" && w.mutant != "early-rights" {
 		return
@@ -147,14 +155,15 @@ func (w *world) tamperRights(s *site, p *fabric.Prepared) {
 			continue
 		}
 		for _, to := range w.sites {
-			if to.up && to.self == c.Ops[0].To && len(to.flight) == 0 && len(to.open) == 0 { // the receiver, if it has no commit in progress
+			isReceiver := to.up && to.self == c.Ops[0].To
+			if isReceiver && len(to.flight) == 0 && len(to.open) == 0 { // it has no commit in progress
 				to.creditEscrowEarly(shop, c, s.self)
 			}
 		}
 	}
 }
 
-// creditEscrowEarly adds escrow at a location before the entry that transfers it is applied there.
+// creditEscrowEarly writes a transfer of escrow straight to the receiver's disk, before replication delivers it.
 func (s *site) creditEscrowEarly(shop *fabric.Collection, c *codec.Change, from clock.Origin) {
 	v := s.core.NewView(s.wall())
 	localShop, ok := v.Collection(shopName)

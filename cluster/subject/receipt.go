@@ -10,39 +10,43 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// When a person (a data subject, as in the GDPR) asks to be erased, the operator needs evidence that every copy is gone: a Receipt.
+//
+// The person's documents share a key prefix, called the name, such as "eu:ana" in the geo-partition (region) "eu". A move to another
+// region gives them a new name, and the old region may still have their bytes on disk. A receipt therefore has a Part for each name.
+// Regions keep a progress record under the hash of the name, because that record outlives the erasure.
+
 // The states of a Part.
 const (
 	Pending  = "pending"  // the region does not know of the erasure yet, or cannot be asked
-	Removing = "removing" // the name is closed to writes, and its documents are being removed
-	Purging  = "purging"  // the documents are removed at all members
-	Purged   = "purged"   // all members have confirmed
+	Removing = "removing" // writes under the name fail, and its documents are being removed
+	Purging  = "purging"  // the documents are removed; each location of the region has to rewrite its files without them
+	Purged   = "purged"   // all locations of the region have confirmed that rewrite
 	Dropped  = "dropped"  // the region no longer exists
 )
 
-// Part is one region's progress in erasing a person's rows (a data subject). The region first removes the documents. Each of its
-// locations (members) then purges their bytes from its files, and confirms that. A subject gets a new name (key prefix) each time
-// it moves to another region, so there is one Part per name; Link has the region and the hash of that name.
+// Part is one region's progress in erasing the documents of one name. Link has the region and the hash of that name.
 type Part struct {
 	Link
 	State         string         `json:"state"`
 	Documents     int            `json:"documents"` // the number of documents that the name had when it was erased
 	Confirmations []Confirmation `json:"confirmations,omitempty"`
-	Waiting       []string       `json:"waiting,omitempty"` // members that have not confirmed
-	Evicted       []string       `json:"evicted,omitempty"` // former members, which cannot confirm
-	Problem       string         `json:"problem,omitempty"`
-	Links         []Link         `json:"links,omitempty"` // the receipt waits for these too
-	Next          Link           `json:"next,omitzero"`   // where the subject moved
+	Waiting       []string       `json:"waiting,omitempty"` // locations that have not confirmed
+	Evicted       []string       `json:"evicted,omitempty"` // former locations of the region, which cannot confirm
+	Problem       string         `json:"problem,omitempty"` // why the last step failed
+	Links         []Link         `json:"links,omitempty"`   // where the subject came from, and the targets of refused moves
+	Next          Link           `json:"next,omitzero"`     // where the subject moved
 	NextName      string         `json:"nextName,omitempty"`
 	Absent        bool           `json:"absent,omitempty"` // the region has no record of the name
 }
 
-// Receipt is the state of an erasure in all regions that had the subject or were offered it.
+// Receipt is the state of an erasure in all regions that stored the subject, or were sent its documents and refused the move.
 type Receipt struct {
 	Complete bool   `json:"complete"`
 	Regions  []Part `json:"regions"`
 }
 
-// Part returns this region's part of a receipt.
+// Part returns this region's progress for the name with the given hash.
 func (s *State) Part(hash string) (Part, error) {
 	r, err := s.record(hash)
 	if err != nil {
@@ -64,7 +68,7 @@ func (s *State) Part(hash string) (Part, error) {
 		p.State = Removing
 	}
 	p.Confirmations, p.Waiting, err = s.confirmations(r)
-	for _, m := range s.members.Closed() { // members that have left or were evicted
+	for _, m := range s.members.Closed() { // locations that have left the region or were removed by force
 		confirmed := slices.ContainsFunc(p.Confirmations, func(c Confirmation) bool { return c.Location == m.Name })
 		if !confirmed && !slices.Contains(p.Waiting, m.Name) && !slices.Contains(p.Evicted, m.Name) {
 			p.Evicted = append(p.Evicted, m.Name)
@@ -73,7 +77,7 @@ func (s *State) Part(hash string) (Part, error) {
 	return p, err
 }
 
-// Collect builds the receipt for the last name of a subject from the parts that fetch returns.
+// Collect builds a receipt. It starts at the subject's most recent name and follows Part.Links, calling fetch for each name.
 func Collect(last Link, fetch func(Link) Part) Receipt {
 	receipt := Receipt{Complete: true}
 	for queue := []Link{last}; len(queue) > 0; queue = queue[1:] { // names are never reused, so links form a tree
@@ -84,15 +88,16 @@ func Collect(last Link, fetch func(Link) Part) Receipt {
 	return receipt
 }
 
-// ClosedRecord identifies an erased or moved subject. A restore takes a list of these, so that a backup does not bring them back.
+// ClosedRecord identifies a name that an erasure or a move has retired. A restore takes a list of these, so that an older backup
+// does not bring the documents back.
 type ClosedRecord struct {
-	Record   string `json:"record"`
+	Record   string `json:"record"` // the hash of the name
 	ClosedMs int64  `json:"closed"`
 	Moved    bool   `json:"moved"` // the subject lives on in another region
 	Purged   bool   `json:"purged"`
 }
 
-// ClosedRecords returns up to limit closed records after a hash, in order.
+// ClosedRecords returns up to limit retired names in the order of their hashes, starting after the given hash.
 func (s *State) ClosedRecords(after string, limit int) (list []ClosedRecord, err error) {
 	if _, ok := s.view.Collection(reserved.Subjects); !ok {
 		return nil, nil

@@ -10,12 +10,19 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
+// Consumers at several locations can share one subscription to a stream, much like a Kafka consumer group. Its messages are divided
+// into partitions. One location at a time owns a partition, delivers its messages, and records its progress in a replicated checkpoint.
+//
+// Suppose the consumers in Paris disconnect. Tokyo sees that messages are waiting while the checkpoint stands still, and after
+// stallTimeout it claims the partition: it asks Paris to hand it over. This file only decides when to claim; the caller makes the
+// claim. Locations are identified by their replica id, a clock.Origin.
+
 const (
 	// PollInterval is how often a location with consumers checks the partitions that it does not own.
 	PollInterval = 500 * time.Millisecond
 
 	stallTimeout     = 2 * time.Second // how long a partition with a backlog may make no progress before another location claims it
-	claimTimeout     = 5 * time.Second // how long a claim waits for the partition's home (its only writer) to answer
+	claimTimeout     = 5 * time.Second // how long a claim waits for the location that holds the partition to answer
 	maxClaimInterval = time.Minute
 )
 
@@ -26,9 +33,8 @@ type Assignment struct {
 	Fixed   bool                    // no other location claims a partition that has a preferred owner
 }
 
-// Scheduler is the state machine that decides when a location with consumers claims (takes ownership of) partitions of one
-// subscription. The zero value is ready. Whenever PollDue is true, the caller (the runner) calls Observe and then Select. It
-// claims what Select returns, and then calls ClaimFinished.
+// Scheduler decides when a location with consumers claims partitions of one subscription. The zero value is ready.
+// Whenever PollDue is true, the caller calls Observe and then Select. It claims what Select returns, and then calls ClaimFinished.
 type Scheduler struct {
 	Watch
 	Assignment *Assignment // nil if every location may own partitions
@@ -39,22 +45,23 @@ type Scheduler struct {
 	claimedAtOnce bool // ClaimAtOnce has returned true
 }
 
-// PollDue reports whether the runner has to poll now, and counts that poll.
+// PollDue reports whether the caller has to poll now, and counts that poll.
 func (m *Scheduler) PollDue(now time.Duration) bool {
-	if m.pollSkipped = m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval; m.pollSkipped {
+	m.pollSkipped = m.claiming || m.lastPoll != 0 && now-m.lastPoll < PollInterval
+	if m.pollSkipped {
 		return false
 	}
 	m.lastPoll = now
 	return true
 }
 
-// NeedsPoll reports whether the runner has to poll again even if no further message arrives.
+// NeedsPoll reports whether the caller has to poll again even if no further message arrives.
 func (m *Scheduler) NeedsPoll() bool { return m.pollSkipped || m.Watch.NeedsPoll() }
 
-// Select returns the partitions to claim now: one that has stalled, or those for which isMisplaced holds. They all have the
-// same current owner (Home), so one unreachable location does not hold up the partitions of another.
+// Select returns the partitions that this location (self) should claim now: one that has stalled, or several that are at the wrong
+// location (isMisplaced). One location holds them all (Status.Home), so an unreachable one does not delay claims from another.
 func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (wanted []Partition) {
-	var home clock.Origin
+	var holder clock.Origin
 	for i := range all {
 		s := &all[i]
 		if s.OwnedBy(self) || m.reservedForAnother(s.Partition, self) {
@@ -62,13 +69,13 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 			continue
 		}
 		misplaced := m.isMisplaced(s, self)
-		if len(wanted) > 0 && (s.Home != home || !misplaced) {
+		if len(wanted) > 0 && (s.Home != holder || !misplaced) {
 			continue
 		}
 		if !m.isClaimDue(s, now, m.Preferred(s.Partition) == self, misplaced) {
 			continue
 		}
-		if wanted, home = append(wanted, s.Partition), s.Home; !misplaced {
+		if wanted, holder = append(wanted, s.Partition), s.Home; !misplaced {
 			break
 		}
 	}
@@ -80,7 +87,7 @@ func (m *Scheduler) Select(now time.Duration, self clock.Origin, all []Status) (
 func (m *Scheduler) ClaimFinished() { m.claiming = false }
 
 // ClaimAtOnce reports whether a consumer claims an unowned partition without waiting for a poll. Only the first consumer does, and only
-// for the partition of its location, so that its first pull returns what was published there.
+// for the partition of the messages published at its own location, so that its first pull returns them.
 func (m *Scheduler) ClaimAtOnce(p Partition, self clock.Origin) bool {
 	if p.Origin != self || m.claimedAtOnce {
 		return false
@@ -90,7 +97,7 @@ func (m *Scheduler) ClaimAtOnce(p Partition, self clock.Origin) bool {
 }
 
 // Preferred returns the location that owns a partition whenever it can, or 0 if there is none. Without an Assignment it is
-// the origin of the partition's messages, that is, the location that published them.
+// the location that published the partition's messages, if the subscription is partitioned that way.
 func (m *Scheduler) Preferred(p Partition) clock.Origin {
 	if m.Assignment != nil {
 		return m.Assignment.Homes[p.Name]
@@ -103,32 +110,36 @@ func (m *Scheduler) reservedForAnother(p Partition, self clock.Origin) bool {
 	return m.Assignment != nil && m.Assignment.Fixed && preferred != 0 && preferred != self
 }
 
-// isMisplaced reports whether self should claim a partition even without a backlog. That holds for its own partition, which
-// it may have missed while it was disconnected, and for a claimed partition whose owner violates the Assignment.
+// isMisplaced reports whether self should claim a partition even without a backlog. Without an Assignment, that is the partition of
+// the messages published at self, which self may have missed while it was disconnected. With one, it is a partition that has an
+// owner, if self is the preferred owner or the current one is not allowed.
 func (m *Scheduler) isMisplaced(s *Status, self clock.Origin) bool {
 	if m.Assignment == nil {
 		return s.Origin == self
 	}
-	return s.Term != "" && (m.Assignment.Homes[s.Name] == self || !slices.Contains(m.Assignment.Allowed, s.Home)) // Term is empty until the first claim
+	everClaimed := s.Term != ""
+	return everClaimed && (m.Assignment.Homes[s.Name] == self || !slices.Contains(m.Assignment.Allowed, s.Home))
 }
 
 // Watch detects partitions of one stream that other locations own and whose checkpoints stall although messages wait. The zero value is ready.
 type Watch struct {
-	core   *fabric.Core // a snapshot from another location replaces the core and renumbers the batches, which invalidates next
+	// core is the local replica that was scanned. Installing a snapshot from another location replaces it and renumbers the
+	// stream's batches of messages, which invalidates next.
+	core   *fabric.Core
 	next   uint64       // the first batch that newest does not include
-	newest clock.Vector // the last message of each origin
+	newest clock.Vector // the timestamp of the last message that each location has published
 	remote map[string]*remotePartition
 }
 
 // remotePartition is a partition that this location may have to claim.
 type remotePartition struct {
 	checkpoint string          // as last seen; progress restarts the timeout
-	overdue    parking.Summary // the delayed or failed messages, if one is due; a change also restarts the timeout
+	overdue    parking.Summary // the delayed or failed messages, if one is due for delivery; a change also restarts the timeout
 	claimAt    time.Duration   // monotonic
 	claims     int             // claims attempted since the last progress
 }
 
-// Observe scans the batches that have arrived since the last call, to track the newest message of each origin.
+// Observe scans the batches that have arrived since the last call, to track the newest message from each location.
 func (w *Watch) Observe(v *fabric.View, coll *fabric.Collection, core *fabric.Core) error {
 	if w.core != core {
 		_, next, err := v.Bounds(coll)
@@ -163,7 +174,8 @@ func (w *Watch) isClaimDue(s *Status, now time.Duration, preferred, evenIfIdle b
 	text := fabric.CheckpointText(&c)
 	r := w.remote[p.Name]
 	if r == nil || r.checkpoint != text || r.overdue != s.Overdue {
-		if r = (&remotePartition{checkpoint: text, overdue: s.Overdue, claimAt: now}); !preferred {
+		r = &remotePartition{checkpoint: text, overdue: s.Overdue, claimAt: now}
+		if !preferred {
 			r.claimAt += stallTimeout
 		}
 		if w.remote == nil {
@@ -179,6 +191,7 @@ func (w *Watch) isClaimDue(s *Status, now time.Duration, preferred, evenIfIdle b
 	return true
 }
 
+// hasBacklog reports whether the checkpoint lists unfinished messages, or is behind the newest messages that have arrived here.
 func (w *Watch) hasBacklog(p Partition, c *Checkpoint) bool {
 	switch {
 	case len(c.Pending) > 0:
@@ -192,5 +205,5 @@ func (w *Watch) hasBacklog(p Partition, c *Checkpoint) bool {
 // Forget stops watching a partition, because this location owns it or it has no backlog.
 func (w *Watch) Forget(p Partition) { delete(w.remote, p.Name) }
 
-// NeedsPoll reports whether some partition may become due, so that the runner has to keep polling.
+// NeedsPoll reports whether some partition may become due, so that the caller has to keep polling.
 func (w *Watch) NeedsPoll() bool { return len(w.remote) > 0 }

@@ -10,10 +10,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// windowSection is the section of a window in the older single-record state format (version1.go). Each kind of window fills one of its three lists:
+// A streaming query such as "sum of sales per shop and minute" keeps its open windows in a key-value table. Older releases store all
+// state in one record instead (version1.go), and that format stays in use while any location runs such a release. This file converts
+// between the two for each kind of window: exportSections encodes the table's entries, and importSection recreates them.
 //
-//	watermark | rows in the open batch | windows: start, last - start, groups: keys, group
-//	| sliding groups: keys, rows: time, depth, arguments | groups with sessions: keys, sessions: start, last - start, group
+// A query inside PARTITION WITH has separate state for each partition key, and each key gets its own section of the record. The current
+// key is passed implicitly in o.r.partitionKey, which eachCell and restorePartitionKey set. eachCell and eachTimer scan the table
+// entries under one key prefix, such as groupSpace; eachTimer is for entries that are ordered by the time at which they are due.
+
+// windowSection is the state of a window operator for one partition key. Each kind of window fills one of the three lists:
+//
+//	watermark | rows in the open batch
+//	windows:  [start, last - start, [keys, group]]            tumbling windows, batches and running totals
+//	buffers:  [keys, [time, depth, aggregate arguments]]      the rows in sliding windows
+//	sessions: [keys, [start, last - start, group]]            session windows
+//
+// Brackets mark a list, and keys are the GROUP BY values. depth counts the pipelines that a row has passed through, to stop loops.
 //
 // A group is its depth and, for each aggregate: count | sum of integers | the bits of two doubles | a value | distinct values.
 // The doubles are the sum of other numbers and its rounding error, or for stddev the mean and the sum of squared deviations.
@@ -29,9 +41,9 @@ type exportedWindow struct {
 	groups      encodedList
 }
 
-func (o *windowBase) encodeSections(parts autoMap[windowSection], mark int64) map[string][]byte {
-	return parts.sections(o.q, func(s *windowSection) []byte {
-		b := binary.AppendVarint(nil, slices.Max(append(s.closed, mark)))
+func (o *windowBase) encodeSections(byPartition autoMap[windowSection], watermark int64) map[string][]byte {
+	return byPartition.sections(o.q, func(s *windowSection) []byte {
+		b := binary.AppendVarint(nil, slices.Max(append(s.closed, watermark)))
 		b = appendUints(binary.AppendVarint(b, s.rows), uint64(len(s.windows)))
 		for _, w := range s.windows {
 			b = w.groups.append(appendTimes(b, w.start, w.last))
@@ -40,11 +52,10 @@ func (o *windowBase) encodeSections(parts autoMap[windowSection], mark int64) ma
 	})
 }
 
-// addGroup adds the group in a cell (a value of the state table) to the last window. keys is its encoded group key (scope)
-// without the key of PARTITION WITH.
-func (s *windowSection) addGroup(o *windowBase, keys, cell []byte) {
+// addGroup adds a group to the last window. keys begins with its GROUP BY values, and stored is its value in the table.
+func (s *windowSection) addGroup(o *windowBase, keys, stored []byte) {
 	keys, _ = cutJSON(keys)
-	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(cell))
+	o.cell = o.exportGroup(appendText(o.cell[:0], keys), o.load(stored))
 	s.windows[len(s.windows)-1].groups.add(o.cell)
 }
 
@@ -117,11 +128,12 @@ func (t *aggregateState) importFrom(dec *decoder, o *operatorBase) {
 	}
 }
 
-func (o *windowBase) importScope(keys []byte) {
+// setCurrentGroup sets o.scope, which identifies a group in the table, from the current partition key and the GROUP BY values.
+func (o *windowBase) setCurrentGroup(keys []byte) {
 	o.scope = append(append(o.appendPartitionKey(o.scope[:0]), keys...), 0)
 }
 
-// importGroup reads a group into the buffer.
+// importGroup reads a group into o.group, which the next call overwrites.
 func (o *windowBase) importGroup(dec *decoder) *group {
 	g := o.load(nil)
 	g.depth = dec.byte()
@@ -132,14 +144,14 @@ func (o *windowBase) importGroup(dec *decoder) *group {
 }
 
 // importGroups reads the groups of a window. For each, it sets o.scope and calls put with the encoded group.
-func (o *windowBase) importGroups(dec *decoder, put func(cell []byte)) {
+func (o *windowBase) importGroups(dec *decoder, put func(stored []byte)) {
 	for n := dec.count(); n > 0 && !*dec.failed; n-- {
-		o.importScope(dec.keyText())
+		o.setCurrentGroup(dec.keyText())
 		put(o.importGroup(dec).append(nil))
 	}
 }
 
-// skipEmpty skips numbers or lists that a kind of window leaves empty, and fails if one is not empty.
+// skipEmpty skips the fields of a windowSection that a kind of window leaves empty, and fails if one is not empty.
 func (d *decoder) skipEmpty(fields int) {
 	for range fields {
 		if d.byte() != 0 {
@@ -149,95 +161,96 @@ func (d *decoder) skipEmpty(fields int) {
 }
 
 func (o *tumblingWindow) exportSections() map[string][]byte {
-	var parts autoMap[windowSection]
-	o.eachTimer(groupSpace, func(end int64, scope, cell []byte) {
-		keys, w := o.restorePartitionKey(scope), exportedWindow{start: o.start(end, scope)}
+	var byPartition autoMap[windowSection]
+	o.eachTimer(groupSpace, func(end int64, groupKey, stored []byte) {
+		keys, w := o.restorePartitionKey(groupKey), exportedWindow{start: o.start(end, groupKey)}
 		if end != w.start+o.q.Window.Size {
 			w.last = end - 1
 		}
-		s := parts.entry(o.r.partitionKey)
+		s := byPartition.entry(o.r.partitionKey)
 		if n := len(s.windows); n == 0 || s.windows[n-1].start != w.start {
 			s.windows = append(s.windows, w)
 		}
-		s.addGroup(&o.windowBase, keys, cell)
+		s.addGroup(&o.windowBase, keys, stored)
 	})
-	if o.calendar == nil { // the window bounds follow from the query; otherwise the calendar stores them
+	// Months and years vary in length, so o.calendar stores the bounds of such windows. Without it, bounds follow from the query.
+	if o.calendar == nil {
 		start, _ := o.q.period(o.watermark)
-		return o.encodeSections(parts, min(start, o.watermark))
+		return o.encodeSections(byPartition, min(start, o.watermark))
 	}
-	o.eachTimer(expirySpace, func(end int64, part, _ []byte) {
-		if o.restorePartitionKey(part); end <= o.watermark {
-			s := parts.entry(o.r.partitionKey)
+	o.eachTimer(expirySpace, func(end int64, partitionKey, _ []byte) {
+		if o.restorePartitionKey(partitionKey); end <= o.watermark {
+			s := byPartition.entry(o.r.partitionKey)
 			s.closed = append(s.closed, end)
 		}
 	})
-	return o.encodeSections(parts, o.calendar.closedUpto())
+	return o.encodeSections(byPartition, o.calendar.closedUpto())
 }
 
-func (o *tumblingWindow) importSection(dec *decoder, mark int64) {
-	if o.calendar != nil && mark != math.MinInt64 {
-		o.calendar.record(math.MinInt64, mark) // record all time before the watermark as one closed window
+func (o *tumblingWindow) importSection(dec *decoder, watermark int64) {
+	if o.calendar != nil && watermark != math.MinInt64 {
+		o.calendar.record(math.MinInt64, watermark) // record all time before the watermark as one closed window
 	}
-	dec.skipEmpty(1)
+	dec.skipEmpty(1) // rows
 	for range dec.count() {
 		start, last := dec.times()
 		end := cmp.Or(last, start+o.q.Window.Size-1) + 1
 		if o.calendar != nil {
 			o.calendar.record(start, end)
 		}
-		o.importGroups(dec, func(cell []byte) { o.groups.Insert(end, o.scope, cell) })
+		o.importGroups(dec, func(stored []byte) { o.groups.Insert(end, o.scope, stored) })
 	}
-	dec.skipEmpty(2)
+	dec.skipEmpty(2) // buffers, sessions
 }
 
 func (o *runningTotals) exportSections() map[string][]byte {
-	var parts autoMap[windowSection]
-	o.eachCell(groupSpace, func(keys, cell []byte) {
-		s := parts.entry(o.r.partitionKey)
+	var byPartition autoMap[windowSection]
+	o.eachCell(groupSpace, func(keys, stored []byte) {
+		s := byPartition.entry(o.r.partitionKey)
 		if s.windows == nil {
 			s.windows = []exportedWindow{{}}
 		}
-		s.addGroup(&o.windowBase, keys, cell)
+		s.addGroup(&o.windowBase, keys, stored)
 	})
-	return o.encodeSections(parts, o.watermark)
+	return o.encodeSections(byPartition, o.watermark)
 }
 
 func (o *runningTotals) importSection(dec *decoder, _ int64) {
-	dec.skipEmpty(1)
+	dec.skipEmpty(1) // rows
 	for range dec.count() {
-		dec.times()
-		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.groupKey(), cell) })
+		dec.times() // running totals have no bounds
+		o.importGroups(dec, func(stored []byte) { o.table.Insert(o.groupKey(), stored) })
 	}
-	dec.skipEmpty(2)
+	dec.skipEmpty(2) // buffers, sessions
 }
 
 // exportSections lists, for each key of PARTITION WITH, the full batches and then the open one, even if it is empty.
 func (o *batchWindow) exportSections() map[string][]byte {
-	var parts autoMap[windowSection]
-	export := func(cell []byte) (*windowSection, batch) {
-		s, dec := parts.entry(o.r.partitionKey), o.decode(cell)
+	var byPartition autoMap[windowSection]
+	export := func(stored []byte) (*windowSection, batch) {
+		s, dec := byPartition.entry(o.r.partitionKey), o.decode(stored)
 		b := dec.batch()
 		s.windows = append(s.windows, exportedWindow{start: b.start, last: b.last})
-		o.scan(o.batches.memberKey(b, nil), nil, func(scope, cell []byte) bool {
-			s.addGroup(&o.windowBase, o.restorePartitionKey(scope), cell)
+		o.scan(o.batches.memberKey(b, nil), nil, func(groupKey, stored []byte) bool {
+			s.addGroup(&o.windowBase, o.restorePartitionKey(groupKey), stored)
 			return true
 		})
 		return s, b
 	}
-	o.eachTimer(fullSpace, func(_ int64, part, cell []byte) {
-		o.restorePartitionKey(part)
-		export(cell)
+	o.eachTimer(fullSpace, func(_ int64, partitionKey, stored []byte) {
+		o.restorePartitionKey(partitionKey)
+		export(stored)
 	})
-	o.eachCell(openSpace, func(_, cell []byte) {
-		s, b := export(cell)
+	o.eachCell(openSpace, func(_, stored []byte) {
+		s, b := export(stored)
 		s.rows = int64(b.rows)
 	})
-	for _, s := range parts {
+	for _, s := range byPartition {
 		if s.rows == 0 {
 			s.windows = append(s.windows, exportedWindow{})
 		}
 	}
-	return o.encodeSections(parts, o.watermark)
+	return o.encodeSections(byPartition, o.watermark)
 }
 
 func (o *batchWindow) importSection(dec *decoder, _ int64) {
@@ -245,33 +258,33 @@ func (o *batchWindow) importSection(dec *decoder, _ int64) {
 	for left := dec.count(); left > 0; left-- {
 		b := batch{id: o.r.nextSequence(), rows: uint64(rows)}
 		b.start, b.last = dec.times()
-		o.importGroups(dec, func(cell []byte) { o.table.Insert(o.batches.memberKey(b, o.scope), cell) })
+		o.importGroups(dec, func(stored []byte) { o.table.Insert(o.batches.memberKey(b, o.scope), stored) })
 		if left > 1 {
 			o.batches.postpone(b, nil) // all batches but the last are full, and are queued to be emitted
 		} else if rows > 0 {
 			o.batches.store(b)
 		}
 	}
-	dec.skipEmpty(2)
+	dec.skipEmpty(2) // buffers, sessions
 }
 
 func (o *slidingWindow) exportSections() map[string][]byte {
-	var parts autoMap[windowSection]
-	o.eachCell(groupSpace, func(rest, cell []byte) {
+	var byPartition autoMap[windowSection]
+	o.eachCell(groupSpace, func(rest, stored []byte) {
 		keys, _ := cutJSON(rest)
-		list, dec := parts.entry(o.r.partitionKey).buffers.entry(keys), o.decode(cell)
+		list, dec := byPartition.entry(o.r.partitionKey).buffers.entry(keys), o.decode(stored)
 		for x := o.row(dec.uint()); x.id != 0; x = o.row(x.next) {
 			o.cell = append(appendMeta(o.cell[:0], x.eventMeta), x.args...)
 			list.add(o.cell)
 		}
 	})
-	return o.encodeSections(parts, o.watermark)
+	return o.encodeSections(byPartition, o.watermark)
 }
 
 func (o *slidingWindow) importSection(dec *decoder, _ int64) {
-	dec.skipEmpty(2)
+	dec.skipEmpty(2) // rows, windows
 	dec.lists(func(keys []byte) {
-		o.importScope(keys)
+		o.setCurrentGroup(keys)
 		m := dec.meta()
 		dec.row(o.args)
 		o.encoded = appendRow(o.encoded[:0], o.args)
@@ -281,26 +294,26 @@ func (o *slidingWindow) importSection(dec *decoder, _ int64) {
 		o.push(m)
 		o.storeGroup()
 	})
-	dec.skipEmpty(1)
+	dec.skipEmpty(1) // sessions
 }
 
 func (o *sessionWindow) exportSections() map[string][]byte {
-	var parts autoMap[windowSection]
-	export := func(rest, cell []byte) {
+	var byPartition autoMap[windowSection]
+	export := func(rest, stored []byte) {
 		keys, _ := cutJSON(rest)
 		s := &o.latest
-		o.readSession(cell, s)
-		parts.entry(o.r.partitionKey).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
+		o.readSession(stored, s)
+		byPartition.entry(o.r.partitionKey).sessions.entry(keys).add(o.exportGroup(appendTimes(nil, s.start, s.last), &s.group))
 	}
 	o.eachCell(earlierSpace, export) // the open sessions before each group's latest
 	o.eachCell(groupSpace, export)
-	return o.encodeSections(parts, o.watermark)
+	return o.encodeSections(byPartition, o.watermark)
 }
 
 func (o *sessionWindow) importSection(dec *decoder, _ int64) {
-	dec.skipEmpty(3)
+	dec.skipEmpty(3) // rows, windows, buffers
 	for range dec.count() {
-		o.importScope(dec.keyText())
+		o.setCurrentGroup(dec.keyText())
 		for left := dec.count(); left > 0; left-- {
 			var s session
 			s.start, s.last = dec.times()
