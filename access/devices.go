@@ -14,14 +14,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The prefixes of Identity.Subject.
+// A device, such as a sensor that connects over MQTT, needs no user account. It can log in with a short-lived JWT (a ticket) that a user
+// has issued for it, or with a TLS client certificate. This file turns either into the Identity under which its requests are authorized.
+
+// Identity.Subject is the name of a device. Its prefix says which kind of credential gave the name.
 const (
 	TicketPrefix      = "ticket/"
 	certificatePrefix = "certificate/"
 )
 
-// DeviceTicket is a ticket (a short-lived JWT that is limited to one fabric) that a device has sent as its password. Nothing in
-// it is trustworthy until Identify succeeds.
+// DeviceTicket is a ticket for one fabric that a device has sent as its password. Nothing in it is trustworthy until Identify succeeds.
 type DeviceTicket struct {
 	Fabric  string
 	Expires time.Time
@@ -51,8 +53,8 @@ func ParseDeviceTicket(password string) *DeviceTicket {
 	return t
 }
 
-// ticketSubject derives Identity.Subject from the attribute "user", which only an administrator of the fabric can set. An integer is written
-// in decimal, as in the MQTT topic patterns of roles.
+// ticketSubject returns the device's name, or "" if the ticket gives none. A ticket carries custom attributes, and the name is in
+// "user", which only an administrator of the fabric can set. An integer is written in decimal, as in the MQTT topic patterns of roles.
 func ticketSubject(attributes value.Value) string {
 	user, _ := attributes.Get("user")
 	switch user.Kind() {
@@ -77,35 +79,40 @@ func (t *DeviceTicket) Identify(a *Access) (Identity, error) {
 	if err := jwt.SigningMethodHS256.Verify(t.signed, t.signature, s.secret); err != nil {
 		return Identity{}, fmt.Errorf("%w: the ticket is not from this planet: %w", ErrUnauthorized, err)
 	}
+	// This fails if the issuer's password or API key has changed since the ticket was signed.
 	id, err := s.current(&t.claims)
-	id.Home, id.Subject = err == nil && id.Tenant == a.planet(), t.subject // Home: the tenant is the operator's
+	isOperatorTenant := err == nil && id.Tenant == a.planet()
+	id.Home, id.Subject = isOperatorTenant, t.subject
 	return id, err
 }
 
-// CertificateHolder is the owner of a verified client certificate. It has the rights of a ticket that the user root has issued.
+// CertificateHolder is a device whose client certificate the caller has verified. It acts as its tenant's root user, limited by Scope.
 type CertificateHolder struct {
 	Tenant  string // empty for the tenant of the installation's operator
-	Scope   string // Scope.String of a scope that names roles
-	Subject string
+	Scope   string // the fabric and the roles that the device may use, encoded by Scope.String
+	Subject string // the device's name, without the prefix
 }
 
-// Identify returns the identity of the certificate's owner, marked as having fewer rights than root (Less). It fails if the
-// tenant does not exist or is suspended.
+// Identify returns the identity of the device. It fails if the tenant does not exist or is suspended.
 func (h *CertificateHolder) Identify(a *Access) (Identity, error) {
 	tenant := cmp.Or(h.Tenant, a.planet())
 	if _, err := a.alive(tenant, RootUser); err != nil {
 		return Identity{}, err
 	}
-	return Identity{Tenant: tenant, User: RootUser, Scope: h.Scope, Subject: certificatePrefix + h.Subject, Home: tenant == a.planet(), Less: true}, nil
+	isOperatorTenant := tenant == a.planet()
+	return Identity{
+		Tenant: tenant, User: RootUser, Scope: h.Scope, Subject: certificatePrefix + h.Subject, Home: isOperatorTenant,
+		Less: true, // fewer rights than User has
+	}, nil
 }
 
-// HasTopicRoles reports whether the system fabric has a role with MQTT topic patterns. A version below feature.Topics would refuse every request
-// of a caller with such a role.
+// HasTopicRoles reports whether any role has MQTT topic patterns; system is the fabric that stores users and roles. This matters in a
+// cluster of mixed versions: a server older than feature.Topics would refuse every request of a caller with such a role.
 func HasTopicRoles(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}
 	err = r.scan(rolesCollection, "", func(doc value.Value) {
-		role, invalid := policy.ParseRole(roleOf(doc).Rules)
-		found = found || invalid == nil && role.HasTopics()
+		role, parseErr := policy.ParseRole(roleOf(doc).Rules)
+		found = found || parseErr == nil && role.HasTopics()
 	})
 	return found, err
 }

@@ -14,20 +14,19 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// The rows of a materialized query (a view, in the names below) are maintained as the documents of a collection. Its definition replicates with the fabric,
-// and each location computes the rows (package matview).
+// A materialized query (a view, below) keeps a result, such as sales per day, in a collection that is marked Derived. Only its definition
+// replicates: each location computes the rows in the background (package matview). So they lag behind writes, and reads may have to wait.
 
 // Upkeep is the maintenance state of a materialized query at one location.
 type Upkeep = matview.State
 
-// maxMaterialized is how many materialized queries a fabric can have.
-const maxMaterialized = 64
+const maxMaterialized = 64 // views per fabric
 
 // viewBuildTimeout is how long a request waits for rows to be built or dropped. The work continues after that.
 const viewBuildTimeout = 2 * time.Second
 
-// BeginBackgroundWork waits until background work may use a processor core. The tenant pays
-// for it as for a request. The returned function ends the work; its argument is the time that is already charged.
+// BeginBackgroundWork waits for a CPU slot for background work, which is billed to the tenant like a request. The returned function ends the work;
+// its argument is the time that is already billed.
 func BeginBackgroundWork(ctx context.Context, s *Service, tenant string) (rows.Turn, func(charged time.Duration)) {
 	w := &metering.Work{}
 	s.tenants.BeginBackground(ctx, w, tenant)
@@ -49,7 +48,6 @@ func viewsOf(s *Service, c *Call) *matview.Views {
 	return views
 }
 
-// createView creates a materialized query.
 func createView(ctx context.Context, s *Service, c *Call, r *CollectionRequest) (CollectionInfo, error) {
 	if err := checkName("materialized query", r.Name, false); err != nil {
 		return CollectionInfo{}, err
@@ -99,7 +97,7 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string,
 	if err := checkViewQuery(ctx, s, c, name, text); err != nil {
 		return CollectionInfo{}, err
 	}
-	placement, err := matview.PlacementOf(c.Fabric, text)
+	placement, err := matview.PlacementOf(c.Fabric, text) // nil unless the sources are geo-partitioned
 	if err != nil {
 		return CollectionInfo{}, Fail(BadParameter, "materialized: %v", err)
 	}
@@ -117,8 +115,8 @@ func defineView(ctx context.Context, s *Service, c *Call, name, text string,
 func waitBriefly(ctx context.Context, c *Call, wait func(context.Context) error) (err error) {
 	waitCtx, cancel := context.WithTimeout(ctx, viewBuildTimeout)
 	defer cancel()
-	c.work.Wait(ctx, func() { err = wait(waitCtx) })
-	if err != nil && ctx.Err() == nil { // only viewBuildTimeout has expired
+	c.work.Wait(ctx, func() { err = wait(waitCtx) }) // frees the request's CPU slot meanwhile
+	if err != nil && ctx.Err() == nil {              // only viewBuildTimeout has expired
 		return nil
 	}
 	return orNil(err)
@@ -127,12 +125,11 @@ func waitBriefly(ctx context.Context, c *Call, wait func(context.Context) error)
 // checkViewQuery refuses a query that cannot be materialized, or that reads a collection which the caller sees only in part:
 // the rows are visible to every user with a right on the materialized query.
 func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string) error {
-	request := QueryRequest{Text: text}
-	_, err := s.queries.Explain(ctx, s.asked(c, &request, func(collection string, write bool) error { // the callback authorises each collection
+	authorize := func(collection string, write bool) error {
 		if write {
 			return Fail(BadParameter, "materialized: the query writes to %s, and a materialized query only reads", quote(collection))
 		}
-		if err := c.open(collection); err != nil {
+		if err := c.open(collection); err != nil { // the caller may not see it
 			return err
 		}
 		switch coll, exists := c.Fabric.Collection(collection); {
@@ -142,8 +139,8 @@ func checkViewQuery(ctx context.Context, s *Service, c *Call, name, text string)
 			return Fail(BadParameter, "materialized: %s is a materialized query itself: use the collections that it reads", quote(collection))
 		}
 		return c.requireFullRead(collection)
-	}), false)
-	if err != nil {
+	}
+	if _, err := s.queries.Explain(ctx, s.asked(c, &QueryRequest{Text: text}, authorize), false); err != nil {
 		return AsError(err)
 	}
 	plan, err := materialized.Analyse(text)
@@ -164,7 +161,7 @@ func checkDynamicReads(c *Call, plan *materialized.Plan) error {
 // canReadViewSources reports whether the caller may read all that a materialized query reads. Only then may it see the text and
 // the errors of the query, which show names, constants and keys of the sources.
 func canReadViewSources(c *Call, text string) bool {
-	if c.Rights == nil {
+	if c.Rights == nil { // unrestricted
 		return true
 	}
 	plan, err := materialized.Analyse(text)
@@ -174,7 +171,6 @@ func canReadViewSources(c *Call, text string) bool {
 	return !slices.ContainsFunc(plan.Reads, func(name string) bool { return c.requireFullRead(name) != nil })
 }
 
-// redactedViewText replaces a text that the caller may not see.
 const redactedViewText = "(shown to those who may read all that the query reads)"
 
 // viewsNaming lists the materialized queries that name a collection.
@@ -232,7 +228,7 @@ func redefineView(ctx context.Context, s *Service, c *Call, coll *fabric.Collect
 	return defineView(ctx, s, c, coll.Name, *p.Materialized, matview.Redefine)
 }
 
-// addViewState fills in the maintenance state (info.Upkeep) of a materialized query, and redacts its diagnostics if the caller may not see the query. It ignores other collections.
+// addViewState fills in info.Upkeep if info describes a view. If the query is redacted, it redacts the diagnostic messages too.
 func addViewState(s *Service, c *Call, info *CollectionInfo) {
 	if info.Upkeep == nil {
 		return
@@ -255,9 +251,9 @@ func addViewState(s *Service, c *Call, info *CollectionInfo) {
 // viewCatchUpTimeout is how long a read without a session token waits for a materialized query to catch up.
 const viewCatchUpTimeout = time.Second
 
-// awaitViews waits until the named materialized queries reflect every write that this location had applied at the time of the call. A read without a session token
-// (c.seen is empty) waits at most viewCatchUpTimeout, and then gets the rows as they are, possibly stale.
-func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error {
+// awaitViews gives read-your-writes: it waits until the named views reflect every write applied here before the call. If the client's session token
+// lists no writes (c.seen), it waits at most viewCatchUpTimeout, and the read then gets possibly stale rows.
+func awaitViews(ctx context.Context, s *Service, c *Call, names []string) (err error) {
 	views := viewsOf(s, c)
 	if len(names) == 0 || views == nil {
 		return nil
@@ -267,7 +263,6 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error 
 		waitCtx, cancel = context.WithTimeout(ctx, viewCatchUpTimeout)
 	}
 	defer cancel()
-	var err error
 	c.work.Wait(ctx, func() { err = views.Await(waitCtx, names) })
 	switch {
 	case err == nil || ctx.Err() == nil:
@@ -278,7 +273,7 @@ func awaitViews(ctx context.Context, s *Service, c *Call, names []string) error 
 	return orNil(err)
 }
 
-// waitsForViews reports whether the caller waits for materialized queries to catch up: it does at the session level or above, outside a transaction.
+// waitsForViews reports whether a read waits for lagging views: it does at session consistency or stronger, unless it has joined a transaction.
 func waitsForViews(c *Call) bool { return c.level.session && c.joined == nil }
 
 // staleView returns name in a list if it is a materialized query that the caller has to wait for.
@@ -286,7 +281,7 @@ func staleView(s *Service, c *Call, name string) []string {
 	if !waitsForViews(c) {
 		return nil
 	}
-	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok && c.Fabric.Scope.Region != "" { // a region may not have created it yet
+	if coll, ok := c.Fabric.Collection(name); ok && coll.Derived || !ok && c.Fabric.Scope.Region != "" { // a geo-partition may still lack it
 		if views := viewsOf(s, c); views != nil && views.IsBehind(name) {
 			return []string{name}
 		}
@@ -299,7 +294,7 @@ func staleViews(s *Service, c *Call) []string {
 	if !waitsForViews(c) {
 		return nil
 	}
-	if _, exists := c.Fabric.Collection(matview.Catalogue); exists || c.Fabric.Scope.Region != "" {
+	if _, hasDefinitions := c.Fabric.Collection(matview.Catalogue); hasDefinitions || c.Fabric.Scope.Region != "" {
 		if views := viewsOf(s, c); views != nil {
 			return views.AllBehind()
 		}

@@ -17,11 +17,14 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Scopes moves calls between a parent fabric and its regions (child fabrics that only some locations store); each is a scope. The parent's rights and limits apply in all.
+// Scopes routes API calls in a geo-partitioned fabric. Say that a shop must keep its EU customers in the EU. Their rows go into a region: a child
+// fabric that only some locations, its members, store. Clients still address the parent fabric, whose permissions and limits apply. A call then
+// continues in the local replica of the region (Enter) or is sent to a member (Send). The region's policy (regional.Info.Outside) says what data may
+// pass through other locations. A scope is the fabric that a call runs in: the parent or one region.
 type Scopes struct {
 	service  *Service
-	location string
-	members  *forwarding.Regions
+	location string              // the name of this location
+	members  *forwarding.Regions // sends requests to the members of regions
 }
 
 // parentName returns the name by which clients address a fabric or a region of it.
@@ -60,7 +63,7 @@ func (s *Scopes) Resolver(c *Call) regional.Resolver {
 	regions, err := s.list(c.Tenant, c.FabricName)
 	return regional.Resolver{Regions: regions, ListErr: err, Location: cmp.Or(c.via, s.location), Placement: func(name string) (*region.Placement, bool) {
 		coll, ok := f.Collection(name)
-		if !ok || c.open(name) != nil {
+		if !ok || c.open(name) != nil { // missing, or hidden from the caller
 			return nil, false
 		}
 		return coll.Placement, true
@@ -78,12 +81,12 @@ func (s *Scopes) OutsideError(c *Call, info regional.Info) error {
 	return e
 }
 
-// leavesRegion reports whether the reply to a call passes through a location outside a region: this one, or the one that forwarded the call (c.via).
+// leavesRegion reports whether the reply passes through a non-member of the region: this location, or the one that forwarded the call (c.via).
 func (s *Scopes) leavesRegion(c *Call, info regional.Info) bool {
 	return !info.Member || c.via != "" && !slices.Contains(info.Locations, c.via)
 }
 
-// parentOf returns the fabric that has the definitions for f: its parent, or f itself.
+// parentOf returns the parent of f if f is a region, and otherwise f.
 func parentOf(f *fabric.Fabric) *fabric.Fabric {
 	if f == nil || f.Scope.Region == "" {
 		return f
@@ -114,7 +117,7 @@ func (s *Scopes) callerOf(c *Call) regionalCaller {
 		Unrestricted: c.Rights == nil, InFunction: c.InFunction}
 }
 
-// Enter returns the same caller in the local copy of a region, once that has caught up with the session. It does not enforce the region.Policy.
+// Enter continues c in the local replica of a region, once that has the writes that the client has seen. It does not enforce the region's policy.
 func (s *Scopes) Enter(ctx context.Context, c *Call, name string) (*Call, error) {
 	info, err := s.Find(c, name)
 	if err != nil {
@@ -164,14 +167,14 @@ func (s *Scopes) resume(ctx context.Context, in regional.Inbound, caller regiona
 	if err := s.service.await(ctx, c, e); err != nil { // waits for the session and the consistency level
 		return nil, err
 	}
-	if caller.Unrestricted && caller.InFunction { // a function without roles has more rights than its caller
+	if caller.Unrestricted && caller.InFunction { // a server-side function without roles has more rights than its caller
 		c.Rights = effectiveRights(c, nil)
 		return c, nil
 	}
 	return c, s.service.entitle(c) // loads the caller's rights
 }
 
-// bindParent records the local copy of the parent fabric, from which a regional call reads revocations, limits and the attributes that roles look up.
+// bindParent sets c.parent for a call in a region. Revoked credentials, limits and the data that access rules look up are stored in the parent.
 func (s *Scopes) bindParent(c *Call) error {
 	if c.Fabric == nil || c.Fabric.Scope.Region == "" {
 		return nil
@@ -182,7 +185,8 @@ func (s *Scopes) bindParent(c *Call) error {
 	return nil
 }
 
-// awaitParent waits until the local parent has applied every write that the session has observed in it. Other consistency levels apply only to the scope that answers.
+// awaitParent waits until the local parent has every write that the client has seen in it, as listed by the version vectors in its session token.
+// Stronger consistency levels apply only to the scope that answers.
 func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) error {
 	l, err := parseLevel(e.Consistency)
 	if err != nil || !l.session || e.Session == "" {
@@ -192,7 +196,8 @@ func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) err
 	if err != nil {
 		return err
 	}
-	if others.Floor() > parent.Fabric.Watermark() { // the token omits fabrics for lack of room, so all writes up to its floor time are needed
+	// A full token replaces vector entries by their newest time, the floor. All writes up to then are needed; those up to Watermark are here.
+	if others.Floor() > parent.Fabric.Watermark() {
 		if err := s.awaitParentFloor(ctx, parent, others); err != nil {
 			return err
 		}
@@ -204,7 +209,7 @@ func (s *Scopes) awaitParentFloor(ctx context.Context, parent *Call, others sess
 	if s.service.Routes.Runs(parent.Tenant, parent.FabricName) {
 		return awaitFloor(ctx, s.service, &Call{Tenant: parent.Tenant, FabricName: parent.FabricName, Fabric: parent.Fabric, others: others})
 	}
-	for others.Floor() > parent.Fabric.Watermark() { // a read replica cannot ask other locations
+	for others.Floor() > parent.Fabric.Watermark() { // this machine has a read replica, which cannot ask other locations, so poll
 		if !s.sleepBeforeRetry(ctx) {
 			return Fail(DeadlineExceeded, "the session has used too many fabrics and regions to say what it has seen of this one; use Selvedge-Consistency: eventual")
 		}
@@ -247,13 +252,13 @@ func (s *Scopes) Send(ctx context.Context, r *Request, name string, part *forwar
 	}
 	to := forwarding.Destination{Ref: s.ref(c, name), Location: r.scope.location}
 	if key := http.Header(part.Header).Get("Idempotency-Key"); key != "" && !info.Member {
-		to.Key = c.Identity.Bearer() + "/" + key
+		to.Key = c.Identity.Bearer() + "/" + key // retries must reach the same member
 	}
 	reply, err := s.members.Send(ctx, to, part)
 	return reply, orNil(err)
 }
 
-// MergeSession adds the session token in a reply from Send to the call's session. lost names locations whose last writes the session saw but no replica has any more.
+// MergeSession adds the session token of a reply from Send to c. lost names locations whose last writes the client saw but no replica still has.
 func (s *Scopes) MergeSession(c *Call, token, lost string) {
 	c.others = c.others.With(token, c.Tenant, c.FabricName)
 	if lost != "" && !slices.Contains(c.lost, lost) {

@@ -7,18 +7,31 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Admit is the state machine that answers a request to join a fabric. The anchor, the member that decides on membership,
-// commits the join entry, which gives the requester an origin (replica id). Any other location replies with the anchor's
-// address. An anchor runs one Admit at a time.
+// Admit answers a location that asks to become a replica (a member) of a fabric. One member, the anchor, decides on membership, and runs
+// one Admit at a time. Any other member replies with the anchor's address.
+//
+// Admit is a state machine: the caller performs each Effect that Next returns, until Done. An ordinary join takes four steps:
+//  1. Remember persists the request's nonce with the new replica id (origin), so that a retry is recognized after a crash.
+//  2. Append commits the join to the fabric's log.
+//  3. Flush makes sure that the join is durable.
+//  4. Done replies with the replica id and the addresses of the other members.
+//
+// Replica ids are not reused. A location that starts over names its old id in Request.Replaces, which is evicted first if still a
+// member.
 type Admit struct {
 	Fabric  Fabric
 	Request JoinRequest
-	// Listed is true if the fabric's list of locations in the directory names the requester, or if the fabric has no list.
+	// Listed is true if the requester is among the locations configured for the fabric, or if the fabric has no such list.
 	Listed bool
-	Needs  uint32    // the feature level (package feature) that the requester needs to read the fabric's data
-	Mesh   int       // the maximum number of members in a full mesh; above it, all must support the links of replication/plan; 0 for no limit
-	Knows  uint32    // the lowest feature level of the members; 0 while one is unknown
-	Reply  JoinReply // the caller sets Tenant, and Founding if the fabric may have been created concurrently elsewhere; Origin is set on admission
+	// Needs is the protocol version (a level of package feature) that the requester needs to read the fabric's data.
+	Needs uint32
+	// Mesh is the largest number of members that replicate all-to-all, or 0 for no limit. See checkMeshLimit.
+	Mesh int
+	// Knows is the lowest protocol version among the members, or 0 while that of one is unknown.
+	Knows uint32
+	// Reply is filled in by Next, but for Tenant and Founding. The caller sets Founding if other locations may have created the same
+	// fabric concurrently, and so may act as anchors too.
+	Reply JoinReply
 
 	remembered clock.Origin // the origin last persisted with a Remember effect
 	flushed    bool         // a Flush effect was returned
@@ -39,42 +52,42 @@ func (a *Admit) Next(_ int64, last Outcome) Effect {
 		return doneWithReply(a.Reply)
 	}
 	r := a.Request
-	// A former member is admitted so that it can leave gracefully, since it may have been
-	// restored from a backup.
+	// A former member, which may have been restored from a backup, is admitted even if unlisted, so that it can leave gracefully.
 	if !a.Listed && r.Replaces == 0 {
 		return refuse(CodeNotYet, "location %s is not on the list of %s, as far as its anchor knows", r.Name, r.Fabric)
 	}
 	if m, isMember := members.ByName(r.Name); isMember {
-		return a.readmit(m, members)
+		return a.answerMember(m, members)
 	}
 	return a.admit(members)
 }
 
-// readmit handles a request from a location that is already a member. If this very request made it one, readmit replies with its
-// origin; every successful join ends here. If the location gives up its old origin, readmit evicts that, and the next step admits it.
-func (a *Admit) readmit(m member.Member, members member.Table) Effect {
+// answerMember handles a request in the name of a current member. If this very request made it one, these are steps 3 and 4. If the
+// location replaces its replica id, or never learned of its admission, that id is evicted and the join begins at step 1.
+func (a *Admit) answerMember(m member.Member, members member.Table) Effect {
 	r := a.Request
 	previous, err := a.Fabric.Remembered(r.Name)
 	if err != nil {
 		return Done{Err: err}
 	}
 	// This anchor has admitted the request: in the previous step, or in an earlier run whose reply was lost, even before a restart.
-	retried := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
-	// Another anchor admitted the location under the identity that it proposes, and the reply was lost.
-	replyLost := r.Replaces == 0 && r.Origin == m.Origin
+	admittedHere := previous == Admission{Nonce: r.Nonce, Origin: m.Origin}
+	// Another anchor admitted the location under the replica id that it proposes, and the reply was lost.
+	admittedElsewhere := r.Replaces == 0 && r.Origin == m.Origin
 	switch {
-	case retried && !a.flushed:
+	case admittedHere && !a.flushed:
 		a.flushed = true
 		return Flush{} // the reply must not name an entry that a crash can undo
-	case retried:
-		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: m.Incarnation, Origin: members.Anchor()}
+	case admittedHere:
+		joinedAt := m.Incarnation
+		a.Reply.Origin, a.Reply.Join = m.Origin, Stamp{Time: joinedAt, Origin: members.Anchor()}
 		for _, other := range members.Counted() { // includes those whose eviction is under way
 			if other.Origin != m.Origin {
 				a.Reply.Members = append(a.Reply.Members, mesh.Peer{Name: other.Name, Address: a.Fabric.Address(other)})
 			}
 		}
 		return doneWithReply(a.Reply)
-	case r.Replaces != m.Origin && !replyLost:
+	case r.Replaces != m.Origin && !admittedElsewhere:
 		return refuse(CodeRefused, "a location %q is a member of %s already: start it with its own data, or evict it first", r.Name, r.Fabric)
 	case r.Feature < a.Needs: // a request that will be refused must not end the membership
 		return a.refuseVersion()
@@ -82,8 +95,7 @@ func (a *Admit) readmit(m member.Member, members member.Table) Effect {
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }
 
-// admit adds a location that is not a member, in two steps. It first persists which origin the request gets, so that a retry is
-// recognized after a crash, and then commits the join entry.
+// admit takes steps 1 and 2 for a location that is not a member.
 func (a *Admit) admit(members member.Table) Effect {
 	r := a.Request
 	if r.Feature < a.Needs {
@@ -111,8 +123,8 @@ func (a *Admit) refuseVersion() Effect {
 		a.Request.Fabric, feature.Name(a.Needs), a.Request.Name)
 }
 
-// checkMeshLimit refuses to grow beyond a full mesh while any location's version lacks the sparse topology of replication/plan.
-// In a fabric that is above the limit already, all members support it.
+// checkMeshLimit returns a refusal, or nil. Above a.Mesh members, logs are relayed instead of sent all-to-all, which every location must
+// support (feature.Trees). In a fabric that is above the limit already, all members do.
 func (a *Admit) checkMeshLimit(members int) Effect {
 	r := a.Request
 	switch {

@@ -8,10 +8,14 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// RecallResult says which of the writes that a client session has seen still exist at a location, and which were lost. A
-// session carries a version vector in its token, so that it gets causal consistency at any location. Each row of the vector has
-// an origin, the replica id of a writer, and the time up to which the session has seen that writer's log. Writes are lost if,
-// for example, their location is evicted before it has replicated them.
+// A client writes in Paris, and its next request lands in Tokyo. For causal consistency, Tokyo must first catch up with what the client
+// has seen. So the client's session token carries a version vector. Each element (clock.Row) has a replica id (Origin) and the time up
+// to which the client has seen that replica's log.
+//
+// Some writes never arrive: Paris may be evicted before it has replicated them. This file waits for the writes that can still come, and
+// reports those that are lost.
+
+// RecallResult says which of the writes that a session has seen still exist, and which were lost.
 type RecallResult struct {
 	// Seen is the part of the session's version vector that still exists. It goes into the session's next token.
 	Seen clock.Vector
@@ -42,35 +46,37 @@ func (c *Core) Recall(v clock.Vector) RecallResult {
 	out := RecallResult{Seen: make(clock.Vector, 0, len(v))}
 	for _, row := range v {
 		m, known := durable.members.ByOrigin(row.Origin)
+		joinedAt, departed := m.Incarnation, m.State == member.Closed
 		switch appliedUpTo := local.At(row.Origin); {
 		case appliedUpTo >= row.Time:
 			out.Seen = append(out.Seen, row)
 		case row.Time < durable.members.Created().Time: // the row predates the fabric
-		case known && row.Time < m.Incarnation, !known && row.Time <= watermark: // it predates its member's join, or its unknown origin can no longer appear
+		case known && row.Time < joinedAt, !known && row.Time <= watermark:
+			// The row predates the replica's join, or names an unknown replica whose join would have arrived by now.
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
-		case m.State == member.Closed && !canReportLoss(durable.members, row, watermark):
-			// The entry is lost, but the session must still wait. In a large fabric a token omits the dependencies of the entries that
-			// it lists (see Frontier), and those can still arrive.
+		case departed && !canReportLoss(durable.members, row, watermark):
+			// The entry is lost, but the session must still wait. With many replicas, a token saves room by letting an entry
+			// stand for its causal dependencies too (see Frontier), and those can still arrive.
 			out.Seen, out.missing = append(out.Seen, row), row
-		case m.State == member.Closed:
+		case departed:
 			out.Lost = append(out.Lost, nameOf(durable.members, row.Origin))
 			if appliedUpTo > 0 {
 				out.Seen = append(out.Seen, clock.Row{Origin: row.Origin, Time: appliedUpTo})
 			}
-		case row.Time > watermark:
+		case row.Time > watermark: // in transit
 			out.Seen, out.missing = append(out.Seen, row), row
 		}
 	}
 	return out
 }
 
-// Recall calls Core.Recall on the current core.
+// Recall calls Core.Recall on the fabric's current state machine. Installing a snapshot replaces that Core.
 func (f *Fabric) Recall(v clock.Vector) RecallResult { return f.Core().Recall(v) }
 
 // Watermark returns the time up to which every entry of every location is applied here.
 func (f *Fabric) Watermark() clock.Time { return f.Core().state.Load().watermark }
 
-// Membership returns the durable origin (incarnation number) of this location and the durable table of members.
+// Membership returns this location's replica id and the table of the fabric's replicas, as far as they are durable.
 func (f *Fabric) Membership() (self clock.Origin, members member.Table) {
 	durable := f.Core().durable.Load()
 	return durable.self, durable.members
@@ -89,12 +95,12 @@ func (f *Fabric) Await(ctx context.Context, v clock.Vector) error {
 	return err
 }
 
-// Resume is Await for callers that continue the session. After a timeout the error names the location whose entries are
-// missing, and the result describes that moment.
+// Resume is Await for callers that need the result for the session's next token. After a timeout the error names the location whose
+// entries are missing, and the result describes that moment.
 func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, error) {
 	var r RecallResult
 	for {
-		wake := f.pipeline.changed.wait()
+		stateChanged := f.pipeline.changed.wait()
 		core := f.Core()
 		if !isInTransit(r.missing, core) {
 			r = core.Recall(v)
@@ -107,7 +113,7 @@ func (f *Fabric) Resume(ctx context.Context, v clock.Vector) (RecallResult, erro
 		}
 		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
-		case <-wake:
+		case <-stateChanged:
 		case <-core.retired.done: // the core was replaced, or the fabric was closed
 			if err := f.pipeline.gate.closed(); err != nil {
 				return r, err

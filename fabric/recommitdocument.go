@@ -11,17 +11,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// documentReplay is a document that an unsent transaction wrote: one that was committed here, but had reached no other location
-// when this location's membership ended. Recommit commits such transactions again. documentReplay holds the document's current
-// state, and its next state if the transaction is applied again.
+// A location that is cut off keeps accepting writes. If the others evict it meanwhile, it rejoins with a fresh copy of the data, which
+// lacks those unsent transactions. Recommit then rebases each of them onto the fresh copy.
+//
+// This file does that for one document: replayDocument tries the old CRDT operations in memory, refusal checks that they overwrite no
+// other writer's change, and write turns the outcome into an ordinary Write. A refused transaction goes to storeAsConflicts.
+
+// documentReplay holds a document's current state, and its next state if an unsent transaction is applied again.
 type documentReplay struct {
 	*unsentDocument
 	collection *schema.Collection // nil when it does not exist
-	lastWrite  clock.Stamp        // the stamp of its newest write, zero if there is none
-	rev        string             // empty when the document is not visible
+	lastWrite  clock.Stamp        // the hybrid logical timestamp of its newest write, zero if there is none
+	rev        string             // the current revision; empty if the document does not exist for readers
 	current    value.Value
 	next       value.Value
-	exists     bool  // the document exists after the transaction
+	nextExists bool  // the document exists after the transaction
 	mergeErr   error // why the operations cannot be applied
 }
 
@@ -32,8 +36,8 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 	if d.collection, ok = v.state.schema.Identified(schema.Identity{Name: old.collection, Generation: old.generation}); !ok {
 		return d, nil
 	}
-	dkey := v.core.keys.Document(nil, d.collection.Number, old.key)
-	record, found, err := v.reader.Get(dkey)
+	storeKey := v.core.keys.Document(nil, d.collection.Number, old.key)
+	record, found, err := v.reader.Get(storeKey)
 	if err != nil {
 		return nil, err
 	}
@@ -48,13 +52,13 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 		if visible {
 			d.rev = stored.Rev()
 			if d.current, err = stored.Value(); err != nil {
-				return nil, corrupt(dkey, err)
+				return nil, corrupt(storeKey, err)
 			}
 		}
 	}
 	doc, err := v.core.decode(record, d.collection, v.state)
 	if err != nil {
-		return nil, corrupt(dkey, err)
+		return nil, corrupt(storeKey, err)
 	}
 	// Merge the operations as a new write that has seen everything here. crdt.Pending is a placeholder stamp, newer than all others.
 	for i := range old.ops {
@@ -62,7 +66,7 @@ func replayDocument(v *View, old *unsentDocument) (*documentReplay, error) {
 			return d, nil
 		}
 	}
-	d.next, d.exists = doc.View(d.collection.CRDT)
+	d.next, d.nextExists = doc.View(d.collection.CRDT)
 	return d, nil
 }
 
@@ -79,15 +83,15 @@ func (d *documentReplay) refusal(untouched bool) string {
 	exists := d.rev != ""
 	for i := range d.ops {
 		op := &d.ops[i]
-		whole := len(op.Path) == 0
-		if !exists && !whole {
+		wholeDocument := len(op.Path) == 0
+		if !exists && !wholeDocument {
 			return "the document " + name + " that it changed does not exist"
 		}
 		exists = exists || op.Kind == crdt.OpInsert
 		if !isOverwrite(op.Kind) || d.isUnchanged(op, untouched) {
 			continue
 		}
-		if whole {
+		if wholeDocument {
 			return "the document " + name + " has been written since"
 		}
 		return "the field " + op.Path.String() + " of " + name + " has been written since"
@@ -95,10 +99,12 @@ func (d *documentReplay) refusal(untouched bool) string {
 	return ""
 }
 
-// isUnchanged reports whether the path of an operation holds the value that it saw, or the value that it wrote.
+// isUnchanged reports whether op can be repeated without losing another write: its field already holds the transaction's result, or
+// still holds the value that the transaction overwrote. If that value is unknown, the document must be untouched, or else be absent
+// while op writes all of it.
 func (d *documentReplay) isUnchanged(op *crdt.Op, untouched bool) bool {
 	current, exists := d.valueAt(d.current, d.rev != "", op.Path)
-	if next, existsAfter := d.valueAt(d.next, d.exists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
+	if next, existsAfter := d.valueAt(d.next, d.nextExists, op.Path); existsAfter == exists && (!exists || value.Identical(current, next)) {
 		return true
 	}
 	for i := range d.before { // before holds the overwritten values, where they are known
@@ -121,9 +127,9 @@ func (d *documentReplay) write() ([]Write, error) {
 	w := NewWrite(Replace, d.collection.Name, d.key, d.next)
 	w.IfRev = d.rev
 	switch {
-	case d.rev == "" && !d.exists:
+	case d.rev == "" && !d.nextExists:
 		return nil, nil
-	case !d.exists:
+	case !d.nextExists:
 		w.Op, w.Document = Remove, value.Value{}
 	case d.rev == "":
 		w.Op = Insert
@@ -153,8 +159,9 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 			records[i].Reason, records[i].At = reasonSalvaged+": "+refusal, wall
 			m.conflict(records[i])
 		}
+		// Commit without a log entry (Quiet), so that the records do not replicate.
 		m.out.Quiet, m.out.Snapshot = true, core.seq.Number()
-		return core.quietly(&m.out) // commits without a log entry
+		return core.quietly(&m.out)
 	})
 	if err != nil {
 		return err
@@ -162,10 +169,10 @@ func (r *Recommit) storeAsConflicts(ctx context.Context, old *unsentTransaction,
 	if r.refused == nil {
 		r.refused = map[documentID]bool{}
 	}
-	// Remember the documents, because later transactions may depend on the refused writes. whole means created or removed.
+	// Remember the documents, because later transactions may depend on the refused writes.
 	for _, d := range old.docs {
-		whole := slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
-		r.refused[d.documentID] = whole || r.refused[d.documentID]
+		createdOrRemoved := slices.ContainsFunc(d.ops, func(op crdt.Op) bool { return len(op.Path) == 0 })
+		r.refused[d.documentID] = createdOrRemoved || r.refused[d.documentID]
 	}
 	return nil
 }
@@ -188,7 +195,8 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 			c := ConflictRecord{Collection: v.state.schema.NameOf(t.collection, t.generation), Key: t.key, Path: path.String()}
 			c.Kept.Stamp, c.Lost.Stamp = d.lastWrite, old.stamp
 			c.Kept.Value, c.Kept.Present = d.valueAt(d.current, d.rev != "", path)
-			if c.Lost.Value, c.Lost.Present = d.valueAt(d.next, d.exists, path); d.collection == nil || d.mergeErr != nil || !d.exists {
+			c.Lost.Value, c.Lost.Present = d.valueAt(d.next, d.nextExists, path)
+			if d.collection == nil || d.mergeErr != nil || !d.nextExists { // the replay gave no document, so show the operation's value
 				c.Lost.Value, c.Lost.Present = d.ops[i].Value, d.ops[i].Kind != crdt.OpUnset
 			}
 			out = append(out, c)
@@ -197,9 +205,11 @@ func (r *Recommit) conflictRecords(old *unsentTransaction) (out []ConflictRecord
 	for i := range old.other { // time series points, messages and truncations
 		c := ConflictRecord{Collection: v.state.schema.NameOf(old.other[i].Collection, old.other[i].Generation)}
 		var payload []byte
-		switch c.Lost.Stamp = old.stamp; old.other[i].Kind {
+		c.Lost.Stamp = old.stamp
+		switch old.other[i].Kind {
 		case codec.Points:
-			filter := subjectFilter{fabric: r.Fabric, view: v} // leaves out the points of persons (data subjects) that were erased or have moved
+			// Do not bring back personal data that has since been erased, or moved to another geo-partition.
+			filter := subjectFilter{fabric: r.Fabric, view: v}
 			if c.Lost.Value, c.Lost.Present = filter.filterPoints(&old.other[i]), true; filter.err != nil {
 				return nil, filter.err
 			}

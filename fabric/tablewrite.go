@@ -14,10 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// CellsWrite changes the cells (key-value pairs) of a state table, such as the keyed state of a stream consumer, as part of a
-// Transaction. A replicated table needs a PartitionWrite of its subscription in the same transaction. If the table's owner,
-// such as its subscription or collection, is gone, even a write without changes fails, because the writer may have read a
-// deleted table.
+// A stream consumer that counts clicks per user must commit its counts together with its read position, or a crash would miscount. It
+// keeps them in a state table: an ordered key-value map, whose pairs are called cells. This file adds such writes to a commit.
+//
+// A local table is written only to this location's store. A replicated table belongs to a consumer group (a subscription) whose
+// partitions can move between locations, so its changes also go into the commit's replication log entry. Once every replica has that
+// entry, the cells are stripped from it to save space.
+
+// CellsWrite changes one state table as part of a Transaction. For a replicated table, the transaction must also store the position of a
+// partition of its subscription (PartitionWrite).
+//
+// A table is deleted with its owner, such as a subscription or a collection. If the owner is gone, even a write without changes fails,
+// because the writer may have read a deleted table. Only a bare Drop still succeeds.
 type CellsWrite struct {
 	Table   TableID
 	Changes state.Changes
@@ -33,7 +41,7 @@ func (ts *Tables) Write(tx *Tx, writes ...CellsWrite) {
 func (w *CellsWrite) encode() []byte {
 	head := codec.CellsHead{Table: w.Table.append(nil), Bytes: w.Changes.Bytes}
 	if w.Drop {
-		head.Ranges = []codec.CellRange{{}}
+		head.Ranges = []codec.CellRange{{}} // an unbounded range deletes all cells
 	}
 	for _, r := range w.Changes.Ranges {
 		head.Ranges = append(head.Ranges, codec.CellRange(r))
@@ -51,7 +59,8 @@ func (w *CellsWrite) encode() []byte {
 	return data
 }
 
-// prepare adds the cell writes of a transaction to p, including those that accompany an update of a consumer's position.
+// prepare validates the cell writes of t, including those attached to its consumer positions, and adds them to the pending commit p: to
+// p.Writers for the store, and, if they replicate, to p.Body for the log entry.
 func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 	writes := slices.Clip(t.Cells)
 	for i := range t.Positions {
@@ -62,7 +71,8 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err := ts.checkOwner(p, w); err != nil {
 			return err
 		}
-		// Some tables hold copies of delayed or failed messages. In a region, leave out those about persons whose data was erased.
+		// Some tables hold copies of delayed or failed messages. A geo-partition (region) can erase a person's data, which such a copy
+		// must not bring back.
 		if ts.core.region != "" && w.Table.parksMessages() {
 			var bad *Error
 			if w, bad = p.subjectRecords(ts.core).withoutErasedCopies(*w); bad != nil {
@@ -77,8 +87,6 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 		if err != nil {
 			return failure(BadArgument, "%v", err).from(err)
 		}
-		// A local table is written only to the store. The cells of a replicated one also go into the log entry, from which they are stripped
-		// once every member has it, so their bytes count as short-lived.
 		if !w.Table.isReplicated() {
 			p.localCellBytes += len(data)
 			p.Writers = append(p.Writers, &tableChange{ts, w.Table, change})
@@ -88,13 +96,14 @@ func (ts *Tables) prepare(p *Prepared, t *Transaction) *Error {
 			return err
 		}
 		p.Body, p.Strippable = codec.AppendChange(p.Body, codec.Change{Kind: codec.Cells, Data: data}), true
-		p.Writers, p.ShortLived = append(p.Writers, &tableChange{ts, w.Table, change}), p.ShortLived+len(data)
+		p.Writers = append(p.Writers, &tableChange{ts, w.Table, change})
+		p.ShortLived += len(data) // bytes that will be stripped do not count toward the log's size
 	}
 	return nil
 }
 
 func (ts *Tables) checkOwner(p *Prepared, w *CellsWrite) *Error {
-	if w.Table.scope == 0 {
+	if w.Table.scope == 0 { // the zero TableID
 		return failure(BadArgument, "the cells name no state table")
 	}
 	if w.Drop && w.Changes.Empty() {
@@ -123,7 +132,8 @@ func (ts *Tables) checkReplicated(t *Transaction, id TableID) *Error {
 	return nil
 }
 
-// dropIfStored deletes a local table with a transaction. It checks first that the table exists, since each range deletion slows down reads for a while.
+// dropIfStored adds the deletion of a local table to p. It checks first that the table exists, since each range deletion slows down
+// reads for a while.
 func (ts *Tables) dropIfStored(p *Prepared, id TableID) *Error {
 	_, stored, err := ts.core.db.Get(id.recordKey(ts.core.keys))
 	if err != nil {
@@ -166,18 +176,19 @@ type tableChange struct {
 // Write implements sequencer.Writer.
 func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 	keys := t.tables.core.keys
-	space, cleared := t.id.cellSpace(keys), false
+	prefix, cleared := t.id.cellSpace(keys), false
 	for _, r := range t.Ranges {
-		batch.DeleteRange(cellBounds(nil, nil, space, r.From, r.To))
+		batch.DeleteRange(cellBounds(nil, nil, prefix, r.From, r.To))
 		cleared = cleared || len(r.From) == 0 && r.To == nil
 	}
-	t.Each(space, func(key, value []byte) {
+	t.Each(prefix, func(key, value []byte) {
 		if value == nil {
 			batch.Delete(key)
 		} else {
 			batch.Set(key, value)
 		}
 	})
+	// Update the catalog record, which lists the table and holds its size.
 	if cleared && t.Count == 0 {
 		batch.Delete(t.id.recordKey(keys))
 	} else {
@@ -188,8 +199,8 @@ func (t *tableChange) Write(batch kv.Batch, stamp clock.Stamp) {
 	}
 }
 
-// queueForStripping queues a log entry, so that its cells are removed from the log once every member has it. Such an entry also
-// proves that every member has feature.Cells.
+// queueForStripping queues the log entry with the given timestamp, so that its cells are removed once every replica has it. Such an
+// entry also proves that all replicas run a version that supports replicated tables.
 func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	key := codec.AppendStamp(ts.core.keys.Space(nil, layout.Stripping), stamp)
 	batch.Set(key, nil)
@@ -200,7 +211,8 @@ func (ts *Tables) queueForStripping(batch kv.Batch, stamp clock.Stamp) {
 	ts.storeLevel()
 }
 
-// storeLevel records in the open group commit that every member has feature.Cells.
+// storeLevel records in the open group commit that all replicas support replicated tables (feature.Cells). The tables then stay writable
+// after a restart, even if the other replicas cannot be asked.
 func (ts *Tables) storeLevel() {
 	if !ts.levelStored {
 		ts.core.seq.Set(ts.core.keys.State(layout.StateCells), nil)

@@ -16,15 +16,19 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// follower runs the services of a machine that is not the Raft leader of its location, while it is connected to that leader
-// (the owner). It serves reads from its replica, and runs the fabrics that the owner delegates to it. Its Node has gateways and
-// fabrics, but no transport, and takes no part in membership or backups.
+// follower puts a Raft follower to work. A location can consist of several machines that replicate one store with Raft. Only the leader,
+// called the owner, has connections to other locations (the mesh). A follower takes load off it in two ways:
+//   - It serves reads from its own replica of the store; see catchUp.
+//   - It executes the writes of the fabrics that the owner delegates to it. The owner relays their traffic with other locations.
+//
+// For that it runs a reduced Node, which serves clients but takes no part in membership or backups. A follower lasts for one connection
+// to the owner, f.Owner. When that ends, the owner takes the delegated fabrics back.
 type follower struct {
 	machine.FollowerConfig
 	node      *Node
 	readIndex *rpc.Batcher // concurrent callers share one catchUp
 	fabrics   *followerFabrics
-	events    chan meshEvent  // frames and link changes of other locations, relayed by the owner
+	events    chan meshEvent  // messages, connects and disconnects of other locations, relayed by the owner
 	dismissed context.Context // ends when the owner asks this follower to stop, or the connection ends
 	dismiss   context.CancelFunc
 	delivery  sync.WaitGroup        // waits for deliverEvents
@@ -42,18 +46,21 @@ func newFollower(cfg Config, s shared, following machine.FollowerConfig, url str
 	n.web, n.db = &web{url: url}, &store{DB: f.Store, writer: followerStore{f.Store}}
 	n.registry = newRegistry(n.db)
 	n.last = func() { closeFunctions(s.functions) } // runs at the end of Node.Close
-	f.node, f.fabrics = n, &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
-	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do, Readable: f.fabrics.ensureReadable, Peers: f.Machine})
+	f.node = n
+	f.fabrics = &followerFabrics{node: n, owner: f.Owner, replica: f.Replica, catchUp: f.readIndex.Do, awaitApplied: f.awaitApplied}
+	n.routes = routing.NewTable(routing.Config{Self: cfg.Machine.Name, Clock: n.env.Clock, Sync: f.readIndex.Do,
+		Readable: f.fabrics.ensureReadable, Peers: f.Machine})
 	return f
 }
 
+// start registers with the owner, catches up with its store, and then begins to serve clients.
 func (f *follower) start(ctx context.Context) error {
 	n := f.node
 	if err := n.openWeb(); err != nil {
 		return err
 	}
 	f.flush = reportAccounts(n, f.Owner)
-	followQueryProperties(&n.web.service.Offload.Properties, f.Owner)
+	followQueryProperties(&n.web.service.Offload.Properties, f.Owner) // keeps the query settings equal to the owner's
 	f.registerOwnerHandlers()
 	f.Owner.Start()
 	reply, err := rpc.CallJSON[attachReply](ctx, f.Owner, callAttach, attachRequest{n.cfg.Machine.Name, n.cfg.Machine.featureLevel(), usableCores()})
@@ -64,16 +71,19 @@ func (f *follower) start(ctx context.Context) error {
 		return err
 	}
 	n.tenant, n.level, n.streams = reply.Tenant, reply.Level, relayedStreams{f.Owner, reply.Start}
+	// Open the system fabric read-only. It has the users and the list of fabrics.
 	if err := f.fabrics.followSystem(reply.System); err != nil {
 		return err
 	}
-	// Writes need not wait for the clock check at startup, because followerFabrics.adopt compares the clock with the owner's.
+	// The guard blocks writes at startup until the wall clock is checked. That is unnecessary here: before this machine accepts a
+	// fabric, followerFabrics.adopt compares its clock with the owner's.
 	n.guard.release()
 	if err := n.openAccess(ctx); err != nil {
 		return err
 	}
-	n.go_(n.renewal.Run)
-	n.go_(func(ctx context.Context) { n.guard.watch(ctx, func() {}) }) // the machine watches its disk
+	n.go_(n.renewal.Run)       // reloads TLS certificates
+	skipDiskCheck := func() {} // the machine watches its disk itself
+	n.go_(func(ctx context.Context) { n.guard.watch(ctx, skipDiskCheck) })
 	f.delivery.Go(f.deliverEvents)
 	n.web.service.Attach(n.access)
 	n.started.Store(true)
@@ -85,13 +95,15 @@ func (f *follower) start(ctx context.Context) error {
 	return nil
 }
 
+// registerOwnerHandlers serves the owner's calls and notifications. callAdopt delegates a fabric to this machine, callRelease takes it
+// back, callAwait waits for its replication to or from other locations, and topicRoute announces which machine runs a fabric.
 func (f *follower) registerOwnerHandlers() {
 	rpc.HandleJSON(f.Owner, callReport, f.report)
 	rpc.HandleJSON(f.Owner, callAdopt, f.fabrics.adopt)
 	rpc.HandleJSON(f.Owner, callRelease, f.fabrics.release)
 	rpc.HandleJSON(f.Owner, callAwait, func(ctx context.Context, r awaitRequest) (any, error) {
-		if h := f.fabrics.delegated(r.ID); h != nil {
-			return nil, h.runner().Await(ctx, r.Want)
+		if local := f.fabrics.delegated(r.ID); local != nil {
+			return nil, local.runner().Await(ctx, r.Want)
 		}
 		return nil, errNotDelegated
 	})
@@ -115,7 +127,8 @@ func (f *follower) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):]) // the first 8 bytes are the catalog version
+	// The reply has 8 bytes for the version of the owner's list of fabrics, and then the commit to wait for.
+	commit, err := replicated.DecodeCommit(reply[min(8, len(reply)):])
 	if err != nil {
 		return err
 	}
@@ -161,34 +174,36 @@ func (f *follower) deliverEvents() {
 		case <-f.Owner.Context().Done():
 			return
 		}
-		switch h := f.fabrics.delegated(e.fabric); {
-		case h == nil:
+		switch local := f.fabrics.delegated(e.fabric); {
+		case local == nil:
 		case e.kind == peerUp:
-			h.up(e.peer, true)
+			local.up(e.peer, true)
 		case e.kind == peerDown:
-			h.down(e.peer)
+			local.down(e.peer)
 		case e.kind == roomFrame:
-			h.heardOfRooms(e.peer, e.payload) // a frame of the presence channels (rooms)
+			local.heardOfRooms(e.peer, e.payload) // rooms are the clients' presence channels
 		default:
-			h.up(e.peer, true) // a frame proves that the peer is up and holds the fabric
-			h.runner().Frame(e.peer, e.payload)
+			local.up(e.peer, true) // a frame proves that the peer is up and holds the fabric
+			replication := local.runner()
+			replication.Frame(e.peer, e.payload)
 		}
 	}
 }
 
-// report answers the owner's poll with this machine's fabrics, load and new events. planetLevel is the lowest feature level
-// (protocol version) among all locations.
-func (f *follower) report(ctx context.Context, planetLevel uint32) (followerReport, error) {
+// report answers the owner's poll with this machine's fabrics, load and new events for operators. clusterVersion is the lowest protocol
+// version among all locations.
+func (f *follower) report(ctx context.Context, clusterVersion uint32) (followerReport, error) {
 	n := f.node
 	select {
 	case <-n.serving:
 	case <-ctx.Done():
 		return followerReport{}, ctx.Err()
 	}
-	if refusal := n.guard.trust(); refusal != "" { // the clock is unreliable; the machine follows again once it agrees with the owner's
-		f.fail(errors.New(refusal))
+	// Stop if the wall clock is unreliable. The machine follows again once its clock agrees with the owner's.
+	if clockProblem := n.guard.trust(); clockProblem != "" {
+		f.fail(errors.New(clockProblem))
 	}
-	f.fabrics.planetLevel.Store(planetLevel)
+	f.fabrics.planetLevel.Store(clusterVersion)
 	r := followerReport{Fabrics: f.fabrics.reports(), Load: n.cfg.Machine.sampleLoad(n.env.Clock, n.routes, n.all())}
 	for _, e := range n.Notable(&f.lastEvent, api.NotableMost) {
 		if f.lastEvent = e.Number; e.Kind != "stop" { // a follower's stop is not a stop of the location

@@ -13,9 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// host is the machine that runs the fabric of a location with several machines. This file simulates failovers between them,
-// which must lose no acknowledged commit and must not stall replication. Raft is not simulated: the location's one disk stands
-// for its log. A synced batch is committed, and an unsynced one may or may not survive the death of its writer.
+// A location (a site, in the simulator) can consist of several machines that replicate one store with Raft. One of them runs the fabric
+// at a time. This file injects failovers between them, which must lose no acknowledged commit and must not stall replication:
+//   - In a takeover the leader dies, and the connections (streams) to other locations break with it.
+//   - In a move only the fabric changes machines, by plan or after a crash. The connections stay up.
+//
+// Raft is not simulated: the site's one disk stands for its log. A synced batch is committed, and an unsynced one may or may not survive
+// the death of its writer. Branches on a mutant inject a bug on purpose, to prove that the checks find it; see failoverMutants.
+
+// host is the machine that currently runs a site's fabric.
 type host struct {
 	start      uint64 // random ID by which peers recognize a restart (replication.Config.Start)
 	generation uint32 // counts the moves to another machine since start was drawn
@@ -24,8 +30,7 @@ type host struct {
 	kept       int    // pending batches that survived the last stop
 }
 
-// open sets start and generation for the next replication.Machine, and reports whether it inherits the connections. mutant
-// names a deliberately injected bug, or is empty.
+// open sets start and generation before replication restarts, and reports whether it inherits the connections.
 func (h *host) open(rng *random, mutant string) (moved bool) {
 	moved, h.moving = h.moving, false
 	switch {
@@ -40,8 +45,7 @@ func (h *host) open(rng *random, mutant string) (moved bool) {
 // hasStreams reports whether a location keeps its replication connections open.
 func (n *network) hasStreams(s *site) bool { return s.up || s.host.moving }
 
-// failovers injects changes of the machine that runs a fabric: takeovers, which reset the location's replication connections,
-// or moves, which keep them.
+// failovers injects either moves or, if moves is false, takeovers.
 type failovers struct {
 	w     *world
 	moves bool
@@ -61,10 +65,12 @@ func (f failovers) plan(enabled bool) {
 	}
 }
 
-// isEligible reports whether a failover may hit a location: it is up, faults are still being injected (not healed), its disk
-// was not rolled back (state.notice), and its peers have not rejected it.
+// isEligible reports whether a failover may hit a site now.
 func (f failovers) isEligible(s *site) bool {
-	return s.up && !f.w.healed && !s.state.notice && s.state.rejected == 0
+	faultsEnded := f.w.healed
+	diskRolledBack := s.state.notice
+	rejectedByPeers := s.state.rejected != 0
+	return s.up && !faultsEnded && !diskRolledBack && !rejectedByPeers
 }
 
 // begin injects one failover at a random location. Unless it is a planned move, it first waits for a commit to interrupt.
@@ -87,7 +93,8 @@ func (f failovers) begin(rng *random) {
 		if !hasCommits(s.flight) && f.w.now < deadline { // flight holds the group commits that await their sync
 			s.later(commitPollInterval, poll)
 		} else if f.isEligible(s) {
-			if f.kill(s, rng); lagging != nil {
+			f.kill(s, rng)
+			if lagging != nil {
 				s.disk = lagging
 			}
 		}
@@ -102,14 +109,16 @@ func hasCommits(groups []inFlight) bool {
 // drainAndMove is a planned move: new requests are refused, and the pending ones are answered first.
 func (f failovers) drainAndMove(s *site, rng *random) {
 	s.holdoff = f.w.now + 1 // refuse new requests
-	if s.seal(); !s.up {    // write the open group commit to the store
+	s.seal()                // write the open group commit; a disk fault takes the site down
+	if !s.up {
 		return
 	}
 	if err := s.disk.Sync(); err != nil {
 		s.broke("draining", err)
 		return
 	}
-	if s.durable(len(s.flight)); f.isEligible(s) {
+	s.durable(len(s.flight)) // acknowledge all pending commits
+	if f.isEligible(s) {
 		f.w.count.PlannedMoves++
 		f.handOver(s, rng, rng.between(1_000, 50_000))
 	}
@@ -141,7 +150,7 @@ func (f failovers) kill(s *site, rng *random) {
 
 // handOver closes the fabric, and opens it after a pause on a machine with other clocks.
 func (f failovers) handOver(s *site, rng *random, pause int64) {
-	kind, deposed := "takeover", s.disk
+	kind, oldDisk := "takeover", s.disk
 	if f.moves {
 		kind = "move"
 	}
@@ -159,13 +168,15 @@ func (f failovers) handOver(s *site, rng *random, pause int64) {
 	}
 	s.host.monoShift = mono - s.mono()
 	f.w.restart(s, pause)
-	// Two injected bugs alter the disk: one lowers the clock ceiling, the other applies the old machine's unsynced batches late.
+	// Two injected bugs alter the disk: one lets timestamps go back, the other applies the old machine's unsynced batches late.
 	switch f.w.mutant {
 	case "ignored-ceiling":
 		f.rewriteDisk(s, dropCeiling)
 	case "deposed-writer":
-		all := deposed.Crash(func(pending int) int { return pending })
-		f.w.after(pause, func() { f.rewriteDisk(s, func(disk *memory.DB, b kv.Batch) error { return copyChanges(all, disk, b) }) })
+		withUnsynced := oldDisk.Crash(func(pending int) int { return pending })
+		f.w.after(pause, func() {
+			f.rewriteDisk(s, func(disk *memory.DB, b kv.Batch) error { return copyChanges(withUnsynced, disk, b) })
+		})
 	}
 }
 
@@ -181,7 +192,7 @@ func failoverMutants() []Mutant {
 	}
 }
 
-// rewriteDisk writes directly to a location's disk, bypassing its core. Only mutants use it.
+// rewriteDisk writes directly to a location's disk, bypassing the database. Only mutants use it.
 func (failovers) rewriteDisk(s *site, fill func(*memory.DB, kv.Batch) error) {
 	batch := s.disk.NewBatch()
 	err := fill(s.disk, batch)
@@ -195,7 +206,8 @@ func (failovers) rewriteDisk(s *site, fill func(*memory.DB, kv.Batch) error) {
 	}
 }
 
-// dropCeiling lowers the clock ceiling, the durable upper bound of the times that a location has used, to the last stored stamp.
+// dropCeiling lowers the clock ceiling to the last stored timestamp (head.Mark). The ceiling is a durable upper bound of the times that
+// a location has used. A successor must start above it, so that timestamps keep rising.
 func dropCeiling(disk *memory.DB, batch kv.Batch) error {
 	keys := layout.NewKeys(fabricNumber)
 	head, found, err := sequencer.ReadHead(disk, keys)

@@ -14,8 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// evictionCommands are `location evict` and `location replace`, with their flags. An eviction removes a location from the replicas
-// (members) of one database (fabric), or from the whole cluster (planet). A fabric's anchor is the member that decides on its membership.
+// evictionCommands are what an operator runs when a location is lost for good, and so cannot leave by itself:
+//   - `location evict` removes it from the replicas (members) of one fabric. Every location holds the fabric _system, so an eviction
+//     from that one removes it from the whole cluster, which the API and the help texts call the planet.
+//   - `location replace` removes it from the whole cluster too, but keeps its fabrics assigned to its name, for a successor to copy.
+//
+// In each fabric one replica, the anchor, decides on membership. If that was the lost location, another has to take over.
 type evictionCommands struct {
 	app     *app
 	dryRun  bool
@@ -39,7 +43,7 @@ func (e *evictionCommands) evictCommand() *cobra.Command {
 		Example: "  selvedge location evict tok --dry-run\n  selvedge location evict syd --fabric shop",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := e.app.connect(true)
+			c, err := e.app.connect(true /* sessionless */)
 			if err != nil {
 				return err
 			}
@@ -63,13 +67,16 @@ func (e *evictionCommands) evictCommand() *cobra.Command {
 	})
 }
 
-// evict evicts a location and returns the affected fabrics. The list is nil for an eviction from one fabric, or if the server cannot list them.
+// evict removes a location from the client's fabric. For _system it uses the cluster-wide endpoint, and returns the affected fabrics.
+// For any other fabric it uses the single-fabric endpoint, and the list is nil. That is also the fallback if the server lacks the
+// cluster-wide endpoint, except in a dry run.
 func (e *evictionCommands) evict(ctx context.Context, c *client.Client, location string) ([]client.EvictedFabric, error) {
 	if c.FabricName() == client.SystemFabric {
 		fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: []string{location}, DryRun: e.dryRun})
 		var failure *client.Error
-		noRoute := errors.As(err, &failure) && slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, failure.Status)
-		if e.dryRun || !noRoute {
+		endpointMissing := errors.As(err, &failure) &&
+			slices.Contains([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, failure.Status)
+		if e.dryRun || !endpointMissing {
 			return fabrics, err
 		}
 	}
@@ -88,7 +95,7 @@ func (e *evictionCommands) replaceCommand() *cobra.Command {
 		Example: "  selvedge location replace tok",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := e.app.connect(true)
+			c, err := e.app.connect(true /* sessionless */)
 			if err != nil {
 				return err
 			}
@@ -103,6 +110,7 @@ func (e *evictionCommands) replaceCommand() *cobra.Command {
 	}))
 }
 
+// replace begins with a dry run, so that the operator sees what would be lost before confirming.
 func (e *evictionCommands) replace(ctx context.Context, c *client.Client, locations []string) error {
 	a, names := e.app, strings.Join(locations, " and ")
 	fabrics, err := c.EvictFromPlanet(ctx, client.Eviction{Locations: locations, Replace: true, DryRun: true})
@@ -145,7 +153,8 @@ func evictionTable(fabrics []client.EvictedFabric) *table {
 func writeDataLossWarnings(w io.Writer, fabrics []client.EvictedFabric) {
 	for _, f := range fabrics {
 		if f.Warning != "" {
-			fmt.Fprintln(w, plain([]string{f.Warning})[0])
+			terminalSafe := plain([]string{f.Warning})[0]
+			fmt.Fprintln(w, terminalSafe)
 		}
 	}
 	fmt.Fprintln(w, "the local collections, local streams and unreplicated writes of an evicted location exist only in its data folder")

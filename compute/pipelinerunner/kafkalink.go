@@ -24,6 +24,15 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A pipeline (a streaming SQL job) can read from Kafka or write to it. Each such source or sink is buffered in a stream, a message log
+// in the fabric, and a link copies the records:
+//
+//	Kafka -> source link -> stream -> pipeline -> stream -> sink link -> Kafka
+//
+// Every location starts the link, but only one may copy. The election reuses the stream's consumer groups (subscriptions): the link has
+// a subscription with a single partition, partition.Whole, and the location that owns it is the leader. Commits of former owners are
+// fenced off. "Partition" in this file always means that one, never a Kafka partition.
+
 const (
 	maxLinkRecords = 5000    // the number of records at which a batch ends
 	maxLinkBytes   = 2 << 20 // the size at which a batch ends
@@ -32,7 +41,7 @@ const (
 	failureReportInterval = 30 * time.Second // the minimum time between two updates of linkState.Failure
 )
 
-// linkState is the checkpoint of a link. It is replicated as JSON in the record of the link's partition.
+// linkState is the checkpoint of a link. It is replicated as JSON with the partition, so that the next owner can resume from it.
 type linkState struct {
 	Offsets  kafka.Offsets `json:"offsets,omitempty"`  // where a source continues in Kafka
 	Expired  uint64        `json:"expired,omitempty"`  // how many rows of a sink expired unsent and are already reported
@@ -40,9 +49,8 @@ type linkState struct {
 	FailedAt int64         `json:"failedAt,omitempty"` // Unix milliseconds
 }
 
-// link copies records between Kafka and the stream that buffers one source or sink of a pipeline. Every location starts a link, but only one
-// copies: the stream has a subscription with one partition (partition.Whole), whose ownership serves as leader election and fences commits.
-// A link stops at its first error. The supervisor then starts a new one, which resumes from the stored linkState.
+// link is what source and sink links share: election, checkpoints and error reports. It stops at its first error. The compute.Supervisor
+// then starts a new one, which resumes from the stored linkState.
 type link struct {
 	*Config
 	def          *Definition
@@ -75,6 +83,7 @@ func (l *link) run(ctx context.Context) (err error) {
 	if err == nil {
 		err = l.copy(ctx)
 	}
+	// Start over if ownership has moved, or the subscription was changed or closed.
 	if errors.Is(err, delivery.ErrStalePosition) || errors.Is(err, delivery.ErrRepositioned) || errors.Is(err, delivery.ErrClosed) {
 		return errors.Join(compute.ErrRestart, err)
 	}
@@ -105,24 +114,28 @@ func (l *link) acquire(ctx context.Context) error {
 	}
 }
 
-// tryAcquire sets l.owned if this location owns the partition. Otherwise it requests ownership, unless the partition's home (the only location
-// that can write its record) is another current member that is allowed to run the pipeline.
+// tryAcquire sets l.owned if this location owns the partition. Owning takes two things: the exclusive right to write the partition's
+// record, and a committed claim. Otherwise tryAcquire starts a claim in the background, unless that right is with another current
+// replica that is allowed to run the pipeline.
 func (l *link) tryAcquire(ctx context.Context, set *partition.Set) error {
 	if err := l.subscription.Verify(); err != nil || !l.def.RunsAt(l.Location) {
 		return err
 	}
 	owns, err := set.Owns(ctx, partition.Whole())
 	if err == nil && owns {
-		l.owned, err = set.Open(partition.Whole(), func() bool { return false })
+		neverBusy := func() bool { return false } // a busy owner would hold off takeovers
+		l.owned, err = set.Open(partition.Whole(), neverBusy)
 	}
 	if err != nil || owns {
 		return err
 	}
-	home, err := l.subscription.Home(partition.Whole())
+	holderID, err := l.subscription.Home(partition.Whole())
 	self, members := l.Fabric.Membership()
-	holder, _ := members.ByOrigin(home)
+	holder, _ := members.ByOrigin(holderID)
 	// A location that has left and rejoined has the same name but a new replica ID (Origin), so it no longer holds the partition.
-	if live, joined := members.ByName(holder.Name); err == nil && (home == self || !joined || live.Origin != home || !l.def.RunsAt(holder.Name)) {
+	current, isMember := members.ByName(holder.Name)
+	holderGone := !isMember || current.Origin != holderID
+	if err == nil && (holderID == self || holderGone || !l.def.RunsAt(holder.Name)) {
 		set.RequestClaim(partition.Whole(), nil)
 	}
 	return err
@@ -181,7 +194,8 @@ func (l *link) recordFailure(ctx context.Context, cause error) error {
 	}
 	text = "Kafka of " + l.stream.Name + ", at " + l.Location + ": " + strings.ToValidUTF8(text[:min(len(text), 1000)], "")
 	if now := l.Clock.WallMs(); text != l.state.Failure && now >= l.state.FailedAt+failureReportInterval.Milliseconds() {
-		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, linkState{Offsets: l.state.Offsets, Expired: l.state.Expired, Failure: text, FailedAt: now}); err != nil {
+		failed := linkState{Offsets: l.state.Offsets, Expired: l.state.Expired, Failure: text, FailedAt: now}
+		if err := l.commit(ctx, nil, l.newOutput(), l.owned.Position.Upto, failed); err != nil {
 			return err
 		}
 	}
@@ -197,7 +211,9 @@ func (l *link) newOutput() *Output {
 func (l *link) commit(ctx context.Context, cpuSlot rows.Turn, out *Output, upto subscription.ID, state linkState) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil { // a recreated stream has lost its read restrictions
+	// Readers of the pipeline's own streams need permission to read the data's sources. Record those again, since a stream that was
+	// dropped and recreated has lost them.
+	if err := AddSources(ctx, l.Fabric, l.def.Name, l.plan.Program); err != nil {
 		return stream.CommitError(err)
 	}
 	// The partition can move to another location and back within one term (ownership epoch), so fencing alone would miss that location's commits.

@@ -11,7 +11,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// addRequests generates the subquery for each region (geo-partition) that can contribute rows, and prunes the other regions.
+// A query over geo-partitioned collections is scattered to the partitions, called regions. This file tailors the pushed-down operations
+// (pushdown.ops) to each region, and prints them as query text. Say that the keys of users begin with their region:
+//
+//	FOR k IN ["eu:1", "us:2"] FOR u IN users FILTER u._key == k RETURN u
+//
+// Region eu gets the loop over ["eu:1"], us gets ["us:2"], and any other region gets no request. That saves work, and data residency can
+// require it: even a key may be forbidden to leave its region.
+
+// addRequests generates the subquery for each region that can contribute rows, and prunes the other regions.
 func (p *pushdown) addRequests() {
 	for _, r := range p.Regions {
 		f := conditionFolder{analysis: p.analysis, region: r.Name} // simplifies conditions for the rows of this region
@@ -22,7 +30,9 @@ func (p *pushdown) addRequests() {
 		if empty {
 			continue
 		}
-		ops = p.withPrelude(ast.TransformAll(rewriteBlocks(ops, f.specialize), p.narrowParameter))
+		ops = rewriteBlocks(ops, f.specialize)
+		ops = ast.TransformAll(ops, p.narrowParameter)
+		ops = p.withPrelude(ops)
 		// A key must not leave its region unless that region's policy allows it.
 		if owner := p.leakedKeyRegion(r.Name, ops...); owner != "" {
 			p.fail(refuse("the query would send a key of region %s to region %s: compare the key with _key or the placing field in a FILTER, or %s", owner, r.Name, regionHeaderHint))
@@ -31,20 +41,25 @@ func (p *pushdown) addRequests() {
 	}
 }
 
-// startsElsewhere reports whether the driving loop, which gives each region its own rows, is a graph traversal that produces no
-// rows in the named region.
+// startsElsewhere reports whether the driving loop is a graph traversal that produces no rows in the named region. The driving loop,
+// p.ops[p.driver], is the one by which the work is divided: each region runs it over its own data.
 func (p *pushdown) startsElsewhere(name string) bool {
 	w := walkOf(p.ops[p.driver], p.analysis)
-	if w.start != "" {
-		return w.start != name
+	if startRegion := w.start; startRegion != "" {
+		return startRegion != name
 	}
+	// A one-hop traversal of partitioned edges (perEdge) finds nothing in a region that stores none of its edge collections.
 	return w.perEdge && !slices.ContainsFunc(w.edges, func(p *region.Placement) bool { return p.Includes(name) })
 }
 
 // lacksCollection reports whether an operation is a loop over a collection that only other regions store.
 func (f conditionFolder) lacksCollection(o ast.Operation) bool {
 	loop, ok := o.(*ast.For)
-	return ok && f.rowOf[loop.Var] != nil && !f.rowOf[loop.Var].Placement.Includes(f.region)
+	if !ok {
+		return false
+	}
+	partitioned := f.rowOf[loop.Var] // nil unless the loop scans a partitioned collection
+	return partitioned != nil && !partitioned.Placement.Includes(f.region)
 }
 
 // narrowLists removes, from loops such as FOR key IN @keys, the items that cannot match a row of the region. empty is true if a
@@ -60,8 +75,10 @@ func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bo
 		if !ok {
 			continue
 		}
-		following := rowwisePrefix(ops[i+1:])                       // stops at the first operation that does not treat each row by itself, such as COLLECT or LIMIT
+		// Look only as far as the first operation that combines or counts rows, such as COLLECT or LIMIT.
+		following := rowwisePrefix(ops[i+1:])
 		feedsDriver := i < p.driver && p.driver <= i+len(following) // an item may be the start vertex of the driving traversal
+		// Try each item against the filters that depend on the loop variable.
 		filters := slices.DeleteFunc(slices.Clone(following), func(o ast.Operation) bool {
 			filter, ok := o.(*ast.Filter)
 			return !ok || !slices.Contains(p.sources(filter.Cond), loop.Var)
@@ -77,7 +94,7 @@ func (p *pushdown) narrowLists(f conditionFolder) (ops []ast.Operation, empty bo
 	return ops, empty
 }
 
-// specialize rewrites the operations of one block for the region.
+// specialize rewrites one block for the region: it simplifies the filters, and empties the loops over collections that the region lacks.
 func (f conditionFolder) specialize(in []ast.Operation) []ast.Operation {
 	out := slices.Clone(in)
 	for i, o := range out {
@@ -87,7 +104,9 @@ func (f conditionFolder) specialize(in []ast.Operation) []ast.Operation {
 			out[i] = &ast.For{Var: o.(*ast.For).Var, In: &ast.Array{}}
 		}
 	}
-	for start := 0; start < len(out); start++ { // the other conditions next to a false one are about other regions
+	// If one filter in a run of row-by-row operations rejects everything, the others matter only to other regions. Replace them by false
+	// too, so that their values are not sent.
+	for start := 0; start < len(out); start++ {
 		run := rowwisePrefix(out[start:])
 		rejected := slices.ContainsFunc(run, f.rejectsAllRows)
 		for i, o := range run {
@@ -127,7 +146,8 @@ func (p *pushdown) withPrelude(ops []ast.Operation) []ast.Operation {
 	return append(lets, ops...)
 }
 
-// render prints operations as query text. It undoes the checker's rewrites, because the receiving location checks the text again.
+// render prints operations as the request for the named region, with only the bind parameters that they use. It undoes the rewrites of
+// semantic analysis (the checker), because the receiver parses and checks the text again.
 func render(name string, ops []ast.Operation, bind map[string]value.Value) Request {
 	used := map[string]value.Value{}
 	body := ast.RewriteBlock(&ast.Block{Ops: ops}, func(e ast.Expr) ast.Expr {
