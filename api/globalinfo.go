@@ -12,48 +12,49 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// PartitionInfo describes a partition of a global subscription (a consumer group that spans all locations). One location at a time owns each partition.
+// PartitionInfo shows an operator where a global subscription, a consumer group that spans all locations, is behind or stuck.
+// Its messages are divided into partitions, for example by key or by publishing location. One location at a time owns and consumes each.
 type PartitionInfo struct {
-	Name          string
+	Name          string // the publishing location if messages are divided that way, otherwise ID
 	Home          string // the location that owns it
 	Backlog       int64  // messages that are not acknowledged, as far as this location knows
 	BlockedReason string // why no location can handle it now; empty if one can
 
-	State pipelinerunner.Status // set only for pipelines
-	ID    string                // its stored name; for the partition of one location's messages, Name is that location's name instead
+	State pipelinerunner.Status // set only if the consumer is a pipeline (a stream processing job)
+	ID    string                // the name under which the partition is stored
 }
 
 // appendGlobalSubscriptions adds the global subscription of that name, or all if name is empty, to a list of local ones.
 func (s Streams) appendGlobalSubscriptions(c *Call, v *fabric.View, coll *fabric.Collection, name string, list []SubscriptionInfo) ([]SubscriptionInfo, error) {
-	add := func(g *partition.Subscription) error {
-		if g.Spec.Pipeline != "" && !readsWorker(c, g.Spec.Pipeline) {
-			return nil
+	add := func(sub *partition.Subscription) error {
+		if sub.Spec.Pipeline != "" && !readsWorker(c, sub.Spec.Pipeline) {
+			return nil // hide the subscription of a pipeline whose code the caller may not read
 		}
-		info, err := s.DescribeGlobal(c, v, coll, g)
+		info, err := s.DescribeGlobal(c, v, coll, sub)
 		list = append(list, info)
 		return err
 	}
 	l := stream.NewLog(c.Fabric, coll.Name, coll.ID())
-	var g *partition.Subscription
+	var sub *partition.Subscription
 	var err error
 	if name == "" {
 		err = partition.Each(l, add)
-	} else if g, err = partition.Lookup(l, name); err == nil && g != nil {
-		err = add(g)
+	} else if sub, err = partition.Lookup(l, name); err == nil && sub != nil {
+		err = add(sub)
 	}
 	slices.SortFunc(list, func(a, b SubscriptionInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return list, err
 }
 
-// DescribeGlobal describes a global subscription. It checks no rights.
-func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, g *partition.Subscription) (SubscriptionInfo, error) {
-	out := SubscriptionInfo{Name: g.Name, SubscriptionSpec: g.Spec}
-	skipped, err := g.Skipped(v, coll)
+// DescribeGlobal reports a global subscription's backlog and partition owners. coll is its stream, and v a read snapshot. It checks no rights.
+func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection, sub *partition.Subscription) (SubscriptionInfo, error) {
+	out := SubscriptionInfo{Name: sub.Name, SubscriptionSpec: sub.Spec}
+	skipped, err := sub.Skipped(v, coll) // messages that expired before they were consumed
 	if err != nil {
 		return out, err
 	}
 	out.Skipped = int64(skipped)
-	state, err := s.service.planet.MeshState(c.Tenant, c.FabricName)
+	mesh, err := s.service.planet.MeshState(c.Tenant, c.FabricName) // the locations' names and reachability
 	if err != nil {
 		return out, err
 	}
@@ -61,43 +62,42 @@ func (s Streams) DescribeGlobal(c *Call, v *fabric.View, coll *fabric.Collection
 	if err != nil {
 		return out, err
 	}
-	all := g.Partitions()
+	all := sub.Partitions()
 	_, members := c.Fabric.Membership()
-	backlogs, err := g.Backlogs(v, coll, all)
+	backlogs, err := sub.Backlogs(v, coll, all)
 	if err != nil {
 		return out, err
 	}
 	for i, p := range all {
-		status, err := g.Status(v, p)
+		status, err := sub.Status(v, p)
 		if err != nil {
 			return out, err
 		}
 		out.Backlog += backlogs[i]
 		out.Consumers += coordinator.Subscriptions().Consumers(status.Key)
-		if status.Term == "" && backlogs[i] == 0 {
-			continue // the partition is empty, and no location has claimed it yet
+		if neverOwned := status.Term == ""; neverOwned && backlogs[i] == 0 {
+			continue
 		}
-		home, _ := members.ByOrigin(status.Home)
-		info := PartitionInfo{Name: p.Name, ID: p.Name, Home: state.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&state, &home)}
+		owner, _ := members.ByOrigin(status.Home)
+		info := PartitionInfo{Name: p.Name, ID: p.Name, Home: mesh.Names[status.Home], Backlog: backlogs[i], BlockedReason: blockedReason(&mesh, &owner)}
 		if p.Origin != 0 { // the partition holds the messages that one location published
-			info.Name = state.Names[p.Origin]
+			info.Name = mesh.Names[p.Origin]
 		}
 		out.Partitions = append(out.Partitions, info)
 	}
 	return out, nil
 }
 
-// blockedReason explains why the location that owns a partition (its home) cannot
-// hand it over, or returns "". Messages for users call a partition a slice.
-func blockedReason(state *MeshState, home *member.Member) string {
-	name := state.Names[home.Origin]
-	i := slices.IndexFunc(state.Locations, func(l Location) bool { return l.Name == home.Name && l.Incarnation == home.Incarnation })
+// blockedReason explains why a partition is stuck with its owner, or returns "". Messages for users call a partition a slice.
+func blockedReason(mesh *MeshState, owner *member.Member) string {
+	name := mesh.Names[owner.Origin]
+	i := slices.IndexFunc(mesh.Locations, func(l Location) bool { return l.Name == owner.Name && l.Incarnation == owner.Incarnation })
 	switch {
-	case i < 0:
+	case i < 0: // it has left, or has rejoined as a new replica (incarnation)
 		return fmt.Sprintf("%s has left the fabric, and its successor is not named yet", name)
-	case state.Locations[i].Local || state.Locations[i].State == "up":
+	case mesh.Locations[i].Local || mesh.Locations[i].State == "up":
 		return ""
-	case state.Locations[i].State == "evicting":
+	case mesh.Locations[i].State == "evicting":
 		return fmt.Sprintf("%s is being evicted: another location continues when that is complete", name)
 	}
 	return fmt.Sprintf("%s is unreachable from here: check the location and its links; the slice continues when it is reachable again", name)

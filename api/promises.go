@@ -13,15 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// PromisesRequest holds the members "strong" and "invariants" of a request,
-// which declare promises (constraints of a collection). A nil member is
-// unchanged, and JSON null withdraws the promise.
+// PromisesRequest is the part of a request that sets a collection's constraints, which the API calls promises. By default all locations
+// accept writes and merge them later, so two could register the same email address. A unique constraint prevents that.
+// A nil field leaves its constraints unchanged, and JSON null drops (withdraws) them.
 type PromisesRequest struct {
 	Strong     *value.Value // true, false or {"home": ...}: whether only one location at a time, its home, may write a document
 	Invariants *value.Value // {"unique": ..., "check": ..., "reference": ..., "increasing": ...}
 }
 
-// declare parses the request. It returns nil if the request changes no promise.
+// declare parses the request. It returns nil if the request changes no constraint.
 func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection string) (*fabric.Declaration, error) {
 	if r.Strong == nil && r.Invariants == nil {
 		return nil, nil
@@ -33,7 +33,7 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	if err := checkReferenceRights(c, &d, collection); err != nil {
 		return nil, err
 	}
-	if declared := new(schema.Promises).Declared(d); !declared.Empty() { // withdrawals alone work with every version
+	if requested := new(schema.Promises).Declared(d); !requested.Empty() { // unless it only drops constraints, all locations must support them
 		if err := c.Fabric.Require(ctx, feature.Promises); err != nil {
 			return nil, AsError(err)
 		}
@@ -41,14 +41,14 @@ func (r *PromisesRequest) declare(ctx context.Context, c *Call, collection strin
 	return &d, nil
 }
 
-// checkReferenceRights refuses references to collections that the caller may not read. Writes would reveal which documents
-// exist there, and would block their removal.
+// checkReferenceRights refuses foreign keys to collections that the caller may not read. Writing a referring document would reveal
+// whether its target exists, and would block the target's removal.
 func checkReferenceRights(c *Call, d *fabric.Declaration, collection string) error {
 	if c.Rights == nil || d.Invariants == nil {
 		return nil
 	}
 	for _, r := range d.Invariants.Reference {
-		if !c.exists(r.Collection) { // the same error as for a collection that does not exist
+		if !c.exists(r.Collection) { // the caller has no rights on it, so answer as if it did not exist
 			return AsError(&fabric.Error{Code: fabric.BadArgument, Index: -1, Collection: collection,
 				Message: fmt.Sprintf("invariants.reference: %s refers to collection %q, which does not exist: create it first", r.Field, r.Collection)})
 		}
@@ -59,20 +59,20 @@ func checkReferenceRights(c *Call, d *fabric.Declaration, collection string) err
 	return nil
 }
 
-// PromisesInfo lists the constraints of a collection and their activation states.
+// PromisesInfo lists the constraints of a collection. A new one becomes active once all locations know it and no document violates it.
 type PromisesInfo struct {
 	Strong, Invariants value.Value // in the syntax of requests
 	IsStrong           bool
-	States             []schema.State
-	Regions            map[string]placed.Promise // for a collection whose rows are stored in regions, by the names in States
+	States             []schema.State            // whether each constraint is active
+	Regions            map[string]placed.Promise // only for a geo-partitioned collection; keyed by the names in States
 }
 
 func promisesOf(c *fabric.Collection) PromisesInfo {
 	return PromisesInfo{Strong: c.Promises.StrongValue(), Invariants: c.Promises.Invariants(), IsStrong: c.Promises.Strong(), States: c.States()}
 }
 
-// SetPropertiesAndWarn is Service.SetProperties with a warning for each promise that the change withdraws. It names only promises that
-// the caller may see.
+// SetPropertiesAndWarn is Service.SetProperties with a warning for each dropped constraint that the caller may see. Dropping one by
+// accident is easy: a request that lists one unique key replaces all unique keys.
 func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string, p PropertiesChange) (info CollectionInfo, warnings []string, err error) {
 	before, found := c.Fabric.Collection(name)
 	if info, err = s.SetProperties(ctx, c, name, p); err != nil || !found || p.Promises == (PromisesRequest{}) {
@@ -80,7 +80,7 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 	}
 	for _, state := range c.describeCollection(before).Promised.States {
 		switch promise := state.Name; {
-		case slices.ContainsFunc(info.Promised.States, func(kept schema.State) bool { return kept.Name == promise }):
+		case slices.ContainsFunc(info.Promised.States, func(kept schema.State) bool { return kept.Name == promise }): // not dropped
 		case promise == schema.StrongName:
 			warnings = append(warnings, promise+" is withdrawn: every location writes the documents, and concurrent writes merge")
 		default:
@@ -90,13 +90,13 @@ func SetPropertiesAndWarn(ctx context.Context, s *Service, c *Call, name string,
 	return info, warnings, nil
 }
 
-// addPromises adds the requested promises to the spec of a new collection.
+// addPromises adds the requested constraints to the spec of a new collection.
 func (r *CollectionRequest) addPromises(ctx context.Context, c *Call, spec *fabric.CollectionSpec) error {
 	d, err := r.Promises.declare(ctx, c, r.Name)
 	if err != nil || d == nil {
 		return err
 	}
-	promises := new(schema.Promises).Declared(*d) // applies the declaration to an empty set of promises
+	promises := new(schema.Promises).Declared(*d) // applies the change to an empty set of constraints
 	if promises.Empty() {
 		return nil
 	}

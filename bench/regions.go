@@ -13,19 +13,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// The region benchmarks measure what geo-partitioning costs. They model a shop that keeps each order in its customer's region, such as
+// "eu". A region is a child fabric that only some locations store. This file has their shared setup, and the write benchmark.
+
 const (
-	placedOrders       = "orders" // a collection of _system; each order is stored in the region of its customer
+	placedOrders       = "orders" // the geo-partitioned collection, in the built-in fabric _system
 	primaryRegion      = "eu"
 	customers          = 10_000
 	orderStatuses      = 10
-	regionRounds       = 3 // rounds for each side of a comparison
+	regionRounds       = 3 // how often each variant in a comparison is measured
 	regionPollInterval = 50 * time.Millisecond
 	regionsTimeout     = 30 * time.Minute // for a whole workload
 )
 
-// regionRun is the cluster (planet) and the result of one workload with regions. A region is a child fabric that only some locations store.
+// regionRun is one run of a region benchmark.
 type regionRun struct {
-	*planet
+	*planet // the cluster under test
 	Options
 	result Result
 }
@@ -46,6 +49,7 @@ func withRegions(name string, locations int, measure regionMeasurement) func(Opt
 		defer cancel()
 		run := &regionRun{planet: p, Options: o, result: Result{Name: name}}
 		run.result.set("locations", float64(o.Locations))
+		// The cluster is ready once the default benchmark collection has reached every location.
 		if err = p.awaitCollection(ctx); err == nil {
 			err = measure(ctx, run)
 		}
@@ -97,19 +101,22 @@ func (r *regionRun) members(spec client.Region) (list []replica) {
 	return list
 }
 
+// begin authenticates an in-process API request to the replica.
 func (p replica) begin(ctx context.Context) (*api.Call, error) {
 	var c api.Call
 	return &c, p.service.Begin(ctx, &c, &api.Envelope{Authorization: "apikey " + rootKey, Fabric: p.fabric, Region: p.region})
 }
 
-// order returns document i, of about 650 bytes. Outside a region it has the key that a region would give it.
+// order returns document i, of about 650 bytes. A region prefixes each key with the customer, so that "42" becomes "eu:c7:42".
+// Outside a region, order adds that prefix itself, so that both variants store the same keys.
 func (p replica) order(i, customer int64) []byte {
 	var buf [documentBytes + 8]byte
 	region, prefix := p.region, ""
 	if region == "" {
 		region, prefix = primaryRegion, fmt.Sprintf("%s:c%d:", primaryRegion, customer)
 	}
-	return fmt.Appendf(nil, `{"_key":"%s%d","customer":"%s:c%d","status":%d,%s`, prefix, i, region, customer, i%orderStatuses, document(buf[:0], i)[1:])
+	otherFields := document(buf[:0], i)[1:] // without the opening brace
+	return fmt.Appendf(nil, `{"_key":"%s%d","customer":"%s:c%d","status":%d,%s`, prefix, i, region, customer, i%orderStatuses, otherFields)
 }
 
 func (p replica) insert(ctx context.Context, i int64) error {
@@ -200,12 +207,14 @@ func (s samples) report(r *Result) {
 	}
 }
 
-// regionWrites alternates inserts into a region and into a fabric without regions, in process and over HTTP.
+// regionWrites compares the throughput and CPU cost of inserts into a region and into a fabric without regions, in process and
+// over HTTP. All locations store both. The two variants take turns, and each turn waits until its writes have replicated.
 func regionWrites(ctx context.Context, r *regionRun) error {
 	const plainFabric, erased = "plain", 100
 	region := client.Region{Name: primaryRegion, Locations: r.names}
 	c, err := r.createRegions(ctx, region)
-	for i := 0; err == nil && i < erased; i++ { // so that each write has to check whether its customer was erased
+	// A region refuses writes for customers whose personal data was erased. Erase some, so that each insert pays for that check.
+	for i := 0; err == nil && i < erased; i++ {
 		_, err = client.Subjects{Client: c}.Erase(ctx, fmt.Sprint(primaryRegion, ":erased", i), false)
 	}
 	if err == nil {
@@ -214,33 +223,34 @@ func regionWrites(ctx context.Context, r *regionRun) error {
 	if err != nil {
 		return err
 	}
-	sides := map[string][]replica{"regional": r.members(region)}
+	replicasOf := map[string][]replica{"regional": r.members(region)}
 	for _, s := range r.services {
-		sides["plain"] = append(sides["plain"], replica{s, plainFabric, "", placedOrders})
+		replicasOf["plain"] = append(replicasOf["plain"], replica{s, plainFabric, "", placedOrders})
 	}
-	all, written, order := samples{}, map[string]int64{}, []string{"plain", "regional"}
-	for _, transport := range []string{"", "_http"} {
+	all, written, variants := samples{}, map[string]int64{}, []string{"plain", "regional"}
+	const inProcess, overHTTP = "", "_http" // parts of the metric names
+	for _, transport := range []string{inProcess, overHTTP} {
 		for range regionRounds {
-			for _, side := range order {
-				p, first, round := sides[side][0], written[side], Result{}
+			for _, variant := range variants {
+				p, first, round := replicasOf[variant][0], written[variant], Result{}
 				remote := c.InFabric(p.fabric)
 				n, err := closedLoop(r.Options, &round, func(i int64) error {
-					if i += first; transport == "" {
+					if i += first; transport == inProcess {
 						return p.insert(ctx, i)
 					}
 					_, err := remote.Insert(ctx, placedOrders, json.RawMessage(p.order(i, i%customers)), client.WriteOptions{})
 					return err
 				})
-				if written[side] += n; err == nil {
-					err = awaitCount(ctx, sides[side], written[side])
+				if written[variant] += n; err == nil {
+					err = awaitCount(ctx, replicasOf[variant], written[variant])
 				}
 				if err != nil {
 					return err
 				}
-				all.add(side+transport+"_per_second", round.Figures["per_second"])
-				all.add(side+transport+"_cpu_us", round.Figures["cpu_us_per_call"])
+				all.add(variant+transport+"_per_second", round.Figures["per_second"])
+				all.add(variant+transport+"_cpu_us", round.Figures["cpu_us_per_call"])
 			}
-			slices.Reverse(order) // the store grows, which must not favour one side
+			slices.Reverse(variants) // the store grows, which must not favour one variant
 		}
 	}
 	all.report(&r.result)

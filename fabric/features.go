@@ -9,10 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// materializedCollection has the definitions of the materialized queries of a fabric.
+// During a rolling upgrade, the locations of a fabric (its members) run different versions, and an old one may be unable to apply what
+// a new one writes. So each announces a feature level, a number like etcd's cluster version, which includes all lower levels.
+// Require keeps a feature unused while an old version is a member. JoinLevel keeps old versions out once the feature is in use.
+
+// materializedCollection has the definitions of the materialized views of a fabric.
 const materializedCollection = "_materialized"
 
-// FeatureLevel returns the lowest feature level (cluster version) of all members, or 0 until this process has heard from each of them.
+// FeatureLevel returns the lowest feature level of all members, or 0 until this process has heard from each of them.
 func (f *Fabric) FeatureLevel() uint32 {
 	if f.cfg.Feature == nil {
 		return feature.Current
@@ -20,9 +24,8 @@ func (f *Fabric) FeatureLevel() uint32 {
 	return f.cfg.Feature()
 }
 
-// Require fails with UpgradeNeeded unless every member has at least the given feature level. Call it before declaring the feature.
-// The levels feature.Roles and feature.Topics also pass while the level of a member is unknown, so that permissions can be revoked
-// during an outage.
+// Require fails with UpgradeNeeded unless every member has at least the given level. Call it before a change that starts using a feature.
+// A member whose level stays unknown fails it too, except for feature.Roles and feature.Topics: permissions must be revocable in an outage.
 func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	if err := feature.Require(ctx, f.cfg.Env.Clock, f.cfg.Name, f.FeatureLevel, level); err != nil {
 		return failure(UpgradeNeeded, "%v", err)
@@ -30,37 +33,43 @@ func (f *Fabric) Require(ctx context.Context, level uint32) error {
 	return nil
 }
 
-// JoinLevel returns the feature level that a new member needs for the schema and the log of the fabric, or 0 for any.
-// Features that are stored in documents, such as roles, are left to their packages.
+// JoinLevel returns the feature level that a new member needs for the schema and the log of the fabric, or 0 for any. It looks for
+// signs of each feature, newest first. Features that are stored in documents, such as roles, are left to their packages.
+//
+// Members switch to two log formats on their own once all support them: Cells, which carries the key-value state of stream consumers,
+// and Strippable, which lets expired stream messages be cut out of an entry. Such entries may exist before any arrives here, so a
+// fabric that has a use for the format needs its level unless some member is known to lack it.
 func (f *Fabric) JoinLevel() uint32 {
 	has := func(name string) bool {
 		_, ok := f.Collection(name)
 		return ok
 	}
+	allMaySupport := func(level uint32) bool { return !feature.Lacks(f.FeatureLevel(), level) }
+	hasGlobalSubscriptions := func() bool { return has(PartitionsCollection) } // consumer groups that span locations
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
-	hasLevels := f.cfg.Feature != nil // without it, all members count as running this version
+	mixedVersions := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
-	case f.Scope.Region != "" || f.Schema().HasPlaced(): // the fabric is a region (geo-partition), or has collections whose rows are stored in regions
-		return feature.Regions
-	case hasLevels && (f.Core().tables.Replicates() || has(PartitionsCollection) && !feature.Lacks(f.FeatureLevel(), feature.Cells)):
-		return feature.Cells // a member may have begun to write state tables, even if no such write has arrived here
+	case f.Scope.Region != "" || f.Schema().HasPlaced():
+		return feature.Regions // the fabric is a geo-partition of another, or has geo-partitioned collections
+	case mixedVersions && (f.Core().tables.Replicates() || hasGlobalSubscriptions() && allMaySupport(feature.Cells)):
+		return feature.Cells // this location has switched to the format, or another may have
 	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees // logs are relayed through other members
 	case slices.ContainsFunc(streams, func(c *schema.Collection) bool { return c.Publisher.Name != "" && !c.Local }):
 		return feature.Events // a replicated collection has a change stream
 	case has(materializedCollection):
 		return feature.Materialized
-	case has(PartitionsCollection):
-		return feature.GlobalSubscriptions // subscriptions that all locations share
-	case f.Core().streams.strippable.Load() && hasLevels: // the flag stays set after all streams are dropped
-		return feature.Strippable // the log may have entries from which expired messages can be removed
+	case hasGlobalSubscriptions():
+		return feature.GlobalSubscriptions
+	case f.Core().streams.strippable.Load() && mixedVersions: // the flag stays set after all streams are dropped
+		return feature.Strippable // this location has switched to the format
 	}
 	level := streamsLevel(streams)
-	if level > 0 && !feature.Lacks(f.FeatureLevel(), feature.Strippable) {
-		return feature.Strippable // another member may have begun to write entries whose expired messages can be stripped
+	if level > 0 && allMaySupport(feature.Strippable) {
+		return feature.Strippable // another location may have switched
 	}
-	if level == 0 && has(OwnersCollection) { // the first declared constraint creates this collection
-		return feature.Promises
+	if level == 0 && has(OwnersCollection) {
+		return feature.Promises // constraints, such as unique keys; the first one creates that collection
 	}
 	return level
 }
@@ -69,7 +78,7 @@ func (f *Fabric) JoinLevel() uint32 {
 func streamsLevel(streams []*schema.Collection) (level uint32) {
 	for _, c := range streams {
 		switch {
-		case c.Local:
+		case c.Local: // not replicated
 		case c.Stream.Compact != 0:
 			return feature.Compaction
 		default:

@@ -13,14 +13,18 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// delegator moves fabrics between the machines of a location. It runs on their Raft leader, called the owner. Every machine has
-// the data of a fabric, but only one runs its writes and background work. To delegate a fabric is to let a follower run it, to
-// recall it is to take it back, and to pin it is to keep it on the owner. A location of one machine has a nil delegator, whose
-// pins do nothing.
+// delegator spreads the work of a location over its machines. They form a Raft group, so each has the data of every fabric, but only
+// one runs a given fabric's writes and background work. By default that is the Raft leader, called the owner, where the delegator runs.
+//
+// To shed load, the owner delegates a fabric to a follower. It recalls the fabric, for example, when that follower disconnects.
+// Either move pauses the fabric's requests, closes it on one machine and opens it on the other. Some work, such as dropping a fabric
+// or changing its locations, needs the fabric on the owner, and pins it there until it is done.
+//
+// A location of one machine has a nil delegator, whose pins do nothing.
 type delegator struct {
 	node        *Node
-	routes      *routing.Table
-	balancer    *balancer
+	routes      *routing.Table // which machine gets each fabric's requests
+	balancer    *balancer      // decides which fabrics to move
 	recallSlots chan struct{}  // a semaphore of maxRecalls
 	links       sync.WaitGroup // the running calls of serve
 	stopping    context.Context
@@ -31,8 +35,8 @@ type delegator struct {
 	followers        map[string]*followerLink  // by machine name
 	delegates        map[routing.Fabric]string // the name of the follower that runs each delegated fabric
 	moving           map[routing.Fabric]bool
-	reconcileSkipped bool                   // reconciliation has left out a fabric because it was moving
-	pins             map[routing.Fabric]int // work that needs a fabric on the owner; the zero key pins all fabrics
+	reconcileSkipped bool                   // tryPin has failed because a fabric was moving
+	pins             map[routing.Fabric]int // the number of pins on each fabric; the zero key pins all fabrics
 }
 
 func newDelegator(owner *Node) *delegator {
@@ -46,7 +50,8 @@ func newDelegator(owner *Node) *delegator {
 	return d
 }
 
-// dismissTimeout covers a follower's wait for its requests and for other locations.
+// dismissTimeout is how long a stopping owner gives a follower to close its fabrics. The follower first waits for its running
+// requests and for other locations.
 const dismissTimeout = 5 * time.Second
 
 // serve handles the connection of a follower. It returns when the connection has ended and the follower's fabrics have been recalled.
@@ -63,9 +68,11 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	l := &followerLink{node: d.node, conn: conn, attached: make(chan struct{})}
 	l.registerHandlers()
 	collectAccounts(d.node, conn) // receives the follower's metrics, usage and audit entries
+	// Keep the follower's query settings in sync with the owner's.
 	publishQueryProperties(&d.node.web.service.Offload.Properties, conn)
 	conn.Start()
 	defer conn.Wait()
+	// When the delegator stops, ask the follower to close its fabrics before disconnecting it.
 	defer context.AfterFunc(d.stopping, func() {
 		if conn.Notify(topicDismiss, nil) == nil {
 			_ = env.Sleep(conn.Context(), d.node.env.Clock, dismissTimeout) // the follower closes the connection when it is done
@@ -73,7 +80,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 		conn.Close()
 	})()
 	select {
-	case <-l.attached:
+	case <-l.attached: // the follower has introduced itself
 		d.add(l)
 		l.poll() // takes the follower's reports until the connection ends
 		d.recallAll(l)
@@ -81,6 +88,7 @@ func (d *delegator) serve(conn *rpc.Conn) {
 	}
 }
 
+// add registers a follower in place of its earlier connection, if any, and sends it the current routes.
 func (d *delegator) add(l *followerLink) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,7 +158,7 @@ func (d *delegator) withMoveLock(f routing.Fabric, move func(h *hosted, pinned b
 		d.moved.Broadcast()
 		if d.reconcileSkipped {
 			d.reconcileSkipped = false
-			d.node.nudge() // triggers a round of reconciliation
+			d.node.nudge() // wakes the reconciliation loop; see tryPin
 		}
 	}()
 	h, err := d.node.find(f.Tenant, f.Name)
@@ -172,7 +180,10 @@ func (d *delegator) addPin(f routing.Fabric) (unpin func()) {
 	}
 }
 
-// pin recalls a fabric and keeps it on the owner, for a change of its members or its removal.
+// evenIfBusy is the force argument of recall.
+const evenIfBusy = true
+
+// pin recalls a fabric and keeps it on the owner until unpin is called.
 func (d *delegator) pin(tenant, name string) (unpin func()) {
 	if d == nil {
 		return func() {}
@@ -182,7 +193,7 @@ func (d *delegator) pin(tenant, name string) (unpin func()) {
 	unpin = d.addPin(f)
 	d.mu.Unlock()
 	// If this fails, the fabric is missing or refuses writes, which the caller reports.
-	_ = d.withMoveLock(f, func(h *hosted, _ bool) error { return d.recall(h, true) })
+	_ = d.withMoveLock(f, func(h *hosted, _ bool) error { return d.recall(h, evenIfBusy) })
 	return unpin
 }
 
@@ -198,13 +209,13 @@ func (d *delegator) pinID(id string) (unpin func()) {
 // pinAll recalls all fabrics, and keeps them on the owner.
 func (d *delegator) pinAll() (unpin func()) {
 	if d != nil {
-		defer d.recallAll(nil)
+		defer d.recallAll(nil) // after the pin is in place, so that none is delegated again
 	}
 	return d.pin("", "")
 }
 
-// tryPin pins the fabric h for a round of reconciliation, without waiting. It fails if the fabric is delegated, moving or closed. If it
-// is moving, the end of the move triggers another round.
+// tryPin pins a fabric without recalling it or waiting. It serves the reconciliation loop, which joins and drops fabrics to match the
+// cluster's metadata. It fails if the fabric is delegated, moving or closed. If it is moving, the end of the move wakes the loop again.
 func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	if d == nil || h == nil {
 		return func() {}, true
@@ -212,7 +223,7 @@ func (d *delegator) tryPin(h *hosted) (unpin func(), ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.reconcileSkipped = d.reconcileSkipped || d.moving[h.reg.route()]
-	if h.remote != nil || d.moving[h.reg.route()] || h.lasts.Err() != nil {
+	if delegated := h.remote != nil; delegated || d.moving[h.reg.route()] || h.lasts.Err() != nil { // h.lasts ends when the fabric closes
 		return func() {}, false
 	}
 	return d.addPin(h.reg.route()), true
@@ -241,6 +252,6 @@ func (d *delegator) recallIf(f routing.Fabric, wanted func(*hosted) bool) {
 		if !wanted(h) {
 			return nil
 		}
-		return d.recall(h, true)
+		return d.recall(h, evenIfBusy)
 	})
 }

@@ -14,10 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// A region is a child fabric for rows that only some locations of its parent may store. This file keeps a region's locations a
-// subset of the parent's: a location joins the parent first, and leaves it last. Before it leaves a region it hands the region
-// over, by sending all its commits to the other members. A listing is the entry in the directory of all fabrics that says which
-// locations should hold a fabric.
+// Suppose that the fabric "shop" keeps some rows in the EU. They go to its region "eu", a child fabric that only the EU locations store.
+// A region depends on its parent, so a location must join "shop" before "eu", and leave "eu" before "shop". This file keeps that order.
+//
+// The desired state is in the system fabric, the metadata database that all locations replicate: each fabric has a record there, its
+// listing, which names the locations that should store it. At each location, a reconciliation loop joins and leaves fabrics to match.
+// Before a location leaves a fabric it hands it over, by sending all its commits to the remaining locations.
 
 // hasParent reports whether this location has a complete copy of a region's parent. A copy of a dropped fabric with the same id
 // does not count. The result is true for fabrics that are not regions.
@@ -29,14 +31,15 @@ func (d *regionDirectory) hasParent(l listing.Listing) bool {
 	if r == nil || !r.inParent(d.node.cfg.Location.Name) {
 		return false
 	}
-	// The parent must have its data (Here), and must not be the copy of a dropped fabric (foundedBy). One that is closed
-	// because it moves between machines still counts.
+	// A parent that is closed while it moves between the machines of this location still counts.
 	h := d.node.fabricByID(r.parent.ID)
-	return h != nil && h.fabric.Here() && foundedBy(r.parentFounders, h.fabric)
+	hasData := h != nil && h.fabric.Here()
+	// A fabric that is dropped and created again can keep its id. The replicas that created it (its founders) tell the two apart.
+	return hasData && foundedBy(r.parentFounders, h.fabric)
 }
 
-// holdsRegionOf reports whether a region of parent is open here, and has not sent all its commits to the other members yet.
-// It is also true if that cannot be ruled out.
+// holdsRegionOf reports whether it is too early to leave parent, because one of its regions is open here and not handed over yet.
+// It is also true if the regions cannot be listed.
 func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	regions, err := d.regionsOf(parent.reg.Tenant, parent.reg.Name)
 	return err != nil || slices.ContainsFunc(regions, func(r *listedRegion) bool {
@@ -45,15 +48,15 @@ func (d *regionDirectory) holdsRegionOf(parent *hosted) bool {
 	})
 }
 
-// followParent removes this location from a region's list of locations if a concurrent change has removed it from the parent's
-// list. The location stays listed while no other can hold the region. The result is false if the caller should try again.
+// followParent repairs a race: one change adds this location to a region while another removes it from the parent. It takes the location
+// off the region's listing too, unless no other can hold the region. The result is false if the caller should try again.
 func (d *regionDirectory) followParent(ctx context.Context, l listing.Listing) (done bool) {
 	here := d.node.cfg.Location.Name
 	if !l.IsRegion() || !l.Locations[here] {
 		return true
 	}
 	r := d.catalog().regions[refOf(l.Tenant, l.Name)]
-	// Stay if this location still holds the parent, or if none of the region's locations does.
+	// Stay if the parent still lists this location, or lists none of the region's locations (r.nearest has them all).
 	if r == nil || r.inParent(here) || !slices.ContainsFunc(r.nearest, r.inParent) {
 		return true
 	}
@@ -80,21 +83,24 @@ func (d *regionDirectory) checkRemaining(parent named, stays func(location strin
 func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	n, here := d.node, d.node.cfg.Location.Name
 	regions, err := d.regionsOf(parent.Tenant, parent.Name)
-	if err != nil { // checked for the system fabric too, or leaving the installation would fail after the anchors have moved
+	// Fail early for the system fabric too. Otherwise this error would surface only after this location has passed on its role as
+	// the membership coordinator of its fabrics.
+	if err != nil {
 		return err
 	}
 	if parent.ID == systemID {
-		return nil // a location that leaves the installation hands over all its fabrics together
+		return nil // the location is leaving the whole cluster, and hands over all its fabrics together
 	}
 	if err := d.checkRemaining(parent, func(location string) bool { return location != here }); err != nil {
 		return err
 	}
 	for _, r := range regions {
 		var err error
-		// A member with a complete copy hands the region over, unless it has done so already. Otherwise it is enough to take this
-		// location off the region's list.
-		if h := n.fabricByID(r.ID); h != nil && h.holdsAll() && !h.departure.sent.Load() && !h.evicted() {
-			err = n.Leave(ctx, r.Tenant, r.Name, true)
+		h := n.fabricByID(r.ID)
+		hasFullCopy := h != nil && h.holdsAll()
+		if needsHandover := hasFullCopy && !h.departure.sent.Load() && !h.evicted(); needsHandover {
+			const force = true // leave even if the region has collections that exist only here
+			err = n.Leave(ctx, r.Tenant, r.Name, force)
 		} else if r.Locations[here] {
 			err = n.placement().delist(ctx, r.Listing, here)
 		}
@@ -105,7 +111,8 @@ func (d *regionDirectory) leaveAll(ctx context.Context, parent named) error {
 	return nil
 }
 
-// checkJoin keeps older versions out of regions and their parents, where they would store regional rows globally.
+// checkJoin refuses to let a location whose software predates regions join a region or its parent. It would store a region's rows
+// as ordinary ones, which replicate everywhere.
 func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
 	if r.Feature >= feature.Regions {
 		return nil
@@ -117,16 +124,17 @@ func (d *regionDirectory) checkJoin(target named, r cluster.JoinRequest) error {
 		"upgrade that location first, then it can join", target.ref().Fabric, r.Name)}
 }
 
-// preventDowngrade marks the store as unusable by versions without regions once it has a fabric with regions, even if this
-// location holds none of them. It is one step of a reconciliation round, and c is that round's snapshot of the local fabrics
-// and the directory. It returns false if the caller should try again.
+// preventDowngrade marks the local store so that software that predates regions cannot use it. It does so once this location has the
+// parent of any region, even without the region itself. c is the reconciliation loop's snapshot of the local fabrics and the
+// listings. The result is false if the caller should try again.
 func (c comparison) preventDowngrade() (done bool) {
 	n := c.node
 	for _, l := range c.listings {
 		if !l.IsRegion() || n.level < feature.Regions {
 			continue
 		}
-		if _, err := n.find(l.Tenant, refOf(l.Tenant, l.Name).Fabric); err != nil {
+		parentName := refOf(l.Tenant, l.Name).Fabric
+		if _, err := n.find(l.Tenant, parentName); err != nil {
 			continue
 		}
 		return n.registry.updateIdentity(func(id *identityRecord) { id.Regions = true }) == nil

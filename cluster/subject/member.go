@@ -12,19 +12,22 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// Member moves a person's rows (a data subject) to another region, or erases them. A region is a geo-partition of a fabric, and
-// a Member works on one location's replica of it. It keeps all its state in the fabric: it plans each step from a snapshot, and
-// plans again if the commit finds that plan out of date.
+// A person (a data subject) asks to have their rows erased, or moved from the region "eu" to "us". A region is a child fabric that
+// only some locations, its members, store. All of them accept writes, so the work takes several steps, and some must wait until
+// every member has the previous one. This file has what the steps share: reading, committing, waiting and calling another region.
+
+// Member runs those steps on one location's replica of a region. It keeps no state in memory: each person has a progress record
+// in the region, stored under a hash of their name.
 type Member struct {
 	Fabric *fabric.Fabric
 	Clock  env.Clock
 	Rand   env.Rand
-	// Call runs one of Handlers at a member of a region of the same parent.
+	// Call sends an RPC to a member of the named region of the same parent fabric. Handlers lists the methods.
 	Call func(ctx context.Context, region, method string, body []byte) ([]byte, error)
 }
 
 const (
-	// replyTimeout is how long a call waits for other members before it reports what it has. Requests have 5 seconds by default.
+	// replyTimeout is how long a call waits for other members before it reports what it has. Requests time out after 5 s by default.
 	replyTimeout         = 2 * time.Second
 	maxReplyPollInterval = 100 * time.Millisecond
 )
@@ -36,26 +39,30 @@ func inspect[T any](ctx context.Context, m *Member, read func(*State) (T, error)
 	if err := m.Fabric.Settle(ctx, s.view.Number()); err != nil {
 		return result, err
 	}
-	// The members are read last, so they include every join that precedes a visible confirmation.
-	if s.self, s.members = m.Fabric.Membership(); s.self == 0 || s.core != m.Fabric.Core() {
+	// An erasure is complete when every member has confirmed it. Read the member list after the snapshot, so that it includes
+	// every location that joined before a confirmation in the snapshot.
+	s.self, s.members = m.Fabric.Membership()
+	hasData := s.self != 0
+	if !hasData || s.core != m.Fabric.Core() { // a different Core means that the replica was reloaded after the snapshot
 		return result, errcode.Fail(errcode.RegionUnreachable, "region %s is being copied to this location", s.region)
 	}
 	return read(s)
 }
 
-// isStale reports whether a commit failed because its plan is out of date.
+// isStale reports whether a commit lost to a concurrent write, which includes the creation of the same progress record.
 func isStale(err error) bool {
 	var e *fabric.Error
 	return errors.As(err, &e) && (e.Code == fabric.RevConflict || e.Code == fabric.Conflict || e.Code == fabric.KeyExists && e.Collection == reserved.Subjects)
 }
 
-// commit plans and commits a transaction. It plans again after a concurrent change.
+// commit builds a transaction from a snapshot and commits it, and starts over after a conflict. plan returns nil if there is nothing to do.
 func (m *Member) commit(ctx context.Context, plan func(*State) (*fabric.Transaction, error)) error {
 	for {
 		t, err := inspect(ctx, m, plan)
 		if err != nil || t == nil {
 			return err
 		}
+		// The system collections for confirmations and progress records are created on first use.
 		for _, name := range []string{reserved.Confirmations, reserved.Subjects} {
 			if err := reserved.Ensure(ctx, m.Fabric, name); err != nil {
 				return err
@@ -80,7 +87,7 @@ func (m *Member) await(ctx context.Context, condition func(*State) (bool, error)
 	}
 }
 
-// awaitStable waits until all members of the region have the latest write of a subject's record.
+// awaitStable waits until all members have the latest write of the progress record with that hash. It fails after replyTimeout.
 func (m *Member) awaitStable(ctx context.Context, hash string) error {
 	stable, err := m.await(ctx, func(s *State) (bool, error) { return s.IsStable(hash) })
 	if err == nil && !stable {

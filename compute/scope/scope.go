@@ -1,10 +1,12 @@
-// Package scope tells functions, pipelines and materialized queries where they run: in a fabric or in its regions.
+// Package scope tells user code (functions, stream processing jobs and materialized views) where it runs when data is geo-partitioned.
 //
-// A region is a child fabric that only some locations of its parent, the region's members, hold. A placed collection keeps its rows in
-// the regions that its placement selects. A scope is the parent or one region.
+// Suppose that the fabric "shop" must keep European orders in Europe. They go to its region "eu": a child fabric that only some of
+// the parent's locations, the region's members, store. "orders" is then a placed collection, and its placement is the rule that picks
+// each row's region. A collection without a placement, say "products", is global and stays in the parent. A job that consumes orders
+// runs in each of their regions, and looks up products in the parent. Its scope is the fabric in which it runs: one region, or the parent.
 //
-// Definitions are stored in the parent alone. A region and its parent have separate logs, so a member can see the state that
-// another member has stored before it sees the definition.
+// The job's definition is stored only in the parent. A region and its parent replicate through separate logs, so a member can receive
+// state that the job wrote elsewhere before it receives the definition.
 package scope
 
 import (
@@ -20,12 +22,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// DefiningFabric returns the fabric that has the definitions for f: the parent of a region, and otherwise f.
+// DefiningFabric returns the fabric that stores the definitions of the user code that runs in f: the parent of a region, and otherwise f.
 func DefiningFabric(f *fabric.Fabric) (*fabric.Fabric, error) {
 	if f.Scope.Region == "" {
 		return f, nil
 	}
-	if parent := f.Scope.Parent(); parent != nil && parent.Here() { // Here is false until the parent's data has been copied to this location
+	// Here is false until the parent's data has been copied to this location.
+	if parent := f.Scope.Parent(); parent != nil && parent.Here() {
 		return parent, nil
 	}
 	return nil, errcode.Fail(errcode.RegionUnreachable, "this member of region %s does not have the global collections yet", f.Scope.Region)
@@ -41,7 +44,7 @@ func Placement(f *fabric.Fabric, name string) *region.Placement {
 	return nil
 }
 
-// RunsConsumers reports whether f is a scope in which the consumers of a stream run.
+// RunsConsumers reports whether a stream's consumers run in f. They run in the regions of a placed stream, and otherwise in the parent.
 func RunsConsumers(f *fabric.Fabric, stream string) bool {
 	if p := Placement(f, stream); p != nil {
 		return f.Scope.Region != "" && p.Includes(f.Scope.Region)
@@ -49,7 +52,8 @@ func RunsConsumers(f *fabric.Fabric, stream string) bool {
 	return f.Scope.Region == ""
 }
 
-// Regions lists the regions of a placement: those that it names (p.Here), and its hash shards. It returns nil if the placement includes every region.
+// Regions lists the regions of a placement: either a fixed list (p.Here), or one region for each hash shard. It returns nil if
+// a field of each row names the region (p.By), because that can be any.
 func Regions(p *region.Placement) []string {
 	names := slices.Clone(p.Here)
 	for i := range p.Shards {
@@ -58,10 +62,10 @@ func Regions(p *region.Placement) []string {
 	return names
 }
 
-// Covers reports whether outer includes every region that inner can ever have. A placement that reads the region from a field (By)
-// includes all regions.
+// Covers reports whether outer includes every region that inner can ever have.
 func Covers(outer, inner *region.Placement) bool {
-	return outer.By != "" || inner.By == "" && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
+	outerHasAll, innerHasAll := outer.By != "", inner.By != ""
+	return outerHasAll || !innerHasAll && !slices.ContainsFunc(Regions(inner), func(name string) bool { return !outer.Includes(name) })
 }
 
 // IsInParent reports whether f is a region that must look up a collection in its parent. It fails for a placed collection whose
@@ -85,11 +89,12 @@ func IsInParent(f *fabric.Fabric, name string) (inParent bool, err error) {
 	return global && !own, nil
 }
 
-// Subject returns the data subject (the person whom a row is about) in a key or an _id. It returns "" unless the key belongs to the named region.
+// Subject returns the prefix that identifies the person whom a row is about (the data subject): "eu:ana" for the key "eu:ana:42"
+// or the document id "orders/eu:ana:42". It returns "" unless the key begins with the named region.
 func Subject(regionName, key string) string {
-	_, ofID, _ := strings.Cut(key, "/")
-	for _, candidate := range []string{key, ofID} {
-		if of, ok := region.OfKey(candidate); ok && of == regionName {
+	_, keyInID, _ := strings.Cut(key, "/")
+	for _, candidate := range []string{key, keyInID} {
+		if keyRegion, ok := region.OfKey(candidate); ok && keyRegion == regionName {
 			subject, _ := region.SubjectOf(candidate)
 			return strings.Clone(subject)
 		}
@@ -110,7 +115,8 @@ func SubjectIn(regionName string, row value.Value) string {
 // parentCheckInterval is how soon a watch notices that the parent was opened again, as after a move between machines.
 const parentCheckInterval = 2 * time.Second
 
-// WatchParent is Observers.Watch for the parent of a region. It returns when the context ends.
+// WatchParent signals wake when a collection changes in the parent of the region f. It also signals whenever it attaches to the
+// parent, at first and after a reopening, because it may have missed changes. It returns when the context ends.
 func WatchParent(ctx context.Context, clock env.Clock, f *fabric.Fabric, collection string, wake chan<- struct{}) {
 	var watched *fabric.Observers
 	stop := func() {}

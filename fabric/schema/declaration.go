@@ -10,14 +10,21 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Declaration is a requested change to the constraints of a collection, which the code calls promises. A request states them in
-// two members: "strong" lets only one location at a time write each document, and "invariants" has the unique keys, checks,
-// foreign keys and increasing fields. A nil field is unchanged.
+// By default every location accepts writes, and concurrent ones merge. Users restrict that with constraints on a collection, which
+// the code calls promises. This file is their ALTER TABLE: it parses a requested change and applies it to the existing constraints.
+//
+// A request has two JSON fields. "strong" lets only one location at a time, the document's home, write each document. "invariants"
+// has the other constraints, by kind. Each kind is replaced as a whole, so {"unique": [...], "check": null} replaces all unique keys,
+// drops all checks, and leaves the other kinds alone.
+
+// Declaration is a requested change to the constraints of a collection. A nil field changes nothing.
 type Declaration struct {
-	By     clock.Origin // the location that declares
-	Number uint64       // identifies this declaration uniquely
-	Home   *string      // as in Promises.Home; "" withdraws the strong declaration
-	// Invariants holds the new invariants of the kinds that Kinds lists. A listed kind without invariants is withdrawn.
+	By     clock.Origin // the location that makes the change
+	Number uint64       // a unique id of the change
+	// Home is the new "strong" setting: HomeDocument for a home per document, HomeCollection for one that all share, or the field
+	// in which each document names its home. "" turns the setting off.
+	Home *string
+	// Invariants holds the new invariants of the kinds that Kinds lists. A listed kind without invariants is dropped.
 	Invariants *Promises
 	Kinds      []string
 }
@@ -26,14 +33,14 @@ type Declaration struct {
 const (
 	Unique     = "unique"
 	Check      = "check"
-	Referring  = "reference"
-	Increasing = "increasing"
+	Referring  = "reference"  // foreign keys
+	Increasing = "increasing" // fields that may only grow
 )
 
 var kinds = [...]string{Unique, Check, Referring, Increasing}
 
-// Declare parses the members "strong" and "invariants" of a request. A nil argument is unchanged, and JSON null
-// withdraws the promise.
+// Declare parses the fields "strong" and "invariants" of a request. A nil argument changes nothing, and JSON null drops all
+// constraints of that field. The caller sets By and Number.
 func Declare(strong, invariants *value.Value) (Declaration, error) {
 	var d Declaration
 	if strong != nil {
@@ -46,20 +53,20 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	if invariants == nil {
 		return d, nil
 	}
-	declared := *invariants
-	d.Kinds = kinds[:]
-	if !declared.IsNull() {
+	withoutNulls := *invariants
+	d.Kinds = kinds[:] // null drops every kind
+	if !withoutNulls.IsNull() {
 		d.Kinds = nil
 	}
 	for _, m := range invariants.Members() {
 		d.Kinds = append(d.Kinds, m.Name)
 		if m.Value.IsNull() {
-			declared = declared.Without(m.Name)
+			withoutNulls = withoutNulls.Without(m.Name)
 		}
 	}
-	p, err := ParseInvariants(declared)
+	p, err := ParseInvariants(withoutNulls)
 	if err == nil {
-		err = checkConflictRules(declared)
+		err = checkConflictRules(withoutNulls)
 	}
 	d.Invariants = &p
 	for _, kind := range d.Kinds {
@@ -70,8 +77,9 @@ func Declare(strong, invariants *value.Value) (Declaration, error) {
 	return d, err
 }
 
-// checkConflictRules refuses a reference with a misspelled or mistyped onConflict, which ParseInvariants would silently read as
-// the default, "parent". It applies to new declarations only, because all versions must read a stored one alike.
+// checkConflictRules checks each foreign key's onConflict, which says which side loses if one location deletes a parent document while another
+// adds a child. ParseInvariants silently reads a misspelled field name or a wrong type as the default, "parent". It has to stay lenient,
+// because all versions must read stored constraints alike, so only new requests get this check.
 func checkConflictRules(invariants value.Value) error {
 	references, _ := invariants.Get(Referring)
 	for _, r := range references.Members() {
@@ -88,9 +96,8 @@ func checkConflictRules(invariants value.Value) error {
 	return nil
 }
 
-// Declared returns the promises after a declaration. New promises get the declaration's number, which identifies them when they
-// are activated; existing ones keep theirs. If the collection had no promises, the declaring location becomes the default Owner
-// of its strong documents and unique values.
+// Declared returns the constraints that result from applying d to p. Added ones get d.Number as their id, and kept ones keep theirs.
+// Existing documents are validated for each id, so a constraint that is dropped and added again is validated again.
 func (p *Promises) Declared(d Declaration) Promises {
 	next := *p
 	if d.Home != nil {
@@ -101,7 +108,7 @@ func (p *Promises) Declared(d Declaration) Promises {
 		case Unique:
 			next.Unique = d.Invariants.Unique
 		case Check:
-			next.Check, next.Named = d.Invariants.Check, d.Invariants.Named
+			next.Check, next.Named = d.Invariants.Check, d.Invariants.Named // Named has the fields that each check reads
 		case Referring:
 			next.Reference = d.Invariants.Reference
 		case Increasing:
@@ -112,6 +119,7 @@ func (p *Promises) Declared(d Declaration) Promises {
 		return Promises{}
 	}
 	if p.Empty() {
+		// The location that adds the first constraint starts with the exclusive right to write each strong document and unique value.
 		next.Owner = d.By
 	}
 	next.Numbers = map[string]uint64{}
@@ -123,10 +131,10 @@ func (p *Promises) Declared(d Declaration) Promises {
 	return next
 }
 
-// StrongName is the name of the promise that documents are strong: only one location at a time, their home, may write them.
+// StrongName is the name of the "strong" constraint in Names.
 const StrongName = "strong"
 
-// Names lists the promises, each by the name that errors and states show: strong, unique(country,passport),
+// Names lists the constraints as errors and status reports name them: strong, unique(country,passport),
 // check(end > start), reference(customer), increasing(highest.amount).
 func (p *Promises) Names() []string {
 	var out []string
@@ -153,7 +161,7 @@ func NameOf(kind string, arguments ...string) string {
 	return kind + "(" + strings.Join(arguments, ",") + ")"
 }
 
-// StrongValue returns the home in the shape that users write.
+// StrongValue returns the "strong" setting as users write it: true, false or {"home": ...}.
 func (p *Promises) StrongValue() value.Value {
 	if p.Home == "" || p.Home == HomeDocument {
 		return value.Bool(p.Strong())
@@ -161,7 +169,7 @@ func (p *Promises) StrongValue() value.Value {
 	return value.Object(value.Member{Name: "home", Value: value.String(p.Home)})
 }
 
-// numbersValue returns Numbers in the form that Text stores.
+// numbersValue encodes the constraints' ids for storage, as a JSON object by name.
 func (p *Promises) numbersValue() value.Value {
 	var out []value.Member
 	for _, name := range slices.Sorted(maps.Keys(p.Numbers)) {

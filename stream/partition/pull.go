@@ -17,17 +17,22 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A client asks its location for the next batch of a global subscription, a consumer group that spans all locations. The messages are
+// divided into partitions, and one location at a time owns each, so the batch can come only from the partitions that are owned here.
+// A pull is a long poll. It joins those partitions as a temporary consumer, collects messages, and leases them to the client: those that
+// are not acknowledged before the lease ends are delivered again. Ownership can move meanwhile, which shows as delivery.ErrStalePosition.
+
 // Pull leases messages of the partitions that this location owns. While it waits, it takes ownership of partitions that have
 // stalled at other locations.
 func (c *Coordinator) Pull(ctx context.Context, s *Subscription, r stream.PullRequest) (stream.PullResult, error) {
 	return (&puller{set: c.Set(s), request: r}).run(ctx)
 }
 
-// workerLinger bridges the gap between two pulls of a function or pipeline (a worker), so that it reads each batch once.
+// workerLinger keeps the messages that were read ahead in memory between two calls of PullAsWorker, so that they are not read twice.
 const workerLinger = 50 * time.Millisecond
 
-// PullAsWorker pulls from a local or global subscription for a function or pipeline. A worker pulls again right after each
-// lease, so between pulls this location keeps its ownership of the partition with the messages that were published here.
+// PullAsWorker is Pull for a worker: a user function or stream processing job that runs in the database and pulls in a loop.
+// If the messages published here have their own partition, this location keeps it between pulls. The subscription may also be a local one.
 func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, streamName, subscription string, r stream.PullRequest) (stream.PullResult, error) {
 	r.Linger = workerLinger
 	l, err := stream.OpenLog(f, streamName)
@@ -41,6 +46,7 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 	if s != nil {
 		return (&puller{set: c.Set(s), request: r, worker: true}).run(ctx)
 	}
+	// No global subscription has that name. A local one is a cursor in the stream, without partitions.
 	cursor := l.Cursor(subscription)
 	if err := cursor.LoadExisting(); err != nil {
 		return stream.PullResult{}, stream.Translate(err)
@@ -48,18 +54,17 @@ func (c *Coordinator) PullAsWorker(ctx context.Context, f *fabric.Fabric, stream
 	return cursor.Pull(ctx, c.subscriptions, r, cursor.LoadExisting)
 }
 
-// puller collects the messages for one PullRequest of a global subscription, which all locations share. One location at a time
-// owns each partition of the subscription. The puller adds one consumer to each partition that this location owns.
+// puller is the state of one pull from a global subscription.
 type puller struct {
-	set     *Set
+	set     *Set // the subscription's partitions
 	request stream.PullRequest
-	worker  bool // the caller is a function or pipeline; see PullAsWorker
+	worker  bool // see PullAsWorker
 
-	// In a key-shared subscription, each partition is a key group: a hash bucket of message keys. Each group reads all messages to
-	// find its own. So a pull begins with one group, and adds others while it has room. firstGroup rotates from pull to pull.
+	// If messages are divided by key, each partition is a key group: a hash bucket of keys. Reading one means scanning all messages, so
+	// a pull begins with one group, and adds others while the batch has room. firstGroup rotates from pull to pull.
 	firstGroup, groupCount int
 
-	ready     chan struct{} // shared by all consumers
+	ready     chan struct{} // wakes collect; shared by all consumers
 	consumers []partitionConsumer
 	messages  []stream.LeasedMessage
 	bytes     int // the total size of their payloads
@@ -72,6 +77,7 @@ type partitionConsumer struct {
 	lostOwnership bool // this location's ownership of the partition has ended
 }
 
+// run collects a batch and leases it. The lease id has a "partition:consumer number" pair for each partition that contributed.
 func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
 	p.ready = make(chan struct{}, 1)
 	p.firstGroup, p.groupCount = int(p.set.pulls.Add(1)%KeyGroups), 1
@@ -80,7 +86,8 @@ func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
 	var lease []string
 	for _, k := range p.consumers {
 		if !k.delivered || err != nil {
-			k.Leave(false)
+			const crashed = false // so its messages do not count as failed attempts
+			k.Leave(crashed)
 			continue
 		}
 		k.Lease(p.request.Lease)
@@ -92,7 +99,7 @@ func (p *puller) run(ctx context.Context) (stream.PullResult, error) {
 	return out, err
 }
 
-// collect returns once it has read every owned partition, and has a message or has waited long enough.
+// collect returns once it has filled the batch or read every owned partition, and has a message or has waited for request.Wait.
 func (p *puller) collect(ctx context.Context) error {
 	waitCtx, cancel := context.WithTimeout(ctx, p.request.Wait)
 	defer cancel()
@@ -112,7 +119,7 @@ func (p *puller) collect(ctx context.Context) error {
 			return err
 		}
 		if waitCtx.Err() != nil {
-			expired = ctx.Done()
+			expired = ctx.Done() // the wait is over, but some partition has yet to be read
 		}
 		timer.Reset(PollInterval)
 		select {
@@ -139,7 +146,8 @@ func (p *puller) partitions() []Partition {
 	return slices.Concat(all[p.firstGroup:], all[:p.firstGroup])[:min(p.groupCount, len(all))]
 }
 
-// joinOwnedPartitions adds a consumer to each owned partition in which this pull has none yet, and polls the partitions of other owners.
+// joinOwnedPartitions adds a consumer to each owned partition in which this pull has none yet. It then checks whether to take over
+// other partitions, which happens in the background.
 func (p *puller) joinOwnedPartitions(ctx context.Context) error {
 	sub, coordinator := p.set.sub, p.set.coordinator
 	if coordinator.ctx.Err() != nil {
@@ -179,21 +187,26 @@ func (p *puller) joinOwnedPartitions(ctx context.Context) error {
 // openPartition opens a partition for its first consumer.
 func (p *puller) openPartition(part Partition) (delivery.Start, error) {
 	busy, ended := p.set.pinCallbacks(part, p.worker)
-	o, err := p.set.Open(part, busy)
+	owned, err := p.set.Open(part, busy)
 	if err != nil {
 		return delivery.Start{}, err
 	}
 	config := p.set.sub.Spec.DeliveryConfig(p.request.Window)
-	config.Wanted = func(m *delivery.Message) bool { return o.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }
-	config.Moved = func() bool { return errors.Is(o.Verify(), delivery.ErrStalePosition) }
+	// Skip the messages of other partitions, and those that are already acknowledged.
+	config.Wanted = func(m *delivery.Message) bool { return owned.Tracker.Wanted(m.Stamp, m.ID.Index, m.Key) }
+	config.Moved = func() bool { return errors.Is(owned.Verify(), delivery.ErrStalePosition) }
 	config.Ended, config.Linger = ended, p.request.Linger
-	maps.DeleteFunc(o.failedAttempts, func(id subscription.ID, _ uint16) bool { return !o.Position.Upto.Less(id) })
-	return delivery.Start{Stream: o, Config: config, Position: o.Position, Failed: maps.Clone(o.failedAttempts), Parked: p.set.sub.parkedTable(part)}, nil
+	// Keep the retry counts only of messages after the position at which delivery resumes.
+	maps.DeleteFunc(owned.failedAttempts, func(id subscription.ID, _ uint16) bool { return !owned.Position.Upto.Less(id) })
+	return delivery.Start{
+		Stream: owned, Config: config, Position: owned.Position, Failed: maps.Clone(owned.failedAttempts),
+		Parked: p.set.sub.parkedTable(part), // where delayed and failed messages wait until they are due
+	}, nil
 }
 
-// pinCallbacks returns busy, which reports whether this location still needs to own a partition, and ended, which is called
-// after its last consumer has left. For a worker, the partition with the messages that were published here stays busy for
-// joinGracePeriod longer.
+// pinCallbacks returns the callbacks that keep a partition here while it is in use. While busy is true, other locations that ask for
+// it must wait, except its preferred owner (see Preferred). ended is called after the last consumer has left, and lets them proceed.
+// For a worker, the partition of the messages published here stays busy for another joinGracePeriod, to last until the next pull.
 func (s *Set) pinCallbacks(p Partition, worker bool) (busy func() bool, ended func()) {
 	c, key := s.coordinator, s.sub.Key(p)
 	if !worker || p.Origin != s.sub.self() {
@@ -237,7 +250,7 @@ func (p *puller) drainReady() (caughtUp bool, err error) {
 	}
 	joined := len(p.consumers)
 	if p.consumers = slices.DeleteFunc(p.consumers, func(k partitionConsumer) bool { return k.lostOwnership && !k.delivered }); len(p.consumers) < joined {
-		caughtUp = false // this location may own the partition again in a later term
+		caughtUp = false // this location may have regained the partition, so try to join it again
 		signal(p.ready)
 	}
 	return caughtUp || len(p.messages) == p.request.Max, nil

@@ -7,20 +7,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// hoppingWindow aggregates overlapping periods of time. A row updates one pane, which is as long as the hop. A window is
-// numbered after its last pane. Closing a window merges its panes, and writes nothing but the deletion of the oldest. Below,
-// scope is the encoded group key.
+// hoppingWindow computes aggregates such as "sales per shop in the last 3 minutes, every minute". The windows overlap, so each row
+// belongs to three. To write it only once, time is cut into panes as long as the hop, here a minute, and a row updates the partial
+// aggregates of its group (its shop) in one pane. A window has the number of its last pane: window 7 is panes 5, 6 and 7. When the
+// event-time watermark reaches its end, the operator merges these panes, emits a row for each group, and deletes pane 5.
 //
-//	groupSpace | pane | scope -> group
-//	paneSpace: a timer at the number of each pane that has groups
-//	closedSpace -> a groupPosition before which all is emitted
+// The operator runs in steps, each one transaction of limited size. Emitting a window can take several, so it stores where to resume.
+// Its state is in an ordered key-value table, whose values are called cells. scope is the encoded GROUP BY key.
+//
+//	groupSpace | pane | scope -> the group's partial aggregates
+//	paneSpace                 -> the numbers of the panes that have rows
+//	closedSpace               -> the window and group at which final results resume
+//	previewedSpace            -> the same for early results
 type hoppingWindow struct {
 	windowBase
-	previews       previews // tracks the provisional (early) results of open windows
-	panes          state.Timers
-	panesPerWindow int64     // the number of panes in a window
-	pane           group     // a buffer
-	items          [][]items // a buffer: for each aggregate, its items in the panes of a group
+	previews       previews     // tracks the provisional (early) results of open windows
+	panes          state.Timers // paneSpace; a timer queue that serves as a sorted set
+	panesPerWindow int64        // the number of panes in a window
+	pane           group        // a buffer for decoding one cell
+	items          [][]items    // a buffer for the arguments of combine, by aggregate and pane
 }
 
 const (
@@ -31,7 +36,8 @@ const (
 
 func newHoppingWindow(g windowBase) *hoppingWindow {
 	o := &hoppingWindow{windowBase: g, panes: g.timers(paneSpace), panesPerWindow: g.q.Window.Size / g.q.Window.Hop, items: make([][]items, len(g.functions))}
-	o.interval, o.previews = 1, previews{&o.operatorBase}
+	o.interval = 1 // the watermark is not rounded
+	o.previews = previews{&o.operatorBase}
 	return o
 }
 
@@ -48,14 +54,15 @@ func (o *hoppingWindow) firstKey(_ int, row []value.Value, at int64) []byte {
 // firstOpen returns the first window that a watermark does not close.
 func (o *hoppingWindow) firstOpen(mark int64) int64 { return o.q.periodNumber(max(mark, -maxPaneTime)) }
 
-// processRow counts a row as late if one of its windows has closed. The row still counts in those that are open.
+// processRow adds a row to its pane. It reports the row as late if one of its windows has closed, but those still open include it.
 func (o *hoppingWindow) processRow(_ int, row []value.Value, m eventMeta) {
-	if !o.evaluate(row) {
+	if !o.evaluate(row) { // sets o.scope and the aggregates' arguments
 		return
 	}
 	pane, open := o.q.periodNumber(m.Time), o.firstOpen(o.watermark)
 	if outOfRange := m.Time > maxPaneTime || m.Time < -maxPaneTime; outOfRange || pane < open {
-		if o.r.countLate(); outOfRange || pane+o.panesPerWindow <= open {
+		o.r.countLate()
+		if allClosed := pane+o.panesPerWindow <= open; outOfRange || allClosed {
 			return
 		}
 	}
@@ -64,11 +71,13 @@ func (o *hoppingWindow) processRow(_ int, row []value.Value, m eventMeta) {
 	if cell == nil { // the row would exceed the state's size limit
 		return
 	}
-	if o.table.Put(o.paneKey(pane, o.scope), cell); found {
+	o.table.Put(o.paneKey(pane, o.scope), cell)
+	if found {
 		return
 	}
 	if _, known := o.panes.Get(pane, nil); !known {
-		if o.panes.Insert(pane, nil, nil); pane < open {
+		o.panes.Insert(pane, nil, nil)
+		if pane < open {
 			o.putPosition(closedSpace, groupPosition{window: open}) // a late pane must not reopen closed windows
 		}
 	}
@@ -80,7 +89,8 @@ func (o *hoppingWindow) nextWindow(at *groupPosition) (panes []int64) {
 		if len(panes) == 0 {
 			at.skipTo(pane)
 		}
-		if o.r.work++; pane <= at.window && pane+o.panesPerWindow > at.window {
+		o.r.work++ // counts towards the step's limits
+		if pane <= at.window && pane+o.panesPerWindow > at.window {
 			panes = append(panes, pane)
 		}
 		return pane < at.window
@@ -88,15 +98,16 @@ func (o *hoppingWindow) nextWindow(at *groupPosition) (panes []int64) {
 	return panes
 }
 
-// eachGroup visits the groups of a window, starting from the position at, which it advances. It returns false if the step (one
-// transaction) reaches its size limits first.
+// eachGroup visits the groups of a window from the position at, which it advances. visit gets the group's cell in each pane that
+// has one, oldest first. eachGroup returns false if the step has to end first.
 func (o *hoppingWindow) eachGroup(at *groupPosition, panes []int64, visit func(cells []*rangeCursor)) (done bool) {
 	prefixes := make([][]byte, len(panes))
 	for i, pane := range panes {
 		prefixes[i] = slices.Clone(o.paneKey(pane, nil))
 	}
 	done = o.mergeScan(prefixes, at.scope, func(scope []byte, cells []*rangeCursor) bool {
-		if at.scope = scope; o.r.stepFull() {
+		at.scope = scope
+		if o.r.stepFull() {
 			return false
 		}
 		visit(cells)
@@ -114,20 +125,24 @@ func (o *hoppingWindow) advance() bool {
 		at, previewed := o.position(closedSpace), o.previews.exist()
 		panes := o.nextWindow(&at)
 		done := o.eachGroup(&at, panes, func(cells []*rangeCursor) {
-			first := len(o.r.out.Rows)
-			if o.emitGroup(at, cells); previewed {
-				o.previews.finalize(at, first) // replaces or retracts the group's early result
+			firstRow := len(o.r.out.Rows)
+			o.emitGroup(at, cells)
+			if previewed {
+				o.previews.finalize(at, firstRow) // replaces or retracts the group's early result
 			}
-			if oldest := panes[cells[0].index]; oldest+o.panesPerWindow-1 == at.window {
+			oldest := panes[cells[0].index]
+			if lastUse := oldest+o.panesPerWindow-1 == at.window; lastUse {
 				o.deleteItems(o.load(cells[0].cell))
 				o.table.Delete(o.paneKey(oldest, at.scope))
 			}
 		})
-		if o.putPosition(closedSpace, at); !done || o.r.Err() != nil {
+		o.putPosition(closedSpace, at)
+		if !done || o.r.Err() != nil {
 			return false
 		}
 		o.previews.forgetUpto(at.window)
-		o.panes.Fire(at.window-o.panesPerWindow, func(int64, []byte, []byte) bool { return true }) // removes the timers of panes that no open window includes
+		// Forget the panes that no later window includes.
+		o.panes.Fire(at.window-o.panesPerWindow, func(int64, []byte, []byte) bool { return true })
 		if _, left := o.panes.Next(); !left {
 			o.table.Delete(o.key(closedSpace))
 		}
@@ -156,7 +171,7 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 	for n, c := range cells {
 		dec := o.decode(c.cell)
 		o.read(&dec, &o.pane)
-		g.depth = max(g.depth, o.pane.depth) // the number of pipelines that the rows have passed through
+		g.depth = max(g.depth, o.pane.depth) // the longest chain of stream processing jobs behind any of the rows
 		for i := range g.aggregates {
 			if t := &o.pane.aggregates[i]; t.storage == inAccumulator {
 				g.aggregates[i].accumulator.Merge(&t.accumulator)
@@ -165,6 +180,7 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 			}
 		}
 	}
+	// An error here is reported for this result, not for the input event that closed the window.
 	o.r.isolateFaults(g.depth, func() {
 		row := o.results(g)
 		for i, f := range o.functions {
@@ -172,12 +188,13 @@ func (o *hoppingWindow) emitGroup(at groupPosition, cells []*rangeCursor) {
 				row[len(o.q.keys)+i] = o.combine(f, o.items[i])
 			}
 		}
-		o.send(at.scope, row, o.q.periodStart(at.window+1-o.panesPerWindow), eventMeta{Time: o.q.periodStart(at.window+1) - 1, Depth: g.depth})
+		start, end := o.q.periodStart(at.window+1-o.panesPerWindow), o.q.periodStart(at.window+1)
+		o.send(at.scope, row, start, eventMeta{Time: end - 1, Depth: g.depth})
 	})
 }
 
-// combine computes an aggregate that collects values, in a list or a set, over several panes. Each element of panes refers to
-// one pane's values in the state table, where they are read without being copied to other keys.
+// combine computes an aggregate that needs a list or set of all its values, such as a distinct count. Each value has its own key in
+// the table, and each element of panes points to one pane's values. They are read in place, without being copied to other keys.
 func (o *hoppingWindow) combine(f aggregateFunc, panes []items) value.Value {
 	var all []value.Value
 	add := func(v value.Value) bool {
