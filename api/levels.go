@@ -13,17 +13,19 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// level is the consistency level of a request's reads.
+// Replication is asynchronous: a read may be stale, and a new write is at one location only. With two headers, a client can ask
+// for more. Its request (Call) then waits for other locations, before it reads (catchUp) or before the reply (awaitDurability).
+
+// level is the consistency level of a request's reads, from the header Selvedge-Consistency.
 type level struct {
 	explicit bool // the request names the level; it is not a default
 	strong   bool // reads see everything that was acknowledged before the request
-	session  bool // not older than what the session has seen
+	session  bool // not older than what the client has seen, according to its session token
 	bounded  bool // not older than maxAge
 	maxAge   time.Duration
 	stable   bool // reads show only what every location has
 }
 
-// parseLevel reads Selvedge-Consistency.
 func parseLevel(text string) (level, error) {
 	name, rest, hasValue := strings.Cut(text, "=")
 	switch name = strings.TrimSpace(name); {
@@ -63,10 +65,9 @@ func (c *Call) parseCopies(text string) error {
 	return nil
 }
 
-// checkCopiesPossible refuses a write to a local collection or stream that asks for copies at other locations. A function decides by itself
-// what it keeps locally, so its writes are exempt.
+// checkCopiesPossible refuses a write that asks for copies at other locations if its collection or stream is unreplicated (local).
 func checkCopiesPossible(c *Call, collection string) error {
-	if c.copies < 2 || c.InFunction {
+	if c.copies < 2 || c.InFunction { // a server-side function decides by itself what it keeps unreplicated
 		return nil
 	}
 	if coll, ok := c.Fabric.Collection(collection); ok && isLocalOnly(coll) {
@@ -95,33 +96,32 @@ func awaitLocations(ctx context.Context, s *Service, c *Call, want replication.W
 	return err
 }
 
-// needsOtherLocations reports whether the reply may have to wait for other locations, because of its consistency level, its durability or an open transaction (c.joined).
+// needsOtherLocations reports whether awaitDurability may have to wait for other locations.
 func (c *Call) needsOtherLocations() bool {
 	return c.stable || c.copies > 1 || c.joined != nil || c.system != nil
 }
 
-// awaitDurability waits until the data that the request read or wrote has reached as many locations as it asked for. c.system tracks a write to the system fabric.
+// awaitDurability waits until the data that the request read or wrote has reached as many locations as it asked for.
 func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) error {
-	if c.joined != nil {
+	if c.joined != nil { // the request is part of an open transaction, so it has committed nothing
 		return confirmTransactionReads(ctx, c, wrote)
 	}
 	var err error
-	if c.system != nil {
+	if c.system != nil { // a write to the cluster's metadata (the system fabric) has a Call of its own
 		c.work.Wait(ctx, func() { err = s.awaitDurability(ctx, c.system, wrote) })
 	}
 	if err != nil || c.Fabric == nil {
 		return err
 	}
-	var unmet *replication.Unmet
-	if c.stable { // every location must have on disk (Want.Held) what the reply shows
-		err := awaitLocations(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere}) // c.seen is the version vector of the reply
-		if errors.As(err, &unmet) && wrote {
+	var unmet *replication.Unmet // names the locations that were still behind when the wait ended
+	if c.stable {                // every location must have on disk what the reply shows, the version vector c.seen
+		err := awaitLocations(ctx, s, c, replication.Want{Held: c.seen, Copies: replication.Everywhere})
+		switch timedOut := errors.As(err, &unmet); {
+		case timedOut && wrote:
 			return writeTimeout(c, err, "this is not at every location yet: waited for %s. What the request wrote is committed and not undone", locationNames(unmet))
-		}
-		if errors.As(err, &unmet) {
+		case timedOut:
 			return replicationTimeout(err, "what was read is not at every location yet: waited for %s", locationNames(unmet))
-		}
-		if err != nil {
+		case err != nil:
 			return err
 		}
 	}
@@ -135,14 +135,14 @@ func (s *Service) awaitDurability(ctx context.Context, c *Call, wrote bool) erro
 	return err
 }
 
-// durabilityVector returns what other locations must have on disk before a write is acknowledged. A retry or a no-op write has no
-// log entry and may depend on any earlier one. Entries from other locations already have two copies, so they count only if c.copies is above 2.
+// durabilityVector returns the version vector to wait for after a write. It covers all earlier commits, since a retry or a no-op
+// has no log entry of its own. Commits from other locations already have two copies, so they count only if c.copies is above 2.
 func durabilityVector(c *Call) clock.Vector {
 	all := c.seen.Max(c.Fabric.Seen())
 	if c.copies > 2 {
 		return all.Max(c.replayed)
 	}
-	self := c.localOrigin()
+	self := c.localOrigin() // this location's replica id
 	return c.replayed.Max(clock.VectorOf(clock.Row{Origin: self, Time: all.At(self)}))
 }
 

@@ -9,10 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Subjects moves data subjects between regions, and erases them. A subject is a person together with their rows. Its name is
-// the REGION:ID prefix of those rows' keys, such as eu:ana, so a move renames it.
+// Subjects erases the data of one person (a data subject, as in the GDPR), or moves it to another region. A region is a
+// geo-partition of a fabric that only some locations, its members, store.
+//
+// The keys of a person's documents share a prefix REGION:ID, such as eu:ana. That prefix is the subject's name, so a move to
+// another region gives the subject a new name.
+//
+// Both operations continue in the background on the server. An erasure first blocks writes to the name, and then removes its
+// documents. Finally each member purges: it rewrites its files so that the bytes are gone too, and confirms that it has done so.
 type Subjects struct {
-	// Client must be set. Its calls go to a member of the subject's region, that is, a location that stores the region.
+	// Client must be set. Its calls go to a member of the subject's region.
 	Client *Client
 	// OnMove and OnReceipt, if set, receive progress updates while Move or AwaitErasure waits.
 	OnMove    func(MoveProgress)
@@ -33,15 +39,16 @@ type ErasureReceipt struct {
 	Regions  []ErasurePart `json:"regions"`
 }
 
-// ErasurePart is the part of a receipt for one name of the subject.
+// ErasurePart is the progress of an erasure under one name. A subject that has moved has had several names.
 type ErasurePart struct {
-	Region        string                `json:"region"`
-	Record        string                `json:"record"`    // the hash of the name
-	State         string                `json:"state"`     // pending, removing, purging, purged or dropped
+	Region string `json:"region"`
+	Record string `json:"record"` // the hash of the name
+	// State advances through pending, removing, purging and purged. It is dropped if the whole region has been dropped.
+	State         string                `json:"state"`
 	Documents     int                   `json:"documents"` // the number of documents that the name had when it was erased
 	Confirmations []ErasureConfirmation `json:"confirmations,omitempty"`
 	Waiting       []string              `json:"waiting,omitempty"` // members that have not confirmed
-	Evicted       []string              `json:"evicted,omitempty"` // former members, which cannot confirm
+	Evicted       []string              `json:"evicted,omitempty"` // members that were removed by force, and so cannot confirm
 	Problem       string                `json:"problem,omitempty"`
 }
 
@@ -51,7 +58,8 @@ type ErasureConfirmation struct {
 	At       int64  `json:"at"` // Unix milliseconds
 }
 
-// ErasureList lists the subjects that were erased in a region or moved out of it. The restore of a backup reads its JSON.
+// ErasureList lists the subjects that were erased in a region or moved out of it. A restore takes this list as JSON, so that an
+// older backup does not bring them back.
 type ErasureList struct {
 	Tenant  string         `json:"tenant"`
 	Fabric  string         `json:"fabric"`
@@ -79,7 +87,7 @@ func (s Subjects) post(ctx context.Context, subject, route string, body map[stri
 // Move moves a subject to a region and returns its new name. A move that has begun continues after an error or the end of the
 // context; another call waits for it.
 func (s Subjects) Move(ctx context.Context, subject, to string) (string, error) {
-	for id := ""; ; { // the location waits some seconds before each reply
+	for id := ""; ; { // a long poll, so the loop needs no pause
 		var p MoveProgress
 		if err := s.post(ctx, subject, "/moves", map[string]any{"to": to, "id": id}, &p); err != nil || p.Complete {
 			return p.MovedTo, err
@@ -90,7 +98,8 @@ func (s Subjects) Move(ctx context.Context, subject, to string) (string, error) 
 	}
 }
 
-// Erase erases a subject and returns the receipt so far. With now, the regions truncate their logs instead of waiting for old entries to expire.
+// Erase begins to erase a subject, and returns the progress so far. It is safe to repeat. Replication logs hold the data too: with
+// now, the regions truncate their logs instead of waiting for old entries to expire.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (receipt ErasureReceipt, err error) {
 	err = s.post(ctx, subject, "/erasures", map[string]any{"now": now}, &receipt)
 	return receipt, err
@@ -98,7 +107,7 @@ func (s Subjects) Erase(ctx context.Context, subject string, now bool) (receipt 
 
 // AwaitErasure repeats Erase until the receipt is complete.
 func (s Subjects) AwaitErasure(ctx context.Context, subject string, now bool) (ErasureReceipt, error) {
-	const firstPause, maxPause = 250 * time.Millisecond, 5 * time.Minute // each request is audited
+	const firstPause, maxPause = 250 * time.Millisecond, 5 * time.Minute // back off, because each request is audited
 	for pause := firstPause; ; pause = min(pause+pause/6, maxPause) {
 		receipt, err := s.Erase(ctx, subject, now)
 		if err != nil || receipt.Complete {

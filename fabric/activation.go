@@ -14,21 +14,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location enforces a promise (a constraint that a collection declares) as soon as it applies the declaration. The promise
-// becomes active later, when no write that ignored it can still arrive and no document violates it. The location that declared it
-// (or its successor, if it has left) decides this in three steps and records it in the schema document (schema.Activation).
+// Suppose that a user adds a constraint (a promise), such as a unique key, to a collection that is in use. Each location enforces
+// it as soon as the declaration arrives there. But old documents may violate it, and so may writes at locations that have not
+// heard of it yet. So the promise is pending at first, and becomes active when no such write can still arrive and no document
+// violates it.
 //
-//  1. It waits until every member has applied the declaration. It then has all writes that ignored the promise.
-//  2. It waits until every member has those writes too. Before that, a valid write could be concurrent with an invalid one, and
+// The declaring location decides this in three steps, and records the outcome in the replicated schema (schema.Activation).
+//
+//  1. It waits until every location has applied the declaration. It then has all writes that ignored the promise.
+//  2. It waits until every location has those writes too. Before that, a valid write could be concurrent with an invalid one, and
 //     their merge could violate the promise.
 //  3. It scans all documents. A document that is valid then stays valid.
 
 // activation is the progress of activating one collection's pending promises. It is kept in memory and begins again after a
 // restart.
 type activation struct {
-	pending     map[string]uint64 // maps the name of each promise to the number of its declaration
-	declared    clock.Vector      // step 1 ends when this vector is stable: every member has applied it
-	converged   clock.Vector      // step 2 ends when this vector is stable; nil during step 1
+	pending     map[string]uint64 // by promise name: the id of the schema change that declared it
+	declared    clock.Vector      // step 1 ends when every location has applied this version vector
+	converged   clock.Vector      // the same for step 2; nil during step 1
 	inspections map[string]inspection
 	cursor      string // key of the last scanned document
 	violations  map[string]schema.Violations
@@ -41,22 +44,23 @@ type inspection func(key string, doc value.Value) (violates bool, err error)
 
 const (
 	activationBatch  = 512 // documents that one step scans
-	maxViolationKeys = 20  // keys that the state of a promise lists
+	maxViolationKeys = 20  // violating documents that are listed for each promise
 )
 
 // Activate does one step of activation. It runs between group commits. The caller commits the schema change, if there is one, and
 // calls again at once if more is true.
 func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 	c := ps.core
-	if c.usable() != nil || c.pub.self == 0 { // c.pub is the sequenced state; self is 0 until this location has the fabric's data
+	if c.usable() != nil || c.pub.self == 0 { // this location has no replica id (self) until it has the fabric's data
 		return nil, false, nil
 	}
-	if change := ps.confirmEscrow(); change != nil { // new bounded counters also wait for all members
+	// A new bounded counter needs a wait like step 1 before its allowance (escrow) may be spent, so it is handled here too.
+	if change := ps.confirmEscrow(); change != nil {
 		return change, false, nil
 	}
 	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		pending := pendingPromises(coll)
-		// Only the declaring location, or its successor, activates promises.
+		// Only the declaring location activates promises or, if it has left the fabric, the one that took over from it (its successor).
 		if len(pending) == 0 || !ps.checks.canEvaluate(coll) || ps.owners.successor(coll.Promises.Owner) != c.pub.self {
 			delete(ps.activations, coll.Number)
 			continue
@@ -86,7 +90,8 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 func pendingPromises(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
-		if !coll.Active(name) && !coll.DefinitionOnly() { // a geo-partitioned collection is activated in its regions, not in the parent
+		// Of a geo-partitioned collection, the parent fabric has only the definition. Each partition activates the promises by itself.
+		if !coll.Active(name) && !coll.DefinitionOnly() {
 			pending[name] = coll.Promises.Numbers[name]
 		}
 	}
@@ -95,13 +100,14 @@ func pendingPromises(coll *Collection) map[string]uint64 {
 
 // step advances as far as it can without waiting, and scans at most activationBatch documents.
 func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
-	if !c.pub.stable.Dominates(a.declared) {
+	appliedHere, appliedEverywhere := c.pub.vector, c.pub.stable
+	if !appliedEverywhere.Dominates(a.declared) { // step 1
 		return false, nil
 	}
 	if a.converged == nil {
-		a.converged = c.pub.vector
+		a.converged = appliedHere
 	}
-	if !c.pub.stable.Dominates(a.converged) {
+	if !appliedEverywhere.Dominates(a.converged) { // step 2
 		return false, nil
 	}
 	if isBuildingUniqueIndex(coll) {
@@ -114,8 +120,9 @@ func (a *activation) step(c *Core, coll *Collection) (more bool, err error) {
 		}
 		a.done = false
 	}
-	if a.cursor == "" {
-		a.inspections, a.violations = c.promises.inspections(coll, a.pending, func(key string) (value.Value, bool, error) { return storedDocument(c, coll, key) }), map[string]schema.Violations{}
+	if a.cursor == "" { // step 3 begins
+		lookup := func(key string) (value.Value, bool, error) { return storedDocument(c, coll, key) }
+		a.inspections, a.violations = c.promises.inspections(coll, a.pending, lookup), map[string]schema.Violations{}
 	}
 	scanned := 0
 	err = a.scanDocuments(c, coll, a.cursor, func(key string, doc value.Value) error {
@@ -216,8 +223,8 @@ func recordActivation(coll *Collection, a *activation) SchemaChange {
 			return nil, nil
 		}
 		extra := value.Object(value.Member{Name: schema.ExtraActive, Value: value.String(text)})
-		// The function home returns the name of the collection that holds schema documents.
-		return []Write{NewWrite(Update, home(current.Local), current.Key(), value.Object(value.Member{Name: "extra", Value: extra}))}, nil
+		schemaCollection := home(current.Local)
+		return []Write{NewWrite(Update, schemaCollection, current.Key(), value.Object(value.Member{Name: "extra", Value: extra}))}, nil
 	}
 }
 
@@ -240,15 +247,16 @@ const (
 	activationPollInterval = 5 * time.Millisecond
 )
 
-// AwaitActive waits until each promise of a collection is active or known to be violated, and its new counters are usable.
+// AwaitActive waits until each promise of a collection is active or known to be violated, and its new bounded counters are usable.
 // After activationTimeout without progress it returns, and activation continues in the background.
 func (ps *Promises) AwaitActive(ctx context.Context, collection string) {
 	f := ps.fabric
 	defer deadline.Suspend(ctx)()
 	until := f.cfg.Env.Clock.Monotonic() + activationTimeout
+	undecided := func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }
 	for {
 		coll, ok := f.Collection(collection)
-		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), func(s schema.State) bool { return !s.Active && s.Broken.Count == 0 }) {
+		if !ok || coll.DefinitionOnly() || len(coll.PendingEscrow) == 0 && !slices.ContainsFunc(coll.States(), undecided) {
 			return
 		}
 		// Build the unique index and run the activation here, without waiting for background maintenance. Progress restarts the timeout.

@@ -14,9 +14,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An increasing field refuses writes that do not raise it, merges concurrent writes by maximum, and can be sealed (closed to
-// further writes). Every raise with a commit timestamp (stamp) before the earliest seal counts, wherever it was written. The value
-// is final when no such write and no earlier seal can still arrive.
+// An increasing field is a max register, such as the highest bid of an auction. A location refuses a write that does not raise it,
+// and concurrent writes merge by maximum. A collection declares such fields among its constraints (Promises; "invariants" in the
+// API).
+//
+// To end the auction, a client seals the field, which closes it to further writes. Other locations accept bids until the seal
+// reaches them, so commit timestamps decide: every raise before the earliest seal counts, wherever it was written. The value can
+// therefore still change after a seal. It is final when no such raise and no earlier seal can still arrive.
 
 // The failures of writes to increasing fields.
 const (
@@ -61,7 +65,8 @@ func checkStillIncreasing(current, next *schema.Promises) error {
 	return nil
 }
 
-// seal closes the increasing field that the write names as {"field": ...}. An empty name selects the only one.
+// seal adds a seal to d, the pending change of one document in the transaction p. The write names the field as {"field": ...}; the
+// name may be empty if the collection has only one increasing field.
 func (d *writing) seal(p *Prepared, w *Write, r pendingResult) *Error {
 	name, _ := w.Document.Get("field")
 	path, bad := pathToSeal(d.collection, name.Str())
@@ -80,7 +85,8 @@ func pathToSeal(collection *schema.Collection, name string) (value.Path, *Error)
 	if !found {
 		return nil, notIncreasingError(collection, name)
 	}
-	if !collection.Active(schema.NameOf(schema.Increasing, field)) {
+	knownEverywhere := collection.Active(schema.NameOf(schema.Increasing, field))
+	if !knownEverywhere {
 		return nil, failure(PromisePending, "a location may not know yet that %s only increases", field)
 	}
 	return path, nil
@@ -106,7 +112,7 @@ func (d *writing) appendSeals(ops []crdt.Op) []crdt.Op {
 	return ops
 }
 
-// inexpressible returns the error for a change that the declared types do not allow.
+// inexpressible returns the client's error for a change that the CRDT types of the document's fields do not allow.
 func (d *writing) inexpressible(err error) *Error {
 	var notRaised *crdt.NotRaisedError
 	var sealed *crdt.SealedError
@@ -161,19 +167,21 @@ func (v *View) Increase(collection, key, name string) (IncreasingState, error) {
 		return out, corrupt([]byte(collection+"/"+key), err)
 	}
 	out.Field = field
-	view := doc.HiddenView(c.CRDT) // the record has already shown that the document is visible
-	out.Value, out.Present = view.At(path)
+	content := doc.HiddenView(c.CRDT) // skips the check for deletion, which RecordHidden made above
+	out.Value, out.Present = content.At(path)
 	if seal, sealed := doc.Sealed(path); sealed {
-		// v.state is no newer than the view's snapshot, so the snapshot has the writes of all locations up to v.state.watermark. A seal
-		// has a zero stamp once all locations have it and its metadata is compacted.
-		out.Sealed, out.Final = seal.At, seal.Stamp.IsZero() || seal.At <= v.state.watermark
+		compacted := seal.Stamp.IsZero() // happens only once all locations have the seal
+		// The watermark is the time up to which the writes of all locations are applied here. v.state is no newer than the view's
+		// snapshot, so the snapshot has those writes.
+		out.Sealed, out.Final = seal.At, compacted || seal.At <= v.state.watermark
 	}
 	return out, nil
 }
 
 // Seal closes an increasing field. It changes nothing when the field is sealed already.
 func (ps *Promises) Seal(ctx context.Context, collection, key, field string) (Receipt, error) {
-	receipt, err := ps.fabric.Commit(ctx, Transaction{Writes: []Write{{Op: SealField, Collection: collection, Key: key, Document: value.Object(value.Member{Name: "field", Value: value.String(field)})}}})
+	argument := value.Object(value.Member{Name: "field", Value: value.String(field)})
+	receipt, err := ps.fabric.Commit(ctx, Transaction{Writes: []Write{{Op: SealField, Collection: collection, Key: key, Document: argument}}})
 	if CodeOf(err) == Sealed {
 		return Receipt{Vector: ps.fabric.Seen()}, nil
 	}
@@ -188,10 +196,10 @@ func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field st
 		wake := f.pipeline.changed.wait()
 		v := f.View()
 		out, err := v.Increase(collection, key, field)
-		number := v.Number()
+		lastCommit := v.Number()
 		_ = v.Close()
 		if err == nil {
-			err = f.Settle(ctx, number) // waits until what the view showed is durable
+			err = f.Settle(ctx, lastCommit) // waits until what the view showed is durable
 		}
 		if err != nil || out.Final || out.Sealed == 0 || !final {
 			return out, err
@@ -199,7 +207,7 @@ func (ps *Promises) AwaitIncrease(ctx context.Context, collection, key, field st
 		f.pipeline.markActive() // the watermark does not advance while the fabric is idle
 		select {
 		case <-wake:
-		case <-f.Core().retired.done: // the core was replaced, or the fabric was closed
+		case <-f.Core().retired.done: // the local replica was replaced or closed
 			if err := f.pipeline.gate.closed(); err != nil {
 				return out, err
 			}

@@ -9,7 +9,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// SubjectsCollection holds the records of a region's data subjects (persons) that are moving, have moved or were erased.
+// Some rows must stay in one part of the world. A fabric keeps them in a region, such as "eu": a child fabric that only some of
+// its locations store. A collection whose rows are divided among regions is called placed.
+//
+// A key such as eu:ana:order1 begins with its region. Its prefix eu:ana names the person whom the row is about (the data subject,
+// as in the GDPR). A subject's rows are erased or moved to another region together, and a marker then blocks the old prefix.
+
+// SubjectsCollection holds a region's markers for the subjects that are moving, have moved or were erased.
 const SubjectsCollection = "_system.subjects"
 
 // The failures that concern regions.
@@ -20,25 +26,27 @@ const (
 	SubjectErased Code = "subject-erased"
 )
 
-// Scope says which region a fabric is, and is zero for other fabrics. A region is a child fabric for the rows that only some
-// locations of its parent may store.
+// Scope says which region a fabric is. It is zero for a fabric that is not a region.
 type Scope struct {
 	Region string
-	Parent func() *Fabric // returns this machine's copy of the parent fabric, which may be a read-only replica, or nil while there is none
+	// Parent returns this machine's copy of the parent fabric, which may be a read-only replica, or nil while there is none.
+	Parent func() *Fabric
 }
 
 // CheckSubject fails if v, a view of the region, shows that the data subject of a key is moving, has moved or was erased.
 func (s Scope) CheckSubject(v *View, key string) error {
 	subject, ok := subjectIn(s.Region, key)
-	records, exists := v.state.schema.Collection(SubjectsCollection)
+	markers, exists := v.state.schema.Collection(SubjectsCollection)
 	if !ok || !exists {
 		return nil
 	}
 	reader := v.reader
-	if v.tx != nil { // read outside the transaction's read set, or its commit might have to acquire ownership of the record
+	// Keep the marker out of the transaction's read set. One location at a time owns a marker, and the commit might otherwise have to
+	// acquire it from there.
+	if v.tx != nil {
 		reader = v.tx.reader.Base()
 	}
-	record, _, err := reader.Get(v.core.keys.Document(nil, records.Number, region.RecordKey(subject)))
+	record, _, err := reader.Get(v.core.keys.Document(nil, markers.Number, region.RecordKey(subject)))
 	if err != nil {
 		return err
 	}
@@ -56,9 +64,9 @@ func subjectIn(regionName, key string) (subject string, ok bool) {
 	return region.SubjectOf(key)
 }
 
-// subjectRefusal returns the error for a subject with a stored record, or nil if the subject's data may be used.
+// subjectRefusal returns the error that a subject's stored marker calls for, or nil if the subject's data may be used.
 func subjectRefusal(record []byte) *Error {
-	if record == nil || codec.RecordHidden(record) {
+	if record == nil || codec.RecordHidden(record) { // no marker, or a deleted one
 		return nil
 	}
 	doc := value.Lazy(codec.RecordText(record))
@@ -67,7 +75,7 @@ func subjectRefusal(record []byte) *Error {
 	switch {
 	case state.Str() == region.Moving:
 		return failure(SubjectMoving, "the data subject is moving to another region")
-	case state.Str() != region.Closed:
+	case state.Str() != region.Closed: // neither erased nor moved away
 		return nil
 	case to.Str() == "":
 		return failure(SubjectErased, "the data subject was erased")
@@ -78,7 +86,7 @@ func subjectRefusal(record []byte) *Error {
 }
 
 // checkNewPlacement checks a new collection's placement, the rule that assigns its rows to regions, against its other options.
-// declarations has the merge types by field.
+// declarations has the CRDT types by field.
 func checkNewPlacement(spec *CollectionSpec, declarations map[string]value.Value) error {
 	text := spec.Extra[schema.ExtraPlacement]
 	if text == "" || spec.Extra[schema.ExtraMaterialized] != "" {
@@ -96,7 +104,7 @@ func checkNewPlacement(spec *CollectionSpec, declarations map[string]value.Value
 		refusal = "a local collection stays at one location, so it cannot have a placement"
 	case schema.ParseKeyOptions(options).Type == schema.NumberedKeys:
 		refusal = "a placed collection cannot have numbered keys, because its keys begin with their region"
-	case field == "":
+	case field == "": // no field selects the region, so the remaining rules do not apply
 	case field == region.KeyField && spec.Extra[schema.ExtraGeneratesKeys] != "":
 		refusal = "a collection that is placed by _key must allow user keys"
 	case merged:

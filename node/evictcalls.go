@@ -16,9 +16,14 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// An eviction removes locations (the targets) from fabrics without their cooperation. It makes two kinds of RPCs. A survey
-// collects membership state, and changes nothing. An order tells a member (the executor) to evict the targets. The anchor of a
-// fabric is the member that coordinates its membership.
+// When a site is lost for good, an operator evicts it: the location (the target) is removed from its fabrics without its
+// cooperation. In each fabric only one member, the anchor, can commit a membership change. The location that handles the
+// operator's request (evictor) may not even store that fabric, so it works through two RPCs. This file has both sides of each.
+//
+// First, a survey asks other locations for each fabric's anchor and which targets are members. It changes nothing. From the
+// replies, package eviction chooses an executor for each fabric. Second, an order tells the executor to evict the targets, and if
+// necessary to take over as the anchor first.
+
 const (
 	methodSurvey      = "eviction-survey"
 	methodOrder       = "eviction-order"
@@ -33,14 +38,15 @@ const (
 // survey collects reports on the membership of the fabrics from the locations that know it.
 func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) eviction.Survey {
 	n, request := e.node, surveyRequest{Targets: e.request.Locations, Fabric: e.fabricID}
-	if len(fabrics) > 1 { // a fabric and its regions
+	if len(fabrics) > 1 { // as for a fabric with geo-partitions; a survey covers one fabric or all
 		request.Fabric = ""
 	}
-	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: everywhere(n), Reports: map[string]eviction.Report{}} // Planet is the set of all locations
+	allLocations := everywhere(n)
+	s := eviction.Survey{Targets: request.Targets, Replace: e.request.Replace, Planet: allLocations, Reports: map[string]eviction.Report{}}
 	own := request.buildReport(n)
 	s.Reports[n.cfg.Location.Name] = own
-	// If this location has a copy of a fabric, it knows the anchor, and asks only that. Otherwise, and for a replacement, it asks all
-	// locations that should hold the fabric.
+	// If this location has a copy of a fabric, it knows the anchor, and asks only that. Otherwise, or if new locations will replace
+	// the targets, it asks all locations that should hold the fabric.
 	toSurvey := map[string]bool{}
 	for _, l := range fabrics {
 		if r, local := own.Replicas[l.ID]; local && !s.Replace {
@@ -53,7 +59,7 @@ func (e *evictor) survey(ctx context.Context, fabrics []listing.Listing) evictio
 	var mu sync.Mutex
 	slots := make(chan struct{}, maxParallelSurveys)
 	for name := range toSurvey {
-		if !s.Planet[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
+		if !allLocations[name] || name == n.cfg.Location.Name || slices.Contains(s.Targets, name) {
 			continue
 		}
 		slots <- struct{}{}
@@ -74,7 +80,7 @@ func (e *evictor) fetchReport(ctx context.Context, location string, request surv
 	defer cancel()
 	reply, err := e.call(ctx, location, methodSurvey, request)
 	if hasCode(err, codeUnknownMethod) {
-		return eviction.Report{Outdated: true}
+		return eviction.Report{Outdated: true} // the location runs an older release
 	}
 	if err == nil {
 		err = json.Unmarshal(reply, &report)
@@ -103,6 +109,7 @@ func (e *evictor) call(ctx context.Context, location, method string, request any
 	if err != nil {
 		return nil, err
 	}
+	// The system fabric holds the cluster's metadata. Every location is a member of it, so it serves as the address book.
 	m, joined := e.node.fabricByID(systemID).fabric.Status().Members.ByName(location)
 	if !joined {
 		return nil, notMember(location, systemID)
@@ -135,9 +142,11 @@ func (r *surveyRequest) serve(n *Node, from string, body []byte) ([]byte, error)
 
 // buildReport reports which targets this location sees as up, and the membership of each fabric of which it has a complete copy.
 func (r *surveyRequest) buildReport(n *Node) eviction.Report {
-	report := eviction.Report{Up: filterUp(r.Targets, n.fabricByID(systemID).heard()), Replicas: map[string]eviction.Replica{}} // heard maps member names to liveness
+	isUp := n.fabricByID(systemID).heard()
+	report := eviction.Report{Up: filterUp(r.Targets, isUp), Replicas: map[string]eviction.Replica{}}
 	for _, h := range n.all() {
-		if r.Fabric != "" && r.Fabric != h.reg.ID || !h.holdsAll() || h.evicted() { // not asked for, still being copied here, or this location was evicted from it
+		requested := r.Fabric == "" || r.Fabric == h.reg.ID
+		if !requested || !h.holdsAll() || h.evicted() { // skip a partial copy, and a fabric that has evicted this location
 			continue
 		}
 		members := h.fabric.Status().Members
@@ -161,7 +170,7 @@ type evictionOrder struct {
 	Targets []string `json:"targets"`
 	// Replace means that the targets are down, and that new locations of the same names will take their place.
 	Replace bool            `json:"replace,omitempty"`
-	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver first becomes the anchor, which decides on membership
+	Fabrics map[string]bool `json:"fabrics"` // by id: whether the receiver first becomes the anchor
 }
 
 // serve executes the order of another location.
@@ -182,15 +191,15 @@ func (o *evictionOrder) execute(ctx context.Context, n *Node) error {
 		return fmt.Errorf("location %q is running", up[0])
 	}
 	for id := range o.Fabrics {
-		// Membership changes run on the location's leading machine, so the fabric is kept there. If it has been closed here, any failure
-		// becomes CodeNoFabric.
+		// A location may spread its fabrics over several machines, but membership changes run on the leading one. Keep the fabric there.
 		unpin := n.delegator.pinID(id)
 		h, err := n.requestedFabric(id)
 		if err == nil {
-			err = h.orGone(o.evictFrom(ctx, h))
+			err = h.orGone(o.evictFrom(ctx, h)) // any failure becomes CodeNoFabric if the fabric was closed here
 		}
 		unpin()
-		// A target that is off the fabric's list of locations may have left by itself, and then no longer has the fabric.
+		// This location may itself be a target. Once it is off the fabric's list of locations, it may have left voluntarily. The fabric is
+		// then missing here, which counts as success unless the node is shutting down.
 		left := hasCode(err, cluster.CodeNoFabric) && slices.Contains(o.Targets, n.cfg.Location.Name) && n.ctx.Err() == nil
 		if err != nil && !left {
 			return err

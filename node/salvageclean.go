@@ -21,7 +21,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// salvageFilePrefix returns the name prefix of a fabric's salvage files, which preserve unreplicated data when its local copy is deleted.
+// Before a location deletes its copy of a fabric, as after its removal by force, it saves the data that may exist nowhere else to
+// a salvage file for the operator (salvage.go). Each line is a JSON object with a list of changes.
+//
+// When a person (a data subject, as in the GDPR) is later erased, or moved to another geo-partition (region), their data must
+// vanish from these files too. It is recognized by the subject's name, a key prefix such as eu:ana.
+
+// salvageFilePrefix returns the name prefix of a fabric's salvage files.
 func salvageFilePrefix(id string) string {
 	return salvagePrefix + strings.NewReplacer(":", "-", "/", "-").Replace(id) + "-"
 }
@@ -29,8 +35,7 @@ func salvageFilePrefix(id string) string {
 // cleaningSuffix marks the next version of a salvage file while it is written.
 const cleaningSuffix = ".cleaning"
 
-// cleanSalvageFiles rewrites the salvage files of a region without the data of the persons (data subjects) in r.Subjects. Calls
-// for one folder must not overlap.
+// cleanSalvageFiles rewrites the salvage files of a region without the data of r.Subjects. Calls for one folder must not overlap.
 func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error {
 	names, err := fs.List(folder)
 	if err != nil || len(r.Subjects) == 0 {
@@ -44,7 +49,8 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 		case strings.HasSuffix(name, cleaningSuffix):
 			err = fs.Remove(path)
 		default:
-			err = salvageCleaner{fs, fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region), strings.HasSuffix(name, ".jsonl")}.cleanFile(path)
+			subjects := fabric.Erasure{Subjects: r.Subjects}.SubjectSet(r.Region)
+			err = salvageCleaner{fs: fs, subjects: subjects, finished: strings.HasSuffix(name, ".jsonl")}.cleanFile(path)
 		}
 		if err != nil {
 			return fmt.Errorf("clean %s: %w", name, err)
@@ -53,13 +59,16 @@ func cleanSalvageFiles(fs disk.FS, folder string, r machine.PurgeRequest) error 
 	return disk.SyncDir(fs, folder)
 }
 
-// salvageCleaner removes the data of erased or moved persons (data subjects) from a salvage file; see salvage.go.
+// salvageCleaner removes the data of some subjects from one salvage file.
 type salvageCleaner struct {
 	fs       disk.FS
 	subjects *fabric.SubjectSet
-	finished bool // false if a salvageWriter may still be writing the file. A file in progress has no purged subject's data, and must not be replaced
+	// finished is false if a salvageWriter may still be writing the file. A file in progress must not be replaced. It has no data of
+	// these subjects, so cleaning leaves it alone as long as it drops nothing else; see cleanChange.
+	finished bool
 }
 
+// cleanFile replaces the file atomically, if a dry run finds something to remove.
 func (c salvageCleaner) cleanFile(path string) error {
 	if changed, err := c.copyCleaned(path, io.Discard); err != nil || !changed {
 		return err
@@ -134,13 +143,13 @@ func (c salvageCleaner) cleanLine(line []byte) ([]byte, error) {
 // cleanChange removes the subjects' messages and time-series points from a change, and reports whether the rest stays.
 func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 	var items []json.RawMessage
-	// A change that is not a list of messages or points stays or goes as a whole. It goes if its key or text names a subject, or if it
-	// is the stored result of an idempotent function call in a finished file.
+	// Anything but a list of stream messages or points stays or goes as a whole.
 	if listed := ch.Kind == codec.Messages.String() || ch.Kind == codec.Points.String(); !listed || json.Unmarshal(ch.Value, &items) != nil {
+		// The results of server-side functions, stored for idempotent retries, go from a finished file even if they name no subject.
 		isReply := c.finished && ch.Collection == reserved.FunctionReplies
-		return !isReply && c.subjects.OfCopy(ch.Key, ch.Value) == "", nil
+		return !isReply && !c.isSubjectData(ch.Key, ch.Value), nil
 	}
-	if len(items) == 1 && items[0][0] == '"' {
+	if isHexBatch := len(items) == 1 && items[0][0] == '"'; isHexBatch {
 		return c.cleanUndeclaredPoints(ch, items[0])
 	}
 	all := len(items)
@@ -149,12 +158,17 @@ func (c salvageCleaner) cleanChange(ch *salvagedChange) (keep bool, err error) {
 		if ch.Kind == codec.Messages.String() {
 			_ = json.Unmarshal(item, &message) // without a key, the text decides
 		}
-		return c.subjects.OfCopy(message.Key, item) != ""
+		return c.isSubjectData(message.Key, item)
 	})
 	if len(items) < all {
 		ch.Value, err = json.Marshal(items)
 	}
 	return len(items) > 0, err
+}
+
+// isSubjectData reports whether the key belongs to one of the subjects or, if it is no person's key, whether the text names one.
+func (c salvageCleaner) isSubjectData(key string, text []byte) bool {
+	return c.subjects.OfCopy(key, text) != ""
 }
 
 // cleanUndeclaredPoints is cleanChange for the points of a dropped time series, which the file stores as one hex-encoded batch.
@@ -165,16 +179,17 @@ func (c salvageCleaner) cleanUndeclaredPoints(ch *salvagedChange, quoted []byte)
 	}
 	// Reuse the store's eraser on this one batch, under a dummy key. It returns a put if it shortens the batch, and a deletion if no point remains.
 	key, _ := points.ArrivalKey(layout.Keys{}, 0, 0, clock.Stamp{}, 0)
-	eraser := points.NewEraser(memory.New(memory.Options{}), points.Space(layout.Keys{}, 0, 0), func(text string) bool { return c.subjects.OfKey(text) != "" })
+	isSubjectKey := func(text string) bool { return c.subjects.OfKey(text) != "" }
+	eraser := points.NewEraser(memory.New(memory.Options{}), points.Space(layout.Keys{}, 0, 0), isSubjectKey)
 	if err := eraser.Visit(key, batch); err != nil {
 		return false, err
 	}
-	round, err := eraser.Finish()
+	edits, err := eraser.Finish()
 	if err != nil {
 		return false, err
 	}
-	for _, put := range round.Puts {
+	for _, put := range edits.Puts {
 		ch.Value = fmt.Appendf(nil, `["%x"]`, put.Value)
 	}
-	return len(round.Deletes) == 0, nil
+	return len(edits.Deletes) == 0, nil
 }

@@ -20,10 +20,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This workload checks exactly-once processing. All locations share one subscription of a stream of tasks, and their consumers
-// connect and disconnect at random. The transaction that acknowledges a task also writes a result document and queues an
-// outgoing request, so each task must end with exactly one document. Poison tasks, and no others, become dead letters
-// ("faults") after consumerAttempts. A second subscription sends the queued requests.
+// This workload checks exactly-once processing by a consumer group that spans all locations (a global subscription). Each
+// simulated location (site) publishes tasks to a stream, and its consumers connect and disconnect at random.
+//
+// The subscription has one partition per publishing location. One location at a time owns a partition. A new owner stores a new
+// fencing token (term), and continues from the last committed checkpoint.
+//
+// The transaction that acknowledges a task also writes a result document, so each task must end with exactly one. It also queues
+// an outgoing request, which a second subscription sends (a transactional outbox). Poison tasks always fail. They, and no others,
+// become dead letters ("faults") after consumerAttempts.
+//
+// The branches on world.mutant inject bugs on purpose, to prove that the checks find them.
 
 const (
 	tasksName            = "tasks"
@@ -41,7 +48,7 @@ func (w *world) globalCollections() []fabric.CollectionSpec {
 		return nil
 	}
 	specs := pipelineCollections()
-	if w.cfg.Parked {
+	if w.cfg.Parked { // the workload of delayed messages
 		specs = append(specs, parkedCollections()...)
 	}
 	return append(specs, sharedStream(tasksName), sharedStream(requestsName),
@@ -55,14 +62,14 @@ type consumerGroup struct {
 	published int
 }
 
-// consumerPartition is a partition that package consumer handles. Its loop (runner.Run) is a coroutine here,
-// which resumes when a commit is durable or messages may have arrived.
+// consumerPartition runs the production consumer loop (runner.Run) on one partition; the loop calls Receive, Handle and Failed. To
+// keep the simulation deterministic, the loop is a coroutine, which resumes when a commit is durable or messages may have arrived.
 type consumerPartition struct {
 	storedPartition
 	k              *consumerGroup
-	initialTracker *partition.Tracker // as of resumePartition; selects the messages to deliver
-	tracker        *partition.Tracker // as of the last commit
-	machine        *subscription.Machine
+	initialTracker *partition.Tracker       // as of resumePartition; selects the messages to deliver
+	tracker        *partition.Tracker       // as of the last commit; computes the next checkpoint
+	machine        *subscription.Machine    // decides what to deliver and when to retry
 	unacked        map[subscription.ID]task // the messages that were offered to machine and are not acknowledged
 	resume         func() (struct{}, bool)
 	stop           func()
@@ -72,7 +79,7 @@ type consumerPartition struct {
 	resultSeq      int  // makes the keys from resultKey unique
 }
 
-// task is a message for package consumer.
+// task is a delivered message of either stream.
 type task struct {
 	id             subscription.ID
 	name           string // the same at all locations
@@ -103,8 +110,9 @@ func (k *consumerGroup) act() {
 	if k.resetIfRestarted() {
 		k.stopAll()
 	}
-	// Until the faults end, the consumers connect and disconnect at random, and the group of tasks publishes new ones.
-	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {
+	toggle := k.rng.chance(4)
+	k.connected = k.connected != toggle || k.s.w.healed
+	if !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {
 		k.publish()
 	}
 	v, coll, ok := k.openStream()
@@ -116,7 +124,7 @@ func (k *consumerGroup) act() {
 		k.checkResults(v, nil)
 	}
 	for _, part := range k.allPartitions() {
-		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken
+		if k.core != k.s.core || !k.s.serves() { // a commit has found the disk broken, so the replica (core) is gone
 			return
 		}
 		stored, owned := k.loadPartition(v, part)
@@ -132,7 +140,7 @@ func (k *consumerGroup) act() {
 			p.run()
 		}
 	}
-	k.pollPartitions(v, coll)
+	k.pollPartitions(v, coll) // may take over further partitions
 }
 
 // stopAll stops the coroutines of all partitions.
@@ -165,7 +173,7 @@ func (k *consumerGroup) publish() {
 
 // resumePartition continues from the checkpoint of the previous owner.
 func (k *consumerGroup) resumePartition(v *fabric.View, coll *fabric.Collection, stored storedPartition) *consumerPartition {
-	if k.s.w.mutant == "forgotten-left" { // a mutant is a deliberately injected bug
+	if k.s.w.mutant == "forgotten-left" { // injected bug: skip what the previous owner left unacknowledged
 		stored.checkpoint.Pending = nil
 	}
 	t, position, failed, err := partition.Begin(v, coll, stored.Partition, stored.checkpoint)
@@ -220,8 +228,8 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		return nil
 	}
 	p.machine.Tick(time.Duration(k.s.mono()) * time.Millisecond)
-	// Feed the subscription's state machine from the stream. It requests the unacknowledged messages that it must reload or, if there
-	// are none, up to room new ones. Reading stops at the first batch of a current member that is not durable here.
+	// Feed p.machine from the stream. It requests the unacknowledged messages that it must reload or, if there are none, up to room
+	// new ones. Reading stops at a batch that is not yet durable here, if its publisher is still a member of the fabric.
 	requested, after, room := p.machine.Wanted()
 	from, wanted := after.Number, map[subscription.ID]bool{}
 	for _, id := range requested {
@@ -236,7 +244,8 @@ func (p *consumerPartition) take(limit int) (out []task) {
 		r, m := codec.ReadMessages(b.Data), codec.Message{}
 		for i := b.First; r.Next(&m); i++ {
 			id := subscription.ID{Number: b.Number, Index: i}
-			if (wanted[id] || len(requested) == 0 && after.Less(id) && len(offered) < room) && p.initialTracker.Wanted(b.Stamp, i, nil) {
+			fitsAsNew := len(requested) == 0 && after.Less(id) && len(offered) < room
+			if (wanted[id] || fitsAsNew) && p.initialTracker.Wanted(b.Stamp, i, nil) {
 				offered = append(offered, subscription.Message{ID: id})
 				p.unacked[id] = task{id: id, name: messageName(b.Stamp, int(i)), payload: string(m.Payload)}
 			}
@@ -405,7 +414,8 @@ func (k *consumerGroup) checkResults(v *fabric.View, published []string) {
 	}
 	sent := map[string]bool{}
 	for _, e := range k.s.w.sent {
-		sent[e.result] = sent[e.result] || k.core.Members().StateOf(e.origin) == member.Joined // the commits of a former member may not have reached any location
+		// A sent request must have a result only if its sender is still a member: the last commits of a removed location may be lost.
+		sent[e.result] = sent[e.result] || k.core.Members().StateOf(e.origin) == member.Joined
 	}
 	check.SentAsCommitted(k.s.w.report, k.s.name, results, sent)
 }

@@ -1,6 +1,9 @@
-// Package scatter runs a query over regions: it sends the regional parts (package distribute) to their members, and feeds the replies to
-// the final part. It also has the member's side of that exchange. A region stores a share of the rows of placed collections at some
-// locations, its members. A regional part is a subquery for one region, and the final part merges their results.
+// Package scatter runs scatter-gather queries over geo-partitioned ("placed") collections.
+//
+// Suppose that orders are divided between the regions eu and us. Only some locations, a region's members, store its rows. To sum
+// all orders, the location that received the query (the coordinator) sends a subquery to a member of each region, and adds up the
+// replies. Package distribute splits the query: the subqueries are its regional parts, and the merge is its final part. This
+// package has both sides of the exchange.
 //
 // Guarantees: all first pages are requested at once. The coordinator holds one page for each region and part. A region is in the
 // result as a whole or, with Options.Partial, not at all. The member decides what may leave its region.
@@ -31,13 +34,15 @@ import (
 
 // Coordinator runs one query at the location that received it.
 type Coordinator struct {
-	Directory          regional.Directory
-	Tenant, Fabric     string
-	Regions            []regional.Info                     // Member is false if the reply passes through a location outside the region
+	Directory      regional.Directory
+	Tenant, Fabric string
+	// Regions lists the fabric's regions. Member is true if this location stores the region and the reply will not pass through a
+	// location outside it.
+	Regions            []regional.Info
 	SelectedRegion     string                              // the region that the caller has selected, if any
 	Caller             func() []byte                       // encodes the caller's identity for the members
 	OutsideRegionError func(regional.Info) error           // builds the error that redirects the client to the region's members
-	IsFieldHidden      func(collection, field string) bool // as in distribute.Config
+	IsFieldHidden      func(collection, field string) bool // reports whether the caller reads the field as null; may be nil
 	Clock              env.Clock
 	TTL                time.Duration // of the client's cursor
 }
@@ -64,14 +69,16 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 		return nil, err
 	}
 	q, err := distribute.Analyze(checked, c.config(r, definitions))
-	if q == nil {
+	if q == nil { // the query is refused or, if err is nil, names no placed collection
 		return nil, queryError(err)
 	}
 	home := c.region(q.SingleRegion)
-	// Even a read of one region is split if it reads a local collection or a global materialized query, if it accepts a partial
-	// result, or if the reply leaves a region whose data residency policy lets only aggregates out.
-	mustSplit := preferSplit || q.ReadsLocal || r.Options.Partial || !home.Member && home.Outside == region.Aggregates
-	if !q.Writes && (q.SingleRegion == "" || mustSplit) {
+	// A region's data residency policy may allow only aggregates to reach locations outside it.
+	onlyAggregates := !home.Member && home.Outside == region.Aggregates
+	// Even a read of one region is split, if possible, when it also reads data that each location keeps for itself, when it accepts a
+	// partial result, or when only aggregates may leave the region.
+	trySplit := preferSplit || q.ReadsLocal || r.Options.Partial || onlyAggregates
+	if !q.Writes && (q.SingleRegion == "" || trySplit) {
 		plan, err := q.Cut() // splits the query into regional parts and a final part
 		if err == nil {
 			return &Route{Plan: plan}, nil
@@ -79,7 +86,7 @@ func (c *Coordinator) Route(ctx context.Context, r *query.Request, preferSplit b
 			return nil, queryError(err)
 		}
 	}
-	if !home.Member && home.Outside == region.Aggregates {
+	if onlyAggregates {
 		return nil, c.OutsideRegionError(home)
 	}
 	return &Route{Home: q.SingleRegion}, nil
@@ -104,7 +111,8 @@ func (c *Coordinator) config(r *query.Request, definitions rows.Reader) distribu
 		if c.SelectedRegion != "" && c.SelectedRegion != info.Name {
 			continue
 		}
-		cfg.Regions, cfg.Confined = append(cfg.Regions, info.Region), c.SelectedRegion != ""
+		cfg.Regions = append(cfg.Regions, info.Region)
+		cfg.Confined = c.SelectedRegion != "" // the query ignores the rows of other regions
 		if info.Member {
 			cfg.Member = append(cfg.Member, info.Name)
 		}
@@ -120,7 +128,8 @@ func (c *Coordinator) region(name string) regional.Info {
 	return regional.Info{}
 }
 
-// queryError turns a refusal into a *query.Error. That type marks errors about a query's text, which are hidden from callers of saved queries.
+// queryError wraps an error of package distribute in a *query.Error. That type marks errors about a query's text, which a client
+// that only runs a saved query must not see.
 func queryError(refusal error) error {
 	if refusal == nil {
 		return nil

@@ -24,16 +24,24 @@ const (
 	purgePause = 100 * time.Millisecond
 )
 
-// Runner is the background worker that moves and erases data subjects (persons' rows) at one replica of a region, a child
-// fabric that only some locations store. It commits and sends what State plans, and purges the data of closed (erased or moved)
-// subjects from the local files. It identifies a subject by the hash of its key prefix.
+// Runner is the background worker that erases a person's data (a subject), or moves it to another region. A region is a
+// geo-partition of a fabric, and each location that stores it has a Runner with two jobs:
+//
+// The first is replicated work (drive), such as deleting documents or sending them to the target of a move. For each subject, one
+// location does this while the others wait. The progress is stored in the region: inspect takes a durable snapshot of it (State),
+// which plans the next step.
+//
+// The second is local cleanup (purgeLoop). Deleted data stays in logs and on disk, so every location purges it from its own files
+// and commits a confirmation. The purge is complete when all have confirmed.
+//
+// A subject is identified by the hash of its key prefix, because the prefix itself must be erased too.
 type Runner struct {
 	Member
 	// Purge removes subjects from the location's files. It returns the ones that it has purged, and what the rest are waiting for.
 	Purge func(context.Context, fabric.Erasure) (done []string, waitsFor string, err error)
 	Log   *slog.Logger
 
-	lastWaitReason map[bool]string // as last logged, by Erasure.Now
+	lastWaitReason map[bool]string // avoids repeated log lines; the key is purge's argument now
 }
 
 // Run works until the context ends. It sets no timer while no subject is pending.
@@ -42,7 +50,9 @@ func (r *Runner) Run(ctx context.Context) {
 	defer workers.Wait()
 	workers.Go(func() { r.purgeLoop(ctx) })
 	wake, ended := make(chan struct{}, 1), make(chan string)
-	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)() // this collection also lists the pending subjects
+	// The system collection of confirmations also lists the pending subjects, so new work shows as a write to it.
+	unwatch := r.Fabric.Observers().Watch(reserved.Confirmations, wake)
+	defer unwatch()
 	running, slots := map[string]bool{}, make(chan struct{}, maxConcurrentSteps)
 	for {
 		active, err := inspect(ctx, &r.Member, (*State).Active) // the subjects whose move or erasure has steps left
@@ -90,7 +100,7 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 		case err == nil && progressed:
 			delay = 0
 			continue
-		case err != nil && ctx.Err() == nil && !isStale(err):
+		case err != nil && ctx.Err() == nil && !isStale(err): // a plan from an outdated snapshot is no failure
 			delay = max(delay, maxStepPollInterval/8)
 			_ = r.commit(ctx, func(s *State) (*fabric.Transaction, error) { return s.recordFailure(hash, problemOf(err)) })
 		}
@@ -99,6 +109,8 @@ func (r *Runner) drive(ctx context.Context, hash string, slots chan struct{}) {
 	}
 }
 
+// execute commits a step's transaction, or makes its RPCs and commits their outcome. An empty step means that the caller must
+// wait.
 func (r *Runner) execute(ctx context.Context, hash string, step Step) (progressed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -107,7 +119,8 @@ func (r *Runner) execute(ctx context.Context, hash string, step Step) (progresse
 		_, err := r.Fabric.Commit(ctx, *step.Commit)
 		return true, err
 	case step.Offer != nil: // send the documents of a moving subject to the target region
-		answer, err := call[Answer](ctx, &r.Member, LinkTo(step.Offer.To).Region, importMethod, step.Offer)
+		target := LinkTo(step.Offer.To).Region
+		answer, err := call[Answer](ctx, &r.Member, target, importMethod, step.Offer)
 		if err != nil {
 			return false, err
 		}
@@ -140,6 +153,8 @@ func problemOf(err error) string {
 	return code
 }
 
+// purgeLoop does the local cleanup whenever the stored progress changes. It also polls while a purge is incomplete, or after an
+// error.
 func (r *Runner) purgeLoop(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	defer r.Fabric.Observers().Watch(reserved.Confirmations, wake)()
@@ -169,8 +184,9 @@ func (r *Runner) purgeLoop(ctx context.Context) {
 	}
 }
 
-// sweep deletes the messages, events, time-series points and conflict records of the subjects whose erasure is in progress. It
-// skips those in earlier, the result of the previous call.
+// sweep deletes what replicated deletes do not cover: this location's stream messages, events, time-series points and reports of
+// write conflicts. Unlike a purge, it need not wait for other locations. It covers the erasures in progress, except those in
+// earlier, the result of the previous call.
 func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string]bool, error) {
 	erased, err := inspect(ctx, &r.Member, (*State).activeErasures)
 	swept := map[string]bool{}
@@ -186,11 +202,13 @@ func (r *Runner) sweep(ctx context.Context, earlier map[string]bool) (map[string
 	return swept, nil
 }
 
+// purgeRound runs the purges that are due here, and completes those that all locations have confirmed. It reports whether it found
+// any incomplete purge.
 func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 	var due []Purge
-	var completions []*fabric.Transaction // these finish the purges that all members have confirmed
-	core := r.Fabric.Core()
-	hashes, err := inspect(ctx, &r.Member, func(s *State) (_ []string, err error) {
+	var completions []*fabric.Transaction
+	core := r.Fabric.Core() // identifies the local replica, so that purge notices if it is replaced
+	incomplete, err := inspect(ctx, &r.Member, func(s *State) (_ []string, err error) {
 		if due, completions, err = s.Purges(); err != nil {
 			return nil, err
 		}
@@ -204,7 +222,7 @@ func (r *Runner) purgeRound(ctx context.Context) (pending bool, err error) {
 			return true, err
 		}
 	}
-	return len(hashes) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
+	return len(incomplete) > 0, errors.Join(r.purge(ctx, core, due, true), r.purge(ctx, core, due, false))
 }
 
 // purge removes due subjects from the local files, and commits this location's confirmation. If now is true, it takes those that
@@ -235,7 +253,7 @@ func (r *Runner) purge(ctx context.Context, core *fabric.Core, due []Purge, now 
 		}
 		err = errors.Join(err, r.commit(ctx, func(s *State) (*fabric.Transaction, error) {
 			if s.core != core {
-				return nil, nil // the replica was replaced by a copy from another member, which the purge has not covered
+				return nil, nil // the replica was replaced by a copy from another location, which the purge has not covered
 			}
 			return s.Confirm(done), nil
 		}))

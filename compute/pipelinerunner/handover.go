@@ -12,15 +12,21 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A location becomes a new incarnation, with a new origin (replica id), when it rejoins or is restored; the old origin is then
-// closed. With the placement "origin", each origin has its own partition, but aggregates and windows belong to the location. So
-// a partition hands its state over to the partition of the next incarnation, in two phases that need no common owner:
+// Suppose that a pipeline (a stream processing job) counts each location's messages per hour, and a location rejoins or is
+// restored at half past. It returns as a new incarnation, with a new replica id (origin). The pipeline's input has one partition
+// per origin, so the count would restart at zero. To avoid that, the old partition hands its state over to the new one.
 //
-//  1. The owner of the old partition processes its last messages and marks it as final. A final partition takes no more steps.
+// One location at a time owns and processes a partition, and stores its progress in a replicated partition.Record. The two
+// partitions may have different owners, so they coordinate through those records:
+//
+//  1. The owner of the old partition processes its last messages and marks it as final. A final partition processes nothing more.
 //  2. The new partition waits for that mark, and starts from the state of the final partition.
 
 // handoverInterval is how often a partition checks whether a handover can proceed.
 const handoverInterval = 100 * time.Millisecond
+
+// everOwned reports whether any location has claimed the partition. Each claim stores a fencing token, the term.
+func everOwned(r *partition.Record) bool { return r.Term != "" }
 
 // incarnations lists the incarnations of one location, relative to the one (own) that a partition belongs to.
 type incarnations struct {
@@ -52,7 +58,8 @@ func incarnationsOf(f *fabric.Fabric, origin clock.Origin) (out incarnations) {
 
 // openPartition loads the state of a partition. It returns nil while the partition waits for the state of the previous incarnation.
 func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, error) {
-	history := incarnationsOf(s.Fabric, owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
+	// Read the membership before taking the snapshot v. If an incarnation has ended (member.Closed), v then has all its messages.
+	history := incarnationsOf(s.Fabric, owned.Origin)
 	v, err := s.inputView()
 	if err != nil {
 		return nil, err
@@ -64,9 +71,13 @@ func (s *subscriptionRun) openPartition(owned *partition.Owned) (*partitionRun, 
 	}
 	run := &partitionRun{pipelineRun: s.pipelineRun, owned: owned, subscription: s.subscription, record: own.State}
 	self, _ := s.Fabric.Membership()
-	cursor := &Cursor{Self: self, Declaration: s.subscriptionKey, SubscriptionID: s.subscription.ID, StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto}
+	cursor := &Cursor{
+		Self: self, Declaration: s.subscriptionKey, SubscriptionID: s.subscription.ID,
+		StreamID: owned.Log.ID, Tracker: owned.Tracker, Upto: owned.Position.Upto,
+	}
 	var inherited []byte
-	if len(own.State) == 0 && history.previous.Origin != 0 && !s.program.hasFixedPartitions() {
+	isNewSuccessor := len(own.State) == 0 && history.previous.Origin != 0
+	if isNewSuccessor && !s.program.hasFixedPartitions() { // fixed partitions have unreplicated state, which is not handed over
 		var ready bool
 		if inherited, ready, err = s.inheritedRecord(v, history); err != nil || !ready {
 			return nil, err
@@ -98,25 +109,26 @@ func (s *subscriptionRun) inheritedRecord(v *fabric.View, history incarnations) 
 	if previous.Final {
 		return previous.State, true, nil
 	}
-	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) { // older releases never mark a partition as final
+	// Do not wait if there is no state to inherit, or if a location runs an older release, which never marks a partition as final.
+	if !s.program.stateful() || feature.Lacks(s.Fabric.FeatureLevel(), feature.Handover) {
 		return nil, true, nil
 	}
 	if unused, err := s.allUnused(v, history.earlier); err != nil || unused {
 		return nil, unused, err
 	}
-	if previous.Term == "" {
-		s.set.RequestClaim(part, nil) // the partition has never had an owner, and only an owner can mark it as final
+	if !everOwned(&previous) {
+		s.set.RequestClaim(part, nil) // only an owner can mark it as final
 	}
 	return nil, false, nil
 }
 
-// allUnused reports whether all the given incarnations have ended without publishing a message for the pipeline. An
-// empty Term means that a partition has never had an owner.
+// allUnused reports whether all the given incarnations have ended without publishing a message for the pipeline. Then there is no
+// state to wait for.
 func (s *subscriptionRun) allUnused(v *fabric.View, ended []member.Member) (bool, error) {
 	for _, m := range ended {
 		part := partition.OfOrigin(m.Origin)
 		record, err := s.subscription.Record(v, part)
-		if err != nil || m.State != member.Closed || record.Term != "" {
+		if err != nil || m.State != member.Closed || everOwned(&record) {
 			return false, err
 		}
 		if backlog, err := s.hasBacklog(v, part, &record); err != nil || backlog {
@@ -152,14 +164,16 @@ func (s *subscriptionRun) stepOrHandOver(ctx context.Context, run *partitionRun)
 		return handoverInterval, nil
 	}
 	if delay, err = run.step(ctx); delay > 0 && run.timeLimit != 0 {
-		delay = handoverInterval // its windows wait for the next incarnation, and no message announces the handover
+		// The partition is waiting to hand over. No message announces when it can, so poll.
+		delay = handoverInterval
 	}
 	return delay, err
 }
 
 // handOver marks the partition of a replaced incarnation as final once it has processed all its messages. It reports whether the partition is final.
 func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (final bool, err error) {
-	history := incarnationsOf(s.Fabric, run.owned.Origin) // read before the view opens, so that the view has the whole log of a closed origin
+	// Read the membership before taking the snapshot v. If an incarnation has ended (member.Closed), v then has all its messages.
+	history := incarnationsOf(s.Fabric, run.owned.Origin)
 	if run.handedOver || history.next.Origin == 0 || s.program.hasFixedPartitions() {
 		return run.handedOver, nil
 	}
@@ -175,17 +189,21 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 		return false, err
 	}
 	if own.Final {
-		if run.handedOver = next.Term != ""; !run.handedOver { // the handover is complete once the next partition has had an owner
+		if run.handedOver = everOwned(&next); !run.handedOver { // the handover is complete once the next partition has had an owner
 			s.set.RequestClaim(successor, nil) // open windows must close even if no message follows
 		}
 		return true, nil
 	}
 	level := s.Fabric.FeatureLevel() // the lowest protocol version of the members
 	run.timeLimit = 0
-	if len(next.State) > 0 && s.program.stateful() || feature.Lacks(level, feature.Handover) {
+	successorHasOwnState := len(next.State) > 0 && s.program.stateful()
+	if successorHasOwnState || feature.Lacks(level, feature.Handover) {
 		return false, nil // older releases start the next partition without this state, so this partition closes its own windows
 	}
-	run.timeLimit = history.next.Incarnation.Millis() // caps event time, so that no event of the next incarnation is late
+	// Stop event time at the start of the next incarnation. Otherwise this partition could close a window for which the next one still
+	// has events, and those would count as late.
+	run.timeLimit = history.next.Incarnation.Millis()
+	// The partition can end only when no more messages can arrive, its state is stored, and all locations support handovers.
 	if history.own.State != member.Closed || run.processor.needsCheckpoint || level < feature.Handover {
 		return false, nil
 	}
@@ -195,6 +213,7 @@ func (s *subscriptionRun) handOver(ctx context.Context, run *partitionRun) (fina
 	return true, run.markFinal(ctx)
 }
 
+// markFinal commits the partition's current position together with the final mark.
 func (r *partitionRun) markFinal(ctx context.Context) error {
 	positions, committed, err := r.owned.PositionWrites(&r.owned.Position)
 	if err != nil {

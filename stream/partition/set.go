@@ -12,9 +12,14 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// Set is a location's handle of the partitions of one subscription. One location at a time owns each partition: it takes over
-// with a transaction (a claim), which begins a new period of ownership (a term). Set runs the Scheduler that decides on claims,
-// and is safe for concurrent use.
+// Set lets the consumers at one location take their share of a subscription that spans all locations, much like a member of a
+// Kafka consumer group. The subscription's messages are partitioned by key hash or by publishing location (clock.Origin).
+//
+// Each partition has a replicated document with its checkpoint. Only one location at a time, the document's home, may write it. To
+// own a partition, a location claims it: it commits a new fencing token (term) to the document, which also makes it the home.
+//
+// Consumers call Poll to claim the partitions that the Scheduler selects, Owns to learn whether they may start on one, and Open to
+// continue from its checkpoint. A Set is safe for concurrent use.
 type Set struct {
 	coordinator *Coordinator
 	sub         *Subscription
@@ -24,15 +29,15 @@ type Set struct {
 // setState is shared by all Sets of a subscription, and outlives the requests of its consumers.
 type setState struct {
 	requesting atomic.Bool   // a RequestClaim is in flight
-	pulls      atomic.Uint32 // counts the pulls, which begin at different key groups
+	pulls      atomic.Uint32 // counts consumers' fetches, to rotate the partition that they try first
 
 	mu        sync.Mutex
 	scheduler Scheduler
 	owned     map[string]*Owned // by name; an entry is stale after its term has ended
 }
 
-// ClaimAll makes this location the first owner of a new subscription, unless it has one partition per origin (publishing
-// location). It ignores a failure, because the first location with consumers claims the partitions then.
+// ClaimAll makes this location the first owner of all partitions of a new subscription, unless it is partitioned by publishing
+// location. It ignores a failure, because the first location with consumers claims the partitions then.
 func (s *Set) ClaimAll(ctx context.Context) {
 	if s.sub.Count > 0 {
 		_ = s.coordinator.claim(ctx, s.sub, 0, s.sub.Partitions()...)
@@ -50,7 +55,7 @@ func (s *Set) Owns(ctx context.Context, p Partition) (bool, error) {
 		return s.coordinator.awaitClaim(ctx, status.Key) == nil, nil
 	}
 	s.mu.Lock()
-	atOnce := s.scheduler.ClaimAtOnce(p, self) // true only for the first consumer, on the partition of its own location
+	atOnce := s.scheduler.ClaimAtOnce(p, self) // true only once, for the partition of the messages published here
 	s.mu.Unlock()
 	return atOnce && s.coordinator.claim(ctx, s.sub, joinGracePeriod, p) == nil, nil // Poll repeats a failed claim
 }
@@ -75,7 +80,8 @@ func (s *Set) Poll(ready chan<- struct{}) error {
 	for _, p := range s.sub.Partitions() {
 		status, err := s.sub.Status(v, p)
 		if err == nil && !status.OwnedBy(s.sub.self()) {
-			// The checkpoint advances past delayed and failed (parked) messages, so check separately whether one of them is due.
+			// Delayed and failed messages are set aside (parked), and the checkpoint advances past them. So a partition that looks caught up
+			// may still have a message due.
 			err = status.ReadOverdue(v, coll, s.sub.parkedTable(p), s.coordinator.cfg.Clock.WallMs())
 		}
 		if err != nil {
@@ -137,14 +143,16 @@ func (s *Set) Preferred(p Partition) clock.Origin {
 	return s.scheduler.Preferred(p)
 }
 
-// NotifyIdle tells the fabric that a busy callback passed to Open has become false, so that the fabric answers the locations that wait for those partitions.
+// NotifyIdle reports that a busy callback passed to Open has become false. Locations that wait for the partition may then take it.
 func (s *Set) NotifyIdle() { s.sub.Log.Core.Promises().RecheckPins() }
 
-// Open returns a partition that this location owns, or fails with delivery.ErrStalePosition. It returns the same Owned until another location or
-// term has advanced the partition. While busy is true, only the preferred location can take the partition away; busy must not wait for a commit.
+// Open returns a partition that this location owns, or fails with delivery.ErrStalePosition. It returns the same Owned until the
+// partition has a new term, another location has advanced it, or the local replica is replaced.
+//
+// While busy returns true, only the Preferred location can take the partition away. busy must not wait for a commit.
 func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	self := s.sub.self()
-	home, homeErr := s.sub.Home(p) // read before the view opens, so that the view has all commits of the previous owner
+	home, homeErr := s.sub.Home(p) // read before the snapshot v is taken, so that v has all commits of the previous owner
 	v, coll, err := s.sub.Log.Open()
 	if err != nil {
 		return nil, err
@@ -158,9 +166,10 @@ func (s *Set) Open(p Partition, busy func() bool) (*Owned, error) {
 	preferred, o := s.scheduler.Preferred(p), s.owned[p.Name]
 	s.mu.Unlock()
 	s.sub.Log.Core.Promises().PinHome(fabric.PartitionsCollection, s.sub.Key(p), preferred, busy) // keep ownership here while busy is true
-	// The checkpoint is compared too, because the home (the right to write the partition) can leave and return without a new term.
-	stored, _ := doc.Get("reached") // the checkpoint
-	if o == nil || o.Log.Core != s.sub.Log.Core || o.term != r.Term || stored.Str() != "" && stored.Str() != o.checkpoint {
+	// The checkpoint is compared too, because the home can move to another location and back without a new term.
+	checkpoint, _ := doc.Get("reached")
+	sameReplicaAndTerm := o != nil && o.Log.Core == s.sub.Log.Core && o.term == r.Term
+	if !sameReplicaAndTerm || checkpoint.Str() != "" && checkpoint.Str() != o.checkpoint {
 		o = &Owned{Partition: p, Log: s.sub.Log, sub: s.sub, self: self, term: r.Term, checkpoint: fabric.CheckpointText(&r.Checkpoint)}
 		// Begin translates the checkpoint, which is valid at every location, into a position in the local copy of the stream.
 		if o.Tracker, o.Position, o.failedAttempts, err = Begin(v, coll, p, r.Checkpoint); err != nil {
