@@ -8,29 +8,33 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location that has not yet learned of a removal can still change the removed user, or add a user to the removed tenant. If the
-// name has been reused when that write arrives, the merge applies it to the successor. The write cannot be separated from the
-// merged document, so it can only be detected: a user gets a random id each time it is created, and the JSON members below record
-// which id a write was meant for. On a mismatch the user is suspended: it counts as inactive until an administrator resets it.
+// Suppose that location A removes the user alice and creates a new alice, while location B, unaware of that, changes the old alice's
+// password. A user is a CRDT document keyed by tenant and name, so the merge can give that password to the new alice. Likewise, a
+// user that B adds to a removed tenant appears in a new tenant of the same name.
+//
+// Such a late write cannot be separated from the merged document, so it is only detected. A user gets a random creation id each
+// time it is created, and has several if locations create it concurrently. The JSON members (fields) below record which id a write
+// was meant for. On a mismatch the user is suspended: it counts as inactive until an administrator resets it (see changeMembers).
 const (
-	// changedPrefix begins the names of markers, "changed:CREATION:ORIGIN". CREATION is the id (see creationsMember) of the user
-	// that a change was meant for. ORIGIN identifies the writing location, so that no other location's marker can win over it.
-	// The value is a new random text for every change.
+	// changedPrefix begins the name of a marker: the field "changed:CREATION:ORIGIN" that a change adds to the user's document.
+	// CREATION is the creation id that the writer saw. ORIGIN is the writer's replica id, so that the markers of two locations never
+	// overwrite each other. The value is a new random text for every change.
 	changedPrefix = "changed:"
-	// acceptedMember lists the values of the markers that the last reset has seen. A change that arrives later has another value.
+	// acceptedMember lists the values of the mismatched markers at the last reset, which no longer suspend the user. A late write
+	// that arrives after the reset has another value, and suspends the user again.
 	acceptedMember = "accepted"
-	// tenantCreationsMember maps each creation id of the user to a creation id of its tenant's user root. That id tells
-	// tenants of the same name apart.
+	// tenantCreationsMember maps each creation id of the user to the tenant that it was created in. A creation id of the tenant's
+	// root user stands for the tenant, which tells tenants of the same name apart.
 	tenantCreationsMember = "tenantCreations"
 )
 
-// changeMarker returns the member that names the user for which a change of credentials or permissions is meant.
+// changeMarker returns a new marker, to be written with a change of u's credentials or permissions.
 func (b *rolebook) changeMarker(u *user) value.Member {
-	origin, _ := b.system.Membership()
-	return field(fmt.Sprintf("%s%s:%d", changedPrefix, u.creations[0], origin), value.String(b.random.text(creationIDBytes)))
+	replicaID, _ := b.system.Membership()
+	return field(fmt.Sprintf("%s%s:%d", changedPrefix, u.creations[0], replicaID), value.String(b.random.text(creationIDBytes)))
 }
 
-// holderMarker returns the changeMarker of a holder, or nothing for an API key or a missing user.
+// holderMarker returns a changeMarker if h names an existing user, and nothing for an API key or a missing user.
 func (b *rolebook) holderMarker(h Holder) ([]value.Member, error) {
 	if h.Key {
 		return nil, nil
@@ -42,8 +46,8 @@ func (b *rolebook) holderMarker(h Holder) ([]value.Member, error) {
 	return []value.Member{b.changeMarker(u)}, nil
 }
 
-// foreignMarkers returns the values of the markers in a user's document that name none of the creation ids.
-func foreignMarkers(doc value.Value, creations []string) (markers []value.Value) {
+// mismatchedMarkers returns the values of the markers in a user's document that name none of the creation ids.
+func mismatchedMarkers(doc value.Value, creations []string) (markers []value.Value) {
 	for _, m := range doc.Members() {
 		if rest, ok := strings.CutPrefix(m.Name, changedPrefix); ok {
 			if id, _, _ := strings.Cut(rest, ":"); !slices.Contains(creations, id) {
@@ -54,7 +58,7 @@ func foreignMarkers(doc value.Value, creations []string) (markers []value.Value)
 	return markers
 }
 
-// creationMembers returns the members that give a user these creation ids, and bind it to the current tenant of its name.
+// creationMembers returns the fields that give a user these creation ids, and bind them to the tenant that now has the given name.
 func (r *records) creationMembers(tenant string, creations []string) ([]value.Member, error) {
 	root, err := r.findUser(tenant, RootUser)
 	if err != nil {
@@ -70,8 +74,8 @@ func (r *records) creationMembers(tenant string, creations []string) ([]value.Me
 	return []value.Member{field(creationsMember, value.Object(ids...)), field(tenantCreationsMember, value.Object(tenants...))}, nil
 }
 
-// foreignCreations returns the creation ids in a user's document that were made for an earlier tenant of the same name.
-func (r *records) foreignCreations(doc value.Value) (ids []string, err error) {
+// oldTenantCreations returns the creation ids in a user's document that were made for an earlier tenant of the same name.
+func (r *records) oldTenantCreations(doc value.Value) (ids []string, err error) {
 	tenants, _ := doc.Get(tenantCreationsMember)
 	if tenants.Len() == 0 || text(doc, "user") == RootUser {
 		return nil, nil
@@ -91,13 +95,13 @@ func (r *records) foreignCreations(doc value.Value) (ids []string, err error) {
 // parseUser reads a user's document, and deactivates the result if the user is suspended.
 func (r *records) parseUser(doc value.Value) (*user, error) {
 	u := &user{User: userOf(doc), hash: text(doc, "hash"), held: privilegesOf(doc), creations: creationsOf(doc)}
-	foreign, err := r.foreignCreations(doc)
+	ofOldTenant, err := r.oldTenantCreations(doc)
 	if err != nil {
 		return nil, err
 	}
 	accepted, _ := doc.Get(acceptedMember)
-	unseen := func(marker value.Value) bool { return !slices.Contains(stringList(accepted), marker.Str()) }
-	u.Suspended = len(foreign) > 0 || slices.ContainsFunc(foreignMarkers(doc, u.creations), unseen)
+	notAccepted := func(marker value.Value) bool { return !slices.Contains(stringList(accepted), marker.Str()) }
+	u.Suspended = len(ofOldTenant) > 0 || slices.ContainsFunc(mismatchedMarkers(doc, u.creations), notAccepted)
 	u.Active = u.Active && !u.Suspended
 	return u, nil
 }
@@ -113,10 +117,11 @@ func (r *records) RootSuspended(tenant string) (bool, error) {
 	return err == nil && root.Suspended, err
 }
 
-// changeMembers returns what a change of a user adds to its patch: a marker, or the members of a reset.
+// changeMembers returns the fields to write along with the change c: a marker if c can give someone access, or those of a reset.
 //
-// A reset sets a password and activates the user. Users cannot activate themselves, so a request that was authenticated just
-// before the suspension cannot end it. Root has no roles, so a new password is enough for it.
+// A reset ends a suspension. It is a change that both sets a password and activates the user. Users cannot activate themselves,
+// so their own request, authenticated just before the suspension, cannot end it. For root a new password is enough, because root
+// has no roles that an administrator would have to check first.
 func (b *rolebook) changeMembers(tenant, name string, c UserChange) ([]value.Member, error) {
 	u, err := b.findUser(tenant, name)
 	if err != nil || u == nil {
@@ -135,27 +140,29 @@ func (b *rolebook) changeMembers(tenant, name string, c UserChange) ([]value.Mem
 	return []value.Member{b.changeMarker(u)}, nil
 }
 
-// resetMembers returns the members that end a suspension. They also invalidate the API keys of an earlier tenant's user, and the links to
-// accounts of identity providers, which an administrator cannot inspect.
+// resetMembers returns the fields that end a suspension. They accept the mismatched markers, and drop the creation ids made for an
+// earlier tenant, which invalidates the API keys bound to those ids. They also remove the user's links to accounts of identity
+// providers, because an administrator cannot inspect those.
 func (b *rolebook) resetMembers(tenant, name string) ([]value.Member, error) {
 	doc, _, err := b.read(usersCollection, tenant+":"+name)
 	if err != nil {
 		return nil, err
 	}
-	foreign, err := b.foreignCreations(doc)
+	ofOldTenant, err := b.oldTenantCreations(doc)
 	if err != nil {
 		return nil, err
 	}
-	creations := slices.DeleteFunc(creationsOf(doc), func(id string) bool { return slices.Contains(foreign, id) })
+	creations := slices.DeleteFunc(creationsOf(doc), func(id string) bool { return slices.Contains(ofOldTenant, id) })
 	if len(creations) == 0 {
 		creations = []string{b.random.text(creationIDBytes)}
 	}
 	var members []value.Member
-	if len(foreign) > 0 {
+	if len(ofOldTenant) > 0 {
 		if members, err = b.creationMembers(tenant, creations); err != nil {
 			return nil, err
 		}
 	}
-	return append(members, field(acceptedMember, value.Array(foreignMarkers(doc, creations)...)), field(subjectsMember, value.Object()),
-		b.changeMarker(&user{creations: creations})), nil
+	accepted := field(acceptedMember, value.Array(mismatchedMarkers(doc, creations)...))
+	noProviderLinks := field(subjectsMember, value.Object())
+	return append(members, accepted, noProviderLinks, b.changeMarker(&user{creations: creations})), nil
 }

@@ -9,8 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// JoinRequest asks the anchor, the member that decides on membership, to admit a location to a fabric. A retry with the same nonce
-// gets the same reply.
+// A location needs a replica id (clock.Origin) before it can replicate a fabric. One member of the fabric, the anchor, coordinates
+// membership and grants these ids. The newcomer may not know which member that is, so it asks the addresses that it knows in turn,
+// and a member that is not the anchor redirects it. This file is the newcomer's side; Admit is the other.
+
+// JoinRequest asks the anchor to admit a location to a fabric. A retry with the same nonce gets the same replica id.
 type JoinRequest struct {
 	Fabric    string       `json:"fabric"`
 	Name      string       `json:"name"`
@@ -18,27 +21,27 @@ type JoinRequest struct {
 	Latitude  float64      `json:"latitude"`
 	Longitude float64      `json:"longitude"`
 	Nonce     string       `json:"nonce"`
-	Replaces  clock.Origin `json:"replaces"` // this location's previous origin (replica id), which is to be evicted
-	Origin    clock.Origin `json:"origin"`   // the origin that the location proposes, or zero to let the anchor choose
-	Feature   uint32       `json:"feature"`  // the location's feature level; older versions omit it
+	Replaces  clock.Origin `json:"replaces"` // when rejoining, the location's previous replica id, which is to be evicted
+	Origin    clock.Origin `json:"origin"`   // the replica id that the location proposes, or zero to let the anchor choose
+	Feature   uint32       `json:"feature"`  // which features its software supports (package feature); older versions omit it
 }
 
-// JoinReply gives the joining location its origin, or redirects it to the anchor.
+// JoinReply gives the joining location its replica id, or redirects it to the anchor if Origin is zero.
 type JoinReply struct {
 	Origin clock.Origin `json:"origin"`
-	Join   Stamp        `json:"join"`
+	Join   Stamp        `json:"join"` // identifies the log entry that admitted the location
 	Tenant string       `json:"tenant"`
-	// Founding means that other anchors may also be admitting members.
+	// Founding means that the fabric may have been created concurrently at other locations, whose anchors may also be admitting members.
 	Founding bool        `json:"founding,omitempty"`
 	Anchor   string      `json:"anchor"`
 	Address  string      `json:"address"` // of the anchor
 	Members  []mesh.Peer `json:"members"`
-	// Directory is the anchor's version vector of the system fabric, which lists the locations of each fabric. It is set for a
-	// former member that is no longer listed.
+	// Directory is set if a former member rejoins although the installation's metadata (the system fabric) no longer assigns the
+	// fabric to it. It is the anchor's version vector of that metadata.
 	Directory []Stamp `json:"directory,omitempty"`
 }
 
-// Stamp is the JSON form of a clock.Stamp in calls and in a location's registry.
+// Stamp is the JSON form of a clock.Stamp: a timestamp and the replica that issued it. It is both sent and stored.
 type Stamp struct {
 	Time   clock.Time   `json:"time,string"`
 	Origin clock.Origin `json:"origin"`
@@ -53,24 +56,25 @@ const (
 // ErrNoAddress means that no address to join through is known.
 var ErrNoAddress = errors.New("no other location is known here: set mesh.join to the address of one that is a member")
 
-// Join is the state machine that asks one location after another for an identity (origin) in a fabric, until the anchor grants one or refuses.
+// Join is the state machine that asks for a replica id until it gets one or is refused permanently. It does no I/O: the caller
+// performs what Next returns. Each round asks one address, follows at most one redirect, and sleeps if that yields no id.
 type Join struct {
 	Request JoinRequest
 	// Targets returns the addresses to ask. The list grows while other locations start.
 	Targets func() []string
 	// Waits is a progress callback. While the join is delayed, it is called periodically with the address that was asked and the reason.
 	Waits func(address string, err error)
-	Reply JoinReply // set when the run is done
+	Reply JoinReply // valid once Next has returned Done without an error
 
 	rounds     int
 	address    string // the address that this round began with
-	calling    bool
-	redirected bool // this round has followed a redirect to the anchor
-	reported   bool
+	calling    bool   // the last effect was a Call
+	redirected bool   // this round has followed a redirect to the anchor
+	reported   bool   // Waits has been called, most recently at reportedAt
 	reportedAt int64
 }
 
-// Next takes the outcome of the previous effect and returns the next effect.
+// Next returns what the caller must do next: Call, Sleep or Done. last is the result of the previous effect, and now is in milliseconds.
 func (j *Join) Next(now int64, last Outcome) Effect {
 	if !j.calling {
 		if last.Err != nil {
@@ -118,7 +122,7 @@ func (j *Join) call(address string) Effect {
 	return Call{Address: address, Method: MethodJoin, Body: body, Timeout: joinTimeout}
 }
 
-// retryLater ends a round that got no identity.
+// retryLater ends a round that got no replica id.
 func (j *Join) retryLater(now int64, err error) Effect {
 	j.calling = false
 	if !j.reported || now-j.reportedAt >= joinReportInterval {

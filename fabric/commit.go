@@ -12,29 +12,41 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// A local transaction commits with optimistic concurrency control:
+//
+//  1. The caller's goroutine prepares it: it computes the writes from the current state (Core), and records what it read.
+//  2. The transaction may turn out to need something first. For example, another location owns a single-writer document that it
+//     writes, or holds the share of a bounded counter (escrow) that it spends. The caller acquires that and returns to step 1.
+//     prerequisites.go lists the cases.
+//  3. The sequencer, the fabric's only writer at this location, validates the reads, assigns a commit timestamp (stamp), and adds
+//     the writes to a group commit. A stale read is a conflict, after which the transaction is prepared again.
+
 // maxOptimisticConflicts is how many conflicts a transaction may lose before it is prepared under the sequencer's lock, where it cannot
 // conflict.
 const maxOptimisticConflicts = 2
 
-// maxCeilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no commit
-// timestamp (stamp) may exceed, so that stamps do not go backwards after a restart.
+// maxCeilingAttempts bounds how often a commit waits for the clock's ceiling to be raised. The ceiling is a time on disk that no
+// stamp may exceed, so that stamps do not go backwards after a restart.
 const maxCeilingAttempts = 4
 
 // commitOptions specifies how a transaction is committed, and tracks its waits across attempts.
 type commitOptions struct {
-	async          bool
-	turn           rows.Turn       // the caller's share of the processor, released while it waits
-	lock           *lockqueue.Lock // set for a transaction that is retried
+	async          bool            // acknowledge before the commit is durable, if the transaction allows it
+	turn           rows.Turn       // the caller's CPU slot, released while it waits
+	lock           *lockqueue.Lock // the key ranges that a retried transaction has locked; nil otherwise
 	age            uint64          // position in the lock queue; 0 before the first wait
 	caughtUp       bool            // this location has applied what the others had committed when the transaction arrived
-	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow (a share of a bounded counter)
+	escrowDeadline time.Duration   // monotonic; 0 before the first wait for escrow
 	lockDeadline   time.Duration   // monotonic; 0 before the first wait for locks
-	acquisition    *Acquisition    // a request to other locations for ownership or escrow, to be withdrawn in the end; nil if none is needed
-	// divisible means that preparing again under the sequencer's lock only drops the stale writes, which is cheap.
+	// acquisition asks other locations to hand over ownership or escrow; nil if none is needed. It is stored in the fabric, so it
+	// must be withdrawn whether or not the transaction commits.
+	acquisition *Acquisition
+	// divisible is set for the independent writes of a bulk request. Preparing them again under the sequencer's lock is cheap,
+	// because it only leaves out those that conflict.
 	divisible bool
 }
 
-// waitWithoutTurn gives up the caller's share of the processor while wait runs.
+// waitWithoutTurn gives up the caller's CPU slot while wait runs.
 func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Context) error) error {
 	if turn != nil {
 		turn.Pause()
@@ -43,8 +55,8 @@ func waitWithoutTurn(ctx context.Context, turn rows.Turn, wait func(context.Cont
 	return wait(ctx)
 }
 
-// commit prepares a transaction, queues it, and returns when it is durable. It prepares the transaction again after acquiring a
-// prerequisite (prerequisites.go), and after a conflict, up to Limits.Attempts times.
+// commit runs the steps at the top of this file, and returns when the transaction is durable (but see commitOptions.async). It
+// gives up after Limits.Attempts conflicts.
 func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare prepareFunc) (Receipt, error) {
 	if p.follower != nil { // this machine has only a read-only replica
 		return Receipt{}, p.follower.refusal()
@@ -73,21 +85,21 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 			}
 			continue
 		}
-		// Before the first attempt, wait while a time series that the transaction writes is throttled, and commit the entries of the system
-		// fabric that it depends on. The holder of a lock is not throttled, because that would stall the writers of other collections.
+		// Apply the backpressure of time series, except to a lock holder: that would stall the writers of other collections.
 		if conflicts == 0 && c.lock == nil {
 			if err := p.admission.admitPoints(ctx, t, c.turn); err != nil {
 				return Receipt{}, err
 			}
 		}
-		if conflicts == 0 {
+		if conflicts == 0 { // order the commit causally after the metadata changes seen here, such as revoked permissions
 			if err := p.commitDependencies(ctx); err != nil {
 				return Receipt{}, err
 			}
 		}
-		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock, bulk: c.divisible && len(t.Puts) >= minBulkPuts}
+		r := &request{prepared: t, reply: make(chan ack, 1), ackEarly: c.async && t.allowsAsync(), lock: c.lock}
+		r.bulk = c.divisible && len(t.Puts) >= minBulkPuts
 		// Let the sequencer resolve a conflict by preparing the transaction again under its lock, if that is cheap or conflicts persist.
-		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex {
+		if c.divisible || conflicts >= maxOptimisticConflicts && !t.needs.readsIndex { // indexes lack the open group's writes
 			r.prepare = prepare
 		}
 		stamp, err := p.submit(ctx, r, c.turn)
@@ -116,8 +128,8 @@ func (p *commitPipeline) commit(ctx context.Context, c commitOptions, prepare pr
 	}
 }
 
-// submit waits for room, queues a request and waits for its reply. The caller's share of the processor is released during the waits.
-// Overloaded means that the context ended before the request was queued, so it is not committed.
+// submit waits for room in the sequencer's queue, adds a request and waits for its reply. It releases the caller's CPU slot meanwhile.
+// The error code Overloaded means that the context ended before the request was queued, so it is not committed.
 func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn) (clock.Stamp, error) {
 	cancelled := ctx.Done()
 	if r.prepared.certain { // the caller must learn the outcome, even after its deadline
@@ -127,7 +139,7 @@ func (p *commitPipeline) submit(ctx context.Context, r *request, turn rows.Turn)
 		turn.Pause()
 		defer turn.Resume(ctx)
 	}
-	// If there were recent interactive commits, bulkLane admits one bulk commit at a time.
+	// If there were recent interactive commits, admit one bulk commit at a time, so that bulk loads do not crowd them out.
 	usesBulkLane := r.bulk && p.arbiter.Contended(p.cfg.Env.Clock.Monotonic())
 	if err := p.admission.admit(ctx, usesBulkLane); err != nil {
 		return clock.Stamp{}, err
@@ -167,7 +179,7 @@ func (p *commitPipeline) exclusive(ctx context.Context, work func(core *Core, wa
 				}
 			}
 			if errors.Is(err, clock.ErrCeiling) {
-				core.Renew()
+				core.Renew() // this group raises the ceiling for the next attempt
 			}
 			return []ack{{r, clock.Stamp{}, err}}
 		})
@@ -191,13 +203,15 @@ func (p *commitPipeline) renew(ctx context.Context) error {
 	return p.exclusive(ctx, func(core *Core, _ int64) error { core.Renew(); return nil })
 }
 
-// durableError returns the error of a failed preparation once the state that caused it is durable.
+// durableError returns the error of a failed preparation once the state that caused it is durable. Otherwise a client could be told
+// that a key exists, for example, although a crash can still undo its insertion.
 func (p *commitPipeline) durableError(ctx context.Context, core *Core, err error) error {
 	switch err = p.withCode(err); CodeOf(err) {
 	case Failed, Timeout, Closed, ReadOnly:
 		return err
 	}
-	if failed := p.waitDurable(ctx, core.applying.Load()); failed != nil { // applying is the last commit that a read may have seen
+	lastVisibleCommit := core.applying.Load()
+	if failed := p.waitDurable(ctx, lastVisibleCommit); failed != nil {
 		return failed
 	}
 	return err
@@ -244,8 +258,8 @@ func (p *Prepared) allowsAsync() bool {
 	if p.lasting { // some part of it must be durable before the acknowledgement
 		return false
 	}
-	for _, g := range p.points {
-		if !g.collection.AllowAsync {
+	for _, series := range p.points {
+		if !series.collection.AllowAsync {
 			return false
 		}
 	}

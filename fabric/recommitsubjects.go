@@ -9,23 +9,28 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// WritesSubjectRecord reports whether a log entry is a step in moving or erasing a data subject (a person). Recommit never
-// replays such an entry: the remaining members repeat the step, and may reach a different result.
+// Suppose that a location is cut off, accepts a write to Alice's data, and is then evicted from the fabric. When it rejoins, Recommit
+// replays the transactions that no other location received. If Alice's data was erased in the meantime, or moved to another region,
+// the replay must not bring it back. This file filters such writes out.
+//
+// Alice is a data subject, as in the GDPR. Subjects exist only in a region: a fabric for data that must stay at certain locations.
+// There, a key can name the subject that it belongs to. A subject is "gone" below if it was erased or has moved.
+
+// WritesSubjectRecord reports whether a log entry is itself a step in moving or erasing a data subject. Recommit never replays
+// such an entry: the locations that stayed in the fabric repeat the step, and may reach a different result.
 func WritesSubjectRecord(changes []codec.Change) bool {
 	return slices.ContainsFunc(changes, func(ch codec.Change) bool { return ch.Collection == SubjectsCollection })
 }
 
-// subjectFilter keeps Recommit from bringing back personal data. A location that returns after an eviction commits its
-// unreplicated transactions again, but a data subject may since have been closed: erased, or moved to another region. The
-// filter takes the documents, messages and time-series points of such subjects out of a transaction.
+// subjectFilter removes from a transaction the documents, stream messages and time-series points of subjects that are gone.
 type subjectFilter struct {
 	fabric  *Fabric
 	view    *View
 	dropped int
-	err     error // SubjectMoving if the transaction has to wait
+	err     error // has the code SubjectMoving if the replay must wait for a move to end
 }
 
-// shouldDrop reports whether the key's data subject has moved or was erased, and then counts it as dropped. It keeps any other error in s.err.
+// shouldDrop reports whether the key's subject is gone, and then counts it as dropped. It keeps the first other error in s.err.
 func (s *subjectFilter) shouldDrop(key string) bool {
 	err := s.fabric.Scope.CheckSubject(s.view, key)
 	if code := CodeOf(err); code == SubjectErased || code == SubjectMoved {
@@ -39,23 +44,26 @@ func (s *subjectFilter) shouldDrop(key string) bool {
 }
 
 // apply filters a transaction, and reports whether nothing is left. If a document that the transaction wrote or read belongs to a
-// closed subject, the rest cannot be committed, and refusal says why.
+// subject that is gone, the rest cannot be committed, and refusal says why.
 func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty bool) {
 	old.docs = slices.DeleteFunc(old.docs, func(d *unsentDocument) bool { return s.shouldDrop(d.key) })
-	documents := s.dropped
-	if documents > 0 || slices.ContainsFunc(old.reads, func(r strongRead) bool { return s.shouldDrop(r.key) }) {
+	droppedDocs := s.dropped
+	if droppedDocs > 0 || slices.ContainsFunc(old.reads, func(r strongRead) bool { return s.shouldDrop(r.key) }) {
 		refusal = "it involved a data subject that has moved or was erased since"
 	}
-	s.dropped = documents // reads are not counted
-	// Remove the subjects' messages from each batch, and drop a batch that becomes empty. A change with time-series points is dropped
-	// if all of its points belong to closed subjects.
+	s.dropped = droppedDocs // reads are not counted
+	// old.other has the changes that are not to documents. Filter each batch of messages, and drop it if it becomes empty. A batch
+	// of points is not rewritten here: it is dropped only if no point would remain.
 	kept := old.other[:0]
 	for _, ch := range old.other {
 		left := 1
 		if ch.Kind == codec.Messages {
 			ch.Data, left = withoutMessages(ch.Data, s.shouldDrop)
-		} else if before := s.dropped; ch.Kind == codec.Points && s.filterPoints(&ch).Len() == 0 && s.dropped > before {
-			left = 0
+		} else if ch.Kind == codec.Points {
+			droppedBefore := s.dropped
+			if s.filterPoints(&ch).Len() == 0 && s.dropped > droppedBefore {
+				left = 0
+			}
 		}
 		if left > 0 {
 			kept = append(kept, ch)
@@ -65,20 +73,22 @@ func (s *subjectFilter) apply(old *unsentTransaction) (refusal string, empty boo
 	return refusal, len(old.docs)+len(old.other) == 0
 }
 
-// filterPoints returns the points of a change that name no closed subject.
+// filterPoints returns the points of a change as a JSON array, without those in which any field names a subject that is gone.
 func (s *subjectFilter) filterPoints(ch *codec.Change) value.Value {
 	list, err := value.Parse(s.fabric.AppendPoints(nil, *ch), storedLimits)
-	if s.err = errors.Join(s.err, err); s.fabric.Scope.Region == "" {
+	s.err = errors.Join(s.err, err)
+	if s.fabric.Scope.Region == "" { // not a region, so there are no subjects
 		return list
 	}
+	namesGoneSubject := func(field value.Member) bool { return s.shouldDrop(field.Value.Str()) }
 	return value.Array(slices.DeleteFunc(slices.Clone(list.Items()), func(point value.Value) bool {
 		// The points of a dropped collection cannot be decoded, so they may be of any subject.
-		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), func(m value.Member) bool { return s.shouldDrop(m.Value.Str()) })
+		return point.Kind() != value.KindObject || slices.ContainsFunc(point.Members(), namesGoneSubject)
 	})...)
 }
 
-// recommitTransaction commits an old transaction again, or stores it among the conflicts. It drops the writes to closed data subjects,
-// and fails while one of its subjects is moving.
+// recommitTransaction replays a transaction, or stores it as conflict records if it is refused. Either way it first drops the writes
+// of subjects that are gone. It fails while one of the transaction's subjects is moving.
 func (r *Recommit) recommitTransaction(ctx context.Context, old *unsentTransaction) (outcome RecommitOutcome, err error) {
 	if r.Fabric.Scope.Region == "" {
 		return r.commitOrRefuse(ctx, old, "")

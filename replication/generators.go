@@ -10,11 +10,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// Each log entry carries its causal dependencies as a version vector. In a fabric that is too large for a full mesh, new
-// entries instead name only their generators: the few entries whose dependencies imply the rest (see codec.CompactBatch). The
-// author of a log produces that form and relays forward it unchanged. Entries read from disk, for backlogs and repairs, are
-// sent in full. A receiver expands an entry once it has applied the generators, from memory or else from its logs. If that
-// fails, or needs the logs too often, it requests (pulls) the entry in full.
+// This file compresses causal dependencies on the wire. Each location writes its own log, and each entry carries a version vector,
+// which grows with the number of locations. Most of it is often redundant: if entry c depends on b, and b on a hundred others, c
+// need only name b. The few entries whose dependencies imply the rest are c's generators, and an entry that names only those is
+// compact (codec.CompactBatch). A receiver waits until it has applied the generators, and then expands c by merging their vectors.
+// It finds those in a cache, or else in the logs on disk. If that fails, or needs the disk too often, it requests c again in full.
+//
+// Entries are compacted only in a fabric that is too large for a full mesh, where locations relay each other's logs. The writer
+// compacts its new entries, and relays forward them unchanged. Entries read from disk, for backlogs and repairs, are sent in full.
+//
+// Below, m is this location's replication state machine, and o is its state for one location's log. A clock.Row, one element of a
+// version vector, identifies an entry by its log and timestamp.
 
 const (
 	generatorWindow     = 3000 // milliseconds for which entries are likely to be named as generators
@@ -31,8 +37,8 @@ type recentDeps struct {
 
 // depsRun is a run of consecutive entries with the same dependencies.
 type depsRun struct {
-	from clock.Time
-	past codec.Past
+	from clock.Time // the first entry
+	past codec.Past // the dependencies
 }
 
 // at returns the dependencies of the entry at t.
@@ -47,11 +53,12 @@ func (r *recentDeps) at(t clock.Time) (codec.Past, bool) {
 	return r.runs[i].past, true
 }
 
-// remember caches the dependencies of the next entry of o, the local state of one location's log. While the size of the cache
+// remember caches the dependencies of the next entry of a log. While the size of the cache
 // (m.remembered) exceeds half of Config.InboxBytes, each new run evicts up to two old ones.
 func remember(m *Machine, o *origin, e *codec.Entry) {
 	r := &o.recent
-	if e.Prev != r.upTo && len(r.runs) > 0 {
+	followsGap := e.Prev != r.upTo
+	if followsGap && len(r.runs) > 0 {
 		forgetRuns(m, r, len(r.runs)-1)
 		r.runs = r.runs[:0]
 	}
@@ -61,6 +68,7 @@ func remember(m *Machine, o *origin, e *codec.Entry) {
 		if same(last.Deps, e.Deps) && last.System == e.System {
 			return
 		}
+		// The newest run of each log is not counted, so count the one that is being succeeded.
 		m.remembered += rowBytes * len(last.Deps)
 	}
 	r.runs = append(r.runs, depsRun{e.Stamp.Time, e.Past()})
@@ -78,9 +86,8 @@ func forgetRuns(m *Machine, r *recentDeps, n int) {
 	r.runs = r.runs[n:]
 }
 
-// forgetDeps evicts the dependencies of entries that precede a stable entry (one that all members have), because no
-// future entry names them. If a member holds back stability and memory runs short, it evicts
-// by age as well.
+// forgetDeps trims the cache. Once all locations have an entry (it is stable), no future entry names an earlier one of that log,
+// so those are evicted. A lagging location can delay that, so if memory runs short, entries are evicted by age as well.
 func forgetDeps(m *Machine) {
 	var cutoff clock.Time
 	if m.remembered > m.cfg.InboxBytes/4 {
@@ -124,13 +131,14 @@ func lookupDeps(m *Machine, entry clock.Row) (clock.Vector, bool) {
 // so compaction would only cost processor time.
 func usesGenerators(m *Machine) bool { return sparse(m) && !m.cfg.OneProcess }
 
-// readsGenerators reports whether a peer accepts compact entries. A peer that has never sent
-// a Follow message assumes a full mesh.
+// readsGenerators reports whether a peer accepts compact entries. Its software must support them, and it must have sent the list
+// of logs that it wants from here (p.out.version numbers those lists). A peer that has sent none assumes a full mesh.
 func readsGenerators(m *Machine, p *peer) bool {
 	return usesGenerators(m) && p.feature >= feature.Generators && p.out.version != 0
 }
 
-// compactOwn returns the compact form of the newest local batch, or the batch itself.
+// compactOwn returns the compact form of data, the newest batch of this location's log, or data itself if it is too long or cannot
+// be decoded. after is the timestamp of the entry before the batch.
 func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 	if _, _, entries, err := codec.BatchHead(data); err != nil || entries > maxCompactEntries {
 		return data
@@ -145,7 +153,7 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 	}
 	b, err := codec.DecodeBatch(data, past)
 	if err != nil {
-		return data // the receiver raises the alarm
+		return data // the receiver reports the malformed batch
 	}
 	for i := range b.Entries {
 		if e := &b.Entries[i]; e.Stamp.Time > o.recent.upTo {
@@ -155,56 +163,61 @@ func compactOwn(m *Machine, after clock.Time, data []byte) []byte {
 	return codec.CompactBatch(&b, past, func(entry clock.Row) (clock.Vector, bool) { return cachedDeps(m, entry) })
 }
 
-// decodeAhead decodes the dependencies of the received entries that wait in a log's queue of batches. The last o.coded batches
-// are not fully decoded. Each entry is encoded relative to the previous one (o.past), so decoding stops at the first entry that
-// names only generators, and o.partial is set until that entry is expanded. It returns false if an entry is malformed.
+// decodeAhead decodes the dependencies of received entries that wait to be applied, which are in the last o.coded batches of
+// o.queue. It returns false if an entry is malformed.
+//
+// Each vector is delta-encoded against that of the previous entry (o.past). So decoding pauses at a compact entry, whose vector is
+// incomplete, and o.partial is set until expand completes it.
 func decodeAhead(m *Machine, o *origin) bool {
 	for o.coded > 0 && !o.partial {
-		l := o.queue[len(o.queue)-o.coded]
-		e, coded := &l.entries[l.decoded], &l.coded[l.decoded]
+		batch := o.queue[len(o.queue)-o.coded]
+		e, coded := &batch.entries[batch.decoded], &batch.coded[batch.decoded]
 		if err := m.cfg.Decoded.decode(m.cfg.Fabric, coded, e, o.past); err != nil {
-			m.alarm(AlarmMalformed, l.from, o.id, "batch: "+err.Error())
-			refetch(m, o, l)
+			m.alarm(AlarmMalformed, batch.from, o.id, "batch: "+err.Error())
+			refetch(m, o, batch)
 			return false
 		}
 		if o.state == member.Joined {
-			m.needs(e.Deps) // records which entries of evicted members this one depends on
+			// The writer is an active member, so e will be applied. Record what it needs from the logs of departing members.
+			m.needs(e.Deps)
 		}
 		if o.partial = coded.Generators(); !o.partial {
-			o.markDecoded(l)
+			o.markDecoded(batch)
 		}
 	}
 	return true
 }
 
-// refetch drops the queued entries of a log because the received batch l cannot be decoded. It marks the log as having a gap
-// and records the batch's sender, so that the entries are pulled again.
-func refetch(m *Machine, o *origin, l *lot) {
-	o.gap, o.beyond, m.restless = true, pastGap{o.tail, m.peer(l.from)}, true
+// refetch drops the queued entries of a log because the received batch cannot be decoded. It marks the log as having a gap
+// and records the batch's sender, so that the entries are requested again.
+func refetch(m *Machine, o *origin, batch *lot) {
+	o.gap, o.beyond = true, pastGap{last: o.tail, from: m.peer(batch.from)}
+	m.restless = true // makes m look for missing entries
 	m.count.Dropped++
 	m.drop(o)
 }
 
-// markDecoded records that the next entry of the received batch l has all its dependencies.
-func (o *origin) markDecoded(l *lot) {
-	o.past, o.partial = l.entries[l.decoded].Past(), false
-	if l.decoded++; l.decoded == len(l.entries) {
-		o.coded, l.coded = o.coded-1, nil
+// markDecoded records that the next entry of the received batch has all its dependencies.
+func (o *origin) markDecoded(batch *lot) {
+	o.past, o.partial = batch.entries[batch.decoded].Past(), false
+	if batch.decoded++; batch.decoded == len(batch.entries) {
+		o.coded, batch.coded = o.coded-1, nil
 	}
 }
 
 // expand completes the dependencies of the first queued entry, whose generators are applied.
 // If it cannot, it refetches the log.
 func expand(m *Machine, o *origin) bool {
-	l := o.queue[0]
-	if l.next < l.decoded {
+	batch := o.queue[0]
+	alreadyComplete := batch.next < batch.decoded
+	if alreadyComplete {
 		return true
 	}
-	if !codec.Expand(o.past.Deps, l.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return lookupDeps(m, entry) }) {
-		refetch(m, o, l)
+	if !codec.Expand(o.past.Deps, batch.head().Deps, func(entry clock.Row) (clock.Vector, bool) { return lookupDeps(m, entry) }) {
+		refetch(m, o, batch)
 		return false
 	}
-	o.markDecoded(l)
+	o.markDecoded(batch)
 	m.count.Expanded++
 	return true
 }

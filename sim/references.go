@@ -14,17 +14,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This workload has two chains of references (foreign keys). If a parent is removed while a child is added, one chain keeps the
-// parent and the other hides the child. Clients everywhere add and remove a few documents of both.
+// This file is the simulator's workload for references (foreign keys). Suppose that one location removes a parent document while
+// another adds a child that refers to it. Both commits succeed, yet no reader may see a dangling reference. Each foreign key has one
+// of two policies for that, and the workload has a chain of collections for each:
+//
+//   - orders -> customers -> regions: the removed parent stays visible while a child refers to it.
+//   - visits -> guests -> hosts (HideChild): the child is hidden too, and is later removed as an orphan.
+//
+// Clients at all locations write and remove the same few keys, and what they read is compared with a model. A world is the
+// simulation and a site is one of its locations. Delays are in microseconds of simulated time.
 
-// links returns the foreign keys of both chains, parents first. The collections that they connect are called linked here.
-func links() []check.Link {
+// foreignKeys returns the foreign keys of both chains, parents first.
+func foreignKeys() []check.Link {
 	return []check.Link{
 		{From: "customers", Field: "region", To: "regions"}, {From: "orders", Field: "customer", To: "customers"},
 		{From: "guests", Field: "host", To: "hosts", HideChild: true}, {From: "visits", Field: "guest", To: "guests", HideChild: true},
 	}
 }
 
+// linkedNames lists the collections of both chains.
 func linkedNames() []string {
 	return []string{"regions", "customers", "orders", "hosts", "guests", "visits"}
 }
@@ -40,15 +48,16 @@ func (w *world) linkedCollections() (out []fabric.CollectionSpec) {
 }
 
 // addReferences adds a collection's references to its declared constraints.
-func addReferences(name string, p *schema.Promises) {
-	for _, link := range links() {
+func addReferences(name string, constraints *schema.Promises) {
+	for _, link := range foreignKeys() {
 		if link.From == name {
-			p.Reference = append(p.Reference, schema.Reference{Field: link.Field, Collection: link.To, HideChild: link.HideChild})
+			reference := schema.Reference{Field: link.Field, Collection: link.To, HideChild: link.HideChild}
+			constraints.Reference = append(constraints.Reference, reference)
 		}
 	}
 }
 
-// planReferences schedules writes of referring documents and removals of referenced ones, until fault injection ends (w.healed).
+// planReferences schedules random writes and reads, and a scripted race. Both repeat until fault injection ends (w.healed).
 func (w *world) planReferences() {
 	if !w.cfg.References {
 		return
@@ -73,9 +82,13 @@ func (w *world) planReferences() {
 	w.after(raceRNG.between(1_000_000, 3_000_000), func() { w.raceRemovalWithReference(&raceRNG, 0) })
 }
 
-// raceRemovalWithReference removes a customer at one location while another adds an order for it. It then repeatedly removes the only order while
-// the other location adds the next. The customer must reappear after being hidden, although its own writes reached all locations
-// long ago.
+// raceRemovalWithReference runs one step of a cycle at two random locations, a and b, and schedules the next:
+//
+//   - Step 0: a creates a customer.
+//   - Step 1: a removes the customer, while b adds an order for it, which keeps it visible.
+//   - Steps 2 to 4: a removes the only order, which hides the customer there, while b adds the next order.
+//
+// The customer must reappear when that order arrives, even if its own removal reached all locations long ago.
 func (w *world) raceRemovalWithReference(rng *random, step int) {
 	if w.healed {
 		return
@@ -106,7 +119,7 @@ func (s *site) submitWrite(write fabric.Write) {
 	}})
 }
 
-// writeLinked writes or removes a document, and sometimes its parent.
+// writeLinked commits a random transaction on one foreign key. It upserts a parent or removes a document, writes a child, or both.
 func (s *site) writeLinked(rng random) {
 	c := &commit{done: func(ok bool, stamp clock.Stamp) {
 		if ok && !stamp.IsZero() {
@@ -116,7 +129,7 @@ func (s *site) writeLinked(rng random) {
 	c.prepare = func() (*fabric.Prepared, error) {
 		// Copy the generator, so that each retry prepares the same writes.
 		rng := rng
-		link := pick(&rng, links())
+		link := pick(&rng, foreignKeys())
 		key, parent := fmt.Sprint("k", rng.below(4)), fmt.Sprint("k", rng.below(4))
 		var writes []fabric.Write
 		switch n := rng.below(100); {
@@ -159,7 +172,8 @@ func (s *site) submitRemovals(writes []fabric.Write) {
 	}
 }
 
-// readLinked compares all documents of these collections with the model in the ledger, the simulator's record of all commits.
+// readLinked reads all documents of both chains from a snapshot. The ledger, the simulator's record of all commits, checks that
+// no reference dangles, and that the documents follow from the commits in that snapshot.
 func (s *site) readLinked() {
 	if !s.up || !s.w.cfg.References {
 		return // the write before may have broken its disk
@@ -178,20 +192,23 @@ func (s *site) readLinked() {
 	}
 	s.w.report.Now = s.w.now
 	s.w.count.LinkReads++
-	s.w.ledger.CheckReferences(s.book(), links(), visible, s.w.ledger.Holding(v.Vector()))
+	replicaName, applied := s.book(), s.w.ledger.Holding(v.Vector())
+	s.w.ledger.CheckReferences(replicaName, foreignKeys(), visible, applied)
 }
 
-// removalWins is a mutant (injected bug) that hides a removed document although references to it should keep it visible.
+// removalWins is a deliberate bug, injected to show that the checks catch it. It alters stored records so that a removed parent
+// is hidden although a child should keep it visible.
 func removalWins(key, record []byte) ([]byte, bool) {
-	if len(key) > 5 && key[5] == layout.Documents && codec.RecordRetained(record) { // 5 is layout.PrefixLen
+	isDocument := len(key) > layout.PrefixLen && key[layout.PrefixLen] == layout.Documents
+	if isDocument && codec.RecordRetained(record) {
 		record = append([]byte(nil), record...)
 		codec.Overrule(record) // flips the record's visibility
 	}
 	return record, true
 }
 
-// forgetsParent reports whether a mutant would discard a document's merge metadata too early. The document is removed and hidden,
-// and all locations have its own writes, but a reference to it may still arrive.
+// forgetsParent selects the records that another deliberate bug deletes: tombstones of hidden documents whose writes all locations
+// have. That is too early for a parent, because a child that revives it may still arrive.
 func (s *site) forgetsParent(record []byte, doc *crdt.Document) bool {
 	return codec.RecordHidden(record) && doc.Root().State == crdt.Absent && doc.Stable(s.core.Stable())
 }

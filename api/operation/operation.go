@@ -1,9 +1,7 @@
-// Package operation lists the operations of the public interface, with what the request path needs to know about each: the right
-// that it requires, how it is metered, and whether it is audited.
+// Package operation is the table of the public API's operations, such as reading a document or creating an index. Each has a Spec,
+// which tells the code that all requests pass through how to authorise, route, meter and audit it.
 //
 // The table is the same for every protocol. Package gateway/openapi adds the HTTP paths and the JSON shapes.
-//
-// A verb is the method that does the work of an operation. The planet is the whole installation, with all its locations.
 package operation
 
 import "github.com/selvedge-db/selvedge/api/metering"
@@ -19,18 +17,18 @@ type Spec struct {
 	Data   bool // it needs the contents of that fabric, so it cannot run at a location that is still copying them
 
 	FineGrainedAccess bool // it enforces row and field rules, so a caller with access to only part of a collection may run it
-	PublishOnly       bool // it only adds messages, so the caller needs no right to read them
+	PublishOnly       bool // it only publishes messages, so the caller needs no right to read them
 	FreesStorage      bool // it is a write that frees storage, so a tenant at its storage limit may still run it
-	Unmetered         bool // it is not counted for the tenant; the requests inside a batch or a job are
-	WritesSystem      bool // it writes to the planet's system fabric, whichever fabric the request names
+	Unmetered         bool // it does not count as the tenant's usage; for a batch or a job, the requests inside do
+	WritesSystem      bool // it writes to the installation's metadata (the system fabric), whichever fabric the request names
 	Metrics           bool // it only reads metrics, so a monitoring key may run it
 	Diagnostic        bool // it shows how the locations are doing, which is hidden from end users who do not administer their fabric
 
 	Transaction Transaction
 	FeedTicket  FeedTicket
 	Audit       Audit
-	Machine     Machine
-	Regional    Regional
+	Machine     Machine  // which machine runs it, at a location that has several
+	Regional    Regional // how it is routed in a fabric whose data is partitioned by geographic region
 }
 
 // Right is what a caller needs for an operation.
@@ -44,8 +42,8 @@ const (
 	Write         Right = "write"  // to change documents
 	Run           Right = "run"    // to run a worker: a saved query or a function
 	Admin         Right = "admin"  // to change definitions
-	Root          Right = "root"   // the caller is the user root of the tenant
-	Planet        Right = "planet" // the caller is the user root of the tenant that operates the whole installation
+	Root          Right = "root"   // the caller is the root user of the tenant
+	Planet        Right = "planet" // the caller is the root user of the tenant that operates the whole installation
 )
 
 // Scope is the kind of resource that a right applies to.
@@ -53,17 +51,16 @@ type Scope string
 
 // The scopes. For OfFabric, OfCollection and OfWorker the request names the resource.
 const (
-	OfPlanet     Scope = "planet"
+	OfPlanet     Scope = "planet" // the whole installation
 	OfTenant     Scope = "tenant" // all fabrics of the tenant, so the caller's rights must not be limited to some
 	OfFabric     Scope = "fabric"
 	OfCollection Scope = "collection"
 	OfWorker     Scope = "worker"
-	// OfContent is every resource that the request touches. The verb checks each item and hides what the caller may not
-	// see.
+	// OfContent is every resource that the request touches. The operation's handler checks each, and hides what the caller may not see.
 	OfContent Scope = "content"
-	// OfOwn is what belongs to a user, such as keys and cursors. The owner needs no right, and other callers do. The verb checks that.
+	// OfOwn is what belongs to a user, such as API keys and cursors. The handler requires the right only of other callers.
 	OfOwn Scope = "own"
-	// OfNothing skips authorisation, including the denials of roles. It is for requests whose parts are authorised one by one.
+	// OfNothing skips authorisation, including the deny rules of roles. It is for requests whose parts are authorised one by one.
 	OfNothing Scope = "nothing"
 )
 
@@ -79,18 +76,18 @@ const (
 	Streams = metering.Streams // these stay open until the client ends them
 )
 
-// Transaction is how an operation treats a transaction that the request names.
+// Transaction is how an operation treats a request that carries the id of an open transaction.
 type Transaction uint8
 
 // The ways to treat a transaction.
 const (
 	TxRefused Transaction = iota // it cannot be part of one: a write is refused, and a read runs outside it
 	TxJoined                     // it reads and writes in the transaction
-	TxIgnored                    // it touches no data, or finds the transaction itself
+	TxIgnored                    // it touches no data, or its handler looks the transaction up
 )
 
-// FeedTicket specifies which feed tickets (short-lived credentials for feeds) an operation accepts. Such a ticket has all rights
-// of its creator, so the operation must limit it.
+// FeedTicket specifies which tickets an operation accepts. A ticket is a short-lived credential for reading change feeds. It
+// authenticates with all rights of its creator, so the operation must limit its use.
 type FeedTicket uint8
 
 // The feed tickets that an operation accepts.
@@ -107,7 +104,7 @@ type Audit uint8
 const (
 	AuditRefusals Audit = iota // when the status is 401 or 403
 	AuditAlways
-	AuditNever // a function chooses the status, so 401 and 403 are not refusals by Selvedge
+	AuditNever // a user-defined function chooses the status, so 401 and 403 are not refusals by Selvedge
 )
 
 // MayGrowStorage reports whether the operation may add to what the tenant stores.
@@ -136,7 +133,8 @@ func All() []Spec {
 	var out []Spec
 	for _, g := range groups {
 		for _, s := range g.operations {
-			s.Fabric, s.Data = g.target != noFabric && s.Scope != OfPlanet, g.target == fabricData
+			s.Fabric = g.target != noFabric && s.Scope != OfPlanet
+			s.Data = g.target == fabricData
 			s.Machine, s.Regional = machineOf(&s), regionalOf(&s)
 			out = append(out, s)
 		}

@@ -1,4 +1,6 @@
-// Package session encodes the token that carries what a client has seen to its next request, at this location or another.
+// Package session encodes session tokens, which give a client read-your-writes and monotonic reads across locations. Suppose that
+// a client writes in Paris and then reads in Tokyo. Paris replies with a token that holds a version vector of what the client has
+// seen. The client sends it with the read, and Tokyo waits until it has those writes.
 //
 // The text of a token is opaque to applications. The Go and JavaScript clients read it to merge tokens:
 //
@@ -8,10 +10,11 @@
 //	| 1 byte  | uvarint  | 8 bytes            | uvarint each             |
 //	+---------+----------+----------------------------------------------+
 //
-// A row is one entry of a version vector: the number of a location (its origin) and a time. A token omits stable rows, whose
-// writes every location of the fabric already has. It keeps the rows that record evictions (EvictionRows), so that an evicted
-// location cannot serve the session. Up to eight fabrics have a section each; less recently used ones share one overflow
-// section.
+// A row is one entry of a version vector: a replica id (origin) and a timestamp. To stay short, a token omits stable rows, whose
+// writes every location of the fabric already has. A location that was evicted from the fabric may lack even those writes, and not
+// know of its eviction. So a token also has rows that such a location can never catch up with (EvictionRows).
+//
+// Up to eight fabrics have a section each; less recently used ones share one overflow section.
 package session
 
 import (
@@ -29,13 +32,14 @@ import (
 )
 
 const (
-	plainVersion  = 1
-	packedVersion = 2 // the version in which a row takes about 3 bytes in place of 11
+	plainVersion  = 1 // the format in the package comment
+	packedVersion = 2 // a denser format, in which a row takes about 3 bytes in place of 11
 	maxFabrics    = 8
 	maxPlainRows  = 256  // per section of a plain token
 	maxPackedRows = 1024 // per section of a packed token
 	maxTokenBytes = 16 << 10
-	// maxShortRows is the most rows of a short token, about 400 characters. A longer token drops the rows that other rows imply, and is packed.
+	// maxShortRows is the most rows of a short token, about 400 characters. A longer token drops the rows that other rows imply.
+	// If it is still long, it is packed, provided that all locations read that format.
 	maxShortRows = 24
 )
 
@@ -73,7 +77,7 @@ func Parse(text, tenant, name string) (own clock.Vector, others Others, err erro
 	return own, others, nil
 }
 
-// With adds the sections of a token that a location has issued, except that of the named fabric.
+// With returns o merged with a token that a location has issued, leaving out the named fabric.
 func (o Others) With(token, tenant, name string) Others {
 	if token == "" {
 		return o
@@ -87,7 +91,8 @@ func (o Others) With(token, tenant, name string) Others {
 	return o
 }
 
-// Floor returns the newest time among the rows that did not fit in the token, or 0. The session may have seen writes of any fabric up to that time.
+// Floor returns the newest time among the rows that were dropped for lack of room, or 0. The token no longer says which writes up
+// to that time the session has seen, so a location needs all of them, whichever fabric the request uses.
 func (o Others) Floor() clock.Time {
 	if last := len(o.sections) - 1; last >= 0 && o.sections[last].fabric == overflowFabric {
 		return o.sections[last].rows.At(floorOrigin)
@@ -113,7 +118,7 @@ func Append(dst []byte, r Reply, readsPacked func() bool) []byte {
 	}, readsPacked)
 }
 
-// AppendAt is like Append, but takes a fabric.Core that the caller drives in place of Reply.Fabric.
+// AppendAt is like Append, but reads the fabric's state from core and membership instead of Reply.Fabric. The simulator uses it.
 func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.Table, readsPacked func() bool) []byte {
 	var sectionsBuf [maxFabrics + 1]section
 	rows := appendUnstable(nil, core.Stable(), r.Seen)
@@ -121,8 +126,11 @@ func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.T
 		frontier := core.Frontier(r.Seen) // the heads of the causal history, which imply all other rows
 		rows = appendUnstable(rows[:0], core.Stable(), frontier)
 	}
-	// The members are read last, so that they include every eviction that let the stable vector advance.
-	if members := membership(); len(members.Closed()) > 0 && len(r.Seen) > 0 { // Closed lists the former members
+	// An eviction can make rows stable, because the evicted location no longer counts. Read the membership after core.Stable, so
+	// that it includes every such eviction.
+	members := membership()
+	hasFormerMembers := len(members.Closed()) > 0
+	if hasFormerMembers && len(r.Seen) > 0 {
 		rows = rows.Max(EvictionRows(members))
 	}
 	all := append(sectionsBuf[:0], r.Others.sections...)
@@ -138,7 +146,7 @@ func AppendAt(dst []byte, r Reply, core *fabric.Core, membership func() member.T
 	return appendToken(dst, plainVersion, all)
 }
 
-// Token returns the token of a session that has seen some entries of one fabric, assuming that all locations run this version.
+// Token encodes a version vector of one fabric. It assumes that all locations read packed tokens.
 func Token(tenant, name string, rows clock.Vector) string {
 	all := []section{{fabricHash(tenant, name), rows}}
 	if isLong(all) {
@@ -165,7 +173,7 @@ func isLong(all []section) bool {
 	return rows > maxShortRows
 }
 
-// appendToken appends the text of a token: its version, the number of sections, and of each the fabric and the rows.
+// appendToken appends the text of a token: its version, the number of sections, and each section's fabric and rows.
 func appendToken(dst []byte, version byte, all []section) []byte {
 	var buf [320]byte
 	if version == packedVersion {
@@ -263,7 +271,8 @@ func parseToken(text string) ([]section, error) {
 
 // readPlainRows reads the rows of a section of version 1.
 func readPlainRows(r *codec.Reader) (rows clock.Vector) {
-	n := r.Count(2)
+	const minRowBytes = 2
+	n := r.Count(minRowBytes)
 	if n > maxPlainRows {
 		r.Fail("too many rows")
 		return nil

@@ -1,18 +1,21 @@
-// Package export carries rows from a region to the global collections and streams of its parent. A region is a child fabric for data
-// that only some locations, its members, may store.
+// Package export is a transactional outbox for data that leaves a geographic region. Suppose that orders may be stored only in the
+// EU, but a job computes totals from them for all locations. The orders are in a region: a child fabric that only some locations
+// store. The totals go to a global collection or stream: one in the parent fabric, which all its locations store.
 //
-// The transaction that produces a row stores it in the region's outbox. A Sender writes a batch of rows to the parent, together with a
-// cursor that lists them. It removes them from the outbox before it sends the next batch.
+// No transaction spans both fabrics, so the job commits its output rows to an outbox in the region. A Sender commits a batch of
+// them to the parent, together with a cursor document that lists them. It removes them from the outbox before it sends the next batch.
 //
 // # Guarantees
 //
-//   - Each row takes effect once. The cursor is a strong (linearizable) document, and each batch names the revision that it replaces.
-//   - Each of the two commits is at a second location before the other depends on it, so evicting one location loses and repeats nothing.
-//   - The rows of one owner (a function or pipeline) arrive in causal order.
-//   - The region's export policy at the time of sending decides. A row that it forbids waits with the later rows of its owner, and never expires.
-//   - A row that its collection refuses becomes a fault (a dead letter) in the region. So does a waiting row whose owner is dropped.
+//   - Each row takes effect once, because each batch updates the cursor with a linearizable compare-and-swap.
+//   - Losing one location for good loses and repeats no row. Where a fabric has a second location, rows are replicated there
+//     before they are sent, and so is the parent's commit before they leave the outbox.
+//   - The rows of one job (Owner) arrive in causal order.
+//   - The region's policy on what may leave it applies at the time of sending. A row that it forbids waits with the later rows
+//     of its job, and never expires.
+//   - A row that the target collection refuses becomes a dead letter in the region. So does a waiting row whose job is dropped.
 //
-// # Shapes
+// # Stored documents
 //
 //	region: _system.exports/KIND:NAME:TIME:RANDOM:NUMBER  Row
 //	parent: _system.exportcursors/ID OF THE REGION        Cursor
@@ -37,10 +40,10 @@ const formatVersion = 1
 // RegionProperty is the property of an exported message that names its region.
 const RegionProperty = "selvedge-region"
 
-// Owner is the function or pipeline that has produced a row.
+// Owner is the job that has produced a row: a user-defined function, or a pipeline (a streaming SQL program).
 type Owner struct{ Kind, Name string }
 
-// The kinds of owners. Each is also the JSON field of a fault that holds the owner's name.
+// The kinds of owners. Each is also the JSON field of a dead letter that holds the owner's name.
 const (
 	Function = "function"
 	Pipeline = "pipeline"
@@ -54,16 +57,17 @@ func ownerOf(key string) (o Owner) {
 	return o
 }
 
-// Content classifies rows for a region's export policy (region.Region.Outside). The zero value stands for arbitrary data.
+// Content describes how much rows reveal, which decides whether they may leave the region. The zero value stands for arbitrary data.
 type Content struct {
 	AggregatesOnly bool     `json:"totals,omitempty"` // the rows hold only counts, sums and averages
 	GroupBy        []string `json:"groups,omitempty"` // the grouping fields, each as "collection.field"
 }
 
-// Check returns an error if the policy of r forbids exporting such rows to target, a global collection or stream.
+// Check returns an error if the region's policy, r.Outside, forbids exporting such rows to target. Forward allows all rows,
+// Aggregates allows aggregates that are grouped only by fields in r.Public, and Refuse allows none.
 func (c Content) Check(r region.Region, target string) error {
 	var advice string
-	private := slices.IndexFunc(c.GroupBy, func(field string) bool { return !slices.Contains(r.Public, field) })
+	firstPrivate := slices.IndexFunc(c.GroupBy, func(field string) bool { return !slices.Contains(r.Public, field) })
 	switch {
 	case r.Outside == region.Forward:
 		return nil
@@ -71,9 +75,9 @@ func (c Content) Check(r region.Region, target string) error {
 		advice = "set the policy forward; under aggregates only a pipeline's count, sum and avg leave, from tumbling or hopping windows of time that are grouped by public fields"
 	case r.Outside != region.Aggregates:
 		advice = "set the policy aggregates"
-	case private >= 0:
-		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.GroupBy[private], r.Name,
-			strings.Join(append(slices.Clip(r.Public), c.GroupBy[private]), ","))
+	case firstPrivate >= 0:
+		advice = fmt.Sprintf("declare the field %s public: `selvedge region update %s --public %s`", c.GroupBy[firstPrivate], r.Name,
+			strings.Join(append(slices.Clip(r.Public), c.GroupBy[firstPrivate]), ","))
 	default:
 		return nil
 	}
@@ -88,14 +92,14 @@ type Row struct {
 	Target       string `json:"target"`            // a collection or stream of the parent
 	ToCollection bool   `json:"table,omitempty"`   // the target is a collection, not a stream
 	Value        string `json:"value"`             // JSON
-	Depth        int    `json:"depth,omitempty"`   // see consumer.Depth
+	Depth        int    `json:"depth,omitempty"`   // length of the chain of jobs that led to the row; limited, so that loops end
 	Subject      string `json:"subject,omitempty"` // the person whom the row is about; erasing that person also removes the row
 
 	// Only a message has these.
 	Key        string `json:"key,omitempty"`
 	Properties string `json:"properties,omitempty"` // JSON
 	EventTime  int64  `json:"eventTime,omitempty"`
-	Due        int64  `json:"due,omitempty"`
+	Due        int64  `json:"due,omitempty"` // the delivery time of a delayed message
 }
 
 // Queue numbers the rows that one transaction adds to the outbox.
@@ -105,15 +109,17 @@ type Queue struct {
 	count    int
 }
 
-// NewQueue returns a queue whose rows sort after those of all commits that the region has applied here.
+// NewQueue returns a queue for the region f. Its keys include the newest commit timestamp that this location has applied, so they
+// sort after the owner's rows from all applied commits. random keeps the keys of concurrent transactions apart.
 func NewQueue(f *fabric.Fabric, owner Owner, random uint64) *Queue {
 	v := f.View()
 	defer closeView(v)
-	return &Queue{prefix: fmt.Sprintf("%s%016x:%016x:", owner.prefix(), uint64(v.Vector().Newest()), random), maxBytes: f.Limits().DocumentBytes - faultMargin}
+	prefix := fmt.Sprintf("%s%016x:%016x:", owner.prefix(), uint64(v.Vector().Newest()), random)
+	return &Queue{prefix: prefix, maxBytes: f.Limits().DocumentBytes - deadLetterMargin}
 }
 
-// faultMargin leaves room for the other JSON fields of a row's fault.
-const faultMargin = 2 << 10
+// deadLetterMargin leaves room for the JSON fields that are added if the row becomes a dead letter.
+const deadLetterMargin = 2 << 10
 
 // Add returns the write that stores a row.
 func (q *Queue) Add(r Row) (fabric.Write, error) {

@@ -24,54 +24,63 @@ const (
 // errUnreadable marks a failure to read the state table. Retrying the step would fail in the same way.
 var errUnreadable = errors.New("the state of the pipeline cannot be read")
 
-// Processor runs a pipeline's compiled SQL program over one partition of its input. It works in steps, each of which processes a
-// batch of messages in one transaction. A step calls Read, Run, Checkpoint and, after the commit, Committed. If a commit fails,
-// the processor is ahead of the stored state, and the caller discards it. Arguments of type time.Duration are readings of a
-// monotonic clock.
+// Processor runs a pipeline, a streaming SQL program such as "count the orders per minute", over one partition of its input streams.
+// It works in steps. A step processes some messages, and commits the output in one transaction with a checkpoint: the input
+// positions and the operators' state, such as open windows. After a crash, a new Processor resumes from that checkpoint.
+//
+// For each step the caller calls Read, Run, Checkpoint and, after the commit, Committed. If a commit fails, the processor is ahead
+// of the stored state, and the caller discards it. Arguments of type time.Duration are readings of a monotonic clock.
+//
+// The operators' state is in a key-value table whose entries are called cells. In format version 1 it is inline in the checkpoint.
 type Processor struct {
 	program *Program
 	part    partition.Partition
 	cursor  *Cursor
 	tables  StateTables
 	inputs  []*input
-	region  *regionStep // the current step's access to the parent fabric; nil unless this fabric is a geo-partition
+	// region is nil unless this fabric holds one geographic region's part of a parent fabric. It gives the step access to the parent.
+	region *regionStep
 
 	stored          record     // the checkpoint as last committed or inherited
-	inherits        bool       // stored was written under an earlier replica id (incarnation) of this location; see handover.go
+	inherits        bool       // stored dates from before this location rejoined or was restored; see handover.go
 	run             *flow.Run  // the program's operators with their state
 	cells           stateTable // the key-value table that stores that state
-	needsCheckpoint bool       // run was converted from another program, format or incarnation, and is not stored yet
+	needsCheckpoint bool       // the state was inherited, or converted from another program or format, and is not stored yet
 
-	events   []flow.Event        // the events of the last read
+	events   []flow.Event        // the messages of the last read, in the form that the program takes
 	messages []*delivery.Message // the message of each event
 	consumed int                 // how many of the events run has taken
 	hasMore  bool                // the inputs have messages after the events
 	horizon  readHorizon         // how complete the input is, which limits how far watermarks may advance
-	members  member.Table        // read before the next Read's snapshot is opened, so that the snapshot has the whole log of each departed location
-	lastWait int64               // flow.Run.MillisUntilDue after the previous step
+	// members is the fabric's membership, read before the snapshot for the next Read is opened. That snapshot therefore has all
+	// messages of each location that members lists as departed.
+	members  member.Table
+	lastWait int64 // milliseconds until the next window or timer was due, as of the previous step
 
 	committedAt time.Duration // the time of the last commit
 	notBefore   time.Duration // the earliest time of the next step
 }
 
-// Cursor is the position of a partition in the stream of its subscription.
+// Cursor is a partition's position in the one stream that the pipeline subscribes to. The subscription, like a consumer group,
+// divides that stream into partitions and stores their positions. The positions in any other inputs are in Checkpoint.State.
 type Cursor struct {
-	Self           clock.Origin // the origin (replica id) of this location
-	Declaration    string       // fabric.SubscriptionKey
+	Self           clock.Origin // the replica id of this location
+	Declaration    string       // the key of the subscription's definition; see fabric.SubscriptionKey
 	SubscriptionID string
 	StreamID       string             // Collection.ID
 	Tracker        *partition.Tracker // selects the unprocessed messages of the partition
 	Upto           subscription.ID    // all messages up to it are done
 }
 
-// NewProcessor resumes a partition from its stored checkpoint. The cursor is nil with the placement "everywhere", in which each
+// NewProcessor resumes a partition from its stored checkpoint. cursor is nil for a pipeline that has no subscription, because each
 // location processes all events itself.
 func NewProcessor(v *fabric.View, tables StateTables, program *Program, part partition.Partition, cursor *Cursor, stored []byte) (*Processor, error) {
 	r, err := decodeRecord(stored)
 	if err != nil {
 		return nil, err
 	}
-	program.backlogs = map[string]*lastBatchCache{} // a state transfer from another location may have renumbered the batches
+	// Streams are stored as numbered batches of messages. A state transfer from another location may have renumbered them.
+	program.backlogs = map[string]*lastBatchCache{}
 	p := &Processor{program: program, part: part, cursor: cursor, tables: tables, stored: r}
 	if p.inputs, err = openInputs(v, program, part, cursor, r.positions); err != nil {
 		return nil, err
@@ -83,7 +92,8 @@ func NewProcessor(v *fabric.View, tables StateTables, program *Program, part par
 // messages published up to upto, in Unix milliseconds, which is 0 if unknown. durableEnd returns the number of a stream's first
 // batch that is not yet durable.
 func (p *Processor) Read(v *fabric.View, upto int64, durableEnd func(*fabric.Collection) (uint64, error)) error {
-	if p.cells.table == nil && p.usesStateTable() {
+	mustConvertInlineState := p.cells.table == nil && p.usesStateTable()
+	if mustConvertInlineState {
 		if err := p.open(v); err != nil {
 			return err
 		}
@@ -105,13 +115,13 @@ func (p *Processor) Read(v *fabric.View, upto int64, durableEnd func(*fabric.Col
 		p.merge()
 	}
 	if p.Pending() == 0 {
-		p.consume(0)
+		p.consume(0) // move the positions past any messages that the read skipped
 	}
 	return p.updateHorizon(v, upto)
 }
 
-// merge interleaves the messages of several inputs by flow.Plan.MergeTimes and then by commit timestamp, and keeps the order
-// within each. It stops when an input with unread messages runs out, because those may come first.
+// merge interleaves the messages of several inputs by event time, if the program allows that, and then by commit timestamp. It
+// keeps the order within each input. It stops when an input with unread messages runs out, because those may come first.
 func (p *Processor) merge() {
 	next, times := make([]int, len(p.inputs)), make([][]int64, len(p.inputs))
 	for i, in := range p.inputs {
@@ -228,7 +238,7 @@ func (p *Processor) savepoint() (rollback func(*fabric.View) error) {
 type Checkpoint struct {
 	Position subscription.Position // in the stream of the subscription
 	State    []byte                // the encoded positions in the other inputs, and the state or the name of its table
-	Cells    []fabric.CellsWrite
+	Cells    []fabric.CellsWrite   // the changes to the state table
 	record   record
 }
 
@@ -251,7 +261,8 @@ func (p *Processor) Checkpoint(v *fabric.View) (c Checkpoint, err error) {
 		c.record.flow = p.run.Header()
 		c.record.table, c.Cells = p.cells.checkpoint()
 		if p.cursor != nil && !p.stored.hasTable() {
-			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite()) // tells all locations that state tables are permanently enabled
+			// With the first checkpoint that has a table, tell all locations that this format is now permanently enabled.
+			c.Cells = append(c.Cells, p.cursor.featureMarkerWrite())
 		}
 	}
 	c.State = c.record.encode()
@@ -264,7 +275,9 @@ func (p *Processor) Committed(c *Checkpoint, now time.Duration) {
 		in.tracker, in.stored = in.nextTracker, in.consumed
 	}
 	p.cells.markCommitted(c.record.table)
-	if p.stored, p.inherits, p.needsCheckpoint, p.committedAt = c.record, false, false, now; !p.stored.hasTable() {
+	p.stored, p.committedAt = c.record, now
+	p.inherits, p.needsCheckpoint = false, false
+	if !p.stored.hasTable() {
 		p.notBefore = now + time.Duration(len(c.State)/stateBytesPerMicrosecond)*time.Microsecond
 	}
 }

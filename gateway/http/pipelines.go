@@ -8,28 +8,57 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pipelines returns the service that manages a fabric's pipelines, which are programs in streaming SQL.
+// This file has the HTTP handlers that manage pipelines. A pipeline is a streaming SQL program, such as "count the orders per
+// minute", that continuously reads message streams and writes rows to streams or collections.
+
+// pipelines returns the protocol-independent service that the handlers call.
 func (q *request) pipelines() pipelines.Verbs { return pipelines.Of(q.server.service) }
 
-// pipelineValue describes a pipeline. In the reply, "slices" are its partitions, and "home" is the location that runs one.
+// pipelineValue returns the JSON object for a pipeline: its definition and its progress.
 func pipelineValue(p *pipelines.Info) value.Value {
 	count := func(name string, n int64) value.Member { return member(name, value.Int(n)) }
 	partitions := each(p.Partitions, func(s *api.PartitionInfo) value.Value {
-		return withState(&s.State, str("name", s.Name), str("home", s.Home), count("backlog", s.Backlog), str("waits", s.BlockedReason),
-			count("events", int64(s.State.Counts.Events)), count("rows", int64(s.State.Counts.Rows)), count("faults", int64(s.State.Counts.Faults)))
+		return withState(&s.State,
+			str("name", s.Name),
+			str("home", s.Home), // the location that runs the partition
+			count("backlog", s.Backlog),
+			str("waits", s.BlockedReason),
+			count("events", int64(s.State.Counts.Events)),
+			count("rows", int64(s.State.Counts.Rows)),
+			count("faults", int64(s.State.Counts.Faults)))
 	})
-	return withState(&p.State, str("name", p.Name), str("text", p.Text), str("user", p.User), str("deployed", isoTime(p.Deployed)), member("active", value.Bool(p.Active)), str("reads", p.Reads),
-		member("writes", textArray(p.Writes)), str("placement", p.Placement), str("faultStream", p.Faults), str("waits", p.BlockedReason),
-		count("events", int64(p.Counts.Events)), count("rows", int64(p.Counts.Rows)), count("late", int64(p.Counts.Late)), count("faults", int64(p.Counts.Faults)),
-		count("faultMessages", p.FaultMessages), count("backlog", p.Backlog), member("slices", partitions), member("locations", textArray(p.Locations)), member("warnings", textArray(p.Warnings)), member("created", textArray(p.Created)),
-		member("regional", value.Bool(p.Regional)), member("connections", each(p.Connections, connectionValue)))
+	return withState(&p.State,
+		str("name", p.Name),
+		str("text", p.Text), // the SQL source
+		str("user", p.User),
+		str("deployed", isoTime(p.Deployed)),
+		member("active", value.Bool(p.Active)),
+		str("reads", p.Reads),
+		member("writes", textArray(p.Writes)),
+		str("placement", p.Placement), // how the work is divided among locations
+		str("faultStream", p.Faults),  // the dead-letter stream
+		str("waits", p.BlockedReason),
+		count("events", int64(p.Counts.Events)),
+		count("rows", int64(p.Counts.Rows)),
+		count("late", int64(p.Counts.Late)),
+		count("faults", int64(p.Counts.Faults)),
+		count("faultMessages", p.FaultMessages), // the messages in the dead-letter stream
+		count("backlog", p.Backlog),
+		member("slices", partitions),
+		member("locations", textArray(p.Locations)), // where it may run; empty for anywhere
+		member("warnings", textArray(p.Warnings)),
+		member("created", textArray(p.Created)),    // the streams and collections that deploying it created
+		member("regional", value.Bool(p.Regional)), // it runs in the geographic regions that store its input
+		member("connections", each(p.Connections, connectionValue)))
 }
 
+// connectionValue returns the JSON object for something that a pipeline or function reads or writes.
 func connectionValue(c *api.Connection) value.Value {
-	return value.Object(str("use", string(c.Use)), str("kind", c.Kind), str("name", c.Name), member("count", value.Int(int64(c.Count))), member("backlog", value.Int(c.Backlog)))
+	return value.Object(str("use", string(c.Use)), str("kind", c.Kind), str("name", c.Name),
+		member("count", value.Int(int64(c.Count))), member("backlog", value.Int(c.Backlog)))
 }
 
-// withState returns an object with the given members, plus the state size and the watermark of a pipeline or partition.
+// withState returns a JSON object with the given fields, plus the state size and the event-time watermark of a pipeline or partition.
 // "heldBy" names the input that holds the watermark back.
 func withState(s *pipelines.State, members ...value.Member) value.Value {
 	members = append(members, member("bytes", value.Int(s.Bytes)), member("watermark", value.Int(s.Watermark)), member("stateLost", value.Bool(s.Lost)))
@@ -47,6 +76,7 @@ func (q *request) listPipelines() error {
 	return q.result(http.StatusOK, each(list, pipelineValue))
 }
 
+// deployPipeline creates or updates the pipeline that the path names. A body with only "active" resumes or stops it instead.
 func (q *request) deployPipeline() error {
 	body, err := q.json()
 	if err != nil {
@@ -54,7 +84,8 @@ func (q *request) deployPipeline() error {
 	}
 	f := object(body)
 	r := pipelines.DeployRequest{Name: q.path.at(1), Active: f.flag("active", true), Locations: f.texts("locations"), Restart: f.flagOr("restart")}
-	onlyActive := f.flagOr("active") != nil && len(body.Members()) == 1
+	hasActive := f.flagOr("active") != nil
+	onlyActive := hasActive && len(body.Members()) == 1
 	if !onlyActive {
 		r.Text = f.want("text")
 	}
@@ -75,6 +106,7 @@ func (q *request) deployPipeline() error {
 	return q.result(http.StatusOK, pipelineValue(&p))
 }
 
+// movePipeline changes which locations may run the pipeline that the path names.
 func (q *request) movePipeline() error {
 	body, err := q.json()
 	if err != nil {

@@ -1,22 +1,22 @@
-// Package machine runs one machine of a location that has several. A location is one site of the system, and its databases are called fabrics.
+// Package machine lets a location (one site) run on several machines, so that it can survive the loss of one.
 //
-// Every machine has the whole store of the location (package replicated). The leader of their shared Raft log is the owner: it
-// runs the Location, exactly as a single machine does, and to other locations a takeover looks like a restart. The other
-// machines answer simple reads, run the fabrics that the owner delegates to them, and pass the rest on. They hold requests
-// while there is no owner. A member is a machine of the Raft group, and a view is an immutable snapshot of this machine's state.
+// The machines form a Raft group, which replicates the location's whole key-value store to each of them (package replicated). The
+// leader is called the owner. It runs the database server (Location) exactly as a single machine would, so to other locations a
+// failover looks like a restart. The followers answer simple reads, run any fabrics (databases) that the owner delegates to them,
+// and proxy all other requests. While there is no owner, they keep requests waiting.
 //
 //	state.go       what the parts of a machine share
 //	link.go        connections between machines
 //	control.go     what machines ask each other
 //	peers.go       what this machine knows of the others
-//	stores.go      the two stores, and damage to them
-//	join.go        founding, joining and copying
+//	stores.go      the data store and the Raft log store, and their corruption
+//	join.go        bootstrapping or joining the group, and copying the store
 //	lifecycle.go   following the log, and recovery from failures
 //	owning.go      running the location, and handing it over
 //	following.go   running the services of a follower
 //	upkeep.go      periodic checks, and trimming the log
-//	membership.go  adding, promoting, draining and removing
-//	clients.go     routing a client's request to a gateway
+//	membership.go  adding, promoting, draining and removing machines
+//	clients.go     routing a client's request to an API server (gateway)
 //	forward.go     passing a request on to another machine
 //	meshnet.go     routing connections of other locations to the owner
 package machine
@@ -45,7 +45,7 @@ import (
 type Config struct {
 	Name    string
 	Address string        // at which the other machines reach this one
-	Join    []string      // addresses of other machines; without any, a new machine founds the group
+	Join    []string      // addresses of other machines; without any, a new machine bootstraps the group
 	Timeout time.Duration // how long the owner may be silent before another machine takes over
 	About   About
 	// ClockOffset is how far this machine's clock may be from the owner's.
@@ -53,13 +53,13 @@ type Config struct {
 	// Final lists the errors of the Location after which no other machine should take over: they stop all machines.
 	Final []error
 
-	Data        string
-	DiskReserve int64 // with less free space the machine avoids owning
+	Data        string // the data folder
+	DiskReserve int64  // with less free space the machine avoids being the owner
 	FS          disk.FS
 	Env         env.Env
 	Log         *slog.Logger
 	Identity    *mesh.Identity
-	Front       gateway.Config
+	Front       gateway.Config // for the server on the client ports
 	Listeners   Listeners
 	Host        Host
 }
@@ -67,32 +67,33 @@ type Config struct {
 // About is what a machine tells the others about itself.
 type About struct {
 	Version string   `json:"version"`
-	Level   uint32   `json:"level"` // the feature level of its version; see package feature
+	Level   uint32   `json:"level"` // which features its software supports; see package feature
 	Mesh    []string `json:"mesh"`  // addresses at which other locations may reach it
 }
 
 // Listeners are the ports of a machine. The machine closes them when it stops.
 type Listeners struct {
-	Machines, Mesh net.Listener
-	Clients        []net.Listener
+	Machines net.Listener // for the other machines of this location
+	Mesh     net.Listener // for other locations
+	Clients  []net.Listener
 }
 
 // Host opens the stores and starts the services that a machine runs. Package node implements it.
 type Host interface {
-	// OpenStore and OpenLog open the location's store and that of the shared log. They call failed on any later failure or damage.
+	// OpenStore and OpenLog open the location's store and that of the Raft log. They call failed on any later failure or damage.
 	OpenStore(failed func(error)) (*pebble.DB, error)
 	OpenLog(folder string, failed func(error)) (*pebble.DB, error)
-	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs its keys.
+	// IsStoreFile reports whether a file of the data folder belongs to the store, or needs the store's encryption keys.
 	IsStoreFile(name string) bool
 	// PurgeFiles removes erased personal data from the files beside the store.
 	PurgeFiles(*pebble.DB, PurgeRequest) error
 	// Maintain does the background maintenance that every copy of the store needs, until the context ends.
 	Maintain(ctx context.Context, store *pebble.DB)
-	// StartLocation returns when the location serves.
+	// StartLocation starts the database server on the owner, and returns when it accepts requests.
 	StartLocation(context.Context, Ownership) (Location, error)
 	// StartFollower returns when the follower answers reads.
 	StartFollower(context.Context, FollowerConfig) (Follower, error)
-	// Intercept wraps each batch that reaches the store.
+	// Intercept is called for each write batch that reaches the store, so that the host can observe it. It calls apply to write it.
 	Intercept(batch iter.Seq[kv.Operation], apply func() error) error
 	// Restartable reports whether a location that ended with this error should be started again.
 	Restartable(error) bool
@@ -103,9 +104,9 @@ type Ownership struct {
 	Machine *Machine
 	Store   *replicated.Owner
 	Mesh    env.Net // to and from other locations
-	// ClockChecked is true if this machine's clock recently agreed with the trusted clock of the previous owner.
+	// ClockChecked is true if this machine's clock recently agreed with that of the previous owner, which reported ClockTrusted.
 	ClockChecked bool
-	// Takeover means that the location was already running: Start has returned on this machine, or on another that answers.
+	// Takeover tells a failover from a cold start. It is true if Start has returned on this machine, or on another that is reachable.
 	Takeover bool
 }
 
@@ -114,7 +115,7 @@ type Location interface {
 	Gateway() *gateway.Server
 	// ClockTrusted reports whether the location's checks of its wall clock find nothing wrong.
 	ClockTrusted() bool
-	// ServeFollower starts a connection, and returns when it has ended.
+	// ServeFollower serves a follower's connection, and returns when it has ended.
 	ServeFollower(*rpc.Conn)
 	Failed() <-chan error
 	Close(context.Context) error
@@ -139,7 +140,7 @@ type Machine struct {
 	closing sync.Once
 }
 
-// Start returns when the machine has the data and the location serves through it.
+// Start starts a machine, and returns when it has a copy of the store and can answer or proxy clients' requests.
 func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	m := &Machine{cfg: &cfg, state: newState(&cfg), failed: make(chan error, 1)}
 	var running context.Context
@@ -165,7 +166,7 @@ func Start(ctx context.Context, cfg Config) (*Machine, error) {
 	return m, nil
 }
 
-// serve answers on all ports.
+// serve starts accepting on all ports. Several protocols share the port between machines; m.link.listen returns a listener for one.
 func (m *Machine) serve(ctx context.Context) {
 	ports := m.cfg.Listeners
 	calls, forwarded := m.link.listen(controlStream), m.link.listen(httpStream)
@@ -177,9 +178,12 @@ func (m *Machine) serve(ctx context.Context) {
 	}
 	locations := meshRouter{m.state, m.peers}
 	for port, handle := range map[net.Listener]func(context.Context, net.Conn){
-		ports.Machines: m.link.accept, ports.Mesh: locations.route, m.link.listen(meshStream): locations.deliver,
-		m.link.listen(mqttStream): m.clients.serveForwardedMQTT, m.link.listen(delegateMQTTStream): m.clients.serveDelegatedMQTT,
-		m.link.listen(followStream): m.serveFollower,
+		ports.Machines:                    m.link.accept,
+		ports.Mesh:                        locations.route,
+		m.link.listen(meshStream):         locations.deliver,
+		m.link.listen(mqttStream):         m.clients.serveForwardedMQTT,
+		m.link.listen(delegateMQTTStream): m.clients.serveDelegatedMQTT,
+		m.link.listen(followStream):       m.serveFollower,
 	} {
 		m.work.Go(func() { acceptAll(ctx, m.cfg.Env.Clock, port, handle) })
 	}
@@ -205,7 +209,7 @@ func (m *Machine) Members() *Membership { return m.members }
 // Requests that were forwarded to a removed machine get as long.
 func (c *Config) handoverTimeout() time.Duration { return max(2*time.Second, c.silenceTimeout()) }
 
-// Close hands the location over if this machine owns it, lets the requests under way end, and stops.
+// Close transfers the leadership if this machine has it, drains the requests in flight, and stops.
 func (m *Machine) Close(ctx context.Context) error {
 	m.closing.Do(func() {
 		m.state.update(func(v *view) { v.stopping = true })
@@ -220,23 +224,25 @@ func (m *Machine) Close(ctx context.Context) error {
 
 // finishRequests waits until a stopping machine has given up its services, and has answered or passed on its requests.
 func (m *Machine) finishRequests(ctx context.Context) {
-	holding, stopHolding := context.WithCancel(ctx)
-	defer stopHolding()
-	// From here on the other machines hold new requests themselves. One that passed through this machine would end with it.
-	m.state.awaitView(ctx, func(v *view) bool { return v.location == nil && v.follower == nil })
+	goAwayCtx, cancelGoAway := context.WithCancel(ctx)
+	defer cancelGoAway()
+	// Once this machine serves neither as owner nor as follower, tell the others to stop forwarding to it and to keep new requests
+	// waiting themselves. A request that was proxied through this machine would be cut off when it exits.
+	stoppedServing := func(v *view) bool { return v.location == nil && v.follower == nil }
+	m.state.awaitView(ctx, stoppedServing)
 	var goAway, direct sync.WaitGroup
-	goAway.Go(func() { m.sendGoAway(holding) })
+	goAway.Go(func() { m.sendGoAway(goAwayCtx) })
 	m.state.awaitView(ctx, func(v *view) bool { return !v.runsServices() })
 
 	limit, cancel := context.WithTimeout(ctx, m.cfg.handoverTimeout())
 	defer cancel()
-	// This machine may not know the new leader yet, and requests may be on their way to it. It waits for both for half of the
-	// time, and then refuses requests, which is better than breaking their connections.
+	// Allow half of the timeout for learning who the new leader is, and for requests that are still on their way here. After that,
+	// refuse requests, which is better than breaking their connections.
 	half, cancelHalf := context.WithTimeout(limit, m.cfg.handoverTimeout()/2)
 	defer cancelHalf()
 	context.AfterFunc(half, func() {
 		m.state.update(func(v *view) { v.refusing = true })
-		stopHolding()
+		cancelGoAway()
 	})
 	direct.Go(func() { m.clients.direct.Shutdown(limit) })
 	goAway.Wait()
