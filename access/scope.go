@@ -10,7 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The default and maximum lifetime of a ticket for a fabric. A ticket is a short-lived signed token, usually for a browser or device.
+// A backend wants a browser to query the database directly, but must not give it its own API key. It asks for a ticket instead: a
+// short-lived JWT that is valid in one fabric, for example with only the role "customer" and the attribute {"id": 42}. The rules of a role
+// can refer to such attributes, to select the documents that the holder may access.
+
+// The default and maximum lifetime of a ticket.
 const (
 	DefaultScopeLifetime = 15 * time.Minute
 	MaxScopeLifetime     = 24 * time.Hour
@@ -19,16 +23,17 @@ const (
 // maxScopeBytes lets a ticket fit into a URL.
 const maxScopeBytes = 4 << 10
 
-// Scope limits a ticket to roles of one fabric, and adds attributes.
+// Scope is the claim of a ticket that says what its holder may do.
 type Scope struct {
 	Fabric     string
-	Roles      []string    // nil means all the issuer's rights there
+	Roles      []string    // nil means all the rights that the requester of the ticket has in the fabric
 	Attributes value.Value // an object, or null
-	// Origin names the revocations and the token issuer that the ticket depends on. String omits it, so that a renewed ticket
-	// identifies the same caller (Identity.Bearer).
+	// Origin is opaque here. Package api/enduser uses it to check the ticket against revocations and the trusted identity providers.
+	// String omits it, because that text identifies the caller (Identity.Bearer) and must stay the same when a ticket is renewed.
 	Origin string
 
-	omitted []string // roles that an end user has left out of a derived ticket; their denials still apply
+	// omitted lists the roles that were given up when this ticket was derived from another. Their deny rules still apply.
+	omitted []string
 }
 
 // String encodes the scope as canonical JSON, as stored in tickets.
@@ -64,21 +69,23 @@ func parseScope(text string) (Scope, error) {
 	return s, nil
 }
 
-// Delegate signs a ticket for a fabric: a bearer token with a subset of its issuer's rights
-// there. The ticket expires after life, or with the credential that issued it. local means that the client is on this machine
-// and is not a web page of another site; see Authenticate.
-func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scope, life time.Duration) (text string, expires time.Time, err error) {
-	id, err := a.Authenticate(ctx, header, local)
+// Delegate issues a ticket with a subset of the rights of the credential in authorization, an HTTP Authorization header. The ticket
+// expires after lifetime, or with that credential if that is sooner. local is passed to Authenticate: it means that the client is on this
+// machine and is not a web page of another site.
+func (a *Access) Delegate(ctx context.Context, authorization string, local bool, s Scope,
+	lifetime time.Duration) (text string, expires time.Time, err error) {
+	id, err := a.Authenticate(ctx, authorization, local)
 	if err != nil {
 		return "", expires, err
 	}
-	if life < time.Second || life > MaxScopeLifetime {
+	if lifetime < time.Second || lifetime > MaxScopeLifetime {
 		return "", expires, fmt.Errorf("%w: a ticket is good for 1 second to %d", ErrBadArgument, int(MaxScopeLifetime.Seconds()))
 	}
 	if s, err = a.checkScope(id, s); err != nil {
 		return "", expires, err
 	}
-	id.Scope, id.Less = s.String(), true // Less: the ticket may have fewer rights than its user
+	id.Scope = s.String()
+	id.Less = true // the ticket may have fewer rights than its user
 	id.Origin = cmp.Or(s.Origin, id.Origin)
 	if len(id.Scope) > maxScopeBytes {
 		return "", expires, fmt.Errorf("%w: roles and attributes have %d bytes, at most %d", ErrBadArgument, len(id.Scope), maxScopeBytes)
@@ -87,16 +94,16 @@ func (a *Access) Delegate(ctx context.Context, header string, local bool, s Scop
 	if err != nil {
 		return "", expires, err
 	}
-	if expires, err = sign.capExpiry(header, sign.now().Add(life)); err != nil {
+	if expires, err = sign.capExpiry(authorization, sign.now().Add(lifetime)); err != nil {
 		return "", expires, err
 	}
 	text, err = sign.token(id, expires)
 	return text, expires, err
 }
 
-// checkScope returns the scope of a new ticket, or an error if the issuer may not grant it.
-// An administrator of the fabric may grant any roles and attributes, and other issuers only
-// their own roles. If the issuer's credential is itself a ticket, the new one inherits that ticket's scope.
+// checkScope returns the scope of a new ticket, or an error if the requester, id, may not grant s. An administrator of the fabric may
+// grant any roles and attributes, and other requesters only their own roles. If the requester's credential is itself a ticket, the new one
+// must be for the same fabric, and inherits the attributes and, unless s lists some, the roles.
 func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 	if !s.Attributes.IsNull() {
 		if err := checkAttributes(s.Attributes); err != nil {
@@ -126,14 +133,15 @@ func (b *rolebook) checkScope(id Identity, s Scope) (Scope, error) {
 			}
 		}
 	}
-	if id.Scope == "" {
+	if holdsTicket := id.Scope != ""; !holdsTicket {
 		return s, nil
 	}
 	parent, err := parseScope(id.Scope)
 	if s.Roles == nil {
 		s.Roles = parent.Roles
 	}
-	// An end user has no user record, only a token. Record the roles that it leaves out, so that it cannot shed their denials.
+	// An application's end user has no account in the database, so only its token says which roles it has. Record those that it gives up,
+	// or it could escape a role's deny rules by asking for a ticket without that role.
 	if id.User == EndUser {
 		s.omitted = slices.DeleteFunc(slices.Concat(parent.omitted, parent.Roles), func(name string) bool { return slices.Contains(s.Roles, name) })
 	}

@@ -13,13 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// awaitAllHomes waits until this location has every write to some collections that was acknowledged before the call. It considers only strong
-// collections, in which one location at a time, the home, may write a document. A wait can reveal that a home has moved, so it repeats until no
-// new location appears.
+// In a strong collection, each document has a leader: its home, the one location that may write it at a time. Other locations may lag. A
+// transaction in Paris that reads accounts with homes in Tokyo and Ohio must catch up with both for its reads to be linearizable.
+
+// awaitAllHomes waits until this location has every write that was acknowledged before the call, in those named collections that are
+// strong. A wait can reveal that a home has moved, so it repeats until no new location appears.
 func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) error {
 	var seenHomes []clock.Origin
 	for {
-		d := readRequirement{strong: true, homeMayMove: true}
+		need := readRequirement{strong: true, homeMayMove: true}
 		for _, name := range names {
 			coll, ok := c.Fabric.Collection(name)
 			if !ok || !coll.Promises.Strong() {
@@ -31,15 +33,15 @@ func awaitAllHomes(ctx context.Context, s *Service, c *Call, names []string) err
 			}
 			for _, home := range homes {
 				if !slices.Contains(seenHomes, home) {
-					seenHomes, d.homes, d.collection = append(seenHomes, home), append(d.homes, home), name
+					seenHomes, need.homes, need.collection = append(seenHomes, home), append(need.homes, home), name
 				}
 			}
 		}
-		if len(d.homes) == 0 {
+		if len(need.homes) == 0 {
 			return nil
 		}
-		slices.Sort(d.homes)
-		if err := s.awaitAndRecheckRights(ctx, c, &d); err != nil {
+		slices.Sort(need.homes)
+		if err := s.awaitAndRecheckRights(ctx, c, &need); err != nil {
 			return err
 		}
 	}
@@ -64,13 +66,11 @@ func hasMultipleHomes(c *Call, names []string) bool {
 	return len(names) == 0 || len(homes) > 1
 }
 
-// beginHomesTimeout is how long a new transaction waits for homes that it may never
-// need.
+// beginHomesTimeout is how long a new transaction waits for homes that it may never need.
 const beginHomesTimeout = time.Second
 
-// beginMultiHome opens a transaction with linearizable reads (the consistency level strong) over documents with several homes. Its commit acquires ownership of
-// the documents that it has read. It first waits for the homes and for materialized views, so that its snapshot is current. If a home does not answer, each
-// request confirms its own reads instead.
+// beginMultiHome opens a linearizable transaction over documents with several homes. For a current snapshot, it first waits for the homes
+// and for materialized views. Its commit validates the reads, for which it makes this location the home of the strong documents read.
 func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, names []string, maxBytes int) (*rowset.Transaction, error) {
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Clone(c.Fabric.Schema().Names()), reserved.Hidden)
@@ -78,10 +78,10 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 	waitCtx, cancel := context.WithTimeout(ctx, beginHomesTimeout)
 	defer cancel()
 	if err := awaitAllHomes(waitCtx, s, c, names); err != nil {
-		if ctx.Err() != nil || !AsError(err).Undecided() { // Undecided: a retry could succeed, as after a timeout
+		if transient := ctx.Err() == nil && AsError(err).Undecided(); !transient {
 			return nil, err
 		}
-		t.lagging = true // the snapshot may be stale
+		t.lagging = true // a home did not answer, so confirmTransactionReads checks the reads of each request
 	}
 	views := slices.DeleteFunc(staleViews(s, c), func(name string) bool { return !slices.Contains(names, name) })
 	if err := awaitViews(ctx, s, c, views); err != nil {
@@ -91,9 +91,10 @@ func beginMultiHome(ctx context.Context, s *Service, c *Call, t *transaction, na
 	return state, orNil(err)
 }
 
-// checkKeyedRead is checkReadLevel for a read of one collection. In a transaction at the level strong (t.newest) it also refuses a scan that the commit could not validate.
+// checkKeyedRead adds a check to checkReadLevel: a linearizable transaction (t.newest) may not run a scan that its commit could not
+// validate.
 func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) error {
-	scans := t.newest && len(keys) == 0 && (t.reads == nil || t.reads[collection]) // an undeclared collection has its own error
+	scans := t.newest && len(keys) == 0 && (t.reads == nil || t.reads[collection]) // a read outside the declared set, t.reads, fails elsewhere
 	if coll, ok := c.Fabric.Collection(collection); ok && scans && coll.Promises.Strong() && coll.Promises.Home != schema.HomeCollection {
 		return Fail(BadParameter, `the transaction is at the level strong, and each document of %s has a home of its own: read them by key, `+
 			`or declare "strong": {"home": "collection"}`, quote(collection))
@@ -101,11 +102,10 @@ func (t *transaction) checkKeyedRead(c *Call, collection string, keys []string) 
 	return t.checkReadLevel(c)
 }
 
-// confirmTransactionReads runs before the reply to a request in an interactive transaction. The transaction's snapshot may be stale, so it checks
-// with the documents' homes that any write that the request refused or skipped was judged on current data. If the transaction began without
-// catching up with the homes (lagging), it checks the reads too. A document that has changed causes a write conflict.
+// confirmTransactionReads runs before each reply in c.joined, the call's open transaction. A stale snapshot can wrongly refuse or skip a
+// write, so it checks those documents with their homes, and also those read if lagging is set. A change causes a write conflict.
 func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
-	err := c.joined.state.Tx().ConfirmRecent(ctx, cpuShareOf(c), c.joined.lagging) // c.joined is the transaction that the call takes part in
+	err := c.joined.state.Tx().ConfirmRecent(ctx, cpuShareOf(c), c.joined.lagging)
 	if err == nil {
 		return nil
 	}
@@ -119,7 +119,7 @@ func confirmTransactionReads(ctx context.Context, c *Call, wrote bool) error {
 	return e
 }
 
-// cpuShareOf returns the call's share of the processor, or nil if it has none.
+// cpuShareOf returns the tenant's handle in the CPU scheduler, or a nil interface if the call has none.
 func cpuShareOf(c *Call) rows.Turn {
 	if c.work.Tenant == nil {
 		return nil

@@ -13,22 +13,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A reference is a foreign key from a child document to its parent. If one location removes a parent while another adds a child, the merge
-// hides the child or keeps showing the parent (schema.Reference.HideChild). References therefore decide the visibility of documents.
+// This file handles schema changes that involve foreign keys, called references: say from orders (the children) to customers (the
+// parents). If one location removes a customer while another adds an order, the merge either hides the order (HideChild) or keeps the
+// removed customer visible. Adding or dropping a reference can therefore change which documents are visible.
+//
+// The location that makes the change validates it (declareReferences). Each location that applies it then indexes the referring field
+// (fillReferences) and updates the documents (recomputeVisibility). Both steps run in the open group commit: the batch of transactions
+// that are already ordered, but not yet written to the store.
+
+// documentKeyOffset is where a document's key begins in its store key: after the fabric's prefix, the kind of key and the collection number.
+const documentKeyOffset = layout.PrefixLen + 1 + 4
 
 // referenceDeclaration validates a write of a schema document, the stored definition of a collection, against the references.
 type referenceDeclaration struct {
 	core  *Core
-	p     *Prepared
+	tx    *Prepared // the transaction that contains write
 	write *Write
 	coll  *schema.Collection // the existing collection, or the one that the write creates
 }
 
-// declareReferences runs a referenceDeclaration for w. References are stored among the collection's constraints (promises).
-// declareReferences sets Since in new references to the time of their declaration: parents that were removed before then stay
-// removed.
+// declareReferences validates w, a write of a schema document. It also rewrites the constraints in w (schema.Promises), so that each new
+// reference of an existing collection has the time of its declaration in Since. Parents that were removed before then stay removed.
 func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
-	d := referenceDeclaration{core: ps.core, p: p, write: w}
+	d := referenceDeclaration{core: ps.core, tx: p, write: w}
 	if w.Op == Insert {
 		d.coll = &schema.Collection{CollectionSpec: schema.CollectionSpec{Name: stringField(w.Document, "name"), Local: w.Collection == schema.Private}}
 		d.coll.Expires = boolField(w.Document, "expires")
@@ -49,14 +56,15 @@ func (ps *Promises) declareReferences(p *Prepared, w *Write) error {
 	if !declares {
 		return nil
 	}
-	promises := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
-	if promises.Strong() && len(d.coll.ReferencedBy) > 0 { // strong documents are linearizable: only one location at a time may write each
+	constraints := schema.PromisesOf(map[string]string{schema.ExtraPromises: text.Str()})
+	// A strong collection is linearizable: only one location at a time may write each document.
+	if constraints.Strong() && len(d.coll.ReferencedBy) > 0 {
 		return d.refuse("%s refers to it, and references to strong documents are not possible yet", d.coll.ReferencedBy[0].Name())
 	}
-	if err := d.setSince(&promises); err != nil {
+	if err := d.setSince(&constraints); err != nil {
 		return err
 	}
-	w.Document = withMember(w.Document, "extra", withMember(extra, schema.ExtraPromises, value.String(promises.Text())))
+	w.Document = withMember(w.Document, "extra", withMember(extra, schema.ExtraPromises, value.String(constraints.Text())))
 	return nil
 }
 
@@ -81,9 +89,10 @@ func (d *referenceDeclaration) refuse(format string, args ...any) error {
 
 // checkDrop refuses to drop a collection that others refer to.
 func (d *referenceDeclaration) checkDrop() error {
-	for _, f := range d.coll.ReferencedBy {
-		if f.From != d.coll {
-			return failure(StillReferenced, "%s refers to this collection: drop %s first, or take the reference out of its invariants", f.Name(), f.From.Name).in(d.coll.Name, "")
+	for _, fk := range d.coll.ReferencedBy {
+		if fk.From != d.coll {
+			return failure(StillReferenced, "%s refers to this collection: drop %s first, or take the reference out of its invariants",
+				fk.Name(), fk.From.Name).in(d.coll.Name, "")
 		}
 	}
 	return nil
@@ -96,9 +105,9 @@ func (d *referenceDeclaration) checkExpiry() error {
 		if parts := m.Value.Items(); len(parts) == 0 || parts[0].Str() != schema.TTL {
 			continue
 		}
-		for _, f := range slices.Concat(d.coll.ReferencedBy, d.coll.References) {
-			if f.To == d.coll || !f.HideChild {
-				return d.refuse("documents cannot expire here, because of the reference %s: %s", f.Name(), expiryHelp)
+		for _, fk := range slices.Concat(d.coll.ReferencedBy, d.coll.References) {
+			if fk.To == d.coll || !fk.HideChild {
+				return d.refuse("documents cannot expire here, because of the reference %s: %s", fk.Name(), expiryHelp)
 			}
 		}
 	}
@@ -108,45 +117,47 @@ func (d *referenceDeclaration) checkExpiry() error {
 const expiryHelp = "those that others refer to must not expire, and those that refer to others may do so only with onConflict child"
 
 // setSince validates the new references and sets the time since which they hold.
-func (d *referenceDeclaration) setSince(promises *schema.Promises) error {
-	var newKeys []*schema.ForeignKey
-	for i := range promises.Reference {
-		r := &promises.Reference[i]
+func (d *referenceDeclaration) setSince(constraints *schema.Promises) error {
+	var hidingKeys []*schema.ForeignKey
+	for i := range constraints.Reference {
+		r := &constraints.Reference[i]
 		if at := slices.IndexFunc(d.coll.Promises.Reference, r.Same); at >= 0 {
 			r.Since = d.coll.Promises.Reference[at].Since
 			continue
 		}
-		f, err := d.checkParent(r)
+		fk, err := d.checkParent(r)
 		if err != nil {
 			return err
 		}
 		if x, taken := d.coll.IndexNamed(schema.ReferenceIndex(r.Field)); taken && !x.Reference {
 			return d.refuse("the index %s has the name that the index of the reference %s gets: drop it first", x.Name, r.Field)
 		}
-		if at := slices.IndexFunc(promises.Reference, r.Clashes); at >= 0 {
+		if at := slices.IndexFunc(constraints.Reference, r.Clashes); at >= 0 {
 			return d.refuse("invariants.reference: %s and %s both need an index named %s: rename one of the fields, or declare only one of the references",
-				r.Field, promises.Reference[at].Field, schema.ReferenceIndex(r.Field))
+				r.Field, constraints.Reference[at].Field, schema.ReferenceIndex(r.Field))
 		}
 		if d.write.Op == Insert {
 			continue // a new collection has no earlier references
 		}
-		// Since must be later than all commits before the declaration. So make this commit conflict with every concurrent one, and
-		// take the later of the clock and the time up to which this location has declared its log complete.
-		d.p.alone = true
-		r.Since = max(d.p.seen.now, clock.Time(d.core.vouched.Load()))
+		// Since must be later than all commits before the declaration. So make this commit conflict with every concurrent one (alone), and
+		// do not go below the closed timestamp, up to which this location has told the others that its log is complete.
+		d.tx.alone = true
+		closedTimestamp := clock.Time(d.core.vouched.Load())
+		r.Since = max(d.tx.seen.now, closedTimestamp)
 		if r.HideChild {
-			newKeys = append(newKeys, f)
+			hidingKeys = append(hidingKeys, fk)
 		}
 	}
-	if len(newKeys) == 0 {
+	if len(hidingKeys) == 0 {
 		return nil
 	}
-	return d.checkExisting(newKeys)
+	return d.checkExisting(hidingKeys)
 }
 
-// checkParent checks the conditions on both collections of a reference that checkReferences does not cover.
+// checkParent resolves r to a foreign key. It refuses a parent collection that is strong or has a TTL, and a child collection with a TTL
+// unless r.HideChild is set. A missing parent collection is left to checkReferences.
 func (d *referenceDeclaration) checkParent(r *schema.Reference) (*schema.ForeignKey, error) {
-	to, ok := d.p.schema.Collection(r.Collection)
+	to, ok := d.tx.schema.Collection(r.Collection)
 	if r.Collection == d.coll.Name || !ok {
 		to = d.coll
 	}
@@ -160,34 +171,35 @@ func (d *referenceDeclaration) checkParent(r *schema.Reference) (*schema.Foreign
 }
 
 // checkExisting refuses references that would hide existing documents whose parents are missing.
-func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error {
-	visit := func(dkey, record []byte) error {
+func (d *referenceDeclaration) checkExisting(hidingKeys []*schema.ForeignKey) error {
+	visit := func(storeKey, record []byte) error {
 		if codec.RecordHidden(record) {
 			return nil
 		}
 		doc, err := value.Parse(codec.RecordText(record), storedLimits)
 		if err != nil {
-			return corrupt(dkey, err)
+			return corrupt(storeKey, err)
 		}
-		for _, f := range newKeys {
-			if f.Value(doc).IsNull() {
+		for _, fk := range hidingKeys {
+			if fk.Value(doc).IsNull() {
 				continue
 			}
 			var parent []byte
-			key, ok := f.Target(doc)
+			key, ok := fk.Target(doc)
 			if ok {
-				if parent, err = d.core.get(d.p, d.core.keys.Document(nil, f.To.Number, key)); err != nil {
+				if parent, err = d.core.get(d.tx, d.core.keys.Document(nil, fk.To.Number, key)); err != nil {
 					return err
 				}
 			}
 			if parent == nil || codec.RecordHidden(parent) {
-				return failure(ReferenceMissing, "%s is %.100s here, and %s has no such document: change this document first, then declare the reference again", f.Name(), f.Value(doc), f.To.Name).
-					in(d.coll.Name, string(dkey[layout.PrefixLen+5:])) // 5: the byte of the key space and the collection's number
+				return failure(ReferenceMissing, "%s is %.100s here, and %s has no such document: change this document first, then declare the reference again",
+					fk.Name(), fk.Value(doc), fk.To.Name).
+					in(d.coll.Name, string(storeKey[documentKeyOffset:]))
 			}
 		}
 		return nil
 	}
-	if d.p.inOrder { // under the sequencer's lock, the scan includes the open group commit
+	if d.tx.inOrder { // the transaction holds the lock that orders commits, so scan the open group commit too
 		return d.core.eachRecord(d.coll.Number, visit)
 	}
 	space := d.core.keys.DocumentSpace(d.coll.Number)
@@ -197,40 +209,41 @@ func (d *referenceDeclaration) checkExisting(newKeys []*schema.ForeignKey) error
 // checkTruncatable refuses to empty a collection while documents of other collections refer to it.
 func checkTruncatable(c *Core, coll *schema.Collection) error {
 	v := newVisibility(c, c.current, nil, true)
-	for _, f := range coll.ReferencedBy {
-		if f.Unindexed {
-			return unindexedReferenceError(f).in(coll.Name, "")
+	for _, fk := range coll.ReferencedBy {
+		if fk.Unindexed {
+			return unindexedReferenceError(fk).in(coll.Name, "")
 		}
-		if f.From.Number == coll.Number {
+		if fk.From.Number == coll.Number {
 			continue
 		}
 		// Look for one referring document: in the reference's index, and then among the writes of the open group commit, which
 		// the index does not show yet.
 		first := ""
 		check := func(child string) (bool, error) {
-			n, err := v.node(f.From, child)
+			n, err := v.node(fk.From, child)
 			if err != nil {
 				return false, err
 			}
-			if _, refers := f.Target(n.value); n.stored && refers {
+			if _, refers := fk.Target(n.value); n.stored && refers {
 				first = child
 			}
 			return first == "", nil
 		}
-		if err := v.scan(f, c.keys.IndexSpace(nil, f.Index.Number), check); err != nil {
+		if err := v.scan(fk, c.keys.IndexSpace(nil, fk.Index.Number), check); err != nil {
 			return err
 		}
 		for parent, children := range c.links.referring {
 			if first == "" && bytes.HasPrefix([]byte(parent), c.keys.DocumentSpace(coll.Number)) {
 				for _, child := range children {
-					if _, err := check(child[layout.PrefixLen+5:]); err != nil {
+					if _, err := check(child[documentKeyOffset:]); err != nil {
 						return err
 					}
 				}
 			}
 		}
 		if first != "" {
-			return failure(StillReferenced, "%s/%s refers to a document of this collection by %s: empty %s first", f.From.Name, first, f.Name(), f.From.Name).in(coll.Name, "")
+			return failure(StillReferenced, "%s/%s refers to a document of this collection by %s: empty %s first",
+				fk.From.Name, first, fk.Name(), fk.From.Name).in(coll.Name, "")
 		}
 	}
 	return nil
@@ -241,22 +254,22 @@ func checkTruncatable(c *Core, coll *schema.Collection) error {
 func (ps *Promises) fillReferences(touched []*schema.Collection) error {
 	c := ps.core
 	for _, coll := range touched {
-		for _, f := range coll.References {
-			if f.Index.Ready || c.outdated(coll, f.Index) { // entries in an older format must be deleted first
+		for _, fk := range coll.References {
+			if fk.Index.Ready || c.outdated(coll, fk.Index) { // entries in an older format must be deleted first
 				continue
 			}
-			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: the commit makes no log entry
-			if err := c.eachRecord(coll.Number, indexBuild{c, f.Index, &work}.add); err != nil {
+			work := sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number()} // Quiet: local, with no entry in the replication log
+			if err := c.eachRecord(coll.Number, indexBuild{c, fk.Index, &work}.add); err != nil {
 				return err
 			}
 			// Mark the index as complete. Its entries can be read only once the group is stored, so list it in links.filled, which
 			// makes lookups scan the documents until then.
-			c.numbers.setIndex(indexID(coll.Identity(), f.Index.Name), indexNumber{f.Index.Number, index.Version(f.Index.Type)})
-			f.Index.Ready = true
+			c.numbers.setIndex(indexID(coll.Identity(), fk.Index.Name), indexNumber{fk.Index.Number, index.Version(fk.Index.Type)})
+			fk.Index.Ready = true
 			if c.links.filled == nil {
 				c.links.filled = map[uint32]bool{}
 			}
-			c.links.filled[f.Index.Number] = true
+			c.links.filled[fk.Index.Number] = true
 			if err := c.quietly(&work); err != nil {
 				return err
 			}
@@ -275,7 +288,9 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 		if !ok || isSubset(before.ReferencedBy, after.ReferencedBy) && isSubset(before.References, after.References) && isSubset(after.References, before.References) {
 			continue // a new incoming reference changes no document by itself
 		}
-		if !after.Retains() { // references do not keep its removed documents visible
+		// If no reference keeps removed parents visible any more, delete the version vectors that delay the collection of their
+		// tombstones.
+		if !after.Retains() {
 			c.deleteSpace(layout.Number(c.keys.Space(nil, layout.Hidden), after.Number))
 		}
 		if v == nil {
@@ -304,46 +319,47 @@ func (ps *Promises) recomputeVisibility(old *schema.Schema, touched []*schema.Co
 
 // isSubset reports whether every foreign key in the first list is also in the second.
 func isSubset(subset, all []*schema.ForeignKey) bool {
-	return !slices.ContainsFunc(subset, func(f *schema.ForeignKey) bool {
+	return !slices.ContainsFunc(subset, func(fk *schema.ForeignKey) bool {
 		return !slices.ContainsFunc(all, func(g *schema.ForeignKey) bool {
-			return f.Field == g.Field && f.From.Number == g.From.Number && f.To.Number == g.To.Number && f.HideChild == g.HideChild && f.Since == g.Since
+			return fk.Field == g.Field && fk.From.Number == g.From.Number && fk.To.Number == g.To.Number &&
+				fk.HideChild == g.HideChild && fk.Since == g.Since
 		})
 	})
 }
 
-// markAffected queues for recomputation (openNode) the documents of a collection whose visibility may depend on references:
-// those that a reference now hides or keeps visible, and those with a parent that is not visible, together with that parent.
-// It evicts the other documents that it reads from the cache v.nodes, to bound memory.
+// markAffected queues in v.open the documents of a collection whose visibility may depend on references: those that a reference now hides
+// or keeps visible, and those with a parent that is not visible, together with that parent. It evicts the other documents that it reads
+// from the cache v.nodes, to bound memory.
 func (v *visibility) markAffected(coll *schema.Collection) error {
-	return v.core.eachRecord(coll.Number, func(dkey, record []byte) error {
-		overruled := codec.RecordRetained(record) || codec.RecordOrphaned(record) // a reference keeps it visible or hides it
-		if !overruled && (codec.RecordHidden(record) || len(coll.References) == 0) {
+	return v.core.eachRecord(coll.Number, func(storeKey, record []byte) error {
+		affected := codec.RecordRetained(record) || codec.RecordOrphaned(record) // a reference keeps it visible or hides it
+		if !affected && (codec.RecordHidden(record) || len(coll.References) == 0) {
 			return nil
 		}
-		n, err := v.node(coll, string(dkey[layout.PrefixLen+5:]))
+		n, err := v.node(coll, string(storeKey[documentKeyOffset:]))
 		if err != nil {
 			return err
 		}
-		for _, f := range coll.References {
-			key, ok := f.Target(n.value)
+		for _, fk := range coll.References {
+			key, ok := fk.Target(n.value)
 			if !ok {
 				continue
 			}
-			parent, err := v.node(f.To, key)
+			parent, err := v.node(fk.To, key)
 			if err != nil {
 				return err
 			}
 			if !parent.shown {
-				overruled = true
+				affected = true
 				v.openNode(parent)
 			} else if !parent.opened {
 				delete(v.nodes, string(parent.dkey))
 			}
 		}
-		if overruled {
+		if affected {
 			v.openNode(n)
 		} else {
-			delete(v.nodes, string(dkey))
+			delete(v.nodes, string(storeKey))
 		}
 		return nil
 	})

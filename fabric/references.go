@@ -13,12 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A reference, or link, is a foreign key from a child document to its parent. A collection at either end of one is linked. A
-// location checks references at each commit, and refuses a write that would violate one in its own state. Violations by
-// concurrent commits at different locations are repaired during the merge (visibility.go): either the removed parent stays
-// visible, if its collection Retains such documents, or the child is hidden as an orphan.
+// This file enforces foreign keys, called references or links: say from an order (the child) to a customer (the parent). A local commit
+// that would violate one is refused, as in SQL (enforceReferences). But one location can remove a customer while another adds an order,
+// and both commits succeed. Each location repairs that when it merges the other's write (resolveReferences), by the rule that the foreign
+// key declares: either the removed customer is retained, which means that it stays visible, or the order is hidden as an orphan.
+//
+// Both paths use the type visibility. They add the written documents and call decide. Then v.open lists the documents that may be
+// affected, each with its visibility before (stored) and after (shown).
 
-// groupLinks holds the references of the open group commit, which the stored indexes do not show yet.
+// groupLinks holds the references written in the open group commit: the batch of transactions that are already ordered, but not yet in the
+// store. The stored indexes do not show them yet.
 type groupLinks struct {
 	referring map[string][]string // maps the store key of a parent to those of its referrers
 	filled    map[uint32]bool     // indexes that were filled in this group
@@ -26,12 +30,12 @@ type groupLinks struct {
 
 // add records the references of a written document. A reader rechecks them against the document's current state.
 func (l *groupLinks) add(c *Core, d *writing) {
-	for _, f := range d.collection.References {
-		if key, ok := f.Target(d.value); ok {
+	for _, fk := range d.collection.References {
+		if key, ok := fk.Target(d.value); ok {
 			if l.referring == nil {
 				l.referring = map[string][]string{}
 			}
-			parent := string(c.keys.Document(nil, f.To.Number, key))
+			parent := string(c.keys.Document(nil, fk.To.Number, key))
 			l.referring[parent] = append(l.referring[parent], string(d.dkey))
 		}
 	}
@@ -40,14 +44,15 @@ func (l *groupLinks) add(c *Core, d *writing) {
 // maxCountedReferences limits how many references an error message counts.
 const maxCountedReferences = 100
 
-// enforceReferences checks the references of the changed documents and adds the consequences: a removed document that references kept
-// visible disappears with the last of them, and orphans (documents hidden because their parent is gone) reappear with their parent.
+// enforceReferences checks the references of the documents that the transaction p changes, and adds the consequences to it: a retained
+// parent disappears with its last child, and orphans reappear with their parent.
 func (p *Prepared) enforceReferences(c *Core) error {
 	if !p.linked { // the transaction writes no collection at either end of a reference
 		return nil
 	}
-	v := newVisibility(c, func(dkey []byte) ([]byte, error) { return c.get(p, dkey) },
-		func(hash uint64) { p.Reads = append(p.Reads, hash) }, p.inOrder)
+	getRecord := func(storeKey []byte) ([]byte, error) { return c.get(p, storeKey) }
+	addToReadSet := func(hash uint64) { p.Reads = append(p.Reads, hash) }
+	v := newVisibility(c, getRecord, addToReadSet, p.inOrder)
 	// Check the transaction's own writes: a document that exists needs its parents, and a removed one must have no referrers.
 	for _, d := range p.docs {
 		if d.changed && d.collection.Linked() {
@@ -86,21 +91,23 @@ func (p *Prepared) enforceReferences(c *Core) error {
 
 // checkParents refuses a new reference to a document that does not exist here.
 func (v *visibility) checkParents(n *visibilityNode) error {
-	for _, f := range n.collection.References {
-		field := f.Value(n.value)
-		if field.IsNull() || n.existed && value.Identical(field, f.Value(n.oldValue)) {
+	for _, fk := range n.collection.References {
+		field := fk.Value(n.value)
+		if field.IsNull() || n.existed && value.Identical(field, fk.Value(n.oldValue)) {
 			continue
 		}
-		key, ok := f.Target(n.value)
+		key, ok := fk.Target(n.value)
 		if !ok {
-			return failure(ReferenceMissing, "%s is %.100s: want the _key or _id of a document of %s, or null", f.Name(), field, f.To.Name).in(n.collection.Name, n.key)
+			return failure(ReferenceMissing, "%s is %.100s: want the _key or _id of a document of %s, or null",
+				fk.Name(), field, fk.To.Name).in(n.collection.Name, n.key)
 		}
-		parent, err := v.node(f.To, key)
+		parent, err := v.node(fk.To, key)
 		if err != nil {
 			return err
 		}
 		if !parent.shown {
-			return failure(ReferenceMissing, "%s refers to %s/%s, which does not exist: insert that document first, or in the same transaction", f.Name(), f.To.Name, key).
+			return failure(ReferenceMissing, "%s refers to %s/%s, which does not exist: insert that document first, or in the same transaction",
+				fk.Name(), fk.To.Name, key).
 				in(n.collection.Name, n.key)
 		}
 	}
@@ -109,18 +116,18 @@ func (v *visibility) checkParents(n *visibilityNode) error {
 
 // checkUnreferenced refuses the removal of a document that others refer to.
 func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
-	for _, f := range n.collection.ReferencedBy {
-		if f.Unindexed {
-			return unindexedReferenceError(f).in(n.collection.Name, n.key)
+	for _, fk := range n.collection.ReferencedBy {
+		if fk.Unindexed {
+			return unindexedReferenceError(fk).in(n.collection.Name, n.key)
 		}
 		first, count := "", 0
-		if err := v.eachReferrer(f, n.key, layout.Indexes, func(child *visibilityNode) bool {
-			if child.written && !child.exists {
+		if err := v.eachReferrer(fk, n.key, layout.Indexes, func(child *visibilityNode) bool {
+			if removedToo := child.written && !child.exists; removedToo {
 				return true
 			}
 			// A child that has expired at the transaction's time does not block the removal.
-			if f.From.Expiring() {
-				if at := index.ExpiresAt(f.From, child.value); at <= p.judgedMs {
+			if fk.From.Expiring() {
+				if at := index.ExpiresAt(fk.From, child.value); at <= p.judgedMs {
 					p.ExpiredSince = max(p.ExpiredSince, at) // the commit's timestamp must not precede that expiry
 					return true
 				}
@@ -133,13 +140,13 @@ func (v *visibility) checkUnreferenced(p *Prepared, n *visibilityNode) error {
 			return err
 		}
 		if count > 0 {
-			return stillReferencedError(f, first, count).in(n.collection.Name, n.key)
+			return stillReferencedError(fk, first, count).in(n.collection.Name, n.key)
 		}
 	}
 	return nil
 }
 
-func stillReferencedError(f *schema.ForeignKey, first string, count int) *Error {
+func stillReferencedError(fk *schema.ForeignKey, first string, count int) *Error {
 	others := ""
 	switch {
 	case count == maxCountedReferences:
@@ -147,14 +154,17 @@ func stillReferencedError(f *schema.ForeignKey, first string, count int) *Error 
 	case count > 1:
 		others = " and others, " + value.Int(int64(count)).Digits() + " in all"
 	}
-	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction", f.From.Name, first, others, f.Name())
+	return failure(StillReferenced, "%s/%s%s refer to it by %s: remove or change what refers to it first, or in the same transaction",
+		fk.From.Name, first, others, fk.Name())
 }
 
-// unindexedReferenceError is the error for any removal from the parent collection of a foreign key without an index. A scan for referrers
-// would not make the removal safe: the merge needs the index to find a concurrent reference, and must decide as older locations do.
-func unindexedReferenceError(f *schema.ForeignKey) *Error {
+// unindexedReferenceError refuses any removal from the parent collection of a foreign key without an index. Older releases accept two
+// foreign keys whose index names clash, which leaves one without. A scan for children would not make the removal safe: the merge needs the
+// index to find a concurrent reference, and must decide as locations with those releases do.
+func unindexedReferenceError(fk *schema.ForeignKey) *Error {
 	return failure(StillReferenced, "no document of %s can be removed while the reference %s has no index: the reference on %s has taken the name %s. "+
-		"Drop one of the two references; to keep it, first copy its field to another name and declare it there", f.To.Name, f.Name(), f.Index.Fields[0], f.Index.Name)
+		"Drop one of the two references; to keep it, first copy its field to another name and declare it there",
+		fk.To.Name, fk.Name(), fk.Index.Fields[0], fk.Index.Name)
 }
 
 // flipVisibility flips the visibility of the record and leaves its CRDT state unchanged.
@@ -173,42 +183,43 @@ func (n *writing) changelogEntry(nowMs int64) changelog.Change {
 	return change
 }
 
-// linkEffects adds to p the reference bookkeeping for a written document. It updates the index entries of orphans, which have
-// their own key space. If a removed document reappears, it deletes the version vector that canFoldRemoved has stored for it.
+// linkEffects adds to p the reference bookkeeping for a written document. Orphans are indexed in a key space of their own, where a parent
+// that reappears finds them. If a removed document reappears, the version vector that canFoldRemoved has stored for it is deleted.
 func linkEffects(c *Core, p *sequencer.Prepared, d *writing) error {
-	if d.collection.Retains() && d.old != nil && !d.stored && d.exists {
+	reappears := d.old != nil && !d.stored && d.exists
+	if d.collection.Retains() && reappears {
 		p.Deletes = append(p.Deletes, sequencer.Put{Key: c.keys.Hidden(d.collection.Number, d.key)})
 	}
 	wasOrphan, isOrphan := codec.RecordOrphaned(d.old), codec.RecordOrphaned(d.record)
 	if wasOrphan == isOrphan && bytes.Equal(codec.RecordText(d.old), codec.RecordText(d.record)) {
 		return nil
 	}
-	entries := func(record []byte, visit func(sequencer.Put)) error {
+	eachOrphanEntry := func(record []byte, visit func(sequencer.Put)) error {
 		doc, err := value.Parse(codec.RecordText(record), storedLimits)
 		if err != nil {
 			return corrupt(d.dkey, err)
 		}
-		for _, f := range d.collection.References {
-			for _, entry := range index.Entries(f.Index, doc, d.key) {
-				key := append(c.keys.OrphanSpace(f.Index.Number), entry...)
-				visit(sequencer.Put{Key: key, Guard: entryGuard(f.Index, key)})
+		for _, fk := range d.collection.References {
+			for _, entry := range index.Entries(fk.Index, doc, d.key) {
+				key := append(c.keys.OrphanSpace(fk.Index.Number), entry...)
+				visit(sequencer.Put{Key: key, Guard: entryGuard(fk.Index, key)})
 			}
 		}
 		return nil
 	}
 	if wasOrphan {
-		if err := entries(d.old, func(put sequencer.Put) { p.Deletes = append(p.Deletes, put) }); err != nil {
+		if err := eachOrphanEntry(d.old, func(put sequencer.Put) { p.Deletes = append(p.Deletes, put) }); err != nil {
 			return err
 		}
 	}
 	if isOrphan {
-		return entries(d.record, func(put sequencer.Put) { p.Puts = append(p.Puts, put) })
+		return eachOrphanEntry(d.record, func(put sequencer.Put) { p.Puts = append(p.Puts, put) })
 	}
 	return nil
 }
 
-// entryGuard returns the guard (the hash for conflict detection) of an index entry. All references to one document share a guard, so that
-// its removal conflicts with a transaction that adds the first reference.
+// entryGuard returns the hash that stands for an index entry in optimistic conflict detection, or 0 if it needs none. All entries that
+// refer to one parent share a hash, so that the parent's removal conflicts with a transaction that adds its first child.
 func entryGuard(x *schema.Index, key []byte) uint64 {
 	switch {
 	case x.Unique:
@@ -222,7 +233,8 @@ func entryGuard(x *schema.Index, key []byte) uint64 {
 	return 0
 }
 
-// resolveReferences decides visibility and stores the linked documents that an entry changed, directly or through references.
+// resolveReferences ends the merge of a replicated log entry. It decides visibility, and stores the parents and children that the entry
+// changed, directly or through references.
 func (m *merging) resolveReferences() error {
 	v := m.visibility
 	if v == nil {
@@ -248,7 +260,7 @@ func (m *merging) resolveReferences() error {
 	return nil
 }
 
-// merged returns the state of a document that the current entry has already changed, or nil.
+// merged returns the state of a document that the log entry being merged has already changed, or nil.
 func (m *merging) merged(dkey []byte) *crdt.Document {
 	if m.visibility == nil || m.visibility.nodes[string(dkey)] == nil {
 		return nil
@@ -256,43 +268,47 @@ func (m *merging) merged(dkey []byte) *crdt.Document {
 	return m.visibility.nodes[string(dkey)].doc
 }
 
-// canFoldRemoved reports whether a removed document of a referenced collection may lose its tombstone. If references keep a
-// removed parent visible (the parent rule; see visibility), everything that this location had applied when the document was
-// hidden must have reached all members, or a reference that retains it could still arrive. If a removal hides the children (the
-// child rule), those orphans must be gone, because the tombstone names the location that removes them.
+// canFoldRemoved reports whether the tombstone of a removed parent may be garbage-collected (folded). All locations must have applied the
+// removal. The other condition depends on the rule of the foreign keys.
+//
+// If they hide children, the orphans must be gone, because the tombstone names the location that has to remove them.
+//
+// If they retain parents, all locations must have everything that this one had applied when it hid the parent. Until then another location
+// may still see the parent and add a child, which would make it visible here again.
 func canFoldRemoved(c *Core, d *writing, doc *crdt.Document) (bool, error) {
-	stable := c.pub.foldable(d.collection) // the version vector of what all members have applied
+	stable := c.pub.foldable(d.collection) // the version vector of what all locations have applied
 	if !doc.Stable(stable) {
 		return false, nil
 	}
 	if !d.collection.Retains() {
 		return hasNoOrphans(c, d)
 	}
-	hkey := c.keys.Hidden(d.collection.Number, d.key)
-	data, found, err := c.db.Get(hkey)
+	vectorKey := c.keys.Hidden(d.collection.Number, d.key)
+	data, found, err := c.db.Get(vectorKey)
 	if err != nil {
 		return false, err
 	}
 	if found {
 		applied, err := codec.DecodeVector(data)
 		if err != nil {
-			return false, corrupt(hkey, err)
+			return false, corrupt(vectorKey, err)
 		}
 		return stable.Dominates(applied), nil
 	}
-	// No vector is stored for the document yet. Take the current one and, unless all members have reached it, store it without a log
+	// No vector is stored for the document yet. Take the current one and, unless all locations have reached it, store it without a log
 	// entry for the next call. It is later than the one at the time of hiding, so the tombstone stays slightly longer than necessary.
 	applied := c.seq.Vector()
 	if stable.Dominates(applied) {
 		return true, nil
 	}
-	return false, c.quietly(&sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number(), Puts: []sequencer.Put{{Key: hkey, Value: codec.AppendVector(nil, applied)}}})
+	put := sequencer.Put{Key: vectorKey, Value: codec.AppendVector(nil, applied)}
+	return false, c.quietly(&sequencer.Prepared{Quiet: true, Snapshot: c.seq.Number(), Puts: []sequencer.Put{put}})
 }
 
 func hasNoOrphans(c *Core, d *writing) (bool, error) {
-	for _, f := range d.collection.ReferencedBy {
-		for _, form := range f.ReferenceValues(d.key) {
-			prefix := value.AppendKey(c.keys.OrphanSpace(f.Index.Number), form)
+	for _, fk := range d.collection.ReferencedBy {
+		for _, form := range fk.ReferenceValues(d.key) {
+			prefix := value.AppendKey(c.keys.OrphanSpace(fk.Index.Number), form)
 			if found, err := c.take(prefix, layout.End(prefix), 1); len(found) > 0 || err != nil { // scans for one key
 				return false, err
 			}
@@ -301,29 +317,29 @@ func hasNoOrphans(c *Core, d *writing) (bool, error) {
 	return true, nil
 }
 
-// inspectReferences adds to out a check for each of the collection's references that is named in promises, a set of
-// constraints. The check reports whether a document's parent is missing.
-func (ps *Promises) inspectReferences(coll *schema.Collection, promises map[string]uint64, out map[string]inspection) {
-	for _, f := range coll.References {
-		name := schema.NameOf(schema.Referring, f.Field)
-		if _, wanted := promises[name]; !wanted {
+// inspectReferences adds to out a check for each of the collection's references whose name is a key of constraints. The check reports
+// whether a document's parent is missing.
+func (ps *Promises) inspectReferences(coll *schema.Collection, constraints map[string]uint64, out map[string]inspection) {
+	for _, fk := range coll.References {
+		name := schema.NameOf(schema.Referring, fk.Field)
+		if _, wanted := constraints[name]; !wanted {
 			continue
 		}
 		out[name] = func(_ string, doc value.Value) (bool, error) {
-			if f.Value(doc).IsNull() {
+			if fk.Value(doc).IsNull() {
 				return false, nil
 			}
-			key, ok := f.Target(doc)
+			key, ok := fk.Target(doc)
 			if !ok {
 				return true, nil
 			}
-			parent, found, err := ps.core.db.Get(ps.core.keys.Document(nil, f.To.Number, key))
+			parent, found, err := ps.core.db.Get(ps.core.keys.Document(nil, fk.To.Number, key))
 			return !found || codec.RecordHidden(parent), err
 		}
 	}
 }
 
-// noteLinks remembers the references of a sequenced transaction until the store shows them.
+// noteLinks records in groupLinks the references of a transaction that has joined the open group commit.
 func (p *Prepared) noteLinks(c *Core) {
 	if !p.linked {
 		return

@@ -22,24 +22,30 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
-// machineHost implements machine.Host: it opens the stores of one machine, and starts a Node there as leader or follower.
+// To survive the loss of a server, a location can consist of several machines that replicate one Pebble store with Raft. The leader,
+// called the owner, runs the location's database server, a Node. The others run followers, which answer reads. Package machine does the
+// replication and decides the roles. It calls back into this file to open the stores, and to start the server for each new role.
+
+// machineHost implements machine.Host for one machine. It outlives changes of leadership.
 type machineHost struct {
 	cfg    Config
-	shared shared
+	shared shared // the process's clock, file system and caches
 	log    *slog.Logger
 	url    string
 	// keyDeletionMu is held while this machine leads, so that Maintain does not destroy the encryption keys of dropped fabrics. The
 	// Node then does that itself, between backups.
 	keyDeletionMu sync.Mutex
-	handoff       handoffWatch
-	salvageMu     sync.Mutex // held while salvage files (salvage.go) are rewritten
+	// handoff remembers where a departing leader stopped its continuous backup, so that this machine can resume it.
+	handoff handoffWatch
+	// salvageMu is held while salvage files are rewritten. They hold the unreplicated data of fabrics that this location was removed from.
+	salvageMu sync.Mutex
 }
 
-// ownership holds the resources of a Node on the leading machine (the owner) of a location that has several.
+// ownership holds what a Node gets when its machine becomes the leader.
 type ownership struct {
 	machine.Ownership
 	url     string
-	level   uint32          // the location's feature level; see machinelevel.go
+	level   uint32          // gates features during a rolling upgrade, like etcd's cluster version
 	handoff *backup.Handoff // where the previous owner's continuous backup stopped, or nil
 }
 
@@ -52,7 +58,8 @@ func (h *machineHost) storeOptions(onFailure func(error)) pebble.Options {
 
 // OpenStore implements machine.Host.
 func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
-	h.handoff.current.Store(nil) // the store may be replaced by another machine's copy, which bypasses Intercept
+	// A handoff is valid only until the store changes. It may be replaced by another machine's copy, which Intercept does not see.
+	h.handoff.current.Store(nil)
 	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
 	if err != nil {
 		return nil, err
@@ -61,7 +68,8 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 	if found && id.Location != h.cfg.Location.Name {
 		err = fmt.Errorf("data folder %s belongs to location %q, not %q", h.cfg.Data, id.Location, h.cfg.Location.Name)
 	}
-	if upgrading, _ := db.Upgrading(); upgrading { // the upgrade is marked by a file, which is not replicated
+	// A store cannot upgrade its format under Raft: the upgrade is marked by a file, which is not replicated.
+	if upgrading, _ := db.Upgrading(); upgrading {
 		err = fmt.Errorf("%w: data folder %s was written by an earlier version: start it once without machine.name", ErrConfiguration, h.cfg.Data)
 	}
 	if err != nil {
@@ -73,11 +81,11 @@ func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
 	return db, nil
 }
 
-// OpenLog implements machine.Host.
+// OpenLog implements machine.Host. It opens a second Pebble store, for the Raft log.
 func (h *machineHost) OpenLog(folder string, failed func(error)) (db *pebble.DB, err error) {
 	o := h.storeOptions(failed)
 	o.MemtableBytes = max(o.MemtableBytes/4, minMemtableBytes)
-	o.Records = nil
+	o.Records = nil // no record cache
 	if o.Keys, err = h.cfg.Encryption.keys(); err != nil {
 		return nil, err
 	}
@@ -95,13 +103,14 @@ func (h *machineHost) IsStoreFile(name string) bool {
 // dropCheckInterval is how soon a follower destroys the data key of a dropped fabric.
 const dropCheckInterval = 5 * time.Second
 
-// Maintain implements machine.Host.
+// Maintain implements machine.Host. Until ctx ends, it scans the store for corruption and, unless this machine leads, destroys the
+// encryption keys of dropped fabrics.
 func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 	clock := h.shared.env.Clock
 	var scrubbing sync.WaitGroup
 	defer scrubbing.Wait()
 	scrubbing.Go(func() { scrub(ctx, db, clock, h.log) })
-	var checked []uint32
+	var checked []uint32 // the fabric numbers at the last pass; every drop changes the list
 	for encrypted, _ := db.Encryption(); encrypted && env.Sleep(ctx, clock, dropCheckInterval) == nil; {
 		if numbers, err := newRegistry(db).numbers(); err == nil && !slices.Equal(numbers, checked) && h.keyDeletionMu.TryLock() {
 			checked = numbers
@@ -111,7 +120,7 @@ func (h *machineHost) Maintain(ctx context.Context, db *pebble.DB) {
 	}
 }
 
-// StartLocation implements machine.Host.
+// StartLocation implements machine.Host. It starts the Node after this machine has become the leader.
 func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (machine.Location, error) {
 	owned := &ownership{Ownership: o, url: h.url, handoff: h.handoff.current.Swap(nil)}
 	if err := owned.chooseLevel(h.cfg.Machine.featureLevel()); err != nil {
@@ -120,14 +129,15 @@ func (h *machineHost) StartLocation(ctx context.Context, o machine.Ownership) (m
 	s := h.newShared()
 	s.owned = owned
 	h.keyDeletionMu.Lock()
-	n, err := startServing(ctx, h.cfg, s, func() {
+	onStopped := func() { // also runs if the start fails
 		closeFunctions(s.functions)
 		h.keyDeletionMu.Unlock()
-	})
+	}
+	n, err := startServing(ctx, h.cfg, s, onStopped)
 	if err != nil {
 		return nil, err
 	}
-	return ownedLocation{n, n.web.server, n.guard, n.delegator}, nil
+	return leaderNode{n, n.web.server, n.guard, n.delegator}, nil
 }
 
 // StartFollower implements machine.Host.
@@ -139,7 +149,8 @@ func (h *machineHost) StartFollower(ctx context.Context, following machine.Follo
 	return f, nil
 }
 
-// newShared returns h.shared with a new state cache and sandbox process, which last only as long as one Node.
+// newShared copies h.shared and renews the parts that must not outlive a role: the cache of stream processing state, and the sandbox
+// process that runs users' functions.
 func (h *machineHost) newShared() shared {
 	s, cfg := h.shared, &h.cfg
 	s.stateCache = state.NewCache(cfg.Limits.StateCache) // other machines have written since the last one was filled
@@ -147,7 +158,7 @@ func (h *machineHost) newShared() shared {
 	return s
 }
 
-// Intercept implements machine.Host.
+// Intercept implements machine.Host. It sees each batch on its way into the store; apply writes it.
 func (h *machineHost) Intercept(batch iter.Seq[kv.Operation], apply func() error) error {
 	if h.cfg.Backup.To != "" {
 		h.handoff.observe(batch)
@@ -164,19 +175,22 @@ type stoppable interface {
 	Close(context.Context) error
 }
 
-// ownedLocation adapts the Node on the leading machine to machine.Location.
-type ownedLocation struct {
+// leaderNode adapts the Node on the leading machine to machine.Location.
+type leaderNode struct {
 	stoppable
 	gateway   *web_.Server
-	guard     *guard
-	delegator *delegator
+	guard     *guard     // monitors the clock and the disk
+	delegator *delegator // lets followers run the writes of some fabrics
 }
 
 // ServeFollower implements machine.Location.
-func (l ownedLocation) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
+func (l leaderNode) ServeFollower(conn *rpc.Conn) { l.delegator.serve(conn) }
 
 // Gateway implements machine.Location.
-func (l ownedLocation) Gateway() *web_.Server { return l.gateway }
+func (l leaderNode) Gateway() *web_.Server { return l.gateway }
 
-// ClockTrusted implements machine.Location. The guard returns its reason for distrusting the clock, if any.
-func (l ownedLocation) ClockTrusted() bool { return l.guard.trust() == "" }
+// ClockTrusted implements machine.Location.
+func (l leaderNode) ClockTrusted() bool {
+	clockProblem := l.guard.trust()
+	return clockProblem == ""
+}

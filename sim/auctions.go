@@ -12,9 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, clients at all simulated locations (sites) bid for the same lots. The highest bid is a field that can only
-// increase, and a client occasionally seals it, which closes it to later bids. Earlier bids may still be on their way from
-// other locations, so a sealed result is not final at once. A result that a location reports as final must never change.
+// This workload tests a CRDT for auctions: a maximum that can be sealed. Clients at all simulated locations bid for the same lots by
+// raising the field "high", and occasionally one seals it. The highest bid with a timestamp up to the earliest seal wins. If Paris seals
+// at time 10, a bid that Tokyo made at time 9 still counts when it arrives, so a sealed result is not final at once. A result that a
+// location reports as final must never change.
 
 const (
 	lotsName = "lots"
@@ -23,7 +24,8 @@ const (
 
 func lotKey(n int) string { return fmt.Sprintf("l%02d", n) }
 
-// planAuctions auctions one lot after another, so that bids race with the seal. It stops when fault injection ends (w.healed).
+// planAuctions schedules the clients, in microseconds of virtual time. They all work on one lot after another, so that bids race with the
+// seal. They stop when fault injection ends (w.healed).
 func (w *world) planAuctions() {
 	rng := w.rng.split()
 	var tick func()
@@ -31,8 +33,8 @@ func (w *world) planAuctions() {
 		if w.healed {
 			return
 		}
-		if list := w.writable(); len(list) > 0 {
-			s, currentLot := pick(&rng, list), int(w.now*lotCount/(w.cfg.Duration.Microseconds()+1))
+		if sites := w.writable(); len(sites) > 0 {
+			s, currentLot := pick(&rng, sites), int(w.now*lotCount/(w.cfg.Duration.Microseconds()+1))
 			if key := lotKey(min(currentLot, lotCount-1)); rng.chance(5) {
 				s.sealLot(key)
 			} else {
@@ -40,7 +42,8 @@ func (w *world) planAuctions() {
 			}
 			s.checkLots()
 		}
-		w.after(w.shared(&rng, 20_000, 200_000), tick) // microseconds; longer in runs with many locations
+		pause := w.shared(&rng, 20_000, 200_000) // random in this range, and scaled up beyond ten locations
+		w.after(pause, tick)
 	}
 	w.after(600_000, tick)
 }
@@ -79,7 +82,7 @@ func (s *site) checkLots() {
 	v := s.core.NewView(s.wall())
 	defer func() { _ = v.Close() }()
 	for n := range lotCount {
-		result, err := v.Increase(lotsName, lotKey(n), "high")
+		result, err := v.Increase(lotsName, lotKey(n), "high") // only reads the field
 		switch codeOf(err) {
 		case "":
 		case fabric.NotFound, fabric.CollectionNotFound:
@@ -89,19 +92,23 @@ func (s *site) checkLots() {
 			s.broke("reading lots", err)
 			return
 		}
-		if result.Final || s.w.mutant == "early-winner" && result.Sealed != 0 { // the injected bug treats a sealed lot as final at once
+		// A mutant is a bug that is injected to prove that the checks catch it. This one treats a sealed lot as final at once.
+		finalTooEarly := s.w.mutant == "early-winner" && result.Sealed != 0
+		if result.Final || finalTooEarly {
 			s.w.count.Finals++
 			s.w.report.Now = s.w.now
 			amount, _ := result.Value.Int64()
-			s.w.ledger.CheckAuctionResult(s.book(), lotsName, lotKey(n), amount) // book is the location's name in the ledger
+			replicaName := s.book()
+			s.w.ledger.CheckAuctionResult(replicaName, lotsName, lotKey(n), amount)
 		}
 	}
 }
 
-// lastBids injects a bug into writes to the store: a lot keeps only the last bid of each location, as an ordinary max CRDT
-// does. key[5], the byte after the fabric's prefix, is the kind of record.
+// lastBids is an injected bug that rewrites records on their way to the store: a lot keeps only the last bid of each location, as an
+// ordinary max CRDT does. That can lose the winner if a seal arrives whose timestamp lies between two bids of one location.
 func lastBids(key, record []byte) ([]byte, bool) {
-	if len(key) <= 5 || key[5] != layout.Documents || codec.RecordQuiet(record) { // a quiet record has one stamp for all fields, and so no list of bids
+	isDocument := len(key) > layout.PrefixLen && key[layout.PrefixLen] == layout.Documents
+	if !isDocument || codec.RecordQuiet(record) { // a quiet record has no CRDT state per field, and so no list of bids
 		return record, true
 	}
 	doc, err := codec.DecodeDocument(slices.Clone(record))
@@ -109,15 +116,15 @@ func lastBids(key, record []byte) ([]byte, bool) {
 		return record, true
 	}
 	dropped := false
-	for _, c := range doc.Root().Children {
-		if c.Name != "high" || c.Node.Slots == nil {
+	for _, field := range doc.Root().Children {
+		if field.Name != "high" || field.Node.Slots == nil {
 			continue
 		}
-		all := slices.Clone(c.Node.Slots.Raises)
-		c.Node.Slots.Raises = slices.DeleteFunc(c.Node.Slots.Raises, func(a crdt.Candidate) bool {
-			return slices.ContainsFunc(all, func(b crdt.Candidate) bool { return a.Stamp.Origin == b.Stamp.Origin && a.Stamp.Less(b.Stamp) })
+		bids := slices.Clone(field.Node.Slots.Raises)
+		field.Node.Slots.Raises = slices.DeleteFunc(field.Node.Slots.Raises, func(a crdt.Candidate) bool {
+			return slices.ContainsFunc(bids, func(b crdt.Candidate) bool { return a.Stamp.Origin == b.Stamp.Origin && a.Stamp.Less(b.Stamp) })
 		})
-		dropped = dropped || len(c.Node.Slots.Raises) < len(all)
+		dropped = dropped || len(field.Node.Slots.Raises) < len(bids)
 	}
 	if !dropped {
 		return record, true

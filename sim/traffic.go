@@ -16,6 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file measures, in the simulator, how the cost of replication grows with the number of locations. Each commit is an entry in the log
+// of its origin, the location that made it, and must reach all others. In a large fabric the origin sends it only to some neighbours,
+// which relay it along a tree. That spreads the load but adds delay. A run measures a steady phase, then optionally an outage of several
+// locations that are close together, and their catching up.
+
 // Load describes a run without random faults whose locations write small documents at a steady rate.
 type Load struct {
 	Seed      uint64
@@ -26,16 +31,16 @@ type Load struct {
 	Lost      int           // this many locations, those nearest to Frankfurt, are down during a second phase and return after it
 }
 
-// Traffic is the cost of replication under a Load. Extra delay is the time from a log entry being durable at its origin, the
-// location that committed it, until another location applies it, minus the one-way delay between the two.
+// Traffic is the cost of replication under a Load. Extra delay is the time from an entry being durable at its origin until another
+// location applies it, minus the one-way network delay between the two.
 type Traffic struct {
 	Metadata    float64 // bytes of replication overhead per entry: all of a batch but the bodies
 	Copies      int     // the most neighbours to which one origin sent its log
 	Busiest     float64 // entries that the busiest location sent, divided by the mean
 	Beats       float64 // the most bytes per second of heartbeats and progress reports that any location sent
-	TokenRows   int     // the most entries that a session token named
-	TokenBytes  int     // the length of the longest one
-	Extra       Delays
+	TokenRows   int     // the most version vector elements in a session token, which a client carries for causal reads
+	TokenBytes  int     // the length of the longest token
+	Extra       Delays  // extra delay in the steady phase
 	ExtraLost   Delays  // extra delay at the remaining locations while those of Load.Lost are down
 	Transferred float64 // entries that lost locations received on their return, divided by those that they lacked
 	Violations  []check.Violation
@@ -63,8 +68,8 @@ func Measure(l Load) (Traffic, error) {
 	if err := w.found(); err != nil { // create the fabric
 		return Traffic{}, fmt.Errorf("sim: setting up: %w", err)
 	}
-	w.until(loadConnectTime, w.stop)
-	m := &meter{w: w, durable: map[clock.Stamp]int64{}}
+	w.until(loadConnectTime, w.stop) // advances virtual time; w.stop cuts that short after too many violations
+	m := &meter{w: w, durableAt: map[clock.Stamp]int64{}}
 	for _, s := range w.sites[:l.Writers] {
 		m.scheduleWrites(s, int64(1e6/l.PerSecond))
 	}
@@ -81,8 +86,8 @@ func Measure(l Load) (Traffic, error) {
 
 // meter counts the entries and bytes that are sent and applied.
 type meter struct {
-	w       *world
-	durable map[clock.Stamp]int64 // when each entry became durable at its origin
+	w         *world
+	durableAt map[clock.Stamp]int64 // when each entry became durable at its origin
 	phaseCounts
 }
 
@@ -90,7 +95,7 @@ type meter struct {
 type phaseCounts struct {
 	sent, received, appliedCount []int          // entries
 	heartbeatBytes               []int          // includes progress reports
-	children                     []map[int]bool // the neighbours to which the location sent its own log
+	sentOwnLogTo                 []map[int]bool // the neighbours to which the location sent its own log
 	metadata                     int            // bytes, of all locations together
 	extraDelays                  []time.Duration
 	encoded                      []byte // a reused buffer
@@ -98,22 +103,26 @@ type phaseCounts struct {
 
 func (m *meter) beginPhase() {
 	n := len(m.w.sites)
-	m.w.meter, m.phaseCounts = m, phaseCounts{sent: make([]int, n), received: make([]int, n), appliedCount: make([]int, n), heartbeatBytes: make([]int, n), children: make([]map[int]bool, n)}
+	m.w.meter = m // the simulator now calls message and applied
+	m.phaseCounts = phaseCounts{
+		sent: make([]int, n), received: make([]int, n), appliedCount: make([]int, n),
+		heartbeatBytes: make([]int, n), sentOwnLogTo: make([]map[int]bool, n),
+	}
 }
 
 // scheduleWrites makes a location commit repeatedly, with the given mean pause in microseconds, until converge sets w.healed.
-func (m *meter) scheduleWrites(s *site, pause int64) {
-	m.w.after(s.rng.between(0, 2*pause), func() {
+func (m *meter) scheduleWrites(s *site, meanPause int64) {
+	m.w.after(s.rng.between(0, 2*meanPause), func() {
 		if m.w.healed {
 			return
 		}
-		m.scheduleWrites(s, pause)
+		m.scheduleWrites(s, meanPause)
 		doc := value.Object(value.Member{Name: "at", Value: value.Int(m.w.now)})
 		s.submit(&commit{
 			prepare: func() (*fabric.Prepared, error) {
 				return s.core.Prepare(fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, "sessions", s.name, doc)}}, s.wall())
 			},
-			done: func(_ bool, stamp clock.Stamp) { m.durable[stamp] = m.w.now },
+			done: func(_ bool, stamp clock.Stamp) { m.durableAt[stamp] = m.w.now },
 		})
 	})
 }
@@ -126,9 +135,10 @@ func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 	total := 0
 	for i, s := range w.sites {
 		total += m.sent[i]
-		t.Copies = max(t.Copies, len(m.children[i]))
-		rows := s.core.Frontier((store{s}).Progress().Vector) // the entries that a session token has to name
-		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(rows)), max(t.TokenBytes, len(sessiontoken.Token("", fabricName, rows)))
+		t.Copies = max(t.Copies, len(m.sentOwnLogTo[i]))
+		// A session token names only the heads of the causal history: the entries on which no other depends.
+		heads := s.core.Frontier(versionVectorOf(s))
+		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(heads)), max(t.TokenBytes, len(sessiontoken.Token("", fabricName, heads)))
 		t.Beats = max(t.Beats, float64(m.heartbeatBytes[i])/d.Seconds()+fullVectorRate(s))
 	}
 	t.Metadata = float64(m.metadata) / float64(total)
@@ -137,8 +147,10 @@ func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 	return t
 }
 
-// fullVectorRate returns the bytes per second of the full vectors that a location sends to each neighbour every 10 s. It is calculated, because a
-// short phase would miss or overweight them.
+func versionVectorOf(s *site) clock.Vector { return (store{s}).Progress().Vector }
+
+// fullVectorRate returns the bytes per second of the complete version vector that a location sends to each neighbour every 10 s. It is
+// calculated, because a short phase would miss or overweight those messages.
 func fullVectorRate(s *site) float64 {
 	neighbours := 0
 	for _, p := range s.machine.Status().Peers {
@@ -146,14 +158,14 @@ func fullVectorRate(s *site) float64 {
 			neighbours++
 		}
 	}
-	return float64(neighbours*len(codec.AppendVector(nil, (store{s}).Progress().Vector))) / 10
+	return float64(neighbours*len(codec.AppendVector(nil, versionVectorOf(s)))) / 10
 }
 
 // measureOutage stops the lost locations and measures a phase.
 func (m *meter) measureOutage(lost []*site, d time.Duration) Delays {
 	m.beginPhase()
 	for _, s := range lost {
-		s.stopped()
+		s.stopped() // crashes it
 	}
 	m.w.until(m.w.now+d.Microseconds(), m.w.stop)
 	return percentiles(m.extraDelays)
@@ -163,10 +175,10 @@ func (m *meter) measureOutage(lost []*site, d time.Duration) Delays {
 // those that they lacked.
 func (m *meter) converge(lost []*site) float64 {
 	w := m.w
-	w.healed = true
+	w.healed = true // stops the writers
 	w.until(w.now+healStep, w.stop)
 	m.beginPhase()
-	w.heal()
+	w.heal()                 // restarts the lost locations
 	problem := w.unsettled() // why the locations have not converged, or ""
 	for steps := 0; problem != "" && steps < healSteps; steps++ {
 		w.until(w.now+healStep, w.stop)
@@ -201,10 +213,10 @@ func (m *meter) message(from, to *site, msg replication.Message) {
 		m.sent[from.index] += len(b.Entries)
 		m.received[to.index] += len(b.Entries)
 		if b.Origin == from.self {
-			if m.children[from.index] == nil {
-				m.children[from.index] = map[int]bool{}
+			if m.sentOwnLogTo[from.index] == nil {
+				m.sentOwnLogTo[from.index] = map[int]bool{}
 			}
-			m.children[from.index][to.index] = true
+			m.sentOwnLogTo[from.index][to.index] = true
 		}
 	}
 }
@@ -212,7 +224,7 @@ func (m *meter) message(from, to *site, msg replication.Message) {
 // applied counts an entry that a location applies.
 func (m *meter) applied(s *site, stamp clock.Stamp) {
 	m.appliedCount[s.index]++
-	if at, ok := m.durable[stamp]; ok {
+	if at, ok := m.durableAt[stamp]; ok {
 		direct := m.w.net.link(int(stamp.Origin)-1, s.index).delay
 		m.extraDelays = append(m.extraDelays, time.Duration(m.w.now-at-direct)*time.Microsecond)
 	}

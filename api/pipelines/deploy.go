@@ -20,14 +20,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline is a stream processing job in SQL: for example, it reads a stream of orders and writes totals per minute to a collection.
+// This file deploys one by storing its definition as a replicated document, from which package pipelinerunner runs it.
+//
+// Most pipelines have a subscription, like a Kafka consumer group, on one stream. It divides the work among the locations, and its
+// checkpoints hold the job's state and its positions in all inputs. To remove the subscription is therefore to lose both.
+
 // Limits of pipelines.
 const (
 	maxPipelines         = 100 // in a fabric
 	maxPipelineNameBytes = 48
 )
 
-// subscriptionTypeFor maps a pipeline's placement (how its work is divided among locations) to the type of subscription
-// that has the partitions which it needs.
+// subscriptionTypeFor gives the type of subscription that partitions messages as a program asks: by publishing location, by key, or not at
+// all.
 var subscriptionTypeFor = map[pipeline.Placement]string{pipeline.ByOrigin: "shared", pipeline.ByKey: "key-shared", pipeline.SingleLocation: "failover"}
 
 // DeployRequest is a pipeline to deploy.
@@ -51,9 +57,9 @@ func ProgramName(text string) (string, error) {
 	return plan.Program.Name, nil
 }
 
-// Deploy creates a pipeline, which is a stream processing job in SQL, or replaces its program. It checks the program, creates
-// the missing streams, collections and subscription, and then commits the definition. The caller has to administer the fabric,
-// because the pipeline may read and write all streams and collections in it.
+// Deploy creates a pipeline or replaces its program. It checks the program, creates the missing streams, collections and subscription, and
+// then commits the definition. The caller has to administer the fabric, because the pipeline may read and write all streams and
+// collections in it.
 func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, error) {
 	env := functions.CallEnv(p.service, c)
 	plan, err := p.checkDeployment(ctx, c, &r)
@@ -65,11 +71,12 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, api.AsError(err)
 	}
 	defer unlock()
-	previous, movedStarts, err := p.replacedPipeline(c, r.Name)
+	previous, startsPatch, err := p.replacedPipeline(c, r.Name)
 	if err != nil {
 		return Info{}, err
 	}
-	if err := plan.Program.CheckDeploy(); err != nil && !r.Stored && (previous == nil || previous.Text != r.Text) { // a stored program can still be stopped
+	// A program that is already stored is exempt, so that it can still be deployed as inactive.
+	if err := plan.Program.CheckDeploy(); err != nil && !r.Stored && (previous == nil || previous.Text != r.Text) {
 		return Info{}, api.Fail(api.PipelineInvalid, "%v", err)
 	}
 	d := pipelinerunner.Definition{Name: r.Name, Text: r.Text, User: c.Identity.User, DeployedAt: p.service.Now(), Stopped: !r.Active}
@@ -77,21 +84,18 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 		return Info{}, err
 	}
 	if previous != nil {
+		// Forget the sinks of earlier programs if they have received all their rows.
 		pipelinerunner.Retirement{Fabric: c.Fabric, Now: d.DeployedAt}.BeforeReplacing(previous, d.Text)
 		if r.Locations == nil {
 			d.Locations = previous.Locations
 		}
 	}
-	// The scope says whether the pipeline runs in the fabric itself or in its regions (geo-partitions).
+	// A pipeline with a geo-partitioned input runs separately in each geo-partition (region). Scope records that.
 	d.Scope, err = p.chooseScope(c, &d, previous, plan)
 	if err := cmp.Or(err, d.CheckLocations()); err != nil {
 		return Info{}, err
 	}
-	// abandonedStream is set if the new program gives up the old subscription, and with it all its state.
-	abandonedStream, err := d.InheritFrom(previous, plan, partition.NewID(p.service.Compute.Rand))
-	if err == nil && abandonedStream != "" {
-		err = pipelinerunner.CheckDrop(c.Fabric, previous) // fails while early results of open windows may still need to be retracted
-	}
+	abandonedStream, err := inheritState(c.Fabric, &d, previous, plan, partition.NewID(p.service.Compute.Rand))
 	if err != nil {
 		return Info{}, err
 	}
@@ -99,29 +103,45 @@ func (p Verbs) Deploy(ctx context.Context, c *api.Call, r DeployRequest) (Info, 
 	if err != nil {
 		return Info{}, err
 	}
-	if _, err := storeMovedStarts(ctx, c, r.Name, "", movedStarts); err != nil && fabric.CodeOf(err) != fabric.NotFound { // a deployment overrides a concurrent drop
+	// NotFound means that the pipeline was dropped concurrently. The deployment then creates it again.
+	if _, err := storeMovedStarts(ctx, c, r.Name, "", startsPatch); err != nil && fabric.CodeOf(err) != fabric.NotFound {
 		return Info{}, api.AsError(err)
 	}
 	created, advice := missingTargets(c.Fabric, r.Name, plan.Program), programWarnings(c, plan.Program)
-	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // links are the pipeline's Kafka sources and sinks
+	defer pipelinerunner.ReleaseUnusedLinks(ctx, env, &d) // on failure, removes the subscriptions that provision made for Kafka
 	if err := p.provision(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
 	if err := setStartPositions(ctx, c, &d, previous, plan); err != nil {
 		return Info{}, err
 	}
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document())}, Certain: true})
+	receipt, err := commitDefinition(ctx, c.Fabric, fabric.NewWrite(fabric.Upsert, pipelinerunner.Collection, r.Name, d.Document()))
 	if err != nil {
 		return Info{}, api.AsError(err)
 	}
-	c.Observe(receipt.Vector) // the caller's session token now covers this commit
+	c.Observe(receipt.Vector) // gives the caller's session read-your-writes for this commit
 	d.DeclareOutbox(ctx, env) // subscribes to the queue of rows that wait for sinks
 	if err := cmp.Or(p.unsubscribe(ctx, c, r.Name, abandonedStream), pipelinerunner.ReleaseLinks(ctx, env.DB, previous, &d)); err != nil {
 		return Info{}, err
 	}
 	info, err := p.Get(ctx, c, r.Name)
-	info.Created, info.Warnings = created, slices.Concat(warnings, movedStartsWarnings(movedStarts), advice, localInputWarnings(c.Fabric, &d))
+	info.Created, info.Warnings = created, slices.Concat(warnings, movedStartsWarnings(startsPatch), advice, localInputWarnings(c.Fabric, &d))
 	return info, err
+}
+
+// inheritState lets d continue from the previous definition, if any. If d has to give up the old subscription, and with it all state, it
+// returns that subscription's stream. It refuses that while the state may still be needed to retract early results of open windows.
+func inheritState(f *fabric.Fabric, d, previous *pipelinerunner.Definition, plan *flow.Plan, newID string) (abandonedStream string, err error) {
+	abandonedStream, err = d.InheritFrom(previous, plan, newID)
+	if err == nil && abandonedStream != "" {
+		err = pipelinerunner.CheckDrop(f, previous)
+	}
+	return abandonedStream, err
+}
+
+// commitDefinition commits a change of a definition. Once the commit is queued, it waits for the outcome even if ctx ends.
+func commitDefinition(ctx context.Context, f *fabric.Fabric, change fabric.Write) (fabric.Receipt, error) {
+	return f.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
 }
 
 // Stop pauses a pipeline until it is resumed or deployed again.
@@ -135,11 +155,10 @@ func (p Verbs) Stop(ctx context.Context, c *api.Call, name string) (Info, error)
 	return p.setField(ctx, c, name, value.Member{Name: "stopped", Value: value.Bool(true)})
 }
 
-// setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment. Certain
-// makes the commit wait for its outcome even if ctx ends.
+// setField writes only one field of a stored definition, so it cannot revert the program of a concurrent deployment.
 func (p Verbs) setField(ctx context.Context, c *api.Call, name string, field value.Member) (Info, error) {
 	change := fabric.NewWrite(fabric.Update, pipelinerunner.Collection, name, value.Object(field))
-	receipt, err := c.Fabric.Commit(ctx, fabric.Transaction{Writes: []fabric.Write{change}, Certain: true})
+	receipt, err := commitDefinition(ctx, c.Fabric, change)
 	if fabric.CodeOf(err) == fabric.NotFound {
 		return Info{}, api.Fail(api.PipelineNotFound, "%s", errcode.Quote(name))
 	}
@@ -180,23 +199,26 @@ func checkPipeline(c *api.Call, r *DeployRequest) (*flow.Plan, error) {
 	if declared := plan.Program.Name; declared != "" && declared != r.Name {
 		return nil, api.Fail(api.BadParameter, "the program is called %s by @App:name: deploy it under that name", errcode.Quote(declared))
 	}
-	if faults := r.Name + pipelinerunner.FaultsSuffix; pipelinerunner.Reads(plan, faults) {
-		return nil, api.Fail(api.BadParameter, "%s holds the faults of this pipeline, so reading it would be a loop: read it with another pipeline", errcode.Quote(faults))
+	if deadLetters := r.Name + pipelinerunner.FaultsSuffix; pipelinerunner.Reads(plan, deadLetters) {
+		return nil, api.Fail(api.BadParameter, "%s holds the faults of this pipeline, so reading it would be a loop: read it with another pipeline",
+			errcode.Quote(deadLetters))
 	}
 	return plan, nil
 }
 
-// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks the limit.
-// If the stored pipeline has lost the subscription to its input, its start positions are reset to those of a new pipeline, so
-// that it repeats no output. movedStarts is that reset as a patch of the stored definition, or null if there is none.
-func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerunner.Definition, movedStarts value.Value, err error) {
+// replacedPipeline returns the definition that a deployment replaces. For a new pipeline it returns nil, and checks maxPipelines.
+//
+// A definition says where to start in the inputs while there is no checkpoint. If the subscription is gone, for example because its stream
+// was dropped, the pipeline would go back to those positions and repeat its output. So they are moved to where a new pipeline would start.
+// startsPatch is that change to the stored definition, or null if there is none.
+func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerunner.Definition, startsPatch value.Value, err error) {
 	all, err := pipelinerunner.List(c.Fabric)
 	if err != nil {
 		return nil, value.Null(), api.AsError(err)
 	}
 	if i := slices.IndexFunc(all, func(d pipelinerunner.Definition) bool { return d.Name == name }); i >= 0 {
-		movedStarts, err = pipelinerunner.MoveLostStarts(c.Fabric, &all[i], p.service.Now())
-		return &all[i], movedStarts, err
+		startsPatch, err = pipelinerunner.MoveLostStarts(c.Fabric, &all[i], p.service.Now())
+		return &all[i], startsPatch, err
 	}
 	if len(all) >= maxPipelines {
 		return nil, value.Null(), api.Fail(api.ResourceLimit, "a fabric has at most %d pipelines: drop one first", maxPipelines)
@@ -204,7 +226,7 @@ func (p Verbs) replacedPipeline(c *api.Call, name string) (previous *pipelinerun
 	return nil, value.Null(), nil
 }
 
-// storeMovedStarts commits a reset of start positions if the definition has the revision rev, or if rev is empty. It
+// storeMovedStarts commits a patch of start positions if the definition has the revision rev, or if rev is empty. It
 // returns the new revision, or rev if it has written nothing. It has to precede provision, because the stored pipeline runs as
 // soon as it has its subscription again, even if the request then fails.
 func storeMovedStarts(ctx context.Context, c *api.Call, name, rev string, patch value.Value) (string, error) {
@@ -253,7 +275,7 @@ func (p Verbs) checkStateLoss(c *api.Call, r *DeployRequest, previous *pipeliner
 	return []string{warning}, nil
 }
 
-// missingTargets names the streams and collections that a deployment will create, except for the pipeline's own.
+// missingTargets names the streams and collections that a deployment will create, except for implicit ones such as dead letters.
 func missingTargets(f *fabric.Fabric, name string, program *pipeline.Program) (missing []string) {
 	ownStreams := []string{name + pipelinerunner.FaultsSuffix, name + pipelinerunner.LogSuffix, name + pipelinerunner.OutboxSuffix, stream.TopicsStream}
 	for _, s := range pipelinerunner.Targets(name, program) {
@@ -296,13 +318,14 @@ func (p Verbs) provision(ctx context.Context, c *api.Call, d, previous *pipeline
 	}
 	for _, target := range pipelinerunner.Targets(d.Name, plan.Program) {
 		if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, target.Target) {
-			continue // each region creates its own
+			continue // each region creates its own dead-letter, log and outbox streams
 		}
 		if err := p.ensureTarget(ctx, c, target); err != nil {
 			return err
 		}
 	}
-	// Record the sources of the data in the pipeline's own streams, because their readers need permission to read those too.
+	// The dead-letter, log and outbox streams can expose data that the pipeline reads. Record where it comes from, so that their readers
+	// need permission to read those sources too.
 	if err := pipelinerunner.AddSources(ctx, c.Fabric, d.Name, plan.Program); err != nil || d.Scope.Regional() {
 		return errcode.OrNil(err)
 	}
@@ -331,7 +354,7 @@ func (p Verbs) ensureTarget(ctx context.Context, c *api.Call, s *pipeline.Stream
 		return api.Fail(api.BadParameter, "%s is of the system", errcode.Quote(name))
 	}
 	if s.ChangesOf != "" {
-		return p.ensureEvents(ctx, c, s.ChangesOf)
+		return p.ensureChangeFeed(ctx, c, s.ChangesOf)
 	}
 	coll, exists := c.Fabric.Collection(s.Target)
 	var err error
@@ -359,8 +382,8 @@ func targetKind(table bool) string {
 	return "stream"
 }
 
-// ensureEvents makes a collection publish its changes, and creates it if it does not exist.
-func (p Verbs) ensureEvents(ctx context.Context, c *api.Call, collection string) (err error) {
+// ensureChangeFeed makes a collection publish its changes, and creates it if it does not exist.
+func (p Verbs) ensureChangeFeed(ctx context.Context, c *api.Call, collection string) (err error) {
 	if coll, exists := c.Fabric.Collection(collection); !exists {
 		_, err = p.service.CreateCollection(ctx, c, api.CollectionRequest{Name: collection, Events: true})
 	} else if !coll.Events {

@@ -6,13 +6,19 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Purge asks this member (a location that stores the region) to wipe the rows of a person, a data subject, from its files after
-// they were erased or moved. Each member then writes a confirmation, and the purge is complete once all have confirmed. The
-// subject's record is the document that tracks this progress; only one member at a time owns it and may write it.
+// When a person (a data subject, in GDPR terms) is erased or moved to another geo-partition, deleting their documents is not enough: the
+// bytes remain in the logs and store files of every member, that is, every location that replicates the geo-partition. A replicated
+// document per person, of the type record, tracks the progress. Once every member has applied the deletion:
+//
+//  1. Each member learns from Purges that it has to wipe its files, and does so.
+//  2. It commits a confirmation document (Confirm).
+//  3. When all have confirmed, the one member that may write the record moves the confirmations into it (planCompletion).
+
+// Purge asks this member to wipe one subject's data from its files.
 type Purge struct {
-	Hash  string      // region.RecordKey of the subject's name
+	Hash  string      // the key of the subject's record: a hash of its name
 	Round int         // incremented by each erasure, which invalidates earlier confirmations
-	Stamp clock.Stamp // a log entry that all members have, and that follows all entries with the subject's data
+	Stamp clock.Stamp // identifies a log entry that all members have, and that follows all entries with the subject's data
 	Now   bool        // do not wait for the log's retention period
 }
 
@@ -22,7 +28,7 @@ type Confirmation struct {
 	AtMs     int64  `json:"at"`
 }
 
-// roundConfirmation is the document under confirmationPrefix.
+// roundConfirmation is a member's confirmation document. It counts only while Round equals that of the subject's record.
 type roundConfirmation struct {
 	Round int   `json:"round"`
 	AtMs  int64 `json:"at"`
@@ -41,13 +47,13 @@ func (s *State) confirmedAt(r *record, by clock.Origin) (int64, error) {
 	return c.AtMs, nil
 }
 
-// confirmations lists the members that have confirmed, and the others. A new location that copied unpurged data from a member
-// is never overlooked, because that member had applied the join before it confirmed.
+// confirmations lists the members that have confirmed, and the others. Suppose that B joins and copies unpurged data from A. B cannot be
+// overlooked: A applied the join before it confirmed, so a location that sees A's confirmation also sees B as a member.
 func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []string, err error) {
 	if len(r.Confirmed) > 0 {
 		return r.Confirmed, nil, nil
 	}
-	for _, m := range s.members.Counted() {
+	for _, m := range s.members.Counted() { // includes members that are being evicted
 		at, err := s.confirmedAt(r, m.Origin)
 		switch {
 		case err != nil:
@@ -63,14 +69,15 @@ func (s *State) confirmations(r *record) (confirmed []Confirmation, missing []st
 
 // Purges returns the purges that this member still has to run, and the transactions that complete those which all members have confirmed.
 func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err error) {
-	hashes, err := s.keysWithPrefix(purgePrefix)
+	hashes, err := s.keysWithPrefix(purgePrefix) // each unfinished purge has a marker document
 	for _, hash := range hashes {
 		r, err := s.record(hash)
 		if err != nil {
 			return nil, nil, err
 		}
-		if !r.Removed || !s.Stable.Covers(r.stamp) {
-			continue // wait until the subject's documents are removed and all members have applied that
+		deletedEverywhere := r.Removed && s.Stable.Covers(r.stamp)
+		if !deletedEverywhere {
+			continue
 		}
 		at, err := s.confirmedAt(r, s.self)
 		if err != nil {
@@ -88,7 +95,7 @@ func (s *State) Purges() (due []Purge, completions []*fabric.Transaction, err er
 }
 
 // planCompletion returns the transaction that moves the confirmations into the subject's record. It returns nil unless this
-// member owns the record and all members have confirmed.
+// member is the record's single writer and all members have confirmed.
 func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
 	if owned, err := s.ownsRecord(r.hash); err != nil || !owned {
 		return nil, err
@@ -105,7 +112,7 @@ func (s *State) planCompletion(r *record) (*fabric.Transaction, error) {
 	return r.transaction(writes...), nil
 }
 
-// Confirm returns this member's confirmation of finished purges.
+// Confirm returns the transaction that stores this member's confirmations of finished purges, or nil if there are none.
 func (s *State) Confirm(done []Purge) *fabric.Transaction {
 	if len(done) == 0 {
 		return nil

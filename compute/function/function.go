@@ -1,4 +1,5 @@
-// Package function stores the functions of a fabric: named code and its earlier versions.
+// Package function stores serverless functions: JavaScript, TypeScript or WebAssembly that a user deploys under a name, and that the
+// database runs on a request, on a stream message or on a schedule. They are stored as documents, and so replicate like other data.
 //
 // # Guarantees
 //
@@ -6,18 +7,19 @@
 //   - A version is immutable: its id is a hash of all that is deployed. If a function is deployed at two locations at the
 //     same moment, all locations end up with one of the two versions, never a mixture.
 //   - A function keeps its last 10 versions. A rollback writes only the id of the version.
-//   - Reads in a region (a child fabric) give the functions and secrets of its parent.
+//   - A geo-partition (region) is a child fabric without functions or secrets of its own: reads there return those of its parent.
 //
-// # Shapes
+// # Storage layout
 //
 // Two system collections hold five kinds of documents. A third collection holds the results of calls, which package api/functions
 // reads and writes:
 //
 //	_functions/NAME              {use: "VERSION SINCE CREATED"}
-//	                             the active version, Function.Since and Created; one string, because concurrent writes merge field by field
-//	_functions/NAME:VERSION      {deployed, user, ...}      what calls need to know
-//	_functioncode/NAME:VERSION   {source, written, map}     what only a new instance needs; the last two for TypeScript
-//	_functioncode/NAME:VERSION:map {map}                    the source map of a bundle, in version 3 of that format
+//	                             the head: the active version with its Function.Since and Created. They share one field,
+//	                             because concurrent writes merge field by field and could otherwise mix them
+//	_functions/NAME:VERSION      {deployed, user, ...}      the settings, which calls need
+//	_functioncode/NAME:VERSION   {source, written, map}     Code, needed only to load the function; the last two for TypeScript
+//	_functioncode/NAME:VERSION:map {map}                    the source map (v3) of code that was bundled from several files
 //	_functioncode/:NAME          {value, changed, user}     a secret
 package function
 
@@ -63,19 +65,19 @@ type Function struct {
 	Roles    []string // the roles it runs with; nil grants the whole fabric
 	Stream   string   // the stream that triggers it, if any
 	Attempts int      // attempts per message
-	Schedule string   // when to publish to Stream, in the syntax of package schedule; may be empty
+	Schedule string   // when to trigger it by a message to Stream, in the syntax of package schedule; may be empty
 	Hosts    []string // hosts it may send requests to
 	Secrets  []string // secrets it may read
 	Public   bool     // it answers requests without credentials
 	Language string   // TypeScript, WebAssembly, or empty for JavaScript
 
-	// These options need feature.Applications.
+	// Older releases would not enforce these options, so they are behind the version gate feature.Applications.
 	Strict      bool     // unsupported locale options and unhandled rejections fail the call
-	Action      bool     // it runs its own transactions, and may wait for HTTP responses between them
+	Action      bool     // a call is not one transaction: it runs its own, and may wait for HTTP responses between them
 	RunAsCaller bool     // it has the rights of its caller
-	Tickets     []string // roles for which it may issue tickets (short-lived credentials for end users)
+	Tickets     []string // roles for which it may issue short-lived access tokens
 	Limits      Limits   // apply to requests without credentials
-	MapDigest   string   // DigestMap of its source map; empty unless the code is a bundle
+	MapDigest   string   // the hash of Code.SourceMap; empty unless the code is bundled
 
 	// Since is the time from which the function handles the stream's messages, in Unix
 	// milliseconds. A new version with the same stream keeps it. Created is when the name was
@@ -144,7 +146,7 @@ func (f *Function) VersionID(source string) string {
 // Key returns the document key of this version.
 func (f *Function) Key() string { return f.Name + ":" + f.Version }
 
-// FaultFields returns the JSON fields that identify the function in a fault (the dead-letter record of a failed message).
+// FaultFields returns the JSON fields that identify the function in the dead-letter record of a failed message.
 func (f *Function) FaultFields() []value.Member {
 	return []value.Member{{Name: "function", Value: value.String(f.Name)}, {Name: "version", Value: value.String(f.Version)}}
 }
@@ -184,14 +186,15 @@ func (f *Function) document() value.Value {
 }
 
 func decode(key string, doc value.Value) Function {
-	member := func(name string) value.Value {
+	field := func(name string) value.Value {
 		v, _ := doc.Get(name)
 		return v
 	}
-	f := Function{User: member("user").Str(), Stream: member("stream").Str(), Schedule: member("schedule").Str(), Language: member("language").Str(), Public: member("public").Bool()}
+	f := Function{User: field("user").Str(), Stream: field("stream").Str(), Schedule: field("schedule").Str(),
+		Language: field("language").Str(), Public: field("public").Bool()}
 	f.Name, f.Version, _ = strings.Cut(key, ":")
-	f.Deployed, _ = member("deployed").Int64()
-	attempts, _ := member("attempts").Int64()
+	f.Deployed, _ = field("deployed").Int64()
+	attempts, _ := field("attempts").Int64()
 	f.Attempts = int(attempts)
 	if roles, found := doc.Get("roles"); found {
 		f.Roles = []string{}
@@ -199,10 +202,10 @@ func decode(key string, doc value.Value) Function {
 			f.Roles = append(f.Roles, r.Str())
 		}
 	}
-	for _, host := range member("hosts").Items() {
+	for _, host := range field("hosts").Items() {
 		f.Hosts = append(f.Hosts, host.Str())
 	}
-	for _, secret := range member("secrets").Items() {
+	for _, secret := range field("secrets").Items() {
 		f.Secrets = append(f.Secrets, secret.Str())
 	}
 	f.decodeOptions(doc)
@@ -225,7 +228,8 @@ func activate(now int64, next, previous *Function) value.Value {
 	return singleField("use", value.String(fmt.Sprint(next.Version, " ", next.Since, " ", next.Created)))
 }
 
-// Deploy stores a version, whose id comes from VersionID, and activates it.
+// Deploy stores a version, whose id comes from VersionID, and activates it. It prunes the oldest versions beyond MaxVersions.
+// Like RollBack and Drop, it returns a version vector that covers the commit.
 func Deploy(ctx context.Context, fab *fabric.Fabric, f *Function, code *Code) (clock.Vector, error) {
 	for _, name := range []string{Collection, codeCollection, Replies} {
 		if err := reserved.Ensure(ctx, fab, name); err != nil {
@@ -276,7 +280,8 @@ func versionRemovals(f *Function) []fabric.Write {
 
 // read returns a document. A missing collection counts as a missing document.
 func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ value.Value, _ bool, err error) {
-	if collection != Schedules { // a region has its own Schedules, for its timers; the other collections are the parent's
+	// In a geo-partition, read from the parent fabric. Only Schedules, which holds its timers, is its own.
+	if collection != Schedules {
 		if fab, err = scope.DefiningFabric(fab); err != nil {
 			return value.Null(), false, err
 		}
@@ -310,13 +315,13 @@ type activeVersion struct {
 	since, created int64
 }
 
-func decodeActive(head value.Value) (u activeVersion) {
+func decodeActive(head value.Value) (active activeVersion) {
 	v, _ := head.Get("use")
 	parts := strings.Fields(strings.Clone(v.Str()) + " 0 0 0") // missing parts read as 0
-	u.version = parts[0]
-	u.since, _ = strconv.ParseInt(parts[1], 10, 64)
-	u.created, _ = strconv.ParseInt(parts[2], 10, 64)
-	return u
+	active.version = parts[0]
+	active.since, _ = strconv.ParseInt(parts[1], 10, 64)
+	active.created, _ = strconv.ParseInt(parts[2], 10, 64)
+	return active
 }
 
 // Version returns one version of a function.
@@ -407,7 +412,8 @@ func History(fab *fabric.Fabric, name string) ([]Function, error) {
 // RollBack rolls back to a version, or to the previous one if version is empty.
 func RollBack(ctx context.Context, fab *fabric.Fabric, name, version string, now int64) (Function, clock.Vector, error) {
 	previous, err := Find(ctx, fab, name)
-	if err != nil && !errors.Is(err, ErrVersionNotFound) { // another location may have pruned the active version during a concurrent rollback
+	// The head can name a missing version, if one location rolled back to it while another pruned it.
+	if err != nil && !errors.Is(err, ErrVersionNotFound) {
 		return previous, nil, err
 	}
 	all, err := History(fab, name)

@@ -7,24 +7,31 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// Status summarizes the record (stored checkpoint) of one partition of a pipeline, or the sum over several partitions.
+// This file tells an operator how far a pipeline, a stream processing job, has got and what holds it back.
+//
+// A pipeline can read several streams, but subscribes to at most one. Like a Kafka consumer group, that subscription splits the work into
+// partitions, for example one per publishing location. Each partition stores a checkpoint (partition.Record) with the job's state and its
+// positions in the other inputs. The figures here are computed from those checkpoints, not from the running job.
+
+// Status summarizes the checkpoint of one partition, or those of several.
 type Status struct {
 	Counts    flow.Counts
 	Bytes     int64 // the size of the state
-	InCells   bool  // the state is in a state table, not inline in the record
+	InCells   bool  // the state is in a separate key-value table, not inline in the checkpoint
 	Lost      bool  // the partition has lost its unreplicated state, and restarted empty
-	Watermark int64 // in Unix milliseconds; 0 for none
+	Watermark int64 // the event-time watermark in Unix milliseconds, the minimum if there are several; 0 for none
 	HeldBy    WatermarkHolder
 }
 
 // WatermarkHolder names the input stream and publishing location whose event time holds back a watermark. It is zero if there is none.
 type WatermarkHolder struct{ Stream, Location string }
 
-// Describe decodes the record of a partition. It omits HeldBy, which requires the compiled program.
+// Describe decodes the checkpoint of a partition. It omits HeldBy, which requires the compiled program.
 func Describe(stored partition.Record) (Status, error) {
 	r, err := decodeRecord(stored.State)
 	s := Status{Counts: flow.CountsIn(r.flow), InCells: r.hasTable(), Lost: r.table.lost, Watermark: flow.WatermarkIn(r.flow), Bytes: int64(len(r.flow))}
-	if !stored.Final { // a final partition has handed its table to its successor, which counts it
+	// A location that leaves and rejoins gets a new partition, which takes over the table of its old, final one. Count the table once.
+	if !stored.Final {
 		s.Bytes += r.table.bytes
 	}
 	return s, err
@@ -50,18 +57,19 @@ func (d *Definition) Progress(v *fabric.View, plan *flow.Plan, subscription *par
 		}
 		p, err := d.partitionProgress(v, plan, members, part, stored)
 		sum.Partitions[part.Name] = p
-		if origin, known := members.ByOrigin(part.Origin); known && origin.State == member.Closed {
-			p.Watermark = 0 // this incarnation of the location has ended, so its watermark no longer advances
+		if publisher, known := members.ByOrigin(part.Origin); known && publisher.State == member.Closed {
+			p.Watermark = 0 // the publisher has left the fabric, so its frozen watermark must not hold back the minimum
 		}
-		if sum.add(&p); err != nil {
+		sum.add(&p)
+		if err != nil {
 			return sum, err
 		}
 	}
 	return sum, nil
 }
 
-// LocalProgress is Progress at this location for a pipeline with the placement "everywhere", in which each location processes all
-// messages as one partition, partition.Whole.
+// LocalProgress returns this location's Progress for a pipeline without a subscription (pipeline.Everywhere). Each location runs such a
+// pipeline independently, over all messages as one partition.
 func (d *Definition) LocalProgress(f *fabric.Fabric, plan *flow.Plan) (Progress, error) {
 	v := f.View()
 	defer closeView(v)
@@ -105,17 +113,19 @@ func (d *Definition) backlog(v *fabric.View, plan *flow.Plan, part partition.Par
 		return 0, nil, err
 	}
 	byStream = map[string]int64{}
-	for _, s := range plan.Inputs {
-		if s.Target == d.SubscribedStream(plan) {
+	for _, input := range plan.Inputs {
+		if input.Target == d.SubscribedStream(plan) {
 			continue
 		}
-		coll, err := inputStream(v, s.Target)
+		coll, err := inputStream(v, input.Target)
 		if err != nil {
 			return sum, byStream, err
 		}
-		backlog, err := partition.Backlog(v, coll, part, checkpointIn(coll.ID(), positions, d.startPositions()))
-		byStream[s.Target] += backlog
-		if sum += backlog; err != nil {
+		resumeAt := checkpointIn(coll.ID(), positions, d.startPositions())
+		backlog, err := partition.Backlog(v, coll, part, resumeAt)
+		byStream[input.Target] += backlog
+		sum += backlog
+		if err != nil {
 			return sum, byStream, err
 		}
 	}

@@ -16,6 +16,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// For data residency, a fabric can have regions: geo-partitions, each a child database that only some locations store. The key of a row
+// there begins with the region and the person whom it concerns, as in "eu:alice:order1". A client may ask any location for that row. This
+// file extracts from an HTTP request what is needed to choose the region, relays requests to it, and keeps such keys out of the logs.
+
 // rowAddress holds the indexes of a route's path segments that name a collection, a key and a region.
 // A segment that the route lacks has the index mostSegments, which is beyond every path.
 type rowAddress struct{ collection, key, region int }
@@ -27,21 +31,26 @@ func rowAddressOf(o *openapi.Operation) rowAddress {
 		}
 		return mostSegments
 	}
-	return rowAddress{segment("{collection}", true), segment("{key}", o.Regional == operation.ByKey), segment("{region}", o.Regional == operation.ByPath)}
+	return rowAddress{
+		collection: segment("{collection}", true),
+		key:        segment("{key}", o.Regional == operation.ByKey),
+		region:     segment("{region}", o.Regional == operation.ByPath),
+	}
 }
 
-// target reads the parts of the request from which api.Service.Do chooses a region: a child database for rows that only some
-// locations may store. Lease is the id of a cursor or transaction. Spreads means that the request can be split over several
-// regions.
+// target returns the parts of the request from which api.Service.Do chooses a region.
 func (a rowAddress) target(q *request) api.Target {
 	o := q.operation
-	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: o.spread != nil}
-	if t.Collection == "" && (o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts") {
+	canFanOut := o.spread != nil // over several regions
+	t := api.Target{Collection: q.path.at(a.collection), Key: q.path.at(a.key), Region: q.query.choice("region"), Spreads: canFanOut}
+	takesCollection := o.Scope == operation.OfCollection || o.FeedTicket == operation.TicketOfCollection || o.ID == "listConflicts"
+	if t.Collection == "" && takesCollection {
 		t.Collection = q.query.get("collection")
 	}
 	if o.ID == "listEdges" && q.query.get("direction") == "out" {
 		t.From = q.query.get("vertex")
 	}
+	// A request that continues a cursor or a transaction is routed by its id, the Lease.
 	if o.leaseSegment >= 0 && o.forwardable {
 		t.Lease = q.path.at(o.leaseSegment)
 	} else if o.Transaction == operation.TxJoined {
@@ -64,16 +73,17 @@ func (a rowAddress) namedRegion(q *request) (string, error) {
 	return name, nil
 }
 
-// movedLocation returns the URL of the request's row after its data subject (the person whom it concerns) has moved to another region.
-// It returns "" if the client cannot be redirected.
+// movedLocation returns the Location header that redirects a request after a person's rows have moved to another region. movedTo replaces
+// the key's prefix, such as "eu:alice". It returns "" if the client cannot be redirected.
 func (a rowAddress) movedLocation(q *request, movedTo string) string {
 	key := q.path.at(a.key)
-	subject, ok := region.SubjectOf(key)
-	if !ok || q.api.Transaction != "" || q.header(region.Header) != "" || q.api.Target.Region != "" { // the client would follow it with the old region
+	oldPrefix, ok := region.SubjectOf(key)
+	// A client that is in a transaction, or that names a region, would follow the redirect into the old region.
+	if !ok || q.api.Transaction != "" || q.header(region.Header) != "" || q.api.Target.Region != "" {
 		return ""
 	}
 	segments := slices.Clone(q.path.seg[:q.path.n])
-	segments[a.key] = movedTo + key[len(subject):]
+	segments[a.key] = movedTo + key[len(oldPrefix):]
 	prefix := "/_tenant/" + q.call.Tenant + "/_fabric/" + cmp.Or(q.path.fabric, api.SystemFabric) + "/_api/"
 	return (&url.URL{Path: prefix + strings.Join(segments, "/"), RawQuery: q.hr.URL.RawQuery}).String()
 }
@@ -84,17 +94,18 @@ type regionRelay struct {
 	scopes *api.Scopes // moves calls between a parent fabric and its regions
 }
 
-// serve answers a forwarded request on the machine that runs the region. ViaOwner marks that the sender has already checked the
-// host and throttled password attempts.
+// serve answers a forwarded request on the machine that runs the region.
 func (r regionRelay) serve(ctx context.Context, request *forwarding.Request) *forwarding.Reply {
-	return r.server.ServeForwarded(routing.ViaOwner(ctx), request)
+	prechecked := routing.ViaOwner(ctx) // the sender has already checked the host and throttled password attempts
+	return r.server.ServeForwarded(prechecked, request)
 }
 
-// sendPart runs part, a subrequest, in a region, and adds its session token to that of the request. It may be called
-// concurrently. Call it within api.WaitForClient, which frees the request's processor slot, because the subrequest needs one of
-// its own.
+// sendPart runs part, a subrequest of q, in the named region. It merges the reply's session token into that of q, so that the client's
+// later reads see what the part did. It may be called concurrently. Call it within api.WaitForClient, which frees q's slot in the CPU
+// scheduler, because the subrequest needs one of its own.
 func (r regionRelay) sendPart(ctx context.Context, q *request, name string, part *forwarding.Request) (*forwarding.Reply, error) {
-	if q.redeemed != "" { // the client sent a ticket; the part gets the credential that it was exchanged for
+	// If the client sent a short-lived token in place of an Authorization header, pass on the header that it was exchanged for.
+	if q.redeemed != "" {
 		signed := *part
 		signed.Header = http.Header(part.Header).Clone()
 		signed.Header["Authorization"], part = []string{q.redeemed}, &signed
@@ -116,7 +127,7 @@ const redacted = "(regional)"
 // logged returns the path and the client address of a request as they may appear in a log.
 func (r regionRelay) logged(q *request) (path, client string) {
 	p := q.path
-	if p.n == 0 { // it was answered before routing
+	if p.n == 0 { // the request was answered before its path was parsed
 		_ = p.cut(q.hr.URL) // a malformed path still yields its tenant and fabric
 	}
 	if r.scopes.NeedsRedaction(&q.api, p.tenant, p.fabric) {
