@@ -13,6 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// This file reads and changes what a user or API key may do. A user who was never given roles or grants has all rights, and such a key
+// has those of its user. Once Ana gets the role "clerk" in one fabric, she is limited: in every fabric, only her roles and grants count.
+// A role is a named set of permissions, and a grant is an access level that is given directly, such as read-only on one collection.
+// Attributes are values, such as team=sales, that queries and the row filters of roles can read.
+//
+// All this is stored in one JSON document per user or key, in the system fabric, which every location holds. Locations may write that
+// document concurrently. Their writes merge field by field, so a change must stay safe when it meets one that it has not seen.
+
 // Holder is a user or an API key: anything that can hold roles, grants and attributes.
 type Holder struct {
 	Tenant, Name string
@@ -47,10 +55,11 @@ type privileges struct {
 	roles      map[string][]string // by fabric; nil if never set, which differs from having no roles
 	grants     Grants              // access levels, such as rw or ro, by fabric and resource
 	attributes value.Value         // an object, or null if never set
-	billing    Level               // empty if not set
+	billing    Level               // the access level for billing; empty if not set
 
-	// markers record, by fabric name, which fabric of that name the roles and grants were written for. If one is for a dropped
-	// fabric, the holder is stale: it has no access to the new fabric until its rights there are assigned again.
+	// Rights are stored by fabric name, but "shop" may be dropped and created again while a write for the old "shop" is still replicating.
+	// So each write of roles or grants adds a marker, which says which "shop" it meant. A marker for the old one makes the holder stale:
+	// it has no access to the new "shop" until its rights there are assigned again.
 	markers map[string][]fabricMarker
 }
 
@@ -81,8 +90,8 @@ func privilegesOf(doc value.Value) privileges {
 // limited reports whether roles or grants restrict the holder.
 func (h *privileges) limited() bool { return h.roles != nil || len(h.grants) > 0 }
 
-// hasOwnRights is like limited, but ignores the inert grant: a placeholder that keeps a holder restricted after the drop of a fabric
-// has removed its grants.
+// hasOwnRights is like limited, but ignores the placeholder grant. Dropping a fabric removes the grants on it, and a user who lost the
+// last one would gain all rights. To prevent that, the drop leaves a placeholder, which changes no access level.
 func (h *privileges) hasOwnRights() bool { return h.roles != nil || h.grants.hasLevels() }
 
 func stringList(list value.Value) []string {
@@ -122,7 +131,9 @@ func (b *rolebook) patchHolder(ctx context.Context, h Holder, patch ...value.Mem
 	if err := b.refuseMonitor(h); err != nil { // the rights of a monitoring key cannot be changed
 		return err
 	}
-	marker, err := b.holderMarker(h) // reveals this write if it merges into a later user of the same name
+	// Another location may concurrently remove the user and create one of the same name, into whose document this patch would merge.
+	// The marker says which user was meant, so that the mix-up can be detected.
+	marker, err := b.holderMarker(h)
 	if err != nil {
 		return err
 	}
@@ -152,11 +163,12 @@ func (b *rolebook) Limited(h Holder) (bool, error) {
 		return false, err
 	}
 	u, err := b.findUser(h.Tenant, k.User)
-	return u != nil && !u.held.limited(), err // the inert grant applies only to the key of an unrestricted user
+	// The key has only the placeholder grant, which counts only if the key would otherwise inherit all rights from its user.
+	return u != nil && !u.held.limited(), err
 }
 
-// HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A version below
-// feature.Roles would give that holder all rights.
+// HasLimitedHolders reports whether the system fabric has a user or key with roles or grants. A server version that
+// predates roles would give that holder all rights.
 func HasLimitedHolders(system *fabric.Fabric) (found bool, err error) {
 	r := records{system: system}
 	for _, collection := range []string{usersCollection, keysCollection} {
@@ -233,9 +245,11 @@ func (b *rolebook) Unrestrict(ctx context.Context, h Holder) error {
 	return b.patchHolder(ctx, h, patch...)
 }
 
-// revokeKeyPrivileges removes a key's role lists and levels one by one, because they may exceed its user's rights unless that is root.
-// Removing only the enclosing JSON objects is not enough: a concurrent write to one of their fields, as by the drop of a fabric, would
-// restore all the others. It needs a commit of its own, because a commit replicates only its net change.
+// revokeKeyPrivileges removes a key's role lists and access levels one by one, before Unrestrict removes the JSON objects that hold them.
+//
+// A key may have more rights than its user, unless that is root, so Unrestrict can take rights away. Removing only the objects would not
+// do that reliably: a concurrent write to one field, as by the drop of a fabric, brings the object back with all its other fields.
+// The two removals need separate commits, because a commit replicates only its net change.
 func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 	k, err := b.findKey(h.Tenant, h.Name)
 	if err != nil || k == nil || k.User == RootUser {
@@ -252,7 +266,8 @@ func (b *rolebook) revokeKeyPrivileges(ctx context.Context, h Holder) error {
 		}
 		grants = append(grants, field(name, levelsPatch(revoked)))
 	}
-	// A concurrent grant restores this level too. Without it, that grant would give the key rw on all other fabrics.
+	// Leave "no access" as the default for all fabrics. If a concurrent grant brings the object back, this default returns with it.
+	// Without it, the key would then have rw on all other fabrics.
 	noAccess := value.Object(field(Default, levelsPatch(map[string]Level{"": NoAccess})))
 	return b.patchHolder(ctx, h, field(rolesMember, value.Object(roles...)),
 		field(grantsMember, value.MergePatch(value.Object(grants...), noAccess, true, true)))
@@ -306,8 +321,8 @@ func (b *rolebook) ClearAttributes(ctx context.Context, h Holder) error {
 }
 
 // QueryAttributes returns the attributes of the user and the API key that queries can read.
-// A ticket's attributes override the user's. A user whose attributes were never set has the
-// members of User.Extra, as in earlier versions.
+// If the caller has a ticket (a short-lived token), its attributes override the user's. A user whose attributes were never set has the
+// fields of User.Extra instead, for compatibility.
 func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value, err error) {
 	user, key = value.Object(), value.Object()
 	u, err := b.findUser(id.Tenant, id.User)
@@ -331,7 +346,7 @@ func (b *rolebook) QueryAttributes(id Identity) (user, key value.Value, err erro
 			return user, key, err
 		}
 	}
-	if id.Scope != "" { // the caller has a ticket, a short-lived token with its own attributes
+	if id.Scope != "" { // the caller has a ticket, and Scope encodes its attributes
 		s, err := parseScope(id.Scope)
 		if err != nil {
 			return user, key, err

@@ -16,15 +16,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// This file routes a request to its scope: the parent fabric or one of its regions (child fabrics that only some locations store). That precedes the choice of a machine.
+// scopeRouter routes one request for data residency. Say that the fabric "shop" must keep its EU customers in the EU. Their rows live in
+// the region "eu", a child fabric that only some locations, its members, store. Collections partitioned like that are placed. The others are
+// global, and stay in "shop" itself, the parent. Before a machine is chosen, the router picks the scope (the parent or one region) from the
+// request's header, key or body. At a non-member, the region's policy (Info.Outside) decides whether the request is forwarded or refused.
+type scopeRouter struct {
+	*Scopes
+	request *Request
+}
+
+func (r *Request) router() scopeRouter { return scopeRouter{&r.service.Scopes, r} }
 
 // Target describes the rows that a request addresses in its URL. Empty fields are unspecified.
 type Target struct {
 	Collection, Key string
 	From            string // the vertex whose outgoing edges it lists
-	Lease           string // the cursor or transaction that it continues
+	Lease           string // the id of the open cursor or transaction that it continues
 	Region          string // a parameter in place of the header Selvedge-Region; a fabric without regions ignores it
-	Spreads         bool   // the gateway can split the request over the regions of a placed collection (one whose rows are stored in regions)
+	Spreads         bool   // the gateway can fan the request out over the regions of a placed collection
 }
 
 // scopeChoice is how a request was routed.
@@ -33,19 +42,11 @@ type scopeChoice struct {
 	region   string // the chosen region, once it is known to exist
 	location string // the location that holds the cursor or transaction
 	redirect string // the region to which a first attempt in the parent was redirected
-	global   bool   // the request is about one global collection: one without a placement, stored in the parent
+	global   bool   // the request is about one global collection
 }
 
-// errForwardToMember makes Request.runOrForward send the request to a member: a location that stores its region.
+// errForwardToMember makes Request.runOrForward send the request to a location that stores its region.
 var errForwardToMember = errors.New("the request runs at a member of its region")
-
-// scopeRouter chooses the scope of one request from its header, key or body, and enforces the region's data residency policy, Info.Outside.
-type scopeRouter struct {
-	*Scopes
-	request *Request
-}
-
-func (r *Request) router() scopeRouter { return scopeRouter{&r.service.Scopes, r} }
 
 // scopeName returns the name of the fabric or region that the request runs in.
 func (e *Envelope) scopeName() string {
@@ -74,8 +75,7 @@ func (s scopeRouter) choose() error {
 	if !s.needsRouting() {
 		return nil
 	}
-	r := s.request
-	c, e := r.Call, r.Envelope
+	r, e := s.request, s.request.Envelope
 	if e.Region = cmp.Or(e.Region, r.Target.Region); e.Region != cmp.Or(r.Target.Region, e.Region) {
 		return Fail(WrongScope, "the request names two regions, %s and %s", quote(e.Region), quote(r.Target.Region))
 	}
@@ -84,7 +84,7 @@ func (s scopeRouter) choose() error {
 	}
 	r.scope.chosen = true
 	resolver, err := s.openParent(r.context())
-	c.Fabric = nil // the caller opens the chosen scope
+	r.Call.Fabric = nil // the caller opens the chosen scope
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s scopeRouter) choose() error {
 	return s.applyPolicy()
 }
 
-// openParent waits for the definitions that the session has seen. It also authorises the caller, so that a refused one uploads nothing and learns no regions.
+// openParent waits for the schema that the client has seen. It also checks rights, so that a refused client uploads nothing and learns no regions.
 func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, err error) {
 	r := s.request
 	c, e := r.Call, *r.Envelope
@@ -115,7 +115,7 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 	}
 	coll, exists := c.Fabric.Collection(r.Target.Collection)
 	r.scope.global = exists && coll.Placement == nil && r.Envelope.Region == ""
-	if r.Operation.Scope != operation.OfNothing { // otherwise its parts are authorised one by one
+	if r.Operation.Scope != operation.OfNothing { // OfNothing marks a wrapper of other requests, which are authorised one by one
 		err = r.authorize(r.Operation, r.Resource)
 	}
 	return s.Resolver(c), err
@@ -130,8 +130,8 @@ func (s scopeRouter) resolve(resolver regional.Resolver) (string, error) {
 		return s.resolveRows(resolver)
 	}
 	leaseRegion, location := lease.Place(r.Target.Lease)
-	if leaseRegion == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined {
-		return "", nil // the request continues a cursor in the parent. It may still name a region, because a query for a region's aggregates runs in the parent
+	if parentCursor := leaseRegion == "" && r.Operation.Scope == operation.OfOwn && r.Operation.Transaction == operation.TxJoined; parentCursor {
+		return "", nil // even if the request names a region: a query for that region's aggregates runs in the parent (see applyPolicy)
 	}
 	if resolver.Named != "" && resolver.Named != leaseRegion {
 		return "", Fail(WrongScope, "the cursor or transaction was not opened in region %s", quote(resolver.Named))
@@ -197,7 +197,7 @@ func (s scopeRouter) resolveTransaction(resolver regional.Resolver) (string, err
 	}
 	name, err := resolver.OfTransaction(body)
 	if err != nil && resolver.Named == "" && s.request.Operation.ID == "runScript" {
-		return "", nil // the script's first regional key decides; see prepareRedirect
+		return "", nil // start in the parent; the first key of a region that the script uses restarts it there (prepareRedirect)
 	}
 	return name, err
 }
@@ -224,25 +224,26 @@ func (s scopeRouter) applyPolicy() error {
 		return err
 	}
 	r.scope.region, r.scope.global = info.Name, false
-	leaves := e.Routing.Outsider || s.leavesRegion(c, info)   // the reply would leave the region
-	if leaves && !mayLeaveRegion(info.Outside, r.Operation) { // refused, except for a new query in a region that lets aggregates leave
-		if info.Outside != region.Aggregates || r.Operation.Regional != operation.ByQuery || e.Routing.Regional || r.Target.Lease != "" || r.scope.redirect != "" {
+	alreadyForwarded, replyLeaves := e.Routing.Regional, e.Routing.Outsider || s.leavesRegion(c, info)
+	if replyLeaves && !mayLeaveRegion(info.Outside, r.Operation) {
+		isNewQuery := r.Operation.Regional == operation.ByQuery && !alreadyForwarded && r.Target.Lease == "" && r.scope.redirect == ""
+		if info.Outside != region.Aggregates || !isNewQuery {
 			return s.OutsideError(c, info)
 		}
 		c.onlyRegion, e.Region = info.Name, "" // coordinate the query here, so that only aggregates leave the region
 		return nil
 	}
-	c.outsider = leaves
+	c.outsider = replyLeaves
 	c.readsParent = r.Operation.Class == operation.Queries || r.Target.Lease != ""
-	// Another machine would not know of a redirect, and would send the request back.
+	// With several machines here (r.Visit), the region's machine would not know of a redirect, and would send the request back to the parent's.
 	mustForward := r.scope.redirect != "" && r.Visit != nil
 	switch {
-	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || e.Routing.Regional):
+	case info.Member && !mustForward && (r.scope.location == "" || r.scope.location == s.location || alreadyForwarded):
 		return nil
-	case !e.Routing.Portable || e.Routing.Regional: // the request cannot be forwarded, or was already forwarded to this region
+	case !e.Routing.Portable || alreadyForwarded: // only Portable operations can be forwarded, and only once
 		return s.OutsideError(c, info)
 	}
-	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // the parent's machine remembers the idempotency keys
+	return cmp.Or(r.enterRoute(routing.NeedWritable), errForwardToMember) // forward from the parent's machine, which has the idempotency keys
 }
 
 // choosePublic is choose for an unauthenticated call of a public function.
@@ -273,7 +274,7 @@ func (s scopeRouter) checkCollection() error {
 	}
 	coll, ok := c.parent.Collection(name)
 	switch {
-	case !ok || c.open(name) != nil: // the handler must not create it in the region
+	case !ok || c.open(name) != nil: // missing, or hidden from the caller; the handler must not create it in the region
 		return Fail(CollectionNotFound, "%s", quote(name))
 	case coll.Placement == nil && r.Target.Lease != "" && r.Operation.ReadOnly():
 		return nil
@@ -288,8 +289,7 @@ func holdsRegionalRows(coll *fabric.Collection) bool {
 
 // prepareRedirect resets the request and returns true if a query or script failed without effect because it must run in a region.
 func (s scopeRouter) prepareRedirect(err error) bool {
-	r := s.request
-	class := r.Operation.Regional
+	r, class := s.request, s.request.Operation.Regional
 	if class != operation.ByQuery && class != operation.ByDeclaration || r.Codec == nil || r.Envelope.Region != "" || r.Target.Lease != "" {
 		return false
 	}
@@ -297,7 +297,7 @@ func (s scopeRouter) prepareRedirect(err error) bool {
 	if e.Code != WrongScope || e.Region == "" || r.Codec.Status() != 0 { // a status means that the reply has begun
 		return false
 	}
-	s.service.tenants.End(&r.Call.work)
+	s.service.tenants.End(&r.Call.work) // charges the tenant for the first attempt
 	*r.Call, r.scope.redirect = Call{}, e.Region
 	return true
 }
@@ -311,12 +311,12 @@ func (s scopeRouter) needsMember(err error) bool {
 	return errors.Is(err, errForwardToMember) || AsError(err).Code == RegionUnreachable
 }
 
-// mayRelay reports whether this location may forward the request while it is still copying the fabric. It cannot tell yet which region the rows belong to, so the
-// receiver could be outside that region.
+// mayRelay reports whether this location may forward the request while it is still copying the fabric. It cannot tell yet which region
+// the rows belong to, so the receiver could be outside that region.
 func (s scopeRouter) mayRelay() bool {
 	c := s.request.Call
 	regions, err := s.list(c.Tenant, c.FabricName)
-	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName ||
+	return s.request.Operation.Regional == operation.InParent || parentName(c.FabricName) != c.FabricName || // the fabric is itself a region
 		err == nil && !slices.ContainsFunc(regions, func(info regional.Info) bool { return info.Outside != region.Forward })
 }
 
@@ -339,7 +339,7 @@ func (s scopeRouter) forward() error {
 }
 
 // NeedsRedaction reports whether the request may concern regional rows. Logs and audit entries then omit its path and its client.
-// The tenant and the fabric are those of the address, because the request may have failed before they were checked.
+// The tenant and the fabric are those in the URL, because the request may have failed before they were checked.
 func (s *Scopes) NeedsRedaction(r *Request, tenant, fabricName string) bool {
 	op := r.Operation
 	switch {

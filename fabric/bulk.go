@@ -13,15 +13,24 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Independent writes can share one commit. Each is prepared as a transaction of its own, by the code that prepares every
-// transaction, and the prepared writes are joined to one log entry. A write that is refused adds nothing to it.
+// A bulk request, such as an insert of 10,000 documents, is not atomic: each write succeeds or fails by itself. One commit per write would
+// be slow, so the request is cut into chunks, and the writes of a chunk share a commit where they can.
 //
-// A write is deferred when it reads what an earlier write of the chunk changes. This is the test that the sequencer applies to
-// concurrent transactions, so the shared commit enforces the same constraints as they do. A write is also deferred when it needs
-// another location, when the commit is full, or when a concurrent commit changed what it read. The other writes are not prepared
-// again.
+// Commits use optimistic concurrency control. A transaction is first prepared, which yields its read set and its key-value writes
+// (a Prepared). Then the sequencer, which orders this location's commits, validates the read set. Here each write is prepared as a
+// transaction of its own, by the usual code, and the results are joined into one log entry. A write that is refused adds nothing to it.
+//
+// A write that cannot join is deferred: it is left out, and the caller submits it again. The other writes are not prepared again.
+// The main reasons to defer a write are:
+//   - It reads what an earlier write of the chunk changes. The sequencer applies the same test to concurrent transactions, so the shared
+//     commit enforces the same constraints as they do.
+//   - It needs something that another location owns, such as the exclusive right to write a document.
+//   - The commit is full.
+//   - A concurrent commit has changed what it read.
+//
+// If the request has an idempotency key, the commit also stores its results, in idempotency records. A retry replays these results.
 
-// ChunkItems is how many consecutive items of a request form a chunk. Idempotency records are named by it, so it cannot change.
+// ChunkItems is how many consecutive items of a request form a chunk. Stored idempotency records depend on it, so it cannot change.
 const ChunkItems = 1024
 
 // maxSharedBytes bounds the operations and documents of a shared commit, which replication and feeds pass on in one piece.
@@ -33,7 +42,7 @@ type Chunk struct {
 	Positions   []int     // the index of each write in its request: ascending, and all in one block of ChunkItems
 	Idempotency string    // the request's idempotency key; ItemKey gives the key for a write that is committed alone
 	Async       bool      // as in Transaction
-	Turn        rows.Turn // the caller's share of the processor, released while it waits
+	Turn        rows.Turn // the caller's CPU slot, released while it waits
 }
 
 // DependsOnOrder reports whether a foreign key of the chunk's collection could refuse a write that overtakes an earlier one: the
@@ -74,20 +83,20 @@ type Outcome struct {
 	Decided  bool // false if the write was deferred
 	Result   Result
 	Err      error       // why it was refused
-	Replayed clock.Stamp // the stamp of the earlier commit whose result is replayed, else zero
+	Replayed clock.Stamp // the timestamp of the earlier commit whose result is replayed, else zero
 }
 
 // ChunkReceipt is the outcome of a shared commit.
 type ChunkReceipt struct {
 	Outcomes []Outcome
-	Vector   clock.Vector // what the caller has seen after the commit
+	Vector   clock.Vector // the version vector of what the caller has seen after the commit
 	Tried    int          // writes that were considered before the commit was full
 	Remote   bool         // a deferred write needs another location
 }
 
 // CommitChunk commits as many writes of a chunk as can share a commit. An error concerns the commit as a whole.
 func (f *Fabric) CommitChunk(ctx context.Context, chunk *Chunk) (ChunkReceipt, error) {
-	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords
+	perItem := chunk.Idempotency != "" && f.FeatureLevel() < feature.ChunkRecords // older versions know only one record per write
 	var s *sharedCommit
 	spans := startCommitSpans(ctx, nil)
 	options := commitOptions{async: chunk.Async, turn: chunk.Turn, divisible: true}
@@ -156,14 +165,14 @@ type part struct {
 }
 
 // extent holds the lengths of the slices of a Prepared, a transaction that is ready to commit. The parts are appended to the same
-// slices, so two extents delimit one part.
+// slices, so two extents delimit one part. Of the log entry, body is the section that is replicated, and local the one that stays here.
 type extent struct{ reads, puts, deletes, counts, changes, body, local, docs, derived int }
 
 func extentOf(p *Prepared) extent {
 	return extent{len(p.Reads), len(p.Puts), len(p.Deletes), len(p.Counts), len(p.Changes), len(p.Body), len(p.Local), len(p.docs), len(p.derived)}
 }
 
-// appendExtent appends what another preparation holds between two extents.
+// appendExtent appends what src holds between two extents.
 func (p *Prepared) appendExtent(src *Prepared, from, to extent) {
 	p.Reads = append(p.Reads, src.Reads[from.reads:to.reads]...)
 	p.Puts = append(p.Puts, src.Puts[from.puts:to.puts]...)
@@ -224,17 +233,17 @@ func (s *sharedCommit) prepareOne(coll *schema.Collection, i int) error {
 	}
 	needsRemote := p.Lacks()
 	s.remote = s.remote || needsRemote
-	// Defer the write if it needs something that another location owns, if its error is temporary, if an earlier write of the chunk
-	// may change its outcome, or if it needs a log entry of its own. Its keys count as changed, so that later writes cannot overtake it.
-	// Otherwise a write that is refused or changes nothing is answered now, and any other joins the commit.
+	mustDefer := needsRemote || isTransient(code) || s.readsChangedKey(p) ||
+		s.mayFreeValues && dependsOnOthers(code) || // an earlier write of the chunk may remove the cause of the refusal
+		err == nil && hasStrongReads(p, &t) // it needs a log entry of its own
 	switch {
-	case needsRemote || isTransient(code) || s.readsChangedKey(p) || s.mayFreeValues && dependsOnOthers(code) || err == nil && hasStrongReads(p, &t):
+	case mustDefer: // its keys count as changed, so that later writes cannot overtake it
 		s.mayFreeValues = true
 		s.recordChangedKeys(p)
 		if key := t.Writes[0].Key; key != "" {
 			s.changed[guard(s.core.keys.Document(nil, coll.Number, key))] = struct{}{} // guard hashes a key for conflict detection
 		}
-	case err != nil || p.Empty():
+	case err != nil || p.Empty(): // it is refused or changes nothing, so its outcome is known now
 		s.all.lasting = true // the reply reveals what was read, so that must be durable first
 		if err != nil {
 			s.outcomes[i] = Outcome{Decided: true, Err: err}
@@ -256,8 +265,8 @@ func dependsOnOthers(code Code) bool {
 	return code == UniqueViolated || code == ReferenceMissing || code == StillReferenced
 }
 
-// hasStrongReads reports whether the log entry of a write must list the strong (single-writer) documents that it read. An entry
-// can list the reads of only one transaction.
+// hasStrongReads reports whether the log entry of a write must list its reads of strong documents: those that only one location at a
+// time may write. recommitreads.go says why. An entry can list the reads of only one transaction.
 func hasStrongReads(p *Prepared, t *Transaction) bool {
 	before := len(p.Local)
 	logReads(p, t)
@@ -297,7 +306,7 @@ func (s *sharedCommit) add(p *Prepared, i int) {
 	}
 	all.appendExtent(p, extent{}, extentOf(p))
 	all.ExpiredSince = max(all.ExpiredSince, p.ExpiredSince)
-	// If any part involves foreign keys, publishes change events or spends a bounded counter's escrow, the whole commit does.
+	// If any part involves foreign keys, publishes change events or spends this location's share of a bounded counter, the whole commit does.
 	all.linked, all.events, all.needs.spendsEscrow = all.linked || p.linked, all.events || p.events, all.needs.spendsEscrow || p.needs.spendsEscrow
 	s.size += len(p.Body) + len(p.Local) + len(d.old) + len(d.text)
 	s.mayFreeValues = s.mayFreeValues || d.old != nil
@@ -350,8 +359,8 @@ func (s *sharedCommit) join() (*Prepared, error) {
 		return nil, err
 	}
 	if len(p.Body) > 0 {
-		// If this location is evicted before it has replicated this entry, it commits the writes again later. The marker tells
-		// it to commit each document separately then. Otherwise one refused document would make the whole entry fail.
+		// If the others evict this location before the entry has replicated, it commits the writes again after rejoining (see Recommit).
+		// The marker makes it commit each document separately then. Otherwise one refused document would make the whole entry fail.
 		markShared(p)
 	}
 	s.addIdempotencyRecords(p)
@@ -370,8 +379,9 @@ func sumCounts(counts []sequencer.Count) (sums []sequencer.Count) {
 	return sums
 }
 
-// dropSupersededNumbers leaves out the autoincrement high-water marks that another part deletes (numberEffects). They would stay in the store,
-// because a commit applies its deletions first.
+// dropSupersededNumbers handles autoincrement keys. To track the highest number, each insert puts a store key for its number, and deletes
+// that of the previous one (numberEffects). If one part deletes what another puts, the put must be dropped: a commit applies its deletions
+// first, so that key would stay in the store.
 func dropSupersededNumbers(c *Core, p *Prepared) {
 	coll := p.docs[0].collection
 	if coll.Keys.Type != schema.NumberedKeys {

@@ -11,13 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location that returns after an eviction commits its unreplicated transactions again; see Recommit. Others may have changed
-// the single-writer ("strong") documents that such a transaction read, and committing it regardless would cause write skew. Its
-// log record therefore lists these reads in its local part, which is never sent or applied, as one change of the document
-// _owners/reads:
+// Say that a location is cut off, and commits a transaction that reads document A and writes B. The other locations evict it before the
+// transaction has replicated, and then change A. When the location rejoins, it commits its unreplicated transactions again (see Recommit).
+// Doing that with this one would be write skew: B would rest on an outdated A.
+//
+// That must not happen if A is in a strong collection, where only the location that currently owns a document may write it. So the
+// original commit logs its reads of such documents (logReads), and the second commit is refused if they have changed (checkReads).
+//
+// A log record has a replicated part (Prepared.Body), and a local part (Prepared.Local) that is never sent or applied. The reads go
+// into the local part, encoded as if they were a write of this list to the document _owners/reads:
 //
 //	[[COLLECTION, GENERATION, KEY, DIGEST], ...]
 //
+// GENERATION tells a collection from a dropped one of the same name.
 // DIGEST is a hash of the content before the transaction, 0 for an absent document. An empty KEY stands for a scan.
 const readsKey = "reads"
 
@@ -27,13 +33,14 @@ type strongRead struct {
 	digest int64
 }
 
-func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1) } // exact as a JSON number
+// contentDigest returns a hash that is never 0, and has 52 bits so that it is exact as a JSON number.
+func contentDigest(text []byte) int64 { return int64(xxhash.Sum64(text)>>12 | 1) }
 
-// logReads adds the list of strong reads to a transaction. A write that changes a document without a precondition depends on nothing, unless the
-// transaction is interactive.
+// logReads adds the list of reads to the log record of a transaction. The documents that it writes count as read only if the writes may
+// depend on them: the transaction is interactive (begin, read, write, commit), or one of its writes requires a certain revision.
 func logReads(p *Prepared, t *Transaction) {
-	// Skip a transaction that logs nothing, depends on no ownership, or must first obtain something from another location.
-	if len(p.Body) == 0 || len(p.needs.resources) == 0 || p.Lacks() {
+	replicates, needsOwnership := len(p.Body) > 0, len(p.needs.resources) > 0
+	if !replicates || !needsOwnership || p.Lacks() { // Lacks: it cannot commit until another location hands something over
 		return
 	}
 	var list []value.Value
@@ -43,8 +50,9 @@ func logReads(p *Prepared, t *Transaction) {
 	}
 	conditional := t.interactive || slices.ContainsFunc(t.Writes, func(w Write) bool { return w.IfRev != "" })
 	for _, d := range p.docs {
+		blindWrite := d.changed && !conditional
 		switch {
-		case !d.collection.Promises.Strong() || d.changed && !conditional:
+		case !d.collection.Promises.Strong() || blindWrite:
 		case d.existed:
 			add(d.collection, d.key, contentDigest(codec.RecordText(d.old)))
 		default:
@@ -82,8 +90,9 @@ func decodeReads(ch *codec.Change) (out []strongRead) {
 	return out
 }
 
-// checkReads returns why an old transaction must be refused. Otherwise it returns precondition writes, so that the new commit
-// repeats the check once this location holds the documents' homes (the right to write them).
+// checkReads compares the logged reads of an unreplicated transaction with the current data, and returns a refusal if they may differ.
+// Otherwise it returns preconditions for the new commit. v may lack the latest writes of a document's owner, so the commit must repeat
+// the check once it has moved the ownership to this location.
 func (t *unsentTransaction) checkReads(v *View) (guards []Write, refusal string, err error) {
 	for _, r := range t.reads {
 		coll, ok := v.state.schema.Identified(schema.Identity{Name: r.collection, Generation: r.generation})

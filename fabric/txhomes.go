@@ -11,15 +11,21 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// requireReadHomes makes the commit of a transaction with TxOptions.Strong require the homes of the strong (single-writer)
-// documents that it has read. A home is one location's exclusive right to write such a document. Without this, two locations
-// could each write what the other has read (write skew). A home arrives with all writes of its previous holder, so the reads are
-// validated against them.
+// In a collection that is declared strong, only one location at a time may write a document. That right, the document's home, works like
+// an exclusive lock that moves between locations. A collection has either one home per document, or one for all (schema.HomeCollection).
+//
+// Locking only what is written allows write skew: Paris reads A and writes B, while Tokyo reads B and writes A. So a transaction with
+// TxOptions.Strong also needs the homes of what it has read. A home arrives together with all writes of its previous holder, so validating
+// the read set at this location then finds the conflict.
+
+// requireReadHomes runs while a transaction's commit is prepared. With TxOptions.Strong, it records in c that the commit needs the homes
+// of the strong documents that were read. It refuses a scan of a collection with one home per document, because no home covers a range.
 func (e *txEnding) requireReadHomes(c constraintCheck) error {
 	if !e.tx.options.Strong {
 		return nil
 	}
-	for _, coll := range c.p.schema.WithUpkeep() { // this list includes every collection with constraints
+	candidates := c.p.schema.WithUpkeep() // includes every strong collection
+	for _, coll := range candidates {
 		if !coll.Promises.Strong() || !e.touched(coll) {
 			continue
 		}
@@ -29,7 +35,7 @@ func (e *txEnding) requireReadHomes(c constraintCheck) error {
 				`read them by key, or declare "strong": {"home": "collection"}`, coll.Name).in(coll.Name, "")
 		}
 		if !byKey {
-			keys = []string{""}
+			keys = []string{""} // stands for the whole collection
 		}
 		for _, key := range keys {
 			if err := c.requireDocument(coll, key); err != nil {
@@ -47,22 +53,25 @@ func (e *txEnding) keysRead(coll *schema.Collection) (keys []string, byKey bool)
 			return nil, false
 		}
 	}
-	space := e.tx.core.keys.DocumentSpace(coll.Number)
+	prefix := e.tx.core.keys.DocumentSpace(coll.Number) // of the store keys of the collection's documents
 	single := sequencer.Scanned{Ranges: make([]sequencer.Range, 1)}
 	for _, r := range e.scanned.Ranges { // the key ranges of the transaction's read set
-		if single.Ranges[0] = r; !single.Meets(sequencer.Range{Lower: space, Upper: layout.End(space)}) {
+		single.Ranges[0] = r
+		overlapsCollection := single.Meets(sequencer.Range{Lower: prefix, Upper: layout.End(prefix)})
+		if !overlapsCollection {
 			continue
 		}
-		if !bytes.HasPrefix(r.Lower, space) || !bytes.Equal(r.Upper, sequencer.Point(r.Lower).Upper) {
+		isPointRead := bytes.HasPrefix(r.Lower, prefix) && bytes.Equal(r.Upper, sequencer.Point(r.Lower).Upper)
+		if !isPointRead {
 			return nil, false
 		}
-		keys = append(keys, string(r.Lower[len(space):]))
+		keys = append(keys, string(r.Lower[len(prefix):]))
 	}
 	return keys, !e.tx.counted[coll.Number]
 }
 
-// HomeMoved reports whether the home of a whole collection was last transferred by a log entry that the version vector known
-// does not cover. The home may have returned to where it was, but then another location has written in between.
+// HomeMoved reports whether the home of a whole collection has changed hands since the version vector known. A home that has left and
+// returned counts as moved, because another location has written in between.
 func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, error) {
 	c := ps.core
 	state := c.state.Load()
@@ -70,6 +79,7 @@ func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, erro
 	if !ok || coll.Promises.Home != schema.HomeCollection {
 		return false, nil
 	}
+	// A system document names the holder of the home, so its revision is the time and the replica id (Origin) of the last transfer.
 	key := ownerKey(c, state.schema, homeResource(coll, "").name())
 	if key == nil {
 		return false, nil
@@ -79,9 +89,10 @@ func (ps *Promises) HomeMoved(collection string, known clock.Vector) (bool, erro
 		return false, err
 	}
 	transfer, _ := codec.RecordRev(record)
-	// Vectors omit the origins that have left the fabric or were evicted.
-	return known.At(transfer.Origin) < transfer.Time && state.members.StateOf(transfer.Origin) != member.Closed, nil
+	unseen := known.At(transfer.Origin) < transfer.Time
+	// Version vectors omit the replicas that have left the fabric or were evicted (Closed), so their transfers would always look unseen.
+	return unseen && state.members.StateOf(transfer.Origin) != member.Closed, nil
 }
 
-// VisibleVector returns the vector of the state that a reader would see now, durable or not.
+// VisibleVector returns the version vector of the state that a reader would see now, durable or not.
 func (c *Core) VisibleVector() clock.Vector { return c.state.Load().vector }

@@ -20,8 +20,14 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// followerLink is the connection to one follower, as seen by the location's leading machine (the owner). A fabric that the follower
-// runs is "delegated" to it.
+// A location can consist of several machines that replicate one store with Raft. Their leader is called the owner. To spread the load,
+// it delegates fabrics to followers, and can take them back (recall them). A follower executes the requests of its fabrics, but only the
+// owner commits to the store and has connections to other locations (the mesh). So the follower sends it both its write batches and
+// its outgoing frames. The system fabric, which holds the metadata of the installation, always runs on the owner.
+//
+// Each delegation has a grant: a revocable permission to write, with a fencing token.
+
+// followerLink is the owner's end of the connection to one follower. It serves the follower's calls, and polls its state.
 type followerLink struct {
 	node     *Node
 	conn     *rpc.Conn
@@ -46,16 +52,20 @@ func (l *followerLink) registerHandlers() {
 	l.conn.Handle(callReadIndex, l.readIndex)
 	l.conn.Handle(callApply, l.apply)
 	l.conn.Handle(methodRegion, n.regions.serveRelayedCall)
+	// A follower may need an entry in this location's log of the system fabric that is causally after all remote entries applied so far.
+	// Only the owner can write that log. Mark appends a no-op entry if necessary.
 	l.conn.Handle(callMark, func(ctx context.Context, _ []byte) ([]byte, error) {
-		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric) // makes the local log depend on all entries applied here
+		return nil, fabric.Mark(ctx, n.fabricByID(systemID).fabric)
 	})
 	l.conn.Handle(callResign, func(context.Context, []byte) ([]byte, error) {
 		l.resigned.Store(true)
 		n.delegator.recallAll(l)
 		return nil, nil
 	})
+	// Frames for other locations. The sender of a presence update (who is online in a room) must learn whether its frame was queued.
+	// Replication frames need no reply, because replication repairs a loss.
 	l.conn.Handle(callSendRooms, func(_ context.Context, body []byte) ([]byte, error) { return nil, l.send(body, maxQueuedControlBytes) })
-	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(body, math.MaxInt) }) // replication repairs a loss
+	l.conn.Listen(topicMesh, func(body []byte) { _ = l.send(body, math.MaxInt) })
 }
 
 // attach handles the follower's handshake.
@@ -76,7 +86,7 @@ func (l *followerLink) readIndex(context.Context, []byte) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint64(nil, l.node.catalog.Load()), commit.Encode()...), cmp.Or(err, l.conn.Context().Err())
 }
 
-// readableFabric returns the registration of a fabric, or nil if the fabric is missing or still being copied to this location.
+// readableFabric returns this location's catalog entry for a fabric, or nil if the fabric is missing or still being copied to this location.
 func (l *followerLink) readableFabric(_ context.Context, f routing.Fabric) (*registration, error) {
 	h, _ := l.node.find(f.Tenant, f.Name)
 	if h == nil || h.registered.Load().Joining || h.isCopying() {
@@ -85,7 +95,7 @@ func (l *followerLink) readableFabric(_ context.Context, f routing.Fabric) (*reg
 	return h.registered.Load(), nil
 }
 
-// apply commits a batch of a delegated fabric, if the follower still holds the grant (the revocable permission) to write it.
+// apply commits a write batch of a delegated fabric, if the follower still holds the grant. The last 4 bytes of body are the fabric's number.
 func (l *followerLink) apply(_ context.Context, body []byte) ([]byte, error) {
 	end := len(body) - 4
 	if end < 0 {
@@ -114,8 +124,9 @@ func (l *followerLink) isDelegateOf(h *hosted) bool {
 	return h != nil && h.remote != nil && h.remote.delegate == l
 }
 
+// announceRoute tells the follower which machine now runs a fabric.
 func (l *followerLink) announceRoute(change routeChange) {
-	if change.Machine == l.name { // a follower learns of its own fabrics only through callAdopt
+	if change.Machine == l.name { // a follower learns of its own fabrics only through the call that delegates them, callAdopt
 		return
 	}
 	body, _ := json.Marshal(change)     // strings cannot fail
@@ -129,7 +140,8 @@ const (
 	fabricsPerInterval = 25
 )
 
-// poll takes the follower's reports until the connection ends, and takes back (recalls) the fabrics that must run on the owner.
+// poll takes the follower's reports until the connection ends, and recalls the fabrics that must run on the owner, such as
+// one that this location is about to leave.
 func (l *followerLink) poll() {
 	n, ctx := l.node, l.conn.Context()
 	var recalls sync.WaitGroup
@@ -166,13 +178,13 @@ func (l *followerLink) poll() {
 func (r *fabricReport) mirrorInto(h *hosted) {
 	fabric.Mirror(h.fabric, r.Fabric)
 	h.remote.status.Store(&r.Replication)
-	h.rejection.CompareAndSwap(nil, r.Rejection)
-	// Only the owner connects to other locations and reconciles membership, so it acts on changes of either for the follower.
+	h.rejection.CompareAndSwap(nil, r.Rejection) // non-nil if the other locations no longer accept this replica
+	// The follower's replication chooses the locations that it needs links to (Neighbours), but only the owner can dial them.
 	if wanted := h.wanted.Load(); wanted == nil || !slices.Equal(*wanted, r.Neighbours) {
 		h.dial(r.Neighbours)
 	}
 	if _, members := h.fabric.Known(); !members.Same(h.members) {
 		h.members = members
-		h.node.changed.Add(1)
+		h.node.changed.Add(1) // makes the owner compare the actual members with the desired ones again
 	}
 }

@@ -1,21 +1,31 @@
 package replication
 
-// Heartbeat intervals, in milliseconds. A fabric that is too large for a full mesh is called sparse. Its members link to only a
-// few neighbours, and exchange compact heartbeats ("beats") with them.
+// Each location of a fabric (a member) appends its writes to its own log, and applies the logs of all others. With many members, a full
+// mesh needs too many links, and a version vector in every heartbeat too many bytes. Such a fabric is sparse: each member links to a few
+// neighbours, which relay the logs of the rest. This file schedules, sends and handles the compact heartbeats ("beats") on those links.
+//
+// Besides showing that its sender is alive, a beat does two jobs:
+//   - It relays claims, which mostly stand in for version vectors. A claim is one member's short progress report, such as "I have
+//     applied every log up to 12:00:07" (claims.go).
+//   - It acknowledges the receiver's follow list, which names the logs that the receiver wants relayed by the sender (follow.go).
+//
+// Throughout, m is this location's replication state machine, p is a neighbour, and m.now.Mono is the monotonic clock in milliseconds.
+
+// Heartbeat intervals, in milliseconds.
 const (
 	busyBeatDelay          = 100   // silence on a busy link before a beat
 	busyMaxInterval        = 250   // between beats on a link that carries entries continuously
 	busyWindow             = 1000  // window for minBusyBatches, and how long a link then counts as busy
 	quiescentBeatInterval  = 2000  // between beats in a quiescent fabric; beatIdle applies otherwise
 	fullVectorInterval     = 10000 // between full vectors
-	evictionVectorInterval = 1000  // between full vectors during evictions, which need to know what each member has
+	evictionVectorInterval = 1000  // between full vectors while a member is being removed, which requires knowing what each member has
 )
 
 // minBusyBatches is the number of batches that make a link busy. With fewer, beats would be
 // most of its traffic.
 const minBusyBatches = 5
 
-// beats is the state of the beats to one neighbour. A Beat carries claims, the members' summaries of their progress (claims.go).
+// beats is the state of the beats to one neighbour.
 type beats struct {
 	peerInterval  int64 // milliseconds within which the peer promised its next beat
 	ownInterval   int64 // milliseconds within which this location promised the peer its next beat
@@ -25,10 +35,10 @@ type beats struct {
 	busyUntil     int64
 	fullVectorAt  int64 // when the full vector was last sent
 	urgent        bool  // claims must be forwarded immediately
-	followAckDue  bool  // the peer awaits confirmation of its follow list: the logs that it wants forwarded (follow.go)
+	followAckDue  bool  // the peer awaits confirmation of its follow list
 }
 
-// nextBeat returns when the next beat to a ready peer is due.
+// nextBeat returns when the next beat is due, for a peer that has completed its handshake.
 func nextBeat(m *Machine, p *peer) int64 {
 	b := &p.beats
 	switch {
@@ -40,7 +50,7 @@ func nextBeat(m *Machine, p *peer) int64 {
 	return p.beatAt + min(b.ownInterval, idleBeatInterval(m))
 }
 
-// recordBatchSent counts a batch to a peer, and marks the link busy if batches are frequent.
+// recordBatchSent counts a batch of log entries to a peer, and marks the link busy if batches are frequent.
 func recordBatchSent(m *Machine, p *peer) {
 	b, now := &p.beats, m.now.Mono
 	if now-b.windowStart >= busyWindow {
@@ -64,7 +74,8 @@ func idleBeatInterval(m *Machine) int64 {
 	return paced(m, beatIdle) // paced lengthens an interval if all locations share one process
 }
 
-// quiescent reports whether nothing changes in a sparse fabric and no caller waits for other members. m.wants holds those waits (want.go).
+// quiescent reports whether nothing changes in a sparse fabric and no caller waits for other members.
+// m.wants holds those waits, such as that of a read with a bound on staleness.
 func quiescent(m *Machine) bool { return sparse(m) && m.progress.Quiet && len(m.wants.list) == 0 }
 
 // sendBeat sends a neighbour a heartbeat with the claims that are queued for it. The message also says where this location's
@@ -79,7 +90,8 @@ func sendBeat(m *Machine, p *peer) {
 	// The full version vector is large, so a beat includes it (Whole) only in reply to a request, or if it has changed since it
 	// was last sent. Changes are sent once per vectorInterval, but without that limit for a while after a request.
 	vectorChanged := p.beatVer != m.assess.version
-	fullVector := p.eager.answer || vectorChanged && (m.now.Mono < p.eager.until || m.now.Mono-b.fullVectorAt >= vectorInterval)
+	replyDue, recentlyAsked := p.eager.answer, m.now.Mono < p.eager.until
+	fullVector := replyDue || vectorChanged && (recentlyAsked || m.now.Mono-b.fullVectorAt >= vectorInterval)
 	b.ownInterval = idleBeatInterval(m)
 	if m.now.Mono < b.busyUntil {
 		b.ownInterval = busyBeatDelay
@@ -134,24 +146,28 @@ func onBeat(m *Machine, p *peer, b Beat) {
 		offered(m, p)
 		m.sleep = 0 // recompute the next wakeup
 	}
+	// Undo the offset that sendBeat adds. If the fabric has moved here from another machine, echoes of that machine's clock become
+	// negative, and are ignored.
 	b.Echo -= m.cfg.monoOffset()
 	p.measure(m.now, b.Mono, b.Wall, b.Echo, b.Held) // updates the round-trip time and the clock offset
 	p.beats.peerInterval, p.follows.confirmed = max(int64(b.Within), busyBeatDelay), b.Follows
 	// The follow list may have to be sent again if the neighbour has not confirmed its latest version.
-	m.routes.followsPending = m.routes.followsPending || p.follows.confirmed != p.follows.version && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
+	unconfirmed := p.follows.confirmed != p.follows.version
+	m.routes.followsPending = m.routes.followsPending || unconfirmed && !b.Joining && (m.routes.resendAt == 0 || m.now.Mono >= followsDue(m, p))
 	m.setJoining(p, b.Joining, p.heard.vector)
 	// Record whether a silent neighbour is back and can forward logs again.
 	m.routes.peerRevived = m.routes.peerRevived || !p.follows.alive && mayFeed(p)
 	p.out.credit(b.Credit)
 	m.unsent = m.unsent || p.out.due // the new credit may unblock queued entries
-	// Record that the member was heard. If the beat echoes one sent in this session, b.End is where the member's log ended after the
-	// local time b.Echo. Once the log is applied that far, the local copy is fresh as of that time, which reads may be waiting for.
-	if o := m.known(p.origin); o != nil && !p.joining {
-		o.said.at = m.now.Mono
-		if b.Echo >= p.opened && b.Echo <= m.now.Mono {
-			o.fresh.heard(logEnd{b.Echo, b.End})
-			o.fresh.applied(m.progress.Vector.At(o.id))
-			m.wants.dirty = true
+	if sender := m.known(p.origin); sender != nil && !p.joining {
+		sender.said.at = m.now.Mono // when it was last heard
+		// Bound the staleness of the local copy without comparing clocks. The neighbour sent this beat after it got the one that left here
+		// at b.Echo. So once its log is applied up to b.End, this location has all that the log held at the local time b.Echo.
+		echoesThisSession := b.Echo >= p.opened && b.Echo <= m.now.Mono
+		if echoesThisSession {
+			sender.fresh.heard(logEnd{b.Echo, b.End})
+			sender.fresh.applied(m.progress.Vector.At(sender.id))
+			m.wants.dirty = true // waiting reads must be checked again
 		}
 	}
 	if b.Ask {

@@ -18,9 +18,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// In this workload, two pipelines join the messages of one stream with documents and sum them in windows. One is partitioned by origin, the
-// other by key. Each message is published in the transaction that writes its document. Under all faults, the rows must equal those of one
-// computation over all messages.
+// This workload of the deterministic simulator checks that pipelines (streaming SQL jobs) process each message exactly once. Locations
+// publish sales to a stream, each in the transaction that writes its price. Two pipelines join the sales with the prices, and sum them in
+// windows. Whatever faults are injected, their output rows must equal those of one computation over all messages.
+//
+// One pipeline partitions the stream by origin, the replica that published the message, and the other by message key. As in a Kafka
+// consumer group, a partition has one owner at a time, here a location. Its term is a fencing token that changes with the owner.
+//
+// To test the checks themselves, a run may enable one deliberate bug, a mutant, which they must catch.
+//
+// Throughout, k.s is the simulated location, k.core its open replica, and k.s.w the whole simulation.
 
 const (
 	salesName       = "sales"
@@ -50,17 +57,17 @@ func pipelineCollections() []fabric.CollectionSpec {
 type simPipeline struct {
 	subscriber
 	program   *pipelinerunner.Program
-	plan      *flow.Plan // for the mutant (injected bug) that calls withoutLate
+	plan      *flow.Plan // for the mutant "silent-late"
 	parts     map[string]*pipelinePartition
 	published int // counts the messages published here
 
-	tables, keptTables map[string]*state.Table // by partition, for the mutant of keepCache
+	tables, keptTables map[string]*state.Table // cached window state by partition, for the mutant "kept-cache"
 }
 
 // pipelinePartition is a partition that the location owns.
 type pipelinePartition struct {
 	storedPartition
-	tracker    *partition.Tracker // as of the last commit
+	tracker    *partition.Tracker // the position in the stream, as of the last commit
 	processor  *pipelinerunner.Processor
 	committing bool // a commit is in flight
 }
@@ -89,7 +96,7 @@ func (w *world) planPipelines(s *site) {
 }
 
 // act may publish, runs a step of each partition that the location owns, and schedules its next call. It stops publishing when
-// fault injection ends (healed).
+// fault injection ends.
 func (k *simPipeline) act() {
 	defer k.s.w.after(k.nextPause(), k.act)
 	if !k.s.serves() || k.s.timing.bad { // the location takes no requests, or distrusts its clock
@@ -99,7 +106,9 @@ func (k *simPipeline) act() {
 		k.parts, k.tables, k.keptTables = map[string]*pipelinePartition{}, map[string]*state.Table{}, map[string]*state.Table{}
 	}
 	// Until the faults end, the consumer connects and disconnects at random. Only the pipeline "origin" publishes.
-	if k.connected = k.connected != k.rng.chance(4) || k.s.w.healed; !k.s.w.healed && k.partitions == 0 && k.rng.chance(40) {
+	toggle, faultsEnded := k.rng.chance(4), k.s.w.healed
+	k.connected = k.connected != toggle || faultsEnded
+	if byOrigin := k.partitions == 0; !faultsEnded && byOrigin && k.rng.chance(40) {
 		k.publish()
 	}
 	v, coll, ok := k.openStream()
@@ -116,8 +125,9 @@ func (k *simPipeline) act() {
 		}
 		stored, owned := k.loadPartition(v, part)
 		p := k.parts[part.Name]
-		// Discard the processor if the partition is lost or has no consumer, or if its stored ownership term or state differs from the processor's.
-		if !owned || !k.connected || p != nil && (p.term != stored.term || !bytes.Equal(p.state, stored.state)) {
+		mustDiscard := !owned || !k.connected ||
+			p != nil && (p.term != stored.term || !bytes.Equal(p.state, stored.state)) // the processor no longer matches what is stored
+		if mustDiscard {
 			if p != nil && !p.committing {
 				delete(k.parts, part.Name)
 			}
@@ -171,7 +181,7 @@ func (k *simPipeline) resumePartition(v *fabric.View, coll *fabric.Collection, s
 }
 
 // publishedUpto returns the Unix millisecond up to which the location has all commits of an origin, or of all origins for 0.
-// It mirrors fabric.Streams.PublishedUpto.
+// It serves as the pipeline's watermark, and mirrors fabric.Streams.PublishedUpto.
 func (k *simPipeline) publishedUpto(origin clock.Origin) int64 {
 	t := k.core.Watermark()
 	if origin != 0 && origin == k.core.Self() {
@@ -182,7 +192,8 @@ func (k *simPipeline) publishedUpto(origin clock.Origin) int64 {
 
 // step processes the messages of a partition, and commits the output.
 func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelinePartition) {
-	noLimit := func(*fabric.Collection) (uint64, error) { return math.MaxUint64, nil } // a step is never durable before what it has read
+	// The step may read messages that are not durable yet, because its own commit cannot become durable before them.
+	noLimit := func(*fabric.Collection) (uint64, error) { return math.MaxUint64, nil }
 	if err := p.processor.Read(v, k.publishedUpto(p.Origin), noLimit); err != nil {
 		k.s.w.fail(check.Delivery, k.s, "reading the messages of the partition %s: %v", p.Name, err)
 		return
@@ -208,7 +219,7 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 	if err == nil {
 		w.Checkpoint, next, err = p.tracker.Advance(v, coll, &checkpoint.Position)
 	}
-	if err == nil && k.s.w.mutant == "silent-late" { // an injected bug
+	if err == nil && k.s.w.mutant == "silent-late" { // drops late events without counting them
 		w.State, err = k.withoutLate(w.State)
 	}
 	if err != nil {
@@ -216,9 +227,10 @@ func (k *simPipeline) step(v *fabric.View, coll *fabric.Collection, p *pipelineP
 		return
 	}
 	k.commitStep(p, fabric.Transaction{Writes: out.Writes, Cells: checkpoint.Cells, Positions: []fabric.PositionWrite{{Stream: k.stream, Partition: &w}}}, func() {
-		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // the processor has decoded it
+		// A processor stores its state either as one record, or as the entries (cells) of a key-value table. Count the migrations to a table.
+		before, _ := pipelinerunner.Describe(partition.Record{State: p.state}) // cannot fail: the processor has decoded it
 		if before.Bytes > 0 && !before.InCells && len(checkpoint.Cells) > 0 {
-			k.s.w.count.Converted++ // the state has migrated from one record to a table
+			k.s.w.count.Converted++
 		}
 		p.tracker, p.state = next, w.State
 		p.processor.Committed(&checkpoint, k.monotonic())
@@ -239,7 +251,7 @@ func (k *simPipeline) withoutLate(stored []byte) ([]byte, error) {
 }
 
 // commitStep commits a step, and discards the processor if that fails. Some commits fail as if the disk were full. Three
-// injected bugs act here: "early-slice" commits the partition's checkpoint before its output rows, "kept-windows" keeps the
+// mutants act here: "early-slice" commits the partition's checkpoint before its output rows, "kept-windows" keeps the
 // processor after a failed commit, and "kept-cache" keeps only its cached state table.
 func (k *simPipeline) commitStep(p *pipelinePartition, t fabric.Transaction, onCommit func()) {
 	if k.s.w.mutant == "early-slice" && len(t.Writes) > 0 {

@@ -1,28 +1,33 @@
-// Package mqttstore is the storage behind the MQTT gateway: persistent sessions, the messages and retained messages of streams, and the
-// subscriptions behind shared groups. It starts no goroutine. The gateway checks rights with api.Streams.MayRead before it reads a Stream.
+// Package mqttstore is the storage behind the MQTT gateway. A device with a persistent session may go offline, and expects the messages
+// that it missed when it returns. Messages are stored in streams: append-only logs of a fabric, like Kafka topics. So a session mainly
+// stores its topic filters and how far it has read each stream. The package also serves MQTT's retained messages and shared subscriptions.
 //
-// A batch is the messages that one transaction publishes to a stream. Each location numbers the batches itself. Installing a snapshot from
-// another location renumbers them, so a batch number is valid only together with its numbering (fabric.Streams.Numbering).
+// It starts no goroutine. The gateway checks rights with api.Streams.MayRead before it reads a Stream.
+//
+// Read positions refer to batches. A batch is the messages that one transaction publishes to a stream, and its number is like a log offset.
+// But each location numbers the batches itself, and installing a snapshot from another location renumbers them. So a batch number is valid
+// only together with the id of that numbering (fabric.Streams.Numbering).
 //
 // # Guarantees
 //
 //   - A method that stores returns when its write is durable. Concurrent writes of sessions share transactions.
-//   - A disconnected session takes no memory, and only the operations on subscriptions (manage.go) read it before it expires.
-//   - A session keeps retention from deleting the messages that it has not received (a hold), as the position of a subscription does.
+//   - A disconnected session takes no memory, and only the management API for subscriptions (manage.go) reads it before it expires.
+//   - A session pins the messages that it has not received, so that the stream's retention policy does not delete them.
 //   - Sessions stay at one location, and no method of a Session waits for another location.
 //
 // # Records
 //
-// A session is stored in records of its fabric (fabric.RecordWrite), under the name that api.SessionSubscription gives it:
+// A session is stored as key-value records of its fabric (fabric.RecordWrite). NAME is the session's name, from api.SessionSubscription,
+// and OWNER is a hash of the credential that it belongs to.
 //
 //	mqtt/h NAME           head: owner, expiry and subscriptions, as JSON
 //	mqtt/p NAME           progress: positions and unacknowledged deliveries (progress.go)
 //	mqtt/u NAME           the packet ids of QoS 2 messages that the client has not released
-//	mqtt/d NAME           the state tables with its delayed messages (parked.go)
+//	mqtt/d NAME           the list of key-value tables in which messages wait ("are parked") until their delivery time (parked.go)
 //	mqtt/e TIME NAME      the earliest time at which the session can expire
 //	mqtt/c OWNER          the number of sessions of a credential
 //	mqtt/m STREAM NAME    one for each stream in which the session has only shared subscriptions
-//	fabric.HoldKey(...)   one for each stream of which the session needs messages
+//	fabric.HoldKey(...)   the pin, one for each stream of which the session needs messages
 package mqttstore
 
 import (
@@ -52,7 +57,7 @@ const (
 	memberPrefix     = "mqtt/m"
 )
 
-// Record is a write of a session that api.Streams.PublishAll commits with messages.
+// Record is a write to one of a session's records. api.Streams.PublishAll can commit it atomically with published messages.
 type Record = fabric.RecordWrite
 
 // Store holds the MQTT sessions of one fabric. A fabric must not have two stores in use at once. It is safe for concurrent use.
@@ -63,13 +68,13 @@ type Store struct {
 	started int64 // when the process began to serve MQTT for the fabric, in Unix milliseconds
 	config  *Config
 	state   *fabricState
-	erased  erasedKeys
-	writes  combine.Queue[*writeBatch]
+	erased  erasedKeys                 // recognizes the message keys of people whose data was erased, which must not be stored again; may be nil
+	writes  combine.Queue[*writeBatch] // group commit
 
-	lock      chan struct{} // guards the fields below; it is a channel because it is held during commits
-	connected map[string]bool
-	nextSweep int64 // Unix milliseconds
-	sweptTo   int64 // the sweep has handled the expiry records before this time
+	lock      chan struct{}   // guards the fields below; it is a channel because it is held during commits
+	connected map[string]bool // by session name
+	nextSweep int64           // when to look for expired sessions next, in Unix milliseconds
+	sweptTo   int64           // the sweep has handled the expiry records before this time
 }
 
 // Config has what the stores of one process share.
@@ -91,7 +96,8 @@ type fabricState struct {
 func (cfg *Config) stateOf(f *fabric.Fabric) *fabricState {
 	key := weak.Make(f)
 	state, known := cfg.fabrics.LoadOrStore(key, &fabricState{firstUsed: cfg.Clock.WallMs()})
-	if !known { // each move between machines opens a new Fabric, so the entries of closed ones would add up
+	if !known {
+		// A fabric can move between the machines of a location, and each move opens a new Fabric. Closed ones must not leak their entries.
 		runtime.AddCleanup(f, func(owner weak.Pointer[Config]) { // a strong pointer would keep the fabric alive
 			if cfg := owner.Value(); cfg != nil {
 				cfg.fabrics.Delete(key)
@@ -121,7 +127,7 @@ func (s *Store) migrateOnce() error {
 	return err
 }
 
-// writeBatch is a set of changes that are committed together.
+// writeBatch is a set of changes that are committed together. It is unrelated to the batches of a stream.
 type writeBatch struct {
 	records   []Record
 	positions []fabric.PositionWrite // changes to the positions of stream subscriptions
@@ -151,7 +157,9 @@ func (s *Store) commit(w *writeBatch) error {
 	if len(w.records)+len(w.cells) == 0 {
 		return nil
 	}
-	if len(w.cells) > 0 && len(w.counts) == 0 { // writes of parked messages fail if their stream was just dropped, which must not fail other sessions
+	// A write of delayed messages fails if their stream was just dropped. It bypasses the group commit, so as not to fail other sessions,
+	// unless it also changes a session count.
+	if len(w.cells) > 0 && len(w.counts) == 0 {
 		return s.commitAll([]*writeBatch{w})
 	}
 	size := 0

@@ -1,7 +1,11 @@
-// Package eviction plans the eviction of locations from many fabrics. Its input is the directory and a survey of the locations that hold the fabrics.
+// Package eviction plans the forced removal of locations, the targets, from many fabrics at once.
 //
-// The targets are the locations to evict. Only a fabric's anchor, the member that decides on membership, can commit an eviction.
-// The directory lists the locations that should hold each fabric, and the planet is all locations of the installation.
+// Say that the location syd has burnt down. Each fabric has its own membership, so syd must be evicted from each one separately. Only one
+// member of a fabric, its anchor, may commit membership changes. The caller therefore surveys the locations for what they know of each
+// fabric, and Survey.Plan says which location must evict syd from it, or why none can. If syd was the anchor, another must take over first.
+//
+// Besides its actual members, a fabric has a list of desired locations, and a listed location that has no copy joins and copies it. A plain
+// eviction also takes syd off that list. A replacement leaves it listed, so that a new location named syd gets the same fabrics.
 //
 // A plan depends only on the current membership, so an interrupted eviction is continued by planning again. The choice of a new anchor
 // does not depend on the location that plans.
@@ -21,23 +25,23 @@ import (
 type Report struct {
 	Up       []string           `json:"up,omitempty"` // the targets that this location sees as running
 	Replicas map[string]Replica `json:"replicas"`     // its complete copies, by the id of the fabric
-	Outdated bool               `json:"-"`            // its version does not know the survey
+	Outdated bool               `json:"-"`            // its software is too old to answer the survey
 	Err      error              `json:"-"`            // why it did not answer
 }
 
 // Replica is the membership of a fabric as one location knows it.
 type Replica struct {
 	Anchor   string   `json:"anchor"`
-	Epoch    uint16   `json:"epoch,omitempty"`
+	Epoch    uint16   `json:"epoch,omitempty"`   // orders the anchors, as a Raft term orders leaders
 	Targets  []string `json:"targets,omitempty"` // the targets that are members
 	ReadOnly bool     `json:"readOnly,omitempty"`
 }
 
-// Survey is the state of the planet before an eviction.
+// Survey is the state of the whole installation (the planet) before an eviction.
 type Survey struct {
 	Targets []string          // the locations to evict
 	Replace bool              // the targets have stopped for good, and stay on the lists for their replacements
-	Planet  map[string]bool   // the members of the system fabric
+	Planet  map[string]bool   // all locations of the installation
 	Reports map[string]Report // by the name of each location that was asked
 }
 
@@ -94,10 +98,10 @@ func (s Survey) Objections() (reasons []string) {
 	return reasons
 }
 
-// Plan returns the step for the fabric with the given id and list of locations.
+// Plan returns the step for the fabric with the given id. listed holds its desired locations.
 func (s Survey) Plan(id string, listed map[string]bool) Step {
 	isListed := slices.ContainsFunc(s.Targets, func(name string) bool { return listed[name] })
-	holders := s.holders(id)
+	holders := s.upToDateHolders(id)
 	if len(holders) == 0 {
 		if !isListed {
 			return Step{}
@@ -110,9 +114,10 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 	}
 	anchor := s.Reports[holders[0]].Replicas[id].Anchor
 	if slices.Contains(holders, anchor) {
-		step.Executor, holders = anchor, []string{anchor} // the others may lag
+		step.Executor, holders = anchor, []string{anchor} // trust only the anchor's view of the membership; the others may lag
 	}
-	if !slices.ContainsFunc(holders, func(name string) bool { return len(s.Reports[name].Replicas[id].Targets) > 0 }) {
+	targetIsMember := slices.ContainsFunc(holders, func(name string) bool { return len(s.Reports[name].Replicas[id].Targets) > 0 })
+	if !targetIsMember { // at most the list has to change
 		if !isListed {
 			return Step{}
 		}
@@ -125,6 +130,7 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 		}
 		return step
 	}
+	// The anchor itself is a target. Only a replacement, whose targets have stopped for good, picks a new one automatically.
 	if !s.Replace {
 		return blocked(fmt.Sprintf("location %q is the anchor of ", anchor), fmt.Sprintf(": let another member take over first "+
 			"(location anchor NAME; with --force, asked at NAME, when %s is gone for good), or use location replace", anchor))
@@ -135,8 +141,8 @@ func (s Survey) Plan(id string, listed map[string]bool) Step {
 	return step
 }
 
-// holders returns the locations that have a complete copy and know the newest anchor, sorted.
-func (s Survey) holders(id string) (names []string) {
+// upToDateHolders returns the locations that have a complete copy and know the newest anchor, sorted.
+func (s Survey) upToDateHolders(id string) (names []string) {
 	var newest uint16
 	for name, report := range s.Reports {
 		switch r, holds := report.Replicas[id]; {

@@ -15,7 +15,15 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// roleCommand builds the command group `selvedge role`. A role is a named set of permissions (rights) in one fabric.
+// This file has the commands for role-based access control. `role set clerk --read customers` defines a role: a named set of permissions
+// (rights) in one fabric. `user roles ana clerk` assigns it to a user, and `key roles` to an API key. `ticket` issues a short-lived token.
+//
+// Until roles or direct grants are assigned, a user has all rights, and a key has those of its user. The commands call that unlimited.
+//
+// A role can also filter rows, with a condition such as `d.team == @team`. There, d is the document, and @team is an attribute: a value
+// that is set on the calling user, key or ticket.
+
+// roleCommand builds the command group `selvedge role`.
 func (a *app) roleCommand() *cobra.Command {
 	c := holding("role", "List, create and remove roles, which are sets of rights in a fabric",
 		"  selvedge role set clerk --read customers --write orders\n  selvedge user roles ana clerk\n  selvedge role list",
@@ -25,29 +33,30 @@ func (a *app) roleCommand() *cobra.Command {
 	return c
 }
 
-// roleFlags are the flags of `role set`. A membership is a caller attribute that is looked up in a collection, such as the caller's teams.
+// roleFlags are the flags of `role set`. A membership is an attribute that comes from a lookup: `--membership teams=members.team:user`
+// defines @teams as, in SQL terms, SELECT team FROM members WHERE user = @user.
 type roleFlags struct{ read, write, hide, rows, memberships, publish, subscribe []string }
 
-func (w *roleFlags) isAnySet() bool {
-	return len(w.read)+len(w.write)+len(w.hide)+len(w.rows)+len(w.memberships)+len(w.publish)+len(w.subscribe) > 0
+func (f *roleFlags) isAnySet() bool {
+	return len(f.read)+len(f.write)+len(f.hide)+len(f.rows)+len(f.memberships)+len(f.publish)+len(f.subscribe) > 0
 }
 
 // buildRole builds the role. The right to write a collection includes reading it.
-func (w *roleFlags) buildRole() (client.Role, error) {
+func (f *roleFlags) buildRole() (client.Role, error) {
 	r := client.Role{Collections: map[string][]string{}, Fields: map[string]client.RoleFields{}, Rows: map[string]string{}, Topics: map[string][]string{}}
-	for _, pattern := range w.publish {
+	for _, pattern := range f.publish {
 		r.Topics[pattern] = append(r.Topics[pattern], "publish")
 	}
-	for _, pattern := range w.subscribe {
+	for _, pattern := range f.subscribe {
 		r.Topics[pattern] = append(r.Topics[pattern], "subscribe")
 	}
-	for _, name := range w.read {
+	for _, name := range f.read {
 		r.Collections[name] = []string{"read"}
 	}
-	for _, name := range w.write {
+	for _, name := range f.write {
 		r.Collections[name] = []string{"read", "write"}
 	}
-	for _, text := range w.hide {
+	for _, text := range f.hide {
 		collection, field, ok := strings.Cut(text, ".")
 		if !ok || collection == "" || field == "" {
 			return r, usagef("--hide %s: want COLLECTION.FIELD", text)
@@ -55,7 +64,7 @@ func (w *roleFlags) buildRole() (client.Role, error) {
 		r.Fields[collection] = client.RoleFields{Hide: append(r.Fields[collection].Hide, field)}
 	}
 	conditions := map[string][]string{}
-	for _, text := range w.rows {
+	for _, text := range f.rows {
 		collection, condition, ok := strings.Cut(text, "=")
 		if !ok || collection == "" || condition == "" {
 			return r, usagef("--rows %s: want COLLECTION=CONDITION, as in 'orders=d.owner == @user'", text)
@@ -68,7 +77,7 @@ func (w *roleFlags) buildRole() (client.Role, error) {
 	}
 	r.Memberships = map[string]client.RoleMembership{}
 	defined := map[string]string{}
-	for _, text := range w.memberships {
+	for _, text := range f.memberships {
 		name, rest, _ := strings.Cut(text, "=")
 		rest, user, _ := strings.Cut(rest, ":")
 		collection, field, _ := strings.Cut(rest, ".")
@@ -85,7 +94,7 @@ func (w *roleFlags) buildRole() (client.Role, error) {
 }
 
 func (a *app) roleSetCommand() *cobra.Command {
-	var w roleFlags
+	var f roleFlags
 	c := a.withClientFlags(&cobra.Command{
 		Use:   "set ROLE [RULES]",
 		Short: "Create or replace a role",
@@ -95,15 +104,15 @@ func (a *app) roleSetCommand() *cobra.Command {
 			"  selvedge role set reporter '{\"fabric\": [\"read\"], \"operations\": {\"deny\": [\"exportCollection\"]}}'",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := w.buildRole()
-			if err == nil && w.isAnySet() && len(args) > 1 {
+			r, err := f.buildRole()
+			if err == nil && f.isAnySet() && len(args) > 1 {
 				err = usagef("give the rules either as flags or as JSON")
 			}
 			if err != nil {
 				return err
 			}
-			if !w.isAnySet() {
-				text, err := a.document(args[1:])
+			if !f.isAnySet() {
+				text, err := a.document(args[1:]) // JSON from the argument, a file or the standard input
 				if err != nil {
 					return err
 				}
@@ -124,13 +133,13 @@ func (a *app) roleSetCommand() *cobra.Command {
 			return a.print(result, func(w io.Writer) { fmt.Fprintf(w, "role %s is set\n", result.Name) })
 		},
 	})
-	c.Flags().StringSliceVar(&w.read, "read", nil, "collections that may be read, with commas; '*' for all others")
-	c.Flags().StringSliceVar(&w.write, "write", nil, "collections that may be read and written")
-	c.Flags().StringSliceVar(&w.hide, "hide", nil, "fields that are not shown, as COLLECTION.FIELD")
-	c.Flags().StringArrayVar(&w.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION; several for one collection are combined with AND")
-	c.Flags().StringArrayVar(&w.memberships, "membership", nil, "as NAME=COLLECTION.FIELD:USERFIELD: @NAME lists FIELD of the documents whose USERFIELD is @user")
-	c.Flags().StringArrayVar(&w.publish, "publish", nil, "MQTT topics that may be published, as a pattern such as vehicles/@device/#")
-	c.Flags().StringArrayVar(&w.subscribe, "subscribe", nil, "MQTT topics that may be subscribed to, as a pattern")
+	c.Flags().StringSliceVar(&f.read, "read", nil, "collections that may be read, with commas; '*' for all others")
+	c.Flags().StringSliceVar(&f.write, "write", nil, "collections that may be read and written")
+	c.Flags().StringSliceVar(&f.hide, "hide", nil, "fields that are not shown, as COLLECTION.FIELD")
+	c.Flags().StringArrayVar(&f.rows, "rows", nil, "documents that are shown and written, as COLLECTION=CONDITION; several for one collection are combined with AND")
+	c.Flags().StringArrayVar(&f.memberships, "membership", nil, "as NAME=COLLECTION.FIELD:USERFIELD: @NAME lists FIELD of the documents whose USERFIELD is @user")
+	c.Flags().StringArrayVar(&f.publish, "publish", nil, "MQTT topics that may be published, as a pattern such as vehicles/@device/#")
+	c.Flags().StringArrayVar(&f.subscribe, "subscribe", nil, "MQTT topics that may be subscribed to, as a pattern")
 	return c
 }
 
@@ -229,8 +238,8 @@ func (a *app) roleRemoveCommand() *cobra.Command {
 	})
 }
 
-// roleCalls holds the client calls for the roles of users or of API keys. unrestrict removes the roles in all fabrics, after
-// which the user or key has all permissions (it is "unlimited").
+// roleCalls holds the client calls for the roles of users or of API keys. unrestrict removes the roles in all fabrics, which
+// makes the user or key unlimited.
 type roleCalls struct {
 	get, unrestrict func(*client.Client, context.Context, string) (client.HeldRoles, error)
 	set             func(*client.Client, context.Context, string, ...string) (client.HeldRoles, error)
@@ -238,11 +247,21 @@ type roleCalls struct {
 }
 
 func (a *app) userRolesCommand() *cobra.Command {
-	return a.rolesCommand("user", "USER", "a user", "ana", roleCalls{(*client.Client).UserRoles, (*client.Client).FreeUser, (*client.Client).SetUserRoles, (*client.Client).SetUserAttributes})
+	return a.rolesCommand("user", "USER", "a user", "ana", roleCalls{
+		get:           (*client.Client).UserRoles,
+		unrestrict:    (*client.Client).FreeUser,
+		set:           (*client.Client).SetUserRoles,
+		setAttributes: (*client.Client).SetUserAttributes,
+	})
 }
 
 func (a *app) keyRolesCommand() *cobra.Command {
-	return a.rolesCommand("key", "KEYID", "an API key", "deploy", roleCalls{(*client.Client).KeyRoles, (*client.Client).FreeKey, (*client.Client).SetKeyRoles, (*client.Client).SetKeyAttributes})
+	return a.rolesCommand("key", "KEYID", "an API key", "deploy", roleCalls{
+		get:           (*client.Client).KeyRoles,
+		unrestrict:    (*client.Client).FreeKey,
+		set:           (*client.Client).SetKeyRoles,
+		setAttributes: (*client.Client).SetKeyAttributes,
+	})
 }
 
 // rolesCommand builds `user roles` or `key roles`. The strings fill in its usage and help texts.
@@ -293,15 +312,18 @@ func (a *app) rolesCommand(parent, argument, holder, example string, calls roleC
 			return a.print(result, func(w io.Writer) { fmt.Fprintln(w, describeHeldRoles(args[0], a.flags.fabric, assigned)) })
 		},
 	})
-	attributes.bind(c, "region=eu; others stay")
+	attributes.bind(c, "region=eu; others stay") // adds the attribute flags, with this example in their help
 	c.Flags().BoolVar(&none, "none", false, "remove the roles in this fabric")
 	c.Flags().BoolVar(&unlimited, "unlimited", false, "remove the roles in all fabrics: a user then has all rights, and a key those of its user")
 	return c
 }
 
+// describeHeldRoles formats the roles that holder, a user or API key, has in a fabric.
 func describeHeldRoles(holder, fabric string, held client.HeldRoles) string {
 	switch {
 	case held.Stale:
+		// The fabric was dropped and created again, while another location still changed the holder's rights in the old one.
+		// The server denies access, so that this change cannot take effect in the new fabric.
 		repair := "assign its roles or grants again"
 		if held.Unlimited {
 			repair = "restore its rights with --unlimited"

@@ -17,7 +17,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Output holds the document writes and messages that a step (one transaction of a pipeline) commits.
+// A pipeline is a streaming SQL job, such as "sum the sales per shop and minute". It runs in steps: each reads some input messages (events),
+// computes result rows, and commits them in one transaction. This file turns the rows into that transaction's writes and messages.
+//
+// One bad row or event must not fail the step, so it becomes a fault: a message in the pipeline's dead-letter stream. Pipelines can also
+// feed each other in a loop. To end such loops, rows and messages carry a hop count, their depth, which consumer.MaxDepth limits.
+
+// Output holds the document writes and messages that a step commits.
 type Output struct {
 	Writes []fabric.Write
 
@@ -26,7 +32,8 @@ type Output struct {
 	batches         []outputBatch
 	traffic         stepTraffic
 
-	// These are set only in a region, a child fabric for data that only some locations may store.
+	// These are set only if the pipeline runs in a region: a child fabric that keeps data at certain locations, say in the EU.
+	// A person can be erased from a region or moved out of it. Faults and late events must then not store that person's data again.
 	region               *regionStep
 	exports              []fabric.Write // rows queued for export to the parent fabric
 	subject              string         // the data subject: the person whom the current row or event is about; may be empty
@@ -41,8 +48,7 @@ type outputBatch struct {
 	tags   []delivery.Tag // one for each message, up to the last one that has an MQTT topic
 }
 
-// buildOutput turns a result into writes and messages. A row or event that fails becomes a fault (dead letter). messages holds
-// the input message of each event.
+// buildOutput turns the result of a step into writes and messages. messages holds the step's input, which r.Faults and r.Late index.
 func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*delivery.Message) *Output {
 	out := &Output{pipeline: p.program.def.Name, maxMessageBytes: p.program.maxMessageBytes, region: p.region}
 	var properties []byte
@@ -58,7 +64,8 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 			out.addLoopFault(row.Depth, value.Member{Name: "row", Value: value.Lazy(row.Text)})
 			continue
 		}
-		if row.Into.Table && !p.region.isExported(row) { // the row goes to a collection of this fabric, not of its parent
+		toOwnCollection := row.Into.Table && !p.region.isExported(row) // a table of the SQL program is a collection
+		if toOwnCollection {
 			if w := documentWrite(row); row.Refused == nil {
 				out.Writes = append(out.Writes, w)
 			} else {
@@ -70,8 +77,10 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		if depth != int(row.Depth) {
 			depth, properties = int(row.Depth), nextDepthProperties(row.Depth)
 		}
-		// A revision tells consumers how the row relates to a provisional result, for example that it retracts one.
-		m := rowMessage(row, withRevision(properties, out.pipeline, p.cells.name, row.Revision))
+		// A window that waits for an unreachable location may emit a provisional row, and finalize or retract it later. row.Revision
+		// says which of these the row is. Consumers match such rows by an id, which includes the name of the processor's state table.
+		stateTable := p.cells.name
+		m := rowMessage(row, withRevision(properties, out.pipeline, stateTable, row.Revision))
 		if err := out.publishRow(v, row, &m); err != nil {
 			p.run.Faults++
 			out.addFault(row.Depth, err.Error(), value.Member{Name: "row", Value: value.Lazy(row.Text)})
@@ -86,10 +95,10 @@ func (p *Processor) buildOutput(v *fabric.View, r *flow.Result, messages []*deli
 		out.setSubject(v, messages[f.Event].Key, messages[f.Event].Payload)
 		out.addFault(f.Depth, f.Err.Error(), eventMember(messages[f.Event]))
 	}
-	if late := p.program.plan.Program.Late; late != "" {
+	if lateStream := p.program.plan.Program.Late; lateStream != "" {
 		for _, i := range r.Late {
 			if out.setSubject(v, messages[i].Key, nil); !out.subjectErasedOrMoved {
-				out.publishLate(late, messages[i])
+				out.publishLate(lateStream, messages[i])
 			}
 		}
 	}
@@ -142,7 +151,6 @@ func plainText(v value.Value) string {
 }
 
 // nextDepthProperties returns the properties of a message that is derived from messages of the given depth.
-// The depth is a hop count through pipelines and functions, which ends loops.
 func nextDepthProperties(depth uint8) []byte {
 	return value.AppendJSON(nil, value.Object(value.Member{Name: rows.DepthProperty, Value: value.String(strconv.Itoa(int(depth) + 1))}))
 }
@@ -156,7 +164,7 @@ func (o *Output) publishLate(name string, m *delivery.Message) {
 	}
 	eventTime := m.EventTime
 	if eventTime == 0 {
-		eventTime = m.Stamp.Time.Millis()
+		eventTime = m.Stamp.Time.Millis() // the commit time
 	}
 	if err := o.publish(name, &codec.Message{Key: m.Key, EventTime: eventTime, Properties: nextDepthProperties(depth), Payload: m.Payload, JSON: m.JSON}); err != nil {
 		o.addFault(depth, err.Error(), eventMember(m))
@@ -185,8 +193,8 @@ func (o *Output) addLoopFault(depth uint8, detail value.Member) {
 	o.addFault(depth, "the message has passed "+strconv.Itoa(consumer.MaxDepth)+" pipelines, which may form a loop", detail)
 }
 
-// addFault publishes to the stream of faults. Other pipelines may read that stream, so a fault has a depth too. A fault beyond consumer.MaxDepth is only
-// counted, which ends loops through streams of faults.
+// addFault publishes to the dead-letter stream. Other pipelines may read that stream and so form a loop. A fault therefore has a depth
+// too, and is not published if that exceeds consumer.MaxDepth.
 func (o *Output) addFault(depth uint8, reason string, details ...value.Member) {
 	if depth > consumer.MaxDepth {
 		return
@@ -213,7 +221,8 @@ func (o *Output) publish(name string, m *codec.Message) error {
 	return nil
 }
 
-// publishTopic is publish for the message of an MQTT sink. Its tag lets filters with a leading wildcard find it in any stream.
+// publishTopic is publish for a message to an MQTT topic. It tags the message as MQTT, so that topic filters with a leading wildcard,
+// such as +/alerts, find it in any stream.
 func (o *Output) publishTopic(name string, m *codec.Message) error {
 	if err := o.publish(name, m); err != nil {
 		return err
