@@ -62,7 +62,7 @@ func (p *PlacedRows) Admit(name string) error {
 
 // DelegateWaitsToRegions marks the call's read consistency and write concern as met in the parent. Each region enforces them for its rows.
 func (p *PlacedRows) DelegateWaitsToRegions() {
-	p.call.stable, p.call.copies, p.call.newest = false, 0, true
+	p.call.stable, p.call.copies, p.call.newest = false, 0, true // newest: a strong read counts as satisfied
 }
 
 // CheckKeyValues fails unless this is a key-value collection.
@@ -93,7 +93,7 @@ func (p *PlacedRows) RegionOfItem(op Op, item value.Value) (string, error) {
 	return p.resolver.OfNewRow(p.Placement, key, item)
 }
 
-// List reads a page of rows from the local replica of the named region. It returns nil unless this machine has a complete one.
+// List reads a page of rows from the named region. It returns nil unless this machine runs the region and has a complete copy.
 func (p *PlacedRows) List(ctx context.Context, name string, page Page) (*Listing, error) {
 	s := p.scopes.service
 	if err := p.Admit(name); err != nil || !s.Routes.Runs(p.call.Tenant, region.FabricName(p.call.FabricName, name)) {

@@ -39,7 +39,7 @@ type Request struct {
 	// caller. The audit log then records a refusal too.
 	NotFoundIsRefusal bool
 
-	// Visit tracks the request's use of the fabric on this machine. A gateway that can forward sets it, and must call its Leave after Do.
+	// Visit tracks the request's use of the fabric on this machine. A gateway that can reroute sets it, and must call its Leave after Do.
 	Visit *routing.Visit
 	// Detour is routing.ErrMoving or a *routing.WrongMachineError if the gateway must reroute. Nothing was answered, counted or audited.
 	Detour error
@@ -357,7 +357,7 @@ func (r *Request) admit(ctx context.Context) error {
 	return r.admitTenant(ctx)
 }
 
-// admitTenant counts the request against its tenant's limits. When all cores are busy, it waits for the tenant's turn.
+// admitTenant counts the request, and refuses it beyond its tenant's limits. When all cores are busy, it waits for the tenant's turn.
 func (r *Request) admitTenant(ctx context.Context) error {
 	op, c := r.Operation, r.Call
 	if c.speculative {

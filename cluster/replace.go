@@ -63,7 +63,7 @@ func (r *Replace) Next(now int64, last Outcome) Effect {
 	r.steps++
 	switch r.steps {
 	case 1:
-		// The anchor is the one member that decides on joins, so it cannot admit its own replacement.
+		// The anchor is the one member that decides on joins, so it cannot be replaced unless it was evicted.
 		if self, members := r.Fabric.Members(); self != 0 && self == members.Anchor() && r.Reason != replication.Evicted {
 			return Done{Err: errIsAnchor}
 		}

@@ -141,8 +141,8 @@ func publishableStream(s *schema.Schema, name string) (*schema.Collection, *Erro
 	return coll, err
 }
 
-// prepareMessages adds the parts of a transaction that are not documents: messages, and what stream readers store (positions,
-// raw records and key-value tables). Some of these change only this location's store, and make no entry in the replicated log.
+// prepareMessages adds the parts of a transaction that are not documents: messages, positions of readers, local records
+// and key-value tables. Some of these change only this location's store, and make no entry in the replicated log.
 func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	for i := range t.Messages {
 		coll, err := publishableStream(p.schema, t.Messages[i].Stream)
@@ -161,9 +161,9 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 	if err := c.tables.prepare(p, t); err != nil {
 		return err
 	}
-	// A reader that stores its state must know whether that will survive a crash. p.Writers has the changes to key-value tables.
-	storesReaderState := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
-	p.certain = t.Certain || storesReaderState // report the outcome even after the caller's deadline
+	// A caller that stores such state must know whether that will survive a crash. p.Writers has the changes to key-value tables.
+	storesState := len(t.Positions)+len(t.Records)+len(p.Writers) > 0
+	p.certain = t.Certain || storesState // report the outcome even after the caller's deadline
 	if p.certain {
 		p.lasting = true // reply only after the disk sync
 	}
@@ -177,7 +177,7 @@ func (p *Prepared) prepareMessages(c *Core, t *Transaction) *Error {
 		}
 	}
 	// A transaction that has only such writes needs no log entry (Quiet), and changes nothing that a query reads (Unseen).
-	if len(p.Body)+len(p.Local) == 0 && storesReaderState {
+	if len(p.Body)+len(p.Local) == 0 && storesState {
 		p.Quiet, p.Unseen = true, true
 	}
 	return nil

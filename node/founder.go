@@ -159,7 +159,7 @@ func (c *founderCheck) start() error {
 	n := c.node
 	if c.expectsPeers() {
 		if n.shared.node == nil { // the locations of one process do not restart alone
-			n.go_(c.probe) // in a background goroutine
+			n.go_(c.probe)
 		}
 		return nil
 	}

@@ -44,7 +44,7 @@ type regionCall struct {
 	node *Node
 }
 
-// Handle registers the handler of a method.
+// Handle implements regional.Directory: it registers the handler of a method.
 func (d *regionDirectory) Handle(method string, h regional.Handler) { d.handlers.Store(method, h) }
 
 // Call runs a method at any member of the region.
@@ -113,7 +113,7 @@ func (c regionCall) tryEach(ctx context.Context, locations []string) ([]byte, er
 		}
 		reasons = append(reasons, location+" "+err.Error())
 	}
-	// This call is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
+	// methodClaimRegion is part of creating a region. It goes only to the parent's membership coordinator (its anchor).
 	if c.Method == methodClaimRegion {
 		return nil, api.Fail(api.RegionUnreachable, "creating region %q needs the anchor of fabric %q: %s", c.Region, c.Fabric, strings.Join(reasons, "; ")).
 			WithHelp("Repeat the request when it is back, or choose another with `selvedge location anchor`.")

@@ -16,8 +16,8 @@ import (
 // only some locations, its members, store. All of them accept writes, so the work takes several steps, and some must wait until
 // every member has the previous one. This file has what the steps share: reading, committing, waiting and calling another region.
 
-// Member runs those steps on one location's replica of a region. It keeps no state in memory: each person has a progress record
-// in the region, stored under a hash of their name.
+// Member runs those steps on one location's replica of a region. It keeps no state in memory: a move or erasure has a progress
+// record in the region, stored under a hash of the person's key prefix.
 type Member struct {
 	Fabric *fabric.Fabric
 	Clock  env.Clock

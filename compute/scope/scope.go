@@ -115,8 +115,8 @@ func SubjectIn(regionName string, row value.Value) string {
 // parentCheckInterval is how soon a watch notices that the parent was opened again, as after a move between machines.
 const parentCheckInterval = 2 * time.Second
 
-// WatchParent signals wake when a collection changes in the parent of the region f. It also signals whenever it attaches to the
-// parent, at first and after a reopening, because it may have missed changes. It returns when the context ends.
+// WatchParent signals wake when the named collection changes in the parent of the region f. It also signals whenever it attaches to
+// the parent, at first and after a reopening, because it may have missed changes. It returns when the context ends.
 func WatchParent(ctx context.Context, clock env.Clock, f *fabric.Fabric, collection string, wake chan<- struct{}) {
 	var watched *fabric.Observers
 	stop := func() {}

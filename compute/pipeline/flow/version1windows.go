@@ -173,7 +173,7 @@ func (o *tumblingWindow) exportSections() map[string][]byte {
 		}
 		s.addGroup(&o.windowBase, keys, stored)
 	})
-	// Months and years vary in length, so o.calendar stores the bounds of such windows. Without it, bounds follow from the query.
+	// o.calendar stores the bounds of windows of 30 or more whole days. Without it, bounds follow from the query.
 	if o.calendar == nil {
 		start, _ := o.q.period(o.watermark)
 		return o.encodeSections(byPartition, min(start, o.watermark))
