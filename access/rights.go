@@ -14,10 +14,10 @@ import (
 
 // This file decides what a caller may do in a fabric. An administrator can give a user or an API key roles, which are named sets of
 // rules, and grants, which each set an access level such as "ro" on the collection "orders". The grants are translated into one more
-// role, and all roles are combined into a policy.Rights. A user with neither roles nor grants is unrestricted.
+// role, and all roles are combined into a policy.Rights. A user is unrestricted until given roles or grants in some fabric.
 //
 // A caller can also issue a ticket: a short-lived token for one fabric, say for a browser. Its rights are computed from the issuer's
-// current ones, and then narrowed by the restrictions in the ticket (Identity.Scope).
+// current ones, and then narrowed by the restrictions in the ticket (Identity.Scope). An EndUser has only the roles in its Scope.
 //
 // Roles and grants refer to a fabric by name, and replicate asynchronously. If "shop" is dropped and created again, a write that was
 // meant for the old "shop" can still arrive. The user, key or role that it changes is then called stale, and gives no rights in the

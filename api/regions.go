@@ -113,8 +113,7 @@ func (r Regions) check(settings regional.Change, added int) (regional.Admin, err
 	return r.admin()
 }
 
-// EnsureShards creates the missing shards for collections that are hash-partitioned n ways. Each shard is a region, and starts at the
-// locations of the parent fabric. The call can be repeated after a failure.
+// EnsureShards creates the missing shards (regions) for n-way hash partitioning, at the parent's locations. It can be repeated after a failure.
 func (r Regions) EnsureShards(ctx context.Context, n int) error {
 	missing := slices.DeleteFunc(shardNames(n), func(name string) bool {
 		_, err := r.Get(name)

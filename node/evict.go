@@ -16,7 +16,7 @@ import (
 )
 
 // When a location is gone for good, the operator evicts it: removes it without its cooperation from one fabric, or from the whole
-// installation (the "planet"). For each fabric, two things change:
+// installation (the "planet"). For each fabric that it can be evicted from, two things change:
 //  1. The location is taken off the fabric's desired locations in the catalogue (listing.Listing), unless it is to be replaced.
 //  2. The fabric's membership coordinator (its "anchor") ends the location's membership.
 //

@@ -25,7 +25,7 @@ import (
 // The system fabric replicates a directory of all fabrics to every location. A region's entry there, its listing, names the locations
 // that should hold it. The code here edits the listing, and the locations then join or leave the region in the background.
 //
-// A creation takes three steps, each possibly at another location:
+// A creation takes three steps, each possibly at another location. A shard (see create) skips the second.
 //
 //  1. create validates the request where the client sent it.
 //  2. claim refuses concurrent creations of the name. It runs at the parent's anchor, the one location that decides on its membership.

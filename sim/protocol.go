@@ -156,7 +156,7 @@ func (s *site) serveCall(c cluster.Call, deadline int64, reply func(body []byte,
 	view := fabricView{s}
 	switch c.Method {
 	case cluster.MethodJoin:
-		// Several locations can create the fabric concurrently. The reply says whether this one has yet to hear from any of them.
+		// Several locations can create the fabric concurrently. The reply says whether one of them is still unknown here.
 		creatorsMissing := s.founders(s.core.Members()) != nil
 		a := &cluster.Admit{Fabric: view, Listed: true, Reply: cluster.JoinReply{Founding: creatorsMissing}}
 		s.runHandler(c.Body, &a.Request, deadline, a.Next, reply)

@@ -86,7 +86,7 @@ const (
 	TxIgnored                    // it touches no data, or its handler looks the transaction up
 )
 
-// FeedTicket specifies which tickets an operation accepts. A ticket is a short-lived credential for reading change feeds. It
+// FeedTicket specifies which feed tickets, short-lived credentials for reading change feeds, an operation accepts. Such a ticket
 // authenticates with all rights of its creator, so the operation must limit its use.
 type FeedTicket uint8
 
