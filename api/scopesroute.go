@@ -115,7 +115,7 @@ func (s scopeRouter) openParent(ctx context.Context) (none regional.Resolver, er
 	}
 	coll, exists := c.Fabric.Collection(r.Target.Collection)
 	r.scope.global = exists && coll.Placement == nil && r.Envelope.Region == ""
-	if r.Operation.Scope != operation.OfNothing { // OfNothing marks a wrapper of other requests, which are authorised one by one
+	if r.Operation.Scope != operation.OfNothing { // OfNothing needs no permission itself; any parts are authorised one by one
 		err = r.authorize(r.Operation, r.Resource)
 	}
 	return s.Resolver(c), err

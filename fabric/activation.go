@@ -90,7 +90,7 @@ func (ps *Promises) Activate() (change SchemaChange, more bool, err error) {
 func pendingPromises(coll *Collection) map[string]uint64 {
 	pending := map[string]uint64{}
 	for _, name := range coll.Promises.Names() {
-		// Of a geo-partitioned collection, the parent fabric has only the definition. Each partition activates the promises by itself.
+		// Of a geo-partitioned collection, the parent fabric has only the definition. Each region activates the promises by itself.
 		if !coll.Active(name) && !coll.DefinitionOnly() {
 			pending[name] = coll.Promises.Numbers[name]
 		}

@@ -40,8 +40,8 @@ type ownershipNeeds struct {
 	missing      []neededResource
 	shortages    []escrowShortage // bounded counters for which this location has too little escrow
 	spendsEscrow bool             // the transaction changes bounded counters
-	// unconfirmed is set if the transaction needs a strong document that this location owns according to its store, but no peer has
-	// answered since the start. The peers may have removed this location while it was down, and taken over (restart.go).
+	// unconfirmed is set if the transaction needs a strong document that this location owns according to its store, but the peers have
+	// not confirmed its membership since it started. They may have evicted it while it was down, and taken over (restart.go).
 	unconfirmed bool
 	scanned     []*schema.Collection // strong collections that the transaction has read other than by key
 	// readsIndex is set if the transaction searched an index. After repeated conflicts the sequencer normally prepares a transaction

@@ -47,11 +47,11 @@ func (f *Fabric) JoinLevel() uint32 {
 	allMaySupport := func(level uint32) bool { return !feature.Lacks(f.FeatureLevel(), level) }
 	hasGlobalSubscriptions := func() bool { return has(PartitionsCollection) } // consumer groups that span locations
 	streams := f.Core().state.Load().schema.Streams(schema.FirstNumber, math.MaxInt)
-	mixedVersions := f.cfg.Feature != nil // if false, all members count as running this version
+	versionsMayDiffer := f.cfg.Feature != nil // if false, all members count as running this version
 	switch {
 	case f.Scope.Region != "" || f.Schema().HasPlaced():
 		return feature.Regions // the fabric is a geo-partition of another, or has geo-partitioned collections
-	case mixedVersions && (f.Core().tables.Replicates() || hasGlobalSubscriptions() && allMaySupport(feature.Cells)):
+	case versionsMayDiffer && (f.Core().tables.Replicates() || hasGlobalSubscriptions() && allMaySupport(feature.Cells)):
 		return feature.Cells // this location has switched to the format, or another may have
 	case f.Core().state.Load().members.HasRoutes():
 		return feature.Trees // logs are relayed through other members
@@ -61,7 +61,7 @@ func (f *Fabric) JoinLevel() uint32 {
 		return feature.Materialized
 	case hasGlobalSubscriptions():
 		return feature.GlobalSubscriptions
-	case f.Core().streams.strippable.Load() && mixedVersions: // the flag stays set after all streams are dropped
+	case f.Core().streams.strippable.Load() && versionsMayDiffer: // the flag stays set after all streams are dropped
 		return feature.Strippable // this location has switched to the format
 	}
 	level := streamsLevel(streams)

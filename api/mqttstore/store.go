@@ -12,7 +12,8 @@
 //
 //   - A method that stores returns when its write is durable. Concurrent writes of sessions share transactions.
 //   - A disconnected session takes no memory, and only the management API for subscriptions (manage.go) reads it before it expires.
-//   - A session pins the messages that it has not received, so that the stream's retention policy does not delete them.
+//   - A session pins the messages that it has not received, which delays their expiry as a subscription's position does:
+//     until they are twice as old as the stream's retention.
 //   - Sessions stay at one location, and no method of a Session waits for another location.
 //
 // # Records

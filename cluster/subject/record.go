@@ -17,9 +17,9 @@ import (
 // locations, its members, store. The keys of the person's documents share a prefix such as "eu:42", the subject's name. Either job
 // takes many commits and must survive crashes, so its progress is stored in the region. This file reads and writes it.
 //
-//  - A move offers the documents to the target region, which imports them under a new name or refuses them. After an import the old
+//   - A move offers the documents to the target region, which imports them under a new name or refuses them. After an import the old
 //     name is closed: it accepts no more writes. An erasure closes the name directly.
-//  - The documents of a closed name are removed. Each member then purges their bytes from its files, and confirms that.
+//   - The documents of a closed name are removed. Each member then purges their bytes from its files, and confirms that.
 //
 // The collection reserved.Subjects has one lasting record per name, keyed by the name's hash. The collection reserved.Confirmations
 // has the temporary documents that track unfinished work.

@@ -13,8 +13,8 @@ import (
 )
 
 // Suppose that a pipeline (a stream processing job) counts each location's messages per hour, and a location rejoins or is
-// restored at half past. It returns as a new incarnation, with a new replica id (origin). The pipeline's input has one partition
-// per origin, so the count would restart at zero. To avoid that, the old partition hands its state over to the new one.
+// restored at half past. It returns as a new incarnation, with a new replica id (origin). With the placement "origin", the input has
+// one partition per origin, so the count would restart at zero. To avoid that, the old partition hands its state over to the new one.
 //
 // One location at a time owns and processes a partition, and stores its progress in a replicated partition.Record. The two
 // partitions may have different owners, so they coordinate through those records:

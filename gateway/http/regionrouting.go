@@ -17,8 +17,9 @@ import (
 )
 
 // For data residency, a fabric can have regions: geo-partitions, each a child database that only some locations store. The key of a row
-// there begins with the region and the person whom it concerns, as in "eu:alice:order1". A client may ask any location for that row. This
-// file extracts from an HTTP request what is needed to choose the region, relays requests to it, and keeps such keys out of the logs.
+// there begins with the region and the person whom it concerns, as in "eu:alice:order1". Other locations forward a request for that row
+// only if the region's policy allows it. This file extracts from an HTTP request what is needed to choose the region, relays requests to
+// it, and keeps such keys out of the logs.
 
 // rowAddress holds the indexes of a route's path segments that name a collection, a key and a region.
 // A segment that the route lacks has the index mostSegments, which is beyond every path.
