@@ -196,7 +196,7 @@ func (s *Scopes) awaitParent(ctx context.Context, parent *Call, e *Envelope) err
 	if err != nil {
 		return err
 	}
-	// A full token replaces vector entries by their newest time, the floor. All writes up to then are needed; those up to Watermark are here.
+	// A token that lacks room drops vector entries and keeps their newest time, the floor. Writes up to then are needed; those up to Watermark are here.
 	if others.Floor() > parent.Fabric.Watermark() {
 		if err := s.awaitParentFloor(ctx, parent, others); err != nil {
 			return err

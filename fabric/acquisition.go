@@ -22,9 +22,10 @@ import (
 // Requests and grants are ordinary replicated documents in OwnersCollection. Writing null deletes one. Their keys are:
 //
 //  - "a:REQUEST" for a request.
-//  - "t:RESOURCE" for the owner. Without this document, the default owner has it: the location that declared the constraint.
+//  - "t:RESOURCE" for the owner. Without this document, the default owner has it: the location that declared the collection's
+//    first constraint (schema.Promises.Owner).
 //  - "h:MEMBER" for the successor that inherits from a closed member, one that has left the fabric or was evicted. The successor is
-//     the anchor, the location that coordinates membership.
+//    the anchor, the location that coordinates membership.
 
 // PrepareGrants prepares the commit that grants this location's resources and escrow to the oldest requests. At the anchor, it also
 // names the successors of closed members. The result is empty when there is nothing to do.

@@ -22,6 +22,7 @@ import (
 //  4. Persist: a second goroutine waits for the sync and answers the callers.
 //
 // The fabric's state is in a state machine, Core. Only the pipeline calls its sequencing methods, under the sequencing lock.
+// Code that holds that lock is said to run on the sequencing side.
 //
 // Guarantees:
 //   - Order: one group is open at a time, and groups become durable in the order in which they were sequenced.

@@ -32,7 +32,7 @@ type Purge struct {
 	scans   []*sweepScan
 }
 
-// Sweep returns a preliminary pass that only scans: it deletes stream messages, change events, time-series points and conflict
+// Sweep returns a preliminary pass, which needs no mark: it deletes stream messages, change events, time-series points and conflict
 // records. It can run as soon as the subjects are recorded as erased. It skips moved ones, whose events subscribers may not have read
 // yet.
 func (e Erasure) Sweep() *Purge { return &Purge{erasure: e} }
@@ -115,7 +115,8 @@ func (p *Purge) advanceMark(records *subjectRecords, subject string, wallMs int6
 		return false, err
 	}
 	appliedHere, appliedEverywhere := c.pub.seen, c.pub.stable // version vectors
-	// Record the current end of the log if there is no mark yet, and once more when all members have applied the first mark.
+	// Record the current end of the log if there is no mark yet, and once more when all members have applied the first mark; purgeMark
+	// says why.
 	if !found || !mark.final && appliedEverywhere.Dominates(mark.vector) {
 		head, _, err := sequencer.ReadHead(c.db, c.keys)
 		if err != nil {

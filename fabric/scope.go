@@ -13,7 +13,7 @@ import (
 // its locations store. A collection whose rows are divided among regions is called placed.
 //
 // A key such as eu:ana:order1 begins with its region. Its prefix eu:ana names the person whom the row is about (the data subject,
-// as in the GDPR). A subject's rows are erased or moved to another region together, and a marker then blocks the old prefix.
+// as in the GDPR). A subject's rows are erased or moved to another region together, after a marker has blocked writes to the prefix.
 
 // SubjectsCollection holds a region's markers for the subjects that are moving, have moved or were erased.
 const SubjectsCollection = "_system.subjects"

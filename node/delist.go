@@ -31,7 +31,7 @@ import (
 //
 //  - SetFabricLocations asks the location to leave: requestLeave sends the RPC, and answerLeave serves it.
 //  - The location finds that it is no longer listed (leaveIfUnlisted). It still hands over, so concurrent changes of a listing lose no
-//     data.
+//    data.
 
 const (
 	methodLeave           = "leave"

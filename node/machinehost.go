@@ -58,7 +58,7 @@ func (h *machineHost) storeOptions(onFailure func(error)) pebble.Options {
 
 // OpenStore implements machine.Host.
 func (h *machineHost) OpenStore(failed func(error)) (*pebble.DB, error) {
-	// A handoff is valid only until the store changes. It may be replaced by another machine's copy, which Intercept does not see.
+	// A handoff is valid only until the store changes. The store may be replaced by another machine's copy, which Intercept does not see.
 	h.handoff.current.Store(nil)
 	db, err := h.cfg.Encryption.openKeyed(h.cfg.Data, h.storeOptions(failed))
 	if err != nil {

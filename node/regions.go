@@ -139,7 +139,7 @@ func (d *regionDirectory) catalog() *regionCatalog {
 	}
 	c := &regionCatalog{version: d.version.Load(), byParent: map[fabricName][]regional.Info{}, regions: map[regional.Ref]*listedRegion{}}
 	_, c.planet = d.system.Load().fabric.Known()
-	latest, err := d.node.latest() // the newest listing of each fabric name
+	latest, err := d.node.latest() // by name: the fabric that exists, or else the last one dropped
 	if !d.hasSystemData() {        // a rejoin has emptied the system fabric during the read
 		return &regionCatalog{err: errNoDirectory}
 	}

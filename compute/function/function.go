@@ -280,7 +280,7 @@ func versionRemovals(f *Function) []fabric.Write {
 
 // read returns a document. A missing collection counts as a missing document.
 func read(ctx context.Context, fab *fabric.Fabric, collection, key string) (_ value.Value, _ bool, err error) {
-	// In a geo-partition, read from the parent fabric. Only Schedules, which holds its timers, is its own.
+	// A geo-partition reads functions and secrets from its parent fabric, but has its own Schedules, for its timers.
 	if collection != Schedules {
 		if fab, err = scope.DefiningFabric(fab); err != nil {
 			return value.Null(), false, err
