@@ -1,6 +1,7 @@
 // Package cluster holds the protocols that change which locations replicate a fabric: joining, leaving, and eviction, which
 // removes a location without its cooperation. One member, the anchor, decides on these changes and commits them to the fabric's
-// replicated member table. A further protocol hands the anchor's role to another member.
+// replicated member table. A further protocol hands the anchor's role to another member, which begins a new epoch. The member
+// table has the locations that have joined; the fabric's list (package listing) names those that should hold it.
 //
 // For example, a location joins by sending a request with a nonce, and optionally the replica id that it wants. The anchor
 // chooses an unused replica id (a clock.Origin), stores it with the nonce, commits the join and replies. A location that leaves and

@@ -135,7 +135,7 @@ func (d *writing) assign(w *Write, content value.Value, generated bool) *Error {
 		return err
 	}
 	// The write must keep the field that chooses the document's geo-partition, and the result must pass the collection's validation
-	// rules (admit). An interactive transaction has checked its writes already.
+	// rules (admit). Interactive transactions and Recommit set w.admitted, and validate their writes themselves.
 	if !w.admitted {
 		if err := d.checkPlacingField(next); err != nil {
 			return err

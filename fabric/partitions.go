@@ -256,7 +256,7 @@ func (s *globalSubscription) needsBatch(stamp clock.Stamp) bool {
 	return false
 }
 
-// globalSubscriptions reads the global subscriptions of a stream while commits are locked out.
+// globalSubscriptions reads the global subscriptions of a stream. The caller holds the sequencer's lock.
 func (ss *Streams) globalSubscriptions(stream *schema.Collection) (out []globalSubscription, err error) {
 	c := ss.core
 	coll, ok := c.schema.Collection(PartitionsCollection)

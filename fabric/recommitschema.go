@@ -19,8 +19,8 @@ const notRepeatedMessage = "a change to the options of a collection, or its remo
 // handles their schema changes.
 //
 // New collections and indexes are created again, unless the name exists. Other changes are refused, because they affect what others
-// have written since. So are constraints whose declaration names the evicted replica as their owner. Geo-partitioned collections
-// have their own rules, in recreatePlaced and repeatSetting.
+// have written since. So are declared constraints, because they name the evicted replica as their owner. Geo-partitioned
+// collections have their own rules, in recreatePlaced and repeatSetting.
 //
 // A refusal is final, and explains the reason to the user. An error leaves the change undecided.
 func redeclare(ctx context.Context, f *Fabric, d *unsentDocument) (refusal string, err error) {

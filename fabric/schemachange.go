@@ -194,8 +194,8 @@ func redefine(c *Core, written []schemaDocument, edit *schema.Builder, onDrop fu
 	return changes, nil
 }
 
-// readSchemaDocument reads a schema document, including the writes of the current group commit. If the collection is gone, it removes it from the
-// schema and returns nil.
+// readSchemaDocument reads a schema document, including the writes of the current group commit. If the collection is gone, it
+// removes it from the schema and returns nil.
 func readSchemaDocument(c *Core, document schemaDocument, edit *schema.Builder) (*schema.Collection, error) {
 	record, err := c.current(document.key)
 	if err != nil {

@@ -50,6 +50,8 @@ const (
 //	Within      the milliseconds until its next heartbeat
 //	Follows     the Version of the receiver's Follow that it acknowledges
 //	End         the timestamp at which its own log ends
+//	Vector      its version vector, only with beatHasVector
+//	Claims      the progress reports that it passes on
 func (m Beat) Append(dst []byte) []byte {
 	dst = append(dst, messageVersion, kindBeat, flag(m.Joining, beatJoining)|flag(m.Ask, beatWantsReply)|flag(m.Whole, beatHasVector))
 	dst = codec.AppendVarint(codec.AppendVarint(dst, m.Wall), m.Mono)

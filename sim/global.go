@@ -110,6 +110,7 @@ func (k *consumerGroup) act() {
 	if k.resetIfRestarted() {
 		k.stopAll()
 	}
+	// Once fault injection has ended (healed), the consumers stay connected and no more tasks are published.
 	toggle := k.rng.chance(4)
 	k.connected = k.connected != toggle || k.s.w.healed
 	if !k.s.w.healed && k.stream == tasksName && k.rng.chance(50) {

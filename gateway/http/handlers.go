@@ -122,7 +122,7 @@ var handlers = map[string]func(*request) error{
 	"setCollectionMetadata":   (*request).setCollectionMetadata,
 	"listUnplacedRows":        forUnplaced(unplacedRequest.list), // rows of a geo-partitioned collection that are in no region
 	"removeUnplacedRows":      forUnplaced(unplacedRequest.remove),
-	"getHomes":                (*request).getHomes, // a home is the one location that may write a linearizable document
+	"getHomes":                (*request).getHomes, // a home is the one location that may write a document of a strong collection
 	"truncateCollection":      (*request).truncateCollection,
 	"refreshCollection":       (*request).refreshCollection,
 	"renameCollection":        (*request).renameCollection,
