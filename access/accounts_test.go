@@ -92,3 +92,24 @@ func TestSameEmailCannotTakeOverLinkedUser(t *testing.T) {
 	expect("o'neil@example.org", "fra", "4", "")
 	expect("o_neil@example.org", "fra", "4", derivedName(testIssuer, "o_neil@example.org"))
 }
+
+// The lookup by address equates more than upper and lower case, so a sign-in has to tell those addresses apart.
+func TestSimilarAddressDoesNotSignIn(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ stored, given, want string }{
+		{"al\u0131ci@example.org", "alic\u0131@example.org", ""}, // the dotless i in another place
+		{"k\u0131m@example.org", "k\u0130m@example.org", ""},
+		{"\u00e5sa@example.org", "\u212bsa@example.org", ""}, // the Angstrom sign
+		{"\u00e5sa@example.org", "\u00c5SA@example.org", "kim"},
+		{"k\u0131m@example.org", "K\u0131m@example.org", "kim"},
+	} {
+		a := openForGuests(t)
+		if err := a.CreateUser(t.Context(), User{Tenant: AdminTenant, Name: "kim", Email: c.stored, Active: true, Extra: value.Object()}, "long enough"); err != nil {
+			t.Fatal(err)
+		}
+		user, err := admitGuest(t, a, Guest{Email: c.given, Account: Account{Issuer: testIssuer, ClientID: "fra", Subject: "1"}})
+		if user != c.want || (c.want == "") != errors.Is(err, ErrUnauthorized) {
+			t.Errorf("%+q for %+q: user %q, %v; want %q", c.given, c.stored, user, err, c.want)
+		}
+	}
+}

@@ -117,7 +117,7 @@ func (g *Guest) resolveUser(a *Access) (*user, error) {
 		return nil, err
 	case known.Tenant != g.Tenant:
 		return nil, fmt.Errorf("%w: the user with the address %s is of another tenant", ErrUnauthorized, g.Email)
-	case lowerASCII(known.Email) != lowerASCII(g.Email):
+	case lowerReversibly(known.Email) != lowerReversibly(g.Email):
 		// The lookup ignores case, and so equates a dotless i with i, and the Kelvin sign with k.
 		return nil, fmt.Errorf("%w: the address %+q only resembles that of a user", ErrUnauthorized, g.Email)
 	}
@@ -125,11 +125,11 @@ func (g *Guest) resolveUser(a *Access) (*user, error) {
 	return a.findUser(g.Tenant, g.Name)
 }
 
-// lowerASCII lower-cases the ASCII characters of a text, and drops all others.
-func lowerASCII(text string) string {
+// lowerReversibly lower-cases only the letters that upper-casing would restore: K becomes k, but the Kelvin sign stays.
+func lowerReversibly(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r > unicode.MaxASCII {
-			return -1
+		if unicode.ToUpper(unicode.ToLower(r)) != r {
+			return r
 		}
 		return unicode.ToLower(r)
 	}, text)
