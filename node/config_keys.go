@@ -48,7 +48,7 @@ func locationKeys() []ConfigKey {
 			func(c *Config) any { return &c.Encryption.Key }},
 		{"root-key", "text", "", "API key of the user root, TENANT.KEYID.SECRET. Needed at the first start where `mesh.create` is true; take it out afterwards. If you lose the key, set a new one of the same tenant and restart with `mesh.create`: the new key is then valid. A key that was removed through the API stays invalid.",
 			func(c *Config) any { return &c.RootKey }},
-		{"root-password", "text", "", "Password of the user root. Without it root has no password and can only use the key. A later start with another one changes it.",
+		{"root-password", "text", "", "Password of the user root. Each start with `mesh.create` sets it, also over one that was set through the API; without `mesh.create` it has no effect. Removing the setting keeps the password. Until root has one, it can only use the key.",
 			func(c *Config) any { return &c.RootPassword }},
 	}
 }

@@ -189,3 +189,34 @@ func TestRootKeyOfALaterStart(t *testing.T) {
 		t.Errorf("a key of another tenant: %v", err)
 	}
 }
+
+func TestRootSignsInOnlyWithAConfiguredPassword(t *testing.T) {
+	t.Parallel()
+	port := testport.Take(t, 2)
+	c := node.DefaultConfig()
+	c.Fixture, c.RootKey = fixture, key
+	c.Location.Name, c.Data, c.Mesh.Create, c.Mesh.Key = "fra", t.TempDir(), true, "a-key-for-all-of-them"
+	c.HTTP.Listen, c.Mesh.Listen = address(port), address(port+1)
+	for _, start := range []struct {
+		configured, tried string
+		want              int
+	}{{"", "", 401}, {"long enough", "long enough", 200}, {"", "long enough", 200}} {
+		c.RootPassword = start.configured
+		n, err := node.Start(within(t), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL()+"/_fabric/_system/_api/user", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.SetBasicAuth("root", start.tried)
+		reply, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(reply.Body.Close(), n.Close(within(t))); err != nil || reply.StatusCode != start.want {
+			t.Errorf("%+v: %s, %v", start, reply.Status, err)
+		}
+	}
+}
