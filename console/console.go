@@ -58,6 +58,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/selvedge-db/selvedge/internal/accept"
 )
 
 //go:embed index.html style.css app pages vendor/*.js vendor/*.css vendor/world.json vendor/LICENSES.txt
@@ -198,7 +200,7 @@ func (f *file) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	content := f.content
-	if takesGzip(r.Header.Get("Accept-Encoding")) {
+	if accept.Gzip(r.Header.Get("Accept-Encoding")) {
 		if packed := f.packed(); packed != nil {
 			content = packed
 			h.Set("Content-Encoding", "gzip")
@@ -219,22 +221,6 @@ func matches(header, etag string) bool {
 		if one = strings.TrimSpace(one); one == "*" || strings.TrimPrefix(one, "W/") == etag {
 			return true
 		}
-	}
-	return false
-}
-
-// takesGzip reads Accept-Encoding.
-func takesGzip(header string) bool {
-	for one := range strings.SplitSeq(header, ",") {
-		coding, q, weighed := strings.Cut(one, ";")
-		if name := strings.TrimSpace(coding); name != "gzip" && name != "*" {
-			continue
-		}
-		if !weighed {
-			return true
-		}
-		weight, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(q), "q="), 64)
-		return err == nil && weight > 0
 	}
 	return false
 }

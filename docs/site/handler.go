@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/selvedge-db/selvedge/docs"
+	"github.com/selvedge-db/selvedge/internal/accept"
 )
 
 //go:embed page.html assets
@@ -253,7 +254,7 @@ func (a *answer) send(w http.ResponseWriter, r *http.Request, status int) {
 	body, tag := a.plain, a.tag
 	if a.packed != nil {
 		h.Set("Vary", "Accept-Encoding")
-		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		if accept.Gzip(r.Header.Get("Accept-Encoding")) {
 			h.Set("Content-Encoding", "gzip")
 			body, tag = a.packed(), tag+"z"
 		}

@@ -232,7 +232,7 @@ func TestHandler(t *testing.T) {
 func TestCaching(t *testing.T) {
 	t.Parallel()
 	h := built(t)
-	plain := get(t, h, "GET", "/docs/faq", nil)
+	plain := get(t, h, "GET", "/docs/faq", map[string]string{"Accept-Encoding": "gzip;q=0, identity"})
 	packed := get(t, h, "GET", "/docs/faq", map[string]string{"Accept-Encoding": "br, gzip"})
 	if packed.Header.Get("Content-Encoding") != "gzip" || plain.Header.Get("Content-Encoding") != "" || packed.Header.Get("Vary") != "Accept-Encoding" {
 		t.Errorf("compression: %v, %v", plain.Header, packed.Header)
