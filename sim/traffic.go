@@ -137,7 +137,7 @@ func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 		total += m.sent[i]
 		t.Copies = max(t.Copies, len(m.sentOwnLogTo[i]))
 		// A session token names only the heads of the causal history: the entries on which no other depends.
-		heads := s.core.Frontier(versionVectorOf(s))
+		heads := s.core.Frontier((store{s}).Progress().Vector)
 		t.TokenRows, t.TokenBytes = max(t.TokenRows, len(heads)), max(t.TokenBytes, len(sessiontoken.Token("", fabricName, heads)))
 		t.Beats = max(t.Beats, float64(m.heartbeatBytes[i])/d.Seconds()+fullVectorRate(s))
 	}
@@ -146,8 +146,6 @@ func (m *meter) measureSteady(d time.Duration) (t Traffic) {
 	t.Extra = percentiles(m.extraDelays)
 	return t
 }
-
-func versionVectorOf(s *site) clock.Vector { return (store{s}).Progress().Vector }
 
 // fullVectorRate returns the bytes per second of the complete version vector that a location sends to each neighbour every 10 s. It is
 // calculated, because a short phase would miss or overweight those messages.
@@ -158,7 +156,7 @@ func fullVectorRate(s *site) float64 {
 			neighbours++
 		}
 	}
-	return float64(neighbours*len(codec.AppendVector(nil, versionVectorOf(s)))) / 10
+	return float64(neighbours*len(codec.AppendVector(nil, (store{s}).Progress().Vector))) / 10
 }
 
 // measureOutage stops the lost locations and measures a phase.

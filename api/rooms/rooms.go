@@ -54,7 +54,7 @@ func (r Verbs) Broadcast(c *api.Call, stream, name, from string, message value.V
 	}
 	text := value.AppendJSON(nil, message)
 	if len(text) > maxRoomMessageBytes {
-		return api.Fail(api.BodyTooLarge, "the message has %d bytes; one to a room has at most %d. Publish longer ones to the stream", len(text), maxRoomMessageBytes)
+		return api.Fail(api.BodyTooLarge, "the message has %d bytes; a room takes at most %d. Publish it to the stream", len(text), maxRoomMessageBytes)
 	}
 	rooms.Broadcast(key, from, text, local)
 	return nil
