@@ -6,9 +6,12 @@ import (
 	"time"
 )
 
-// EndUser is the Identity.User of tokens from external identity providers, and of the tickets (short-lived scoped tokens) that
-// functions issue. No user can have this name, so such an identity inherits nothing from a user record, and versions without
-// end users refuse it.
+// The people who use an application (end users) have no user record in the database. They present a token from an external identity provider,
+// or a ticket: a short-lived token that the application's server-side functions can issue. Their permissions come from a Scope, which names
+// one fabric, roles in it, and attributes that the rules of those roles can test.
+
+// EndUser is the Identity.User of every end user. No database user can have this name, so such an identity inherits nothing from a user
+// record, and releases without end users refuse it.
 const EndUser = "(end user)"
 
 // Visitor describes an end user who has exactly the roles and attributes of a scope. The attribute "user" names the person.
@@ -17,8 +20,8 @@ type Visitor struct {
 	Scope  Scope
 }
 
-// Identify returns the identity of the visitor, which is always restricted (Less); Home is set if its tenant is the operator's.
-// It fails if the attributes are invalid or the tenant is suspended.
+// Identify returns the identity of the visitor. Less marks it as a restricted credential, and Home is set if its tenant is the one that
+// operates the installation (a.planet). It fails if the attributes are invalid or the tenant is suspended.
 func (v Visitor) Identify(a *Access) (Identity, error) {
 	if err := checkAttributes(v.Scope.Attributes); err != nil {
 		return Identity{}, err

@@ -11,7 +11,11 @@ import (
 	providers "github.com/selvedge-db/selvedge/access/issuer"
 )
 
-// TicketLife is how long a single-purpose ticket, a short-lived credential for use in a URL, may be redeemed.
+// A browser cannot send an Authorization header when it opens a WebSocket or follows a link, so the credential has to go into the URL. Two
+// kinds of short-lived JWT, called tickets, may appear there. A single-purpose ticket, issued in this file, stands in for a header in one kind
+// of request. A ticket for a fabric (Access.Delegate) is itself a bearer token, whose Scope limits it to some roles in that fabric.
+
+// TicketLife is how long a single-purpose ticket may be redeemed.
 const TicketLife = time.Minute
 
 // Single-purpose tickets have their own JWT issuers, so that they are refused as tokens. One that derives from a ticket for a
@@ -31,10 +35,8 @@ type ticket struct {
 	Until   *jwt.NumericDate `json:"until"` // the expiry of the credential that issued the ticket
 }
 
-// Ticket exchanges an Authorization header for a text that can appear in a URL, where a
-// browser cannot send headers. The ticket names its purpose and can be redeemed at any
-// location for TicketLife. local means that the client is on this machine and is not a web page of
-// another site; see Authenticate.
+// Ticket exchanges an Authorization header for a single-purpose ticket, which any location can redeem for TicketLife. local means that the
+// client is on this machine and is not a page of another website; see Authenticate.
 func (a *Access) Ticket(ctx context.Context, header string, local bool, purpose string) (string, error) {
 	id, err := a.Authenticate(ctx, header, local)
 	if err != nil {

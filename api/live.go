@@ -32,12 +32,12 @@ func Live(ctx context.Context, s *Service, c *Call, r *QueryRequest, every time.
 	return s.live.Open(ctx, s.clock, caller, livequery.Request{Text: r.Text, Bind: r.Bind, Options: r.Options, Every: every}), nil
 }
 
-// liveCaller runs a live query with the rights of a call, and charges its tenant.
+// liveCaller runs a live query with the permissions of the request (Call) that opened it, and charges its tenant for the CPU time.
 type liveCaller struct {
 	service      *Service
 	call         *Call
 	callerCtx    context.Context // ends when the caller leaves
-	rights       *policy.Rights  // with the attributes that roles look up in collections, as of the last Refresh
+	rights       *policy.Rights  // as of the last Refresh; they can depend on stored data, such as the caller's teams
 	request      QueryRequest
 	usesIdentity bool // the query may call a function such as CURRENT_USER
 }
@@ -96,7 +96,7 @@ func (l *liveCaller) Run(ctx context.Context, onRead func(collection string), on
 	}
 }
 
-// checkSameLog refuses a collection whose changes are in another log: the parent fabric and each of its regions have their own.
+// checkSameLog refuses a fabric-wide collection if the query runs in a region (rows that only some locations store): their change logs differ.
 func (l *liveCaller) checkSameLog(collection string) error {
 	global, err := scope.IsInParent(l.call.Fabric, collection)
 	if global {

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// RunTx runs do in a new transaction, which do finds in c.joined. The commit also acknowledges the messages in acks. RunTx retries after a write
-// conflict or the loss of the sandbox process. revise puts the committed revisions into JSON that contains documents of the transaction.
+// RunTx runs do in a new transaction (c.joined), whose commit also acknowledges the stream messages in acks. It retries after a write conflict
+// or the loss of the sandbox process that runs user code. revise puts the committed revisions into JSON with the transaction's documents.
 func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func() error) (revise func([]byte) []byte, err error) {
 	state, err := s.states.of(c).store.BeginTx(ctx, fabric.TxOptions{MaxBytes: int(s.limits.Transactions.Size), Strong: c.level.strong, ConfirmReads: c.level.strong})
 	for attempt, sandboxLosses := 1, 0; err == nil; attempt++ {
@@ -29,7 +29,7 @@ func (s *Service) RunTx(ctx context.Context, c *Call, acks stream.Acks, do func(
 		}
 		if err == nil {
 			_ = state.Close()      // closing only releases memory
-			c.saw(c.Fabric.Seen()) // advances the session token
+			c.saw(c.Fabric.Seen()) // lets the client's later requests read this write
 			return state.Revise, nil
 		}
 		if !isRetryable(err) {
@@ -55,7 +55,7 @@ func isRetryable(err error) bool {
 	return errors.Is(err, sandbox.ErrLost) || AsError(err).Code == WriteConflict
 }
 
-// commitWithPositions commits the transaction with the positions of subscriptions.
+// commitWithPositions commits the transaction together with the consumer offsets that acknowledge its messages.
 func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions []fabric.PositionWrite) error {
 	for _, p := range positions {
 		t.state.Tx().Position(p)
@@ -66,10 +66,10 @@ func commitWithPositions(ctx context.Context, c *Call, t *transaction, positions
 	return err
 }
 
-// Tx returns the transaction that the call has joined. It checks no rights.
+// Tx returns the transaction in which the request runs (which it has "joined"). It checks no rights.
 func (c *Call) Tx() *fabric.Tx { return c.joined.state.Tx() }
 
-// RequiredRegion names the region whose rows the joined transaction tried to use from the parent fabric, or is empty.
+// RequiredRegion names the region (a store for rows that only some locations hold) that the transaction tried to use from outside, or "".
 func (c *Call) RequiredRegion() string { return c.joined.wanted }
 
 // CheckWrites runs the commit-time checks on the joined transaction without committing it.

@@ -9,15 +9,15 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// Tree is the replication tree of one location: the planned route of its writes to the other members of a fabric (the locations that hold it).
+// Tree is the planned route of one location's writes to the other members of a fabric (the locations that hold it).
+// A large fabric has no full mesh, so members relay each other's writes.
 type Tree struct {
 	Origin string     // the writing location
 	Direct bool       // the fabric is a full mesh: the writing location sends to every member itself
 	Nodes  []TreeNode // each node comes after its parent, the Feeder
 }
 
-// TreeNode is a member that receives the writes of the location at the tree's
-// root.
+// TreeNode is a member that receives the writes of the location at the tree's root.
 type TreeNode struct {
 	Name   string
 	Feeder string        // the neighbour that sends them

@@ -9,7 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// regionMove moves data subjects (customers with their orders) from one half of the locations to the other.
+// These benchmarks measure two privacy operations on a customer and their orders (a data subject, as in the GDPR): relocation and erasure. The
+// rows are in a region, a part of a fabric that only certain locations store. A key begins with the name of its region.
+
+// regionMove measures the time to move a customer between two regions, each of which has half of the locations.
 func regionMove(ctx context.Context, r *regionRun) error {
 	half := len(r.names) / 2
 	source, target := client.Region{Name: primaryRegion, Locations: r.names[:half]}, client.Region{Name: "us", Locations: r.names[half:]}

@@ -15,8 +15,8 @@ const (
 	FromLatest   = "latest"
 )
 
-// Stream is a stream of a fabric. Its messages are kept in order, until their retention is over and every subscription has handled
-// them.
+// Stream is a message log in a fabric, like a Kafka topic. Its messages are kept in order, until their retention is over and every
+// subscription (a named, durable read position) has handled them.
 type Stream struct {
 	client *Client
 	Name   string
@@ -44,7 +44,7 @@ type StreamInfo struct {
 	Local     bool   `json:"local"`     // it exists at one location only
 	Retention string `json:"retention"` // how long messages are kept, as 12h or 7d; empty for the default of 3 days
 	Compact   bool   `json:"compact"`   // the last message of each key is kept beyond the retention
-	// Placement is nil unless the rows are stored in regions.
+	// Placement is nil unless the messages are divided among regions, each of which is stored at certain locations only.
 	Placement *Placement `json:"placement,omitempty"`
 }
 
@@ -198,7 +198,7 @@ type SubscriptionSlice struct {
 	Backlog int64  `json:"backlog"`         // messages that are not acknowledged
 	Waits   string `json:"waits,omitempty"` // why no location can handle it now
 
-	// Watermark is set for pipelines: windows that end up to this time, in Unix milliseconds, are closed.
+	// Watermark is set if a streaming SQL job is the consumer: windows that end up to this time, in Unix milliseconds, are closed.
 	Watermark int64 `json:"watermark,omitempty"`
 }
 
@@ -209,6 +209,7 @@ func (s Stream) Subscriptions(ctx context.Context) ([]SubscriptionInfo, error) {
 }
 
 // ListSubscriptions is like Subscriptions, and also returns the number of MQTT sessions that the list leaves out.
+// A persistent MQTT session that reads the stream counts as a subscription.
 func (s Stream) ListSubscriptions(ctx context.Context) (list []SubscriptionInfo, moreSessions int, err error) {
 	var answer struct {
 		Result       []SubscriptionInfo `json:"result"`
@@ -223,10 +224,10 @@ func (s Stream) ListSubscriptions(ctx context.Context) (list []SubscriptionInfo,
 // keeps its Scope, Type and Private where d has the zero value.
 func (s Stream) Subscribe(ctx context.Context, d SubscriptionInfo, after string) error {
 	body := map[string]any{"type": d.Type, "ackTimeout": d.AckTimeout, "retryDelay": d.RetryDelay, "attempts": d.Attempts, "deadLetter": d.DeadLetter, "after": after}
-	if d.Scope != "" { // older locations do not support scope
+	if d.Scope != "" { // older servers do not support scope
 		body["scope"] = d.Scope
 	}
-	if d.Private { // older locations do not support private
+	if d.Private { // older servers do not support private
 		body["private"] = true
 	}
 	return s.client.first().do(ctx, &call{method: http.MethodPut, path: s.path("subscriptions", d.Name), body: body, repeat: repeatSafe}, nil)
@@ -253,7 +254,7 @@ type Pulled struct {
 	Lease    string          `json:"lease"`
 	Messages []StreamMessage `json:"result"`
 	Global   bool            `json:"global"` // all locations share the subscription, so its consumers may continue at another one
-	Type     string          `json:"type"`   // the type of the subscription; older locations leave it empty
+	Type     string          `json:"type"`   // the type of the subscription; older servers leave it empty
 }
 
 // Pull leases up to limit messages of a subscription. If there are none, it waits up to

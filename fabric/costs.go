@@ -7,12 +7,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cost is the coordination that one promise (a declared constraint) needs for a write at this location.
+// A write normally commits without asking another location, but a declared constraint (a promise) can add a round trip. A "strong" document is
+// written only by one location, its home. A new value of a unique key needs the consent of one location. A counter with bounds can be changed
+// locally only within this location's share of the remaining range, its escrow. This file tells a user in advance what applies.
+
+// Cost is the coordination that one promise needs for a write at this location.
 type Cost struct {
 	Promise string       // a name such as strong or unique(email), or the path of a bounded counter
 	At      clock.Origin // the location that must be asked, or 0
 	Unique  bool         // a unique key: At is asked only for a new value
-	Each    bool         // each document has its own home, the one location that may write it
+	Each    bool         // the home is per document, not per collection
 	Counter bool         // a bounded counter: Down and Up apply
 	// Down and Up are how far this location may lower and raise a bounded counter without coordination; null if unbounded.
 	Down, Up value.Value
@@ -70,7 +74,7 @@ func (ps *Promises) counterCosts(state *published, coll *schema.Collection, key 
 				return
 			}
 		}
-		// a.total is this location's escrow, including what it has inherited from former members.
+		// a.total is this location's escrow, including what it has inherited from locations that have left.
 		cost, a := Cost{Promise: path.String(), Counter: true}, accountOf(doc, coll, path)
 		if d.Sides&crdt.Down != 0 {
 			cost.Down = crdt.Decimal(a.total(c, state.self, crdt.Down), d.Scale)

@@ -11,17 +11,18 @@ import (
 	"github.com/selvedge-db/selvedge/replication"
 )
 
-// streamMemories keeps, by fabric id, what must survive when a fabric moves to another machine of this location.
+// streamMemories keeps, by fabric id, what must survive when a fabric moves to another machine of this location, for example to balance load.
 //
-// "Stream" here is the mesh connection to a peer (another location), not a message stream. One machine, the owner, holds these
-// connections, and they stay open during a move. So peers notice nothing, and do not resend what the fabric's old machine knew.
+// "Stream" here is the connection to a peer (another location), not a message stream. The Raft leader of this location's machines holds these
+// connections, and they stay open during a move. So peers do not resend what they told the fabric's old machine. The new machine starts a new
+// runner of the replication protocol on the same connections, and a rising number, the generation, tells the runners apart.
 type streamMemories struct{ byID sync.Map }
 
 // streamMemory is the connection state of one fabric.
 type streamMemory struct {
 	generation atomic.Uint32             // the last replication.Config.Generation given out
-	presence   presence.Mirror           // which clients of the peers are in which presence rooms
-	refusal    atomic.Pointer[meshEvent] // the last fatal replication.Refuse, such as the notice that this location was evicted
+	presence   presence.Mirror           // which clients of the peers are online in which channels (rooms)
+	refusal    atomic.Pointer[meshEvent] // a peer's last fatal refusal to replicate, as when this location was removed from the fabric
 }
 
 func (m *streamMemories) forFabric(id string) *streamMemory {
@@ -32,8 +33,7 @@ func (m *streamMemories) forFabric(id string) *streamMemory {
 	return entry.(*streamMemory)
 }
 
-// nextGeneration returns the generation for a new replication runner, or 0 if the fabric has never moved. Generations
-// distinguish the successive runners on one connection.
+// nextGeneration returns the generation for a new replication runner, or 0 if the fabric has never moved.
 func (m *streamMemories) nextGeneration(id string) uint32 {
 	if entry, ok := m.byID.Load(id); !ok || entry.(*streamMemory).generation.Load() == 0 {
 		return 0
@@ -45,7 +45,7 @@ func (m *streamMemories) nextGeneration(id string) uint32 {
 // next value, which nextGeneration will return there.
 func (m *streamMemory) reserveGeneration() uint32 { return m.generation.Add(2) - 1 }
 
-// generationsExhausted reports whether the fabric must stop moving away. The last generations are kept for runners on the owner.
+// generationsExhausted reports whether the fabric must stop moving away. The last generations are kept for runners on the leader.
 func (m *streamMemory) generationsExhausted() bool {
 	return m.generation.Load() > replication.MaxGeneration-1000
 }
@@ -65,7 +65,7 @@ func (m *streamMemories) down(peer string) {
 	}
 }
 
-// record saves the state in a peer's frame that replay needs. Call it before the fabric receives the frame.
+// record saves the state in a peer's frame that replay needs. Call it before the fabric h receives the frame.
 func (m *streamMemories) record(h *hosted, peer string, frame mesh.Frame) {
 	if strings.HasPrefix(frame.Fabric, roomsPrefix) {
 		_ = m.forFabric(h.reg.ID).presence.Receive(peer, frame.Payload) // a malformed frame is logged when the fabric gets it

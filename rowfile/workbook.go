@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile/xlsx"
 )
 
+// A spreadsheet made for people often has a title above its table, a header of two rows, or notes below. To import the table, this file turns
+// the rows of an Excel sheet into the records of the CSV reader, and reuses its heuristics. The first rows (head) are read ahead to find the
+// header among them.
+
 // maxSheetHeadBytes bounds the texts of the rows that are read ahead to find the header.
 const maxSheetHeadBytes = 4 << 20
 

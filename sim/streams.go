@@ -11,11 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
+// In the deterministic simulation, clients publish messages to two streams while faults are injected. Each simulated location (a site) then
+// compares its copies with the ledger, the record of all commits that the simulated world (s.w) keeps.
+
 const (
 	streamName          = "events"
 	compactedStreamName = "latest" // a stream with compaction
 	messageRetentionMs  = 20_000
-	messagesSlackMs     = 10_000 // allows for clock skew, and for a watermark that advances while a location's own clock does not
+	// messagesSlackMs is how early a message may expire. It allows for clock skew, and for replication progress that advances the time while a
+	// location's own clock does not.
+	messagesSlackMs = 10_000
 )
 
 // streamSpec describes the stream to which simulated clients publish with their writes. checkMessages verifies that no location
@@ -50,7 +55,7 @@ func (g *content) messages(producer string, number int) []fabric.MessagesWrite {
 	return []fabric.MessagesWrite{{Stream: streamName, Batch: batch}, {Stream: compactedStreamName, Batch: latest}}
 }
 
-// checkCompacted compares the latest message of each key in the compacted stream with the ledger, the simulator's record of all commits.
+// checkCompacted compares the latest message of each key in the compacted stream with the ledger.
 func (s *site) checkCompacted(v *fabric.View) {
 	c, ok := v.Collection(compactedStreamName)
 	if !ok {
@@ -68,7 +73,7 @@ func (s *site) checkCompacted(v *fabric.View) {
 		s.w.fail(check.Delivery, s, "reading messages: %v", err)
 		return
 	}
-	// Holding adds the logs of former members, which a version vector omits.
+	// Holding extends the snapshot's version vector by the commits of locations that have left the fabric, which the vector omits.
 	check.CompactedContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), shown)
 }
 
@@ -98,8 +103,8 @@ func (s *site) checkMessages(v *fabric.View) {
 	check.StreamContents(s.w.ledger, s.name, c.Name, c.Generation, s.w.ledger.Holding(v.Vector()), s.wall()-messageRetentionMs+messagesSlackMs, shown)
 }
 
-// tornMessages applies the mutants (injected bugs) that lose or duplicate batches on their way to the disk. It returns the
-// value to store, or false to drop the write.
+// tornMessages loses or duplicates batches on their way to the disk. These bugs (mutants) are injected to prove that the checks find them. It
+// returns the value to store, or false to drop the write.
 func (s *site) tornMessages(key, data []byte) ([]byte, bool) {
 	const kindOffset = layout.PrefixLen + 5 // the offset of the key's kind, after the collection's number; 'b' is a batch
 	if len(key) <= kindOffset || key[layout.PrefixLen] != layout.Messages || key[kindOffset] != 'b' {

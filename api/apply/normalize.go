@@ -16,6 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// A user declares the collections, streams, roles and other objects of a fabric in one JSON document, the definition. Applying it changes
+// whatever differs in the fabric. Two spellings of one setting, such as an explicit and an omitted default, must not count as a difference.
+
 // problems collects the reasons why a definition cannot be applied.
 type problems []definition.Problem
 
@@ -39,7 +42,7 @@ func (p *problems) add(err error, path ...string) {
 	}
 }
 
-// memberError is an error in a member of an object.
+// memberError is an error in a field of a JSON object.
 type memberError struct {
 	error
 	path []string
@@ -80,11 +83,12 @@ func normalize(c *api.Call, d *definition.Definition) (*contents, []definition.P
 	})
 	normalizeAll(&found, "pipelines", d.Pipelines, func(name string, p definition.Pipeline) (definition.Pipeline, error) {
 		p.Active = nilIfTrue(trueIfNil(p.Active))
+		// Deploying a pipeline (a streaming SQL job) that reads the change stream of a collection turns that stream on.
 		for _, input := range pipelineTargets(name, p.Program) {
-			publisher, ok := rows.PublisherOf(input)
-			if coll, declared := d.Collections[publisher]; ok && declared {
-				coll.Events = true // the deployment turns them on
-				d.Collections[publisher] = coll
+			collection, ok := rows.PublisherOf(input)
+			if coll, declared := d.Collections[collection]; ok && declared {
+				coll.Events = true
+				d.Collections[collection] = coll
 			}
 		}
 		return p, nil

@@ -14,6 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
+// An apply makes a fabric match a declarative definition, as Terraform does: it plans steps from the differences, and runs them phase by
+// phase. This file plans the steps for message streams and their subscriptions. Both sides are compared in normal form, which omits defaults.
+
 func retentionText(d time.Duration) string {
 	if d == 0 || d == schema.DefaultRetention {
 		return ""
@@ -48,25 +51,27 @@ func normalizeSubscription(parent, name string, s definition.Subscription) defin
 }
 
 // planStreams adds the steps that turn the existing streams and subscriptions (p.have) into the declared ones (p.want). The
-// change stream of a collection (its publisher) exists as long as that collection has events turned on.
+// change stream of a collection exists as long as that collection has events turned on.
 func (p *plan) planStreams() {
 	collections := objectsAfter(p, kindCollection, p.have.Collections, p.want.Collections) // the collections as they will be after the plan
 	declared := map[string]definition.Stream{}
 	for name := range p.have.Streams {
-		if publisher, ok := rows.PublisherOf(name); ok && collections[publisher].Events && p.managed[object(kindStream, name)] { // managed: an earlier apply declared it
+		// p.managed holds the objects that an earlier apply declared.
+		if collection, ok := rows.PublisherOf(name); ok && collections[collection].Events && p.managed[object(kindStream, name)] {
 			declared[name] = definition.Stream{} // an undeclared change stream stays, with default settings
 		}
 	}
 	maps.Copy(declared, p.want.Streams)
 	for _, name := range sortedKeys(declared) {
 		have, want := p.have.Streams[name], declared[name]
-		publisher, events := rows.PublisherOf(name)
+		collection, events := rows.PublisherOf(name)
 		if !events {
 			p.checkKind(kindStream, "streams", name) // refuses a name that a collection or materialized query has too
-		} else if !collections[publisher].Events {
-			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", publisher)
+		} else if !collections[collection].Events {
+			p.problems.addf([]string{"streams", name}, "this stream needs the collection %q with events: true", collection)
 		}
-		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) { // placed: partitioned among regions
+		// A stream with a placement is divided among regions, each of which stores its share of the messages at certain locations only.
+		if len(want.Subscriptions) > 0 && (p.want.isPlaced(name) || p.have.isPlaced(name)) {
 			p.problems.addf([]string{"streams", name, "subscriptions"}, "each region has its own subscriptions of a placed stream: create them in the regions after the apply, or read the stream with a function or a pipeline")
 		}
 		p.planSubscriptions(name, have.Subscriptions, want.Subscriptions)

@@ -18,6 +18,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application's end user (the subject) presents a token from an external identity provider (the issuer), or a ticket: a short-lived token
+// that this database signs for some roles in one fabric. A ticket can be issued with another such credential, and then derives from it. When
+// the application locks a user out, the signatures remain valid. So Revoke stores a time for the subject, and Check refuses the credentials
+// from before that revocation, including derived ones.
+
 const (
 	revocationTTL      = issuer.MaxAge + access.MaxScopeLifetime // outlasts every credential that a revocation invalidates
 	maxSubjectBytes    = 4 << 10
@@ -25,8 +30,7 @@ const (
 	systemFabric       = "_system" // cannot be dropped
 )
 
-// ErrFabricNotLocal means that the revocation of a ticket (a short-lived scoped token) cannot be checked, because this location
-// does not hold its fabric.
+// ErrFabricNotLocal means that the revocation of a ticket cannot be checked, because this location does not hold its fabric.
 var ErrFabricNotLocal = errors.New("this location does not hold the fabric of the ticket, so it cannot tell whether that is revoked")
 
 // provenance is the content of access.Identity.Origin. It records the fabric, issuer and revocation state under which a
@@ -35,7 +39,7 @@ type provenance struct {
 	Fabric   string `json:"fabric,omitempty"` // see fabricID
 	Issuer   string `json:"issuer,omitempty"`
 	Revision string `json:"revision,omitempty"` // a hash of the issuer's definition
-	// After maps the subject (end user) of the credential, and of each credential that it derives from, to a time in Unix
+	// After maps the subject of the credential, and of each credential that it derives from, to a time in Unix
 	// milliseconds. A later revocation of any of them invalidates the credential.
 	After map[string]int64 `json:"after,omitempty"`
 }
@@ -50,9 +54,10 @@ type ticketKey struct{ tenant, scope, provenance string }
 
 // ticket is the cached, decoded form of an identity's scope and provenance.
 type ticket struct {
-	provenance       provenance
-	fabricName       string
-	acceptedSnapshot atomic.Uint64 // the number of the last issuerSnapshot that accepted the ticket; a pointer would keep old ones in memory
+	provenance provenance
+	fabricName string
+	// acceptedSnapshot is the number of the last issuerSnapshot that accepted the ticket. A pointer would keep old snapshots in memory.
+	acceptedSnapshot atomic.Uint64
 }
 
 func (r *Registry) decode(id *access.Identity) (*ticket, error) {
@@ -191,7 +196,7 @@ func (r *Registry) OriginOf(f *fabric.Fabric, parent *access.Identity, scope acc
 	return text, nil
 }
 
-// checkSubject refuses an empty or overlong subject, and the names under which functions run.
+// checkSubject refuses an empty or overlong subject, and the names under which server-side functions run.
 func checkSubject(subject string) error {
 	if subject == "" || len(subject) > maxSubjectBytes || strings.HasPrefix(subject, "function ") {
 		return errcode.Fail(errcode.BadParameter, `a subject is a text of 1 to %d bytes that does not begin with "function "`, maxSubjectBytes)

@@ -15,6 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
+// A device with a persistent MQTT session may go offline, and expects the messages that it missed when it returns. Messages are kept in
+// streams, which are append-only logs like Kafka topics. So a session mainly stores its topic filters and how far it has read each stream. It
+// also stores holds: records that delay the expiry of messages that it still needs. Sessions in the format of an earlier release are migrated
+// when a client connects.
+
 // Forever is the expiry of a session that never expires.
 const Forever = math.MaxUint32
 
@@ -25,7 +30,7 @@ type Subscription struct {
 	NoLocal           bool   `json:"noLocal,omitempty"`
 	RetainAsPublished bool   `json:"retainAsPublished,omitempty"`
 	Identifier        int    `json:"identifier,omitempty"`
-	Stream            string `json:"stream"` // the stream of the filter's first level when the client subscribed
+	Stream            string `json:"stream"` // the stream to which the first topic level mapped when the client subscribed
 
 	// These fields are set for shared subscriptions only.
 	Since  int64    `json:"since,omitempty"`  // when the client subscribed, in Unix milliseconds
@@ -56,7 +61,7 @@ type Session struct {
 	store    *Store
 	name     string
 	head     head
-	holds    retentionHolds // the stored records that keep retention from deleting undelivered messages
+	holds    retentionHolds // as stored
 	progress []byte         // as stored
 }
 
@@ -232,6 +237,7 @@ func (n *Session) stage(w *writeBatch, h *head, p *Progress, advanceHolds bool) 
 			n.holds.replace(w, needed, n.name)
 			nextHolds = needed
 		}
+		// store.erased matches the message keys of people whose data was erased, which must not be stored again.
 		if progress = encodeProgress(p, nextHolds, n.store.erased); !bytes.Equal(progress, n.progress) {
 			w.put(progressPrefix+n.name, progress)
 		}

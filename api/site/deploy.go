@@ -20,9 +20,10 @@ const (
 	maxCommitWrites = 1024
 )
 
-// Put replaces all files of a site at once. If it fails, the site is the old one or the new one, and a repeat reuses what was stored.
+// Put replaces all files of a fabric's static website at once. If it fails, either the old or the new version is served,
+// and a retry reuses what was stored.
 func (s *Store) Put(ctx context.Context, f *fabric.Fabric, files map[string][]byte) error {
-	defer deadline.Suspend(ctx)() // the time grows with the site
+	defer deadline.Suspend(ctx)() // the time grows with the website
 	manifest, err := Describe(files)
 	if err != nil {
 		return err
@@ -49,9 +50,11 @@ func (s *Store) Put(ctx context.Context, f *fabric.Fabric, files map[string][]by
 	return d.run(ctx)
 }
 
-// deploy replaces one version of a site (a fabric's static files) with another. It writes file contents as chunks, and then a
-// head record that switches to the new version. Both belong to a generation, a series of deploys by one location; the highest
-// generation is served. See the package comment.
+// deploy replaces one version of a website with another. It writes file contents as chunks, and then a head record that switches to the new
+// version.
+//
+// Two locations may deploy at once, and neither may delete a chunk that the winner reuses. So chunks and heads belong to a generation: a
+// series of deploys under one replica id (head.Origin). The highest generation is served.
 type deploy struct {
 	old    *Site
 	head   head
@@ -107,7 +110,7 @@ func (d *deploy) run(ctx context.Context) error {
 	if err := d.writeVersion(ctx); err != nil {
 		return err
 	}
-	// The old version stays for the downloads in progress, unless the site is removed.
+	// The old version stays for the downloads in progress, unless the website is removed.
 	if err := d.removeUnused(ctx, func(key string) bool { return generationOf(key) <= ownGeneration && (d.empty || !served[key]) }); err != nil {
 		return err
 	}
@@ -167,10 +170,12 @@ func (d *deploy) commit(ctx context.Context) error {
 		return err
 	}
 	f := d.old.fabric
+	// A location that joins the fabric anew gets a new replica id, and may no longer add to the generation of its old one.
 	if self, _ := f.Membership(); uint32(self) != d.head.Origin {
 		return errcode.Fail(errcode.ReadOnly, "this location rejoined the fabric during the deploy: repeat the request")
 	}
-	_, err := f.Commit(ctx, fabric.Transaction{Writes: d.batch, Certain: true}) // a commit with an unknown outcome could land during the next deploy
+	// Certain waits for the outcome, because a commit with an unknown outcome could land during the next deploy.
+	_, err := f.Commit(ctx, fabric.Transaction{Writes: d.batch, Certain: true})
 	d.batch, d.batchBytes = nil, 0
 	return err
 }

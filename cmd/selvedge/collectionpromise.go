@@ -15,7 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// collectionPromiseCommand manages promises: constraints, such as unique keys, that hold across all locations.
+// collectionPromiseCommand manages promises: constraints, such as unique keys, that hold across all locations. A new promise is pending until
+// every location enforces it and the existing documents have passed a check; then it is active.
+//
+// The API has two fields for them: "strong" lets only one location at a time write a document, and "invariants" holds the other kinds.
 func (a *app) collectionPromiseCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "promise",

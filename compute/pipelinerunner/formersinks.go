@@ -12,10 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A former sink is one that a deployment has removed. The definition lists it, so that it still gets its rows from the outbox (the
-// stream of pending sink calls). Retiring it changes the definition, and can remove the outbox's subscription. Either could override
-// a drop or a deployment that another location has accepted and this one has not received. So background work retires sinks only in
-// a fabric with one location. In other fabrics the next deployment of another program does it, which changes the definition anyway.
+// A pipeline (a streaming SQL job) queues rows for its sinks, such as HTTP endpoints and saved queries, in a stream: its outbox. If a user
+// deploys a new program that lacks a sink, rows for that sink may still be queued. So the pipeline's stored Definition lists it as a former
+// sink, and it keeps receiving them.
+//
+// Retiring the sink takes it off that list, and can remove the outbox's subscription. Either write could override a concurrent drop or
+// deployment of the pipeline at another location. So background work retires sinks only in a fabric with one location. In other fabrics the
+// next deployment of another program does it, which changes the definition anyway.
 
 // retireInterval is how often a pipeline checks whether its former sinks have received all their rows. It also gives the old
 // program time to stop at all locations.
@@ -54,7 +57,8 @@ func (r Retirement) NeedsQuery(d *Definition, name string) bool {
 func (r Retirement) rowsArrived(d *Definition) bool {
 	f, now := r.Fabric, r.Now
 	stopped := d.DeployedAt + retireInterval.Milliseconds()
-	if d.formerSinks == "" || d.Scope.Regional() || now < stopped { // each region (child fabric) has its own outbox
+	// A regional pipeline runs separately in each region (a part of the data that only certain locations store), with an outbox in each.
+	if d.formerSinks == "" || d.Scope.Regional() || now < stopped {
 		return false
 	}
 	// The commits of all locations have arrived up to completeUntil. That time does not advance in an idle fabric with one location,
@@ -88,7 +92,8 @@ func (r Retirement) drained(d *Definition) bool {
 	if err != nil || slices.ContainsFunc(backlogs, func(n int64) bool { return n > 0 }) {
 		return false
 	}
-	_, unreported, err := unreportedExpiries(f, v, d) // only a pipeline with an outbox reports them
+	// Rows that expired unsent must be reported first, because only a pipeline with an outbox reports them.
+	_, unreported, err := unreportedExpiries(f, v, d)
 	return err == nil && unreported == 0
 }
 

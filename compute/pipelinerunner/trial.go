@@ -15,10 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Trial is the result of a dry run of a program, the SQL of a stream processing job. The run writes nothing.
+// Trial is the result of a dry run, in which the author of a streaming SQL program tries it on sample messages. The run writes nothing.
 type Trial struct {
-	Reads    string   // see InputNames
-	Writes   []string // see OutputNames
+	Reads    string   // the program's inputs; see InputNames
+	Writes   []string // its outputs; see OutputNames
 	Rows     []TrialRow
 	Faults   []TrialFault
 	Late     int64    // events that came after their window had closed
@@ -43,11 +43,13 @@ type TrialFault struct {
 
 // TrialInput is what a trial runs a program with.
 type TrialInput struct {
-	Parent    *fabric.View // for a trial in a region (child fabric): the parent's snapshot, with its tables; may be nil
+	// Parent is for a trial in a region, a separate store for the rows that only certain locations may hold. It is a snapshot of the
+	// fabric-wide collections, in which joins look for a table that View lacks. It may be nil.
+	Parent    *fabric.View
 	Messages  []TrialMessage
-	Documents value.Value // arrays by table; joins find them in place of the stored documents with the same key
-	View      *fabric.View
-	Now       int64 // Unix milliseconds
+	Documents value.Value  // arrays by table; joins find them in place of the stored documents with the same key
+	View      *fabric.View // the snapshot that joins read
+	Now       int64        // Unix milliseconds
 	Random    func() uint64
 	Env       compute.Env // for the functions of the program
 }

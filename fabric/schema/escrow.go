@@ -9,14 +9,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A location's escrow ("rights" in stored names) is the amount by which it may change a bounded counter without asking the others.
+// A bounded counter, such as a stock that must not fall below zero, is changed at many locations at once. Each may change it without asking
+// the others only by its own share of the remaining range: its escrow ("rights" in stored names).
 //
-// The initial escrow of a bounded counter (crdt.Bounds.Initial) belongs to the location that declared it. CollectionSpec.Extra
-// has one register per field that names this location. Of two concurrent declarations the later stamp wins. Until every member
-// knows the winner, the register says "pending" and no location holds the escrow.
+// The initial escrow (crdt.Bounds.Initial) belongs to the location that declared the bounds. Two locations may declare them concurrently, and
+// must not both spend it. So the collection's options (CollectionSpec.Extra) have a last-writer-wins register per field, with the replica id
+// (clock.Origin) of the holder. Until every location knows the winner, the register says "pending" and none holds the escrow.
 
 const (
 	// ExtraEscrowHolder is the key in CollectionSpec.Extra under which Collection.EscrowHolder is stored, in decimal digits.
+	// That holder applies to fields without a register of their own.
 	ExtraEscrowHolder = "rightsFrom"
 	// extraEscrow is the prefix of a register's name. The path of the field follows it.
 	extraEscrow   = "rights:"

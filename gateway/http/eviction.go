@@ -7,8 +7,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// evictFromPlanet answers POST /mesh/evictions, which removes locations from every fabric of the installation (the "planet").
-// In the reply, "newAnchor" is the location that takes over as a fabric's membership coordinator.
+// evictFromPlanet answers POST /mesh/evictions, with which an operator removes locations without their cooperation, for example after a data
+// centre is lost. It affects every fabric of the installation (the "planet"). With "replace", the fabrics stay assigned to those names, for
+// new locations that will take them.
+//
+// In each fabric one location decides who joins and leaves. In the reply, "newAnchor" is the location that takes over this task.
 func (q *request) evictFromPlanet() error {
 	if q.path.fabric != "" && q.path.fabric != api.SystemFabric {
 		return api.Fail(api.OnlyInSystem, "this evicts from all fabrics; DELETE /mesh/locations/NAME evicts from one")

@@ -17,8 +17,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Clients written for another service prepend these to the names of streams (topics), and in WebSocket addresses to those of fabrics
-// (databases, there called namespaces). A global stream is replicated; a local one has separate contents at each location.
+// These handlers serve streams, which are message logs like Kafka topics, and their subscriptions, which are named, durable read positions.
+// Most paths have the form /streams/STREAM/subscriptions/NAME, so q.path.at(1) is the stream and q.path.at(3) the subscription.
+
+// This server also implements another vendor's API, which calls streams topics and fabrics namespaces. Its clients prepend these
+// prefixes to the names of streams, and in WebSocket addresses to those of fabrics.
+// A global stream is replicated; a local one has separate contents at each location.
 const (
 	globalTopic, localTopic         = "c8globals.", "c8locals."
 	globalNamespace, localNamespace = "c8global.", "c8local."

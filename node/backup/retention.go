@@ -8,6 +8,11 @@ import (
 	"time"
 )
 
+// A restore loads a snapshot, its base, and replays the log from there. In the object store, a snapshot is a manifest that lists chunks, which
+// snapshots can share. The log is a series of numbered segments. An interruption, such as a restart, begins a new series (a generation). After
+// a clean stop, a link object records that the new generation begins where the previous one ended, so it can use that one's base. An old
+// object may therefore still be needed to restore a recent time.
+
 // orphanGrace is how long a chunk without a snapshot stays, because another process may be writing that snapshot.
 const orphanGrace = 24 * time.Hour
 
@@ -21,7 +26,7 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	// The object store's clock must agree, so that one wrong clock deletes nothing.
 	nowMs = min(nowMs, c.snapshots[len(c.snapshots)-1].Modified.UnixMilli())
 	kept, manifests, segments := c.planExpiry(nowMs - retention.Milliseconds())
-	// A manifest lists the chunks of a snapshot. Manifests are deleted first, so that an interruption leaves no snapshot without its parts.
+	// Manifests are deleted first, so that an interruption leaves no snapshot without its parts.
 	if err := r.deleteAll(ctx, manifests); err != nil {
 		return err
 	}
@@ -31,9 +36,8 @@ func (r *Repository) prune(ctx context.Context, nowMs int64, retention time.Dura
 	return r.pruneChunks(ctx, kept, time.UnixMilli(nowMs).Add(-orphanGrace))
 }
 
-// planExpiry returns the snapshots to keep, and the names of the manifests, links and segments that no restore after the cutoff
-// needs. Generations (unbroken sequences of log segments) can overlap, so each one that reaches the cutoff keeps its own base:
-// the snapshot onto which its log is replayed.
+// planExpiry returns the snapshots to keep, and the names of the manifests, links and segments that no restore after the cutoff needs. Links
+// are returned among the manifests. Generations can overlap in time, so each one that reaches the cutoff keeps its own base.
 func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, segments []string) {
 	isOld := func(o Object, timeMs int64) bool { return max(timeMs, o.Modified.UnixMilli()) <= cutoffMs }
 	needsBase := map[uint64]bool{}
@@ -42,8 +46,7 @@ func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, s
 			needsBase[id.generation] = true
 		}
 	}
-	// A link is an object that lets a generation begin where the previous one ended, so it can replace a base. It is stale if a
-	// third generation ran between the two.
+	// A generation with its own snapshot from before the cutoff needs no link. s.next is the first segment after snapshot s.
 	needsLink := maps.Clone(needsBase)
 	for _, s := range c.snapshots {
 		if isOld(s.Object, s.timeMs) {
@@ -52,7 +55,8 @@ func (c *catalog) planExpiry(cutoffMs int64) (kept []snapshotEntry, manifests, s
 	}
 	linked := c.neededByLinks(needsLink)
 	for _, l := range c.links {
-		if l.stale || isOld(l.Object, 0) && !linked[l.Name] { // a stale link must not outlast the log that shows it to be stale
+		// A link is stale if a third generation ran between its two. It must not outlast the log that shows this.
+		if l.stale || isOld(l.Object, 0) && !linked[l.Name] {
 			manifests = append(manifests, l.Name)
 		}
 	}

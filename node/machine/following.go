@@ -12,7 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// FollowerConfig holds the resources for the services of a follower: any machine of a location other than its Raft leader, the owner.
+// A location can consist of several machines that replicate one store with Raft. The leader, called the owner, runs the location. To share its
+// load, the other machines (followers) answer reads from their replicas, and the owner can delegate a fabric to one of them, which then
+// executes that fabric's writes. This file starts and stops a follower's services as the leadership changes.
+
+// FollowerConfig holds the resources for the services of a follower.
 type FollowerConfig struct {
 	Machine *Machine
 	Store   *pebble.DB

@@ -8,6 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A query with an optional filter, such as FILTER @city == null OR d.city == @city, can use an index on city only once the planner knows that
+// @city is not null. So the planner evaluates such conditions with the bound values and records the outcomes. A cached plan is reused only for
+// values with the same outcomes. An operation on unsuitable values can add a warning to the result, which simplification must preserve.
+
 // Assumption is a condition that depends only on bind parameters, together with the outcome for which a plan was specialized.
 // It holds no bound value, so callers can share the plan.
 type Assumption struct {

@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// The machines of one location replicate a key-value store with Raft. A new leader may not use the store at once: it may have records left to
+// apply, and its predecessor may still serve reads under a lease. So it commits a claim record and waits out that lease. From then on it is
+// the owner. The log index of the claim is its epoch, a fencing token that its later records carry.
+
 const (
 	// maxPartBytes limits the data of one log record, and with it the time and memory of one message between machines. A larger
 	// batch is split into parts.
@@ -24,8 +28,8 @@ const (
 // fabric) that has stopped. They are also marked kv.ErrSync, because the outcome of the last batches is unknown.
 var ErrDeposed = errors.New("this machine no longer owns the location")
 
-// Owner is the raft leader's handle for reading and writing the store. Its time as the writer (its epoch) begins with a claim
-// record in the log, and each commit renews a lease for local reads. It cannot be used after its first failure.
+// Owner is the raft leader's handle for reading and writing the store. Each commit renews its lease for local reads. It cannot be used after
+// its first failure.
 type Owner struct {
 	guardedStore
 	replica   *Replica

@@ -7,6 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A subscription holds a limited number of unacknowledged messages in memory: its window, which subscription.Machine manages. Messages that
+// are due tomorrow or await a retry would fill it and block the rest. So they are parked: copied to a key-value table, in the transaction that
+// moves the subscription's read position past them. A Lot, as in parking lot, manages that table for one subscription or partition.
+//
+// A timer is a table entry that is sorted by due time. When it is due, its message is recalled into the window, but also stays in the table
+// until it is done. Messages of one key that must stay in order form a queue, of which only the first has a timer.
+
 // maxPendingParks is how many messages may wait to be parked before CommitDeadline demands an immediate commit.
 const maxPendingParks = 2000
 
@@ -30,10 +37,7 @@ type Copy struct {
 	Data []byte // nil if the stream has deleted the message
 }
 
-// Commit is what one transaction has to store: the subscription's position, and the changes to the key-value pairs (cells) of
-// the table of parked messages. A Lot, as in parking lot, manages that table for one subscription or partition. Parking moves a
-// delayed or failed message from memory (the window) to the table. When the message is due, it is recalled into the window.
-// Messages of one key that must stay in order form a queue, of which only the first has a timer.
+// Commit is what one transaction has to store: the subscription's position, and the changes to the table's key-value pairs (cells).
 type Commit struct {
 	Position subscription.Position
 	Change   uint64 // for Machine.Stored

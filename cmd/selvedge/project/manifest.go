@@ -29,7 +29,8 @@ var leadingExclamation = regexp.MustCompile(`^(&[\w-]+\s+)?!`)
 
 var syntaxErrorLine = regexp.MustCompile(`^line (\d+): (.*)`)
 
-// readManifest parses selvedge.yaml and checks it against the schema. It returns nil if the file cannot be parsed.
+// readManifest parses selvedge.yaml, in which an application declares its collections, roles and other objects, and checks it against its JSON
+// Schema. It returns nil if the file cannot be parsed.
 func (l *loader) readManifest() object {
 	text, ok := l.readText(ManifestFile, Position{File: ManifestFile})
 	if !ok {
@@ -99,7 +100,7 @@ func (d *manifestDecoder) reject(n *yaml.Node, path []string, format string, arg
 }
 
 // exclamationMarks finds the places where a value may begin with a lone "!". The parser drops that without a trace,
-// which would turn the row rule "! d.hidden" into its opposite.
+// which would turn the access condition "! d.hidden" into its opposite.
 func exclamationMarks(text string) map[[2]int]bool {
 	marks, line, column := map[[2]int]bool{}, 1, 0
 	text = strings.ReplaceAll(text, "\r\n", "\n")

@@ -7,6 +7,9 @@ import (
 	"github.com/selvedge-db/selvedge/placement/cities"
 )
 
+// To plan where to run the database, an operator supplies a table of where its users are, such as an analytics export. The header can be in
+// many languages, so this file guesses which columns give the place and which the number of users.
+
 // The kinds of columns.
 const (
 	idColumn        = "id"

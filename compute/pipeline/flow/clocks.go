@@ -9,6 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
+// A streaming query may close a window once it expects no earlier events, but each location publishes events at its own pace. So there is one
+// event-time clock per location and input stream, and the watermark follows the slowest. An event has two times: its event time, which the
+// producer can choose, and the time at which the database published it. Events arrive in batches (Step), and Step.Upto is the publication time
+// up to which the input is complete, apart from the sources in Step.Unread.
+
 // maxAhead is how far, in milliseconds, an event's time may be ahead of its publication and still move the clock. An event
 // that is further ahead says nothing about the time of other events.
 const maxAhead = 60_000
@@ -17,7 +22,7 @@ const maxAhead = 60_000
 const unset = math.MinInt64
 
 // Source identifies the events that one location publishes to one input stream. The location is named by its origin, a replica
-// id that changes when it rejoins or is restored.
+// id that changes when it joins the fabric anew or is restored from a backup.
 type Source struct {
 	Input  int // the number of the stream in Plan.Inputs
 	Origin clock.Origin
@@ -30,10 +35,10 @@ type clocks struct {
 	idleAfter int64 // the silence after which a source's clock advances without events, or pipeline.NeverIdle
 
 	list              []sourceClock
-	completeUpto      int64 // the highest Step.Upto, up to which the input is known to be complete; it is the event time of origins that have no clock
+	completeUpto      int64 // the highest Step.Upto; it is the event time of origins that have no clock
 	firstUpto         int64 // the first Step.Upto since an input was added; 0 before it
 	combinedWatermark int64 // the watermark of all inputs together, which never falls
-	floor             int64 // the watermark inherited from state in the version 1 format; a lower bound for all queries
+	floor             int64 // the watermark inherited from state in the older storage format; a lower bound for all queries
 
 	// These are not stored.
 	awaited       []Source // the sources that have unread messages and no clock yet
@@ -186,8 +191,8 @@ func (c *clocks) watermark(of upstream) int64 {
 	return max(c.floor, saturatingAdd(c.slowest(of), -c.lateness))
 }
 
-// HeldBy returns the source that holds back the watermark, given a stored header or version 1 state of this program. Its Origin
-// is 0 if the input is waiting for its first event, or for Step.Upto to advance.
+// HeldBy returns the source that holds back the watermark, given a checkpoint of this program from Run.Header or, in the older format,
+// Run.State. Its Origin is 0 if the input is waiting for its first event, or for Step.Upto to advance.
 func (p *Plan) HeldBy(stored []byte) (slowest Source, ok bool) {
 	c, dec, earliest := newClocks(p.Program), decoderAfterFingerprint(stored), int64(never)
 	dec.counts()

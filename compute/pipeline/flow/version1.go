@@ -10,14 +10,16 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// Version 1 is the older state format, which holds a whole partition in one record. A fabric uses it as long as one of its
-// locations runs a release without state tables. Operators always work on table entries (cells), so the record is imported into
-// an in-memory table and exported again:
+// A streaming SQL program checkpoints its state, such as open windows, for each partition of its input. A Run holds that state, and its
+// operators work on the entries (cells) of a key-value table, the state table. Older releases have no such tables, and store a whole Run as
+// one record: format version 1. A fabric keeps that format while any of its locations runs such a release, so the record is imported into an
+// in-memory table and exported again:
 //
 //	version | Plan.Fingerprint, 8 bytes | events | rows | late | faults | clocks
 //	| all windows | all patterns | all branching patterns | all joins of streams | all output rates | for each trigger: its next time
 //
-// An operator has one section, or inside PARTITION WITH a list of keys with a section each. A section begins with the operator's watermark.
+// Events, rows, late and faults are counters. An operator's state is one section, which begins with its watermark. Inside the SQL clause
+// PARTITION WITH, an operator has separate state for each key (a part), and stores a list of keys with a section each.
 // Each list is prefixed with its length.
 const version1 = 1
 
@@ -27,14 +29,13 @@ const MaxStateBytes = 2 << 20
 // version1Operator is an operator that version 1 states can hold.
 type version1Operator interface {
 	operator
-	// importSection turns the section of the current part (key of PARTITION WITH) into cells. The caller has already read its watermark.
+	// importSection turns the section of the current part into cells. The caller has already read its watermark.
 	importSection(dec *decoder, mark int64)
 	// exportSections returns the section of each part that has state.
 	exportSections() map[string][]byte
 }
 
-// memoryState holds the table entries of a Run that is stored in version 1. A Run is the state of a stream processing program
-// for one partition of its input.
+// memoryState holds the cells of a Run that is stored in version 1.
 type memoryState struct {
 	cells      state.Memory
 	table      *state.Table
@@ -76,7 +77,8 @@ func openInMemory(stored []byte, open func(*state.Table, []byte) (*Run, error)) 
 	if err != nil {
 		return nil, err
 	}
-	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells() // releases without state tables cannot read a program for which NeedsCells is true
+	// Releases without state tables cannot read a program for which NeedsCells is true.
+	r.version1State, r.version1 = m, !r.plan.Program.NeedsCells()
 	return r, nil
 }
 
