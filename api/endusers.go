@@ -16,7 +16,8 @@ import (
 // Issuer is an identity provider whose tokens a fabric trusts.
 type Issuer = issuer.Definition
 
-// EndUsers manages a fabric's token issuers and revocations. An end user has no user record, only an issuer's token or a ticket (a short-lived scoped token).
+// EndUsers manages how an application's users, who have no database account, authenticate. They present either an Issuer's JWT (a provider token),
+// or a ticket: a short-lived token that Selvedge signs for one purpose or for some roles of a fabric.
 type EndUsers struct {
 	Service *Service
 	Call    *Call
@@ -33,7 +34,7 @@ func (u EndUsers) Issuers() (map[string]Issuer, error) {
 		return nil, err
 	}
 	all, err := enduser.Issuers(u.Call.Fabric)
-	u.Call.saw(u.Call.Fabric.Seen()) // advances the session token
+	u.Call.saw(u.Call.Fabric.Seen()) // the session's later reads must be at least this fresh
 	return all, orNil(err)
 }
 
@@ -89,8 +90,8 @@ func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	return orNil(err)
 }
 
-// checkRevocation refuses a caller whose ticket or token was revoked. A location without the ticket's fabric has none of its data, so it accepts the ticket; see
-// enduser.Registry.Authorize for the exception.
+// checkRevocation refuses a caller whose ticket or token was revoked. Revocations are stored in the ticket's fabric. A location without that fabric
+// has none of its data to protect, so the check passes there; enduser.Registry.Authorize still refuses to administer a fabric.
 func (u EndUsers) checkRevocation() error {
 	c := u.Call
 	if err := u.Service.endUsers.Check(&c.Identity, parentName(c.FabricName), parentOf(c.Fabric)); !errors.Is(err, enduser.ErrFabricNotLocal) {
@@ -107,15 +108,14 @@ func (e *Envelope) providerToken() string {
 	return enduser.TokenOf(e.Authorization)
 }
 
-// providerCredential adds the fabric to a provider token. The tenant defaults to the operator's.
+// providerCredential names the fabric whose issuers must verify the request's token. The default tenant (Home) is the cluster operator's.
 func (e *Envelope) providerCredential(s *Service, onReadReplica bool) enduser.Credential {
 	tenant, name := cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
 	onReadReplica = onReadReplica || e.Region != "" && !s.Routes.Runs(tenant, name)
 	return enduser.Credential{Tenant: tenant, Fabric: name, Token: e.providerToken(), Device: e.Device != nil, ReadReplica: onReadReplica}
 }
 
-// nativeAuthorization returns an Authorization from which package access can derive tickets. It exchanges a provider token for a ticket with
-// the same identity and expiry.
+// nativeAuthorization returns an Authorization that package access can verify: a provider token becomes a ticket of equal identity and expiry.
 func (e *Envelope) nativeAuthorization(ctx context.Context, s *Service) (string, error) {
 	if e.providerToken() == "" {
 		return e.Authorization, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// In a location of several machines, one is the leader ("owner" in package routing). Each fabric runs on one machine; the others have read replicas.
+// A location may be a Raft group of machines, whose leader the code calls the owner. Each fabric is writable on one machine and can move to
+// another; the rest have read replicas. Rows that only some locations may store are in a region: a separate fabric under the addressed parent.
 
 // authenticateAndRoute identifies the caller and opens the fabric, or sets r.Detour: the request must wait or run on another machine.
 func (r *Request) authenticateAndRoute(ctx context.Context) error {
@@ -19,13 +20,13 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	if s.Routes.Follower() {
 		e.Address = "" // the leader has already throttled wrong passwords by address
 	}
-	needsFabric := e.providerToken() != "" // an identity provider's token is verified after routing: its keys are in the fabric, which may be moving
+	needsFabric := e.providerToken() != "" // an external JWT is verified after routing: its keys are in the fabric, which may be moving
 	if needsFabric {
 		c.Tenant = cmp.Or(e.Tenant, s.access.Home()) // the default is the operator's tenant
 	} else if err := s.identify(ctx, c, e); err != nil {
 		return r.deferToOwner(err)
 	}
-	if router := r.router(); router.needsRouting() { // a region (geo-partition) may have to be chosen first
+	if router := r.router(); router.needsRouting() { // the rows may be in a region
 		if err := router.chooseOnMachine(ctx, needsFabric); err != nil {
 			return err
 		}
@@ -55,7 +56,7 @@ func (r *Request) authenticateAndRoute(ctx context.Context) error {
 	return err
 }
 
-// chooseOnMachine chooses the request's region on a machine that may have only a read replica of the parent fabric. With identify, it first authenticates the caller.
+// chooseOnMachine chooses the request's region, possibly from a read replica of the parent. With identify, it first authenticates the caller.
 func (s scopeRouter) chooseOnMachine(ctx context.Context, identify bool) (err error) {
 	r := s.request
 	c, e := r.Call, r.Envelope
@@ -126,7 +127,7 @@ func (r *Request) canUseReadReplica() bool {
 	return true
 }
 
-// admitSpeculative is admit for a query that is tried on a read replica. It waits only briefly for a CPU core, because a move of the fabric would abort it.
+// admitSpeculative waits for a CPU slot for a query on a read replica, but only briefly, because a move of the fabric would abort the query.
 func (r *Request) admitSpeculative(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.service.Offload.Budget)
 	defer cancel()

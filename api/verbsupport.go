@@ -11,8 +11,7 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// This file exports the helpers from which higher packages, such as api/functions and api/roles, build their request handlers.
-// A gateway must not use those that bypass the caller's rights; internal/lint lists them.
+// These helpers are for handlers in packages such as api/roles. Protocol gateways must not use those that bypass rights (listed in internal/lint).
 
 // Access returns the users, keys and roles of all tenants.
 func (s *Service) Access() *access.Access { return s.access }
@@ -20,7 +19,7 @@ func (s *Service) Access() *access.Access { return s.access }
 // Planet returns the fabrics of all tenants.
 func (s *Service) Planet() Planet { return s.planet }
 
-// EndUserRegistry returns the issuers, tickets and revocations of all tenants.
+// EndUserRegistry returns the registry that authenticates applications' users, who have a token but no database account.
 func (s *Service) EndUserRegistry() *enduser.Registry { return s.endUsers }
 
 // LimitsOf returns the limits of a tenant and of its queries.
@@ -28,7 +27,7 @@ func (s *Service) LimitsOf(tenant string) (TenantLimits, query.Limits) {
 	return s.tenants.LimitsOf(tenant), s.queries.Limits()
 }
 
-// LoadRights sets the rights of a call that was made without Service.Do.
+// LoadRights looks up the caller's permissions, for a call that has bypassed Service.Do, the usual entry point of requests.
 func (s *Service) LoadRights(c *Call) error { return s.entitle(c) }
 
 // CheckLocations refuses unknown and repeated names of locations.
@@ -37,10 +36,10 @@ func (s *Service) CheckLocations(names []string) error { return knownLocations(s
 // CheckName applies the rules for the names of collections to another kind of object. system allows a leading underscore.
 func CheckName(kind, name string, system bool) error { return checkName(kind, name, system) }
 
-// Observe merges the version vector of the writes that the reply shows into the caller's session.
+// Observe records that the reply shows the writes up to version vector v, so that later reads of the caller's session see them too.
 func (c *Call) Observe(v clock.Vector) { c.saw(v) }
 
-// ObserveDurable waits until the contents of a view are durable, and adds them to the caller's session.
+// ObserveDurable is Observe for the writes in the read snapshot v. It first waits until they are durable.
 func (c *Call) ObserveDurable(ctx context.Context, v *fabric.View) error { return c.settle(ctx, v) }
 
 // Work returns the meter of the call's processor time.

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Definition is everything that a collection declares, without its documents.
+// Definition has the options, indexes and metadata of a collection: what is needed to create an empty copy of it.
 type Definition struct {
 	Name string `json:"name"`
 	// Properties are members of the request that creates a collection. Those that have their default value are left out.
@@ -33,7 +33,7 @@ func DefinitionProperties() []string {
 		"schema", "consistency", "strong", "invariants", "materialized", "placement"}
 }
 
-// Definition reads the definition of a collection. The location refuses a caller who may see only a part of the collection.
+// Definition reads the definition of a collection. The server refuses a caller who may see only a part of the collection.
 func (c *Client) Definition(ctx context.Context, name string) (Definition, error) {
 	var properties map[string]json.RawMessage
 	if err := c.do(ctx, &call{method: http.MethodGet, path: schemaPath(name) + "/properties", repeat: repeatSafe}, &properties); err != nil {
@@ -70,10 +70,10 @@ func (c *Client) Definition(ctx context.Context, name string) (Definition, error
 	return d, nil
 }
 
-// isImplicitIndex reports whether an index is built in or belongs to a unique key or a reference.
+// isImplicitIndex reports whether an index is built in or backs a unique or foreign key among the collection's constraints (invariants).
 func isImplicitIndex(x Index, invariants json.RawMessage) bool {
 	var parsed Invariants
-	_ = json.Unmarshal(invariants, &parsed) // an older location shows none
+	_ = json.Unmarshal(invariants, &parsed) // an older server sends none
 	for field := range parsed.Reference {
 		if x.Name == "reference_"+strings.NewReplacer("`", "", ".", "_").Replace(field) {
 			return true
@@ -98,7 +98,7 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 	}
 	defaults := []string{"", "null", "false", "{}", `"session"`, `{"allowUserKeys":true,"type":"traditional"}`}
 	declared := map[string]json.RawMessage{}
-	if properties["materialized"] != nil { // the query determines which regions store its rows
+	if properties["materialized"] != nil { // a materialized view's query determines where its rows are stored
 		delete(properties, "placement")
 	}
 	for _, name := range DefinitionProperties() {
@@ -115,7 +115,8 @@ func declaredProperties(properties map[string]json.RawMessage) map[string]json.R
 // CreateFromDefinition creates a collection with the name and the properties of d, without indexes and metadata. For a
 // key-value collection, it sets only isLocal and placement; SetProperties sets the others.
 func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
-	// A location whose version lacks regions would ignore the placement, and store the rows everywhere.
+	// A placement restricts each row to some locations (a region). A server that predates regions would ignore it, and store the rows
+	// everywhere.
 	if err := c.regions.require(ctx, c, d.Properties["placement"] != nil); err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func (c *Client) CreateFromDefinition(ctx context.Context, d Definition) error {
 	}
 	body := map[string]any{"name": d.Name}
 	if d.Properties["schema"] != nil {
-		body["restoreSchema"] = true // accepts keywords without effect, which a new schema may not have
+		body["restoreSchema"] = true // accepts JSON Schema keywords that have no effect, which are otherwise refused
 	}
 	for name, v := range d.Properties {
 		body[name] = v

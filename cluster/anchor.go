@@ -9,7 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// AnchorRequest asks the anchor, the member that decides on membership, to hand its role to another location.
+// One of the locations that replicate a fabric, the anchor, decides which others join or are removed. This file hands that role to
+// another member, which begins a new epoch. Normally the anchor commits its own successor. Another location commits the change only if an
+// operator declares the anchor lost (Force or Gone). Nothing but that declaration prevents two anchors from deciding at once.
+//
+// MoveAnchor runs at the requesting location, and PassAnchor at the anchor. Neither does I/O: Next returns an Effect, such as a call or a
+// commit, and the caller performs it and passes the Outcome back. A member's Origin is its replica id.
+
+// AnchorRequest asks the anchor to hand its role to another location.
 type AnchorRequest struct {
 	Fabric   string `json:"fabric"`
 	Location string `json:"location"`
@@ -17,10 +24,6 @@ type AnchorRequest struct {
 	// that it is the anchor.
 	Epoch uint16 `json:"epoch,omitempty"`
 }
-
-// An anchor normally commits its own successor. The successor commits the change only if an
-// operator declares the anchor permanently gone. Nothing but that declaration prevents two
-// anchors from deciding on members at once.
 
 // MoveAnchor is the state machine that makes a location the anchor of a fabric.
 type MoveAnchor struct {
@@ -102,7 +105,7 @@ func (a *MoveAnchor) onReply(last Outcome) Effect {
 	}
 	if err == nil {
 		a.state = moveDone
-		return Await{clock.Stamp(committed)}
+		return Await{clock.Stamp(committed)} // until the handover has replicated here
 	}
 	if !a.Force {
 		return Done{Err: err}
@@ -115,7 +118,7 @@ func (a *MoveAnchor) commitHandover(cause error) Effect {
 	return passAnchor(a.Fabric, a.newAnchor, cause)
 }
 
-// passAnchor commits next as the anchor of the next epoch.
+// passAnchor commits next as the anchor of the next epoch. In a forced takeover, cause says why the call to the anchor failed.
 func passAnchor(f Fabric, next member.Member, cause error) Effect {
 	if err := f.WritesRefused(); err != nil {
 		return Done{Err: err}

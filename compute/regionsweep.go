@@ -11,14 +11,17 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// sweepMargin allows for clock skew, and for the time that a supervisor takes to react to a change.
+// Functions and pipelines read streams through durable subscriptions. Messages that only some locations may store, say those in the EU,
+// are in a region: a separate fabric at those locations, which also holds their subscriptions. The definitions of the functions and
+// pipelines are in the application's main fabric, the parent. No transaction spans both, so dropping a definition leaves its
+// subscriptions in the region behind.
+
+// sweepMargin allows for clock skew, and for the time that a location takes to start or stop a job whose definition has changed.
 const sweepMargin = 10 * time.Second
 
-// SweepRegion garbage-collects the subscriptions of a region that no function or pipeline needs. A region is a child fabric
-// that replicates separately from its parent, which stores the definitions. A subscription is removed only if listObsolete
-// returns it both before and after a wait. The wait lasts until this location has all earlier definitions, because a
-// subscription can replicate before its definition. It also lasts until all locations know that the definition was dropped.
-// Otherwise one of them would declare the subscription again and repeat its messages.
+// SweepRegion removes the subscriptions of the region e.Fabric that listObsolete returns both before and after a wait. The wait prevents
+// two races. A new subscription can replicate here before its definition, and so look obsolete. And a location that has not yet learned
+// that a definition was dropped would create the subscription again, and repeat its messages.
 func (e Env) SweepRegion(ctx context.Context, listObsolete func() ([]SubscriptionID, error), remove func(context.Context, SubscriptionID) error) error {
 	candidates, err := listObsolete()
 	if err != nil || len(candidates) == 0 {

@@ -8,10 +8,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Declaration is a request's change to the constraints of a collection, which the code calls promises. A request has two
-// options for them: "strong" lets only one location at a time write each document, and "invariants" lists unique keys, checks,
-// foreign keys and fields that only increase. This file refuses the combinations that cannot be enforced while several
-// locations write concurrently.
+// Locations accept writes concurrently and merge them later, so two writes that each meet a constraint can break it together. This file
+// validates the constraints of a collection, which the code calls promises, and refuses the combinations that cannot be enforced.
+
+// Declaration is a change to the constraints of a collection. It comes from two options of a request. "strong" lets only one location at
+// a time, the home, write each document. "invariants" lists unique keys, checks, foreign keys (references) and fields that only increase.
 type Declaration = schema.Declaration
 
 // Declare parses the "strong" and "invariants" of a request as a declaration by this location. A nil argument changes nothing.
@@ -21,8 +22,8 @@ func (ps *Promises) Declare(strong, invariants *value.Value) (Declaration, error
 	if err != nil {
 		return d, failure(BadArgument, "%v", err).from(err)
 	}
-	d.By, _ = f.Membership()
-	d.Number = f.cfg.Options.Random()>>12 | 1 // never zero, and with 52 bits exact as a JSON number
+	d.By, _ = f.Membership()                  // this location's replica id
+	d.Number = f.cfg.Options.Random()>>12 | 1 // the id of the change: never zero, and with 52 bits exact as a JSON number
 	return d, RecordCheckFields(&d, f.cfg.Options.Compile)
 }
 
@@ -108,8 +109,8 @@ func checkChangedPromises(s *schema.Schema, c *Collection, props *Properties) er
 	return nil
 }
 
-// checkImmutableRules refuses to change the kind of home (the location that may write a strong document) or the rule of a reference,
-// because locations that have not yet applied the change would follow the old one.
+// checkImmutableRules refuses to change how homes are assigned (per document, per collection or by a field), or to redefine a foreign
+// key. Locations that have not yet applied the change would follow the old rule.
 func checkImmutableRules(current *schema.Promises, d *Declaration) error {
 	if d.Home != nil && *d.Home != "" && current.Strong() && *d.Home != current.Home {
 		return failure(BadArgument, `strong: the home is %q and cannot be changed to %q: send "strong": false first, then declare it again`, current.Home, *d.Home)

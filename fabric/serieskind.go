@@ -16,8 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// seriesKind implements collectionKind for time series. A commit stores its points as one batch (points.ArrivalKey). Background
-// compaction later merges those batches into compressed chunks. Their keys contain a hash of the series' declaration, called its layout.
+// seriesKind implements the operations of a collection (collectionKind) for time series, whose rows are timestamped points. A commit
+// stores its points as one batch (points.ArrivalKey), and background compaction later merges the batches into compressed chunks. Storage
+// keys contain a hash of the series' declaration, called its layout, and one collection can have points under several layouts.
 type seriesKind struct{}
 
 func (seriesKind) declare(spec *CollectionSpec) error {
@@ -52,7 +53,8 @@ func (seriesKind) checkSupports(coll *CollectionSpec, f capability) error {
 // upkeep runs one round of background maintenance, such as compaction.
 func (seriesKind) upkeep(c *Core, wallMs int64) (bool, error) { return c.keepPoints(wallMs) }
 
-// prepare adds a document to the transaction as a point.
+// prepare adds a document to the transaction as a point. If the collection is geo-partitioned, placementCheck refuses a point that may
+// not be stored in this partition.
 func (seriesKind) prepare(c *Core, p *Prepared, collection *schema.Collection, w Write, position int) *Error {
 	if err := pointWrite(collection, &w); err != nil {
 		return err
@@ -122,7 +124,7 @@ func (seriesKind) truncate(m *merging, collection *schema.Collection, stamp cloc
 			return err
 		}
 		out.Puts = append(out.Puts, r.Puts...)
-		layouts = append(layouts, table.Layout) // its points may all be in the open group
+		layouts = append(layouts, table.Layout) // its points may all be in the group commit that is not written yet
 	}
 	for _, hash := range layouts {
 		m.cleared = append(m.cleared, points.Cleared(c.keys, collection.Number, hash, stamp)...)
@@ -148,7 +150,8 @@ func (seriesKind) each(v *View, c *schema.Collection, _ string, _ bool, visit fu
 	return p.EachText(func(text []byte) bool { return visit(Document{Collection: c.Name, Text: text}) })
 }
 
-// digest hashes the points that are visible at the time of the view. It ignores stamps, because compaction discards them.
+// digest hashes the points that are visible in the read snapshot v, so that replicas can be compared. It ignores commit timestamps,
+// because compaction discards them.
 func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (uint64, error) {
 	if c.Series == nil {
 		return 0, nil
@@ -157,7 +160,9 @@ func (k seriesKind) digest(_ context.Context, v *View, c *schema.Collection) (ui
 	if err != nil {
 		return 0, err
 	}
-	var omit points.Selector // omits the points of persons who have left the region or were erased: locations delete them at different times
+	// A geo-partition (region) deletes a person's points when that person's data is erased or moved to another region. Locations do so at
+	// different times, so the hash omits those points.
+	var omit points.Selector
 	records := subjectRecords{core: v.core, reader: v.reader, schema: v.state.schema}
 	if v.core.region != "" {
 		omit = func(text string) bool { return isErasedOrMoved(records.stateOfKey(text)) }

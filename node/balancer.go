@@ -17,6 +17,9 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/balance"
 )
 
+// A location can consist of several machines in a Raft group. All store every fabric of the location, but only one runs a given fabric:
+// it executes the writes and the background work. Moving a fabric hands that work to another machine, which spreads the CPU load.
+
 const (
 	balanceInterval = 10 * time.Second
 	// The balancer does not move a fabric for this long after a move, or after an attempt that its open transactions have prevented.
@@ -33,7 +36,7 @@ type loadSample struct {
 	Fabrics   map[string]time.Duration // estimated CPU time of each fabric that runs on the machine, by id
 }
 
-// sampleLoad reads this machine's counters. A hosted is an open fabric; its field remote is nil if this machine runs it.
+// sampleLoad reads this machine's counters. It skips the fabrics that another machine runs (h.remote).
 func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []*hosted) loadSample {
 	s, requests := loadSample{c.Monotonic(), env.ProcessorTime(), map[string]time.Duration{}}, routes.Load()
 	if m.processorTime != nil {
@@ -49,7 +52,7 @@ func (m MachineConfig) sampleLoad(c env.Clock, routes *routing.Table, fabrics []
 }
 
 // balancer measures the CPU load of a location's machines, and moves fabrics away from a busy one. It also serves manual moves.
-// It runs on the leader machine (the owner), and the delegator carries out each move.
+// It runs on the Raft leader, and the delegator carries out each move.
 type balancer struct {
 	delegator   *delegator
 	previous    map[string]loadSample // by machine; only run uses it
@@ -100,8 +103,8 @@ func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabr
 	for id, used := range now.Fabrics {
 		if h := b.delegator.node.fabricByID(id); h != nil && used > before.Fabrics[id] {
 			_, postponed := b.notBefore.Load(id)
-			// After a move, linearizable documents are unavailable until another location has confirmed this one's membership. So a fabric
-			// does not move while all its other members are unreachable.
+			// After a move, linearizable documents are unavailable until another location confirms that this one is still a replica of
+			// the fabric. So a fabric does not move while all its other locations are unreachable.
 			unreachable := len(h.runner().Status().Outage.Silent)
 			cutOff := unreachable > 0 && unreachable >= len(h.fabric.Status().Members.Counted())-1
 			fabrics = append(fabrics, balance.Fabric{ID: id, Weight: float64(used - before.Fabrics[id]), Movable: !postponed && !cutOff && h.reg.Name != systemID})
@@ -113,7 +116,7 @@ func (b *balancer) fabricWeights(before, now loadSample) (fabrics []balance.Fabr
 func (b *balancer) rebalance(machines []balance.Machine) {
 	d, n := b.delegator, b.delegator.node
 	move := balance.Plan(machines)
-	to := d.availableFollowers()[move.To]
+	to := d.availableFollowers()[move.To] // d.move takes nil for the leader itself
 	if to == nil && move.To != n.cfg.Machine.Name {
 		return
 	}
@@ -141,7 +144,7 @@ func (d *delegator) admin() web_.Fabrics {
 	return d.balancer
 }
 
-// Placement implements http.Fabrics.
+// Placement implements http.Fabrics. It returns the fabrics that the named machine runs, and its CPU utilization from 0 to 1.
 func (b *balancer) Placement(name string) (fabrics []string, busy float64) {
 	n := b.delegator.node
 	for _, h := range n.all() {
@@ -158,7 +161,7 @@ func (b *balancer) Placement(name string) (fabrics []string, busy float64) {
 // moveRetryTimeout lets a move succeed right after the creation of a fabric, or the start of a machine.
 const moveRetryTimeout = 3 * time.Second
 
-// Move implements http.Fabrics.
+// Move implements http.Fabrics. It moves a fabric to the named machine at an operator's request.
 func (b *balancer) Move(ctx context.Context, tenant, fabricName, name string, force bool) error {
 	d, n := b.delegator, b.delegator.node
 	if !slices.ContainsFunc(n.shared.owned.Machine.Members().List(), func(s machine.Status) bool { return s.Name == name }) {

@@ -11,13 +11,17 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectService connects this location to package subject, which moves a person's rows between regions and erases them.
+// subjectService connects this location to package subject, which moves or erases the rows of a person (a GDPR data subject).
+//
+// For data residency, such rows are stored in a region, such as eu: a separate fabric that only the permitted locations replicate. The
+// application's main fabric is the parent of its regions. A move involves two regions, which may have no location in common, so they
+// communicate by RPC.
 type subjectService struct {
-	directory regional.Directory
+	directory regional.Directory // routes an RPC to a location that stores the region
 	env       env.Env
 }
 
-// member wraps f, the local replica of a region (a geo-partition of the fabric parent), with a way to call the parent's other regions.
+// member wraps f, the local replica of a region, with a way to call the parent's other regions.
 func (s subjectService) member(tenant, parent string, f *fabric.Fabric) subject.Member {
 	return subject.Member{Fabric: f, Clock: s.env.Clock, Rand: s.env.Rand, Call: func(ctx context.Context, name, method string, body []byte) ([]byte, error) {
 		return s.directory.Call(ctx, regional.Ref{Tenant: tenant, Fabric: parent, Region: name}, method, body)

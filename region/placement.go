@@ -14,10 +14,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A collection can be partitioned, for data residency or to spread load. Each partition is a region, such as eu, which a chosen set of
+// locations stores. A hash shard is a region too, with a generated name.
+//
+// A stored document's key begins with its region, so the key alone routes a read. With {"by": "area"}, the document {"_key": "ana",
+// "area": "eu"} gets the regional key eu:ana. The partition key, here area, is called the placing field. It may also hold a person's
+// regional key: order 17 with the value eu:ana is stored as eu:ana:17, in the same region as that person.
+
 // MaxShards bounds the shards of a collection. Each has its own heartbeats and background work, even when idle.
 const MaxShards = 64
 
-// KeyField names the key of a document, an entry or a message as the placing field (the partition key).
+// KeyField, as the placing field, partitions rows by their own key.
 const KeyField = "_key"
 
 // Placement says in which region each row of a collection is stored. Exactly one of By, Here and ShardBy is set.

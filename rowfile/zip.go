@@ -16,7 +16,8 @@ import (
 // maxZipDirectory bounds the list of an archive's files, which is kept in memory.
 const maxZipDirectory = 16 << 20
 
-// archive is a zip file.
+// archive is a zip file from which rows are imported. It either wraps a data file, such as a CSV, or is an Excel workbook (.xlsx),
+// whose files are called parts.
 type archive struct {
 	files         []*zip.File
 	byName        map[string]*zip.File // keyed in lower case, because part names ignore case
@@ -108,6 +109,7 @@ func (a *archive) choose(member string) (chosen *zip.File, others []string, err 
 			},
 		}
 	}
+	// The first test that matches exactly one file decides.
 	for _, test := range tests {
 		if matches := slices.DeleteFunc(slices.Clone(files), func(f *zip.File) bool { return !test(f.Name) }); len(matches) == 1 && chosen == nil {
 			chosen = matches[0]

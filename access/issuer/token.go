@@ -13,6 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application's users sign in at an external identity provider, and send its JWT to the database. This file verifies such a token, and
+// maps its claims to roles. A Definition is the configuration of one trusted provider.
+
 // MaxAge is the maximum age of an accepted token, so that a revocation need not be kept for ever.
 const MaxAge = 30 * 24 * time.Hour
 
@@ -21,7 +24,7 @@ const (
 	maxSubjectBytes = 255
 	maxClockLead    = time.Minute // how far the provider's clock may be ahead
 
-	// ownHeader begins the tokens and tickets that Selvedge signs: {"alg":"HS256","typ":"JWT"}.
+	// ownHeader begins the JWTs that Selvedge itself signs: {"alg":"HS256","typ":"JWT"}.
 	ownHeader = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9."
 )
 
@@ -110,7 +113,8 @@ func (t *Token) HasKeyIDIn(keys *Keys) bool {
 	return slices.ContainsFunc(keys.list, func(k key) bool { return k.ID == t.keyID })
 }
 
-// Map returns the roles and attributes of a token. The attribute "user" is the token's subject with SubjectPrefix.
+// Map returns the roles that a token grants, and the attributes that the conditions of roles can test. The attribute "user" is
+// SubjectPrefix followed by the claim sub.
 func (d Definition) Map(t *Token) (roles []string, attributes value.Value) {
 	roles = append([]string{}, d.Roles...)
 	for path, byValue := range d.RoleClaims {

@@ -6,8 +6,9 @@
 //
 // No plan is stored. Every request plans again from what the fabric holds, which also finishes an interrupted apply.
 //
-// Promises are the constraints of a collection, such as unique keys and references. A placed collection or stream stores its rows in
-// regions, which are subsets of the fabric's locations. A local one is not replicated.
+// A definition can restrict where data is stored. For example, it declares the region eu as a subset of the fabric's locations, and gives
+// a collection a placement: the rule that assigns each row to a region. The code calls such a collection placed, an unreplicated one
+// local, and constraints such as unique keys promises.
 //
 // An object is managed once an apply has declared it. A later apply that omits a managed object removes it; unmanaged objects stay.
 package apply
@@ -42,7 +43,8 @@ var readOperations = []string{"listCollections", "getCollectionProperties", "lis
 
 // Of returns the application for a request that is authorised to administer its fabric.
 func Of(s *api.Service, r *api.Request) (*Application, error) {
-	if r.Envelope.Routing.Forwarded || !r.Call.Fabric.Here() { // a forwarded request would see the unreplicated objects of another location
+	// A request that was forwarded from another location would see the unreplicated objects of the wrong one.
+	if r.Envelope.Routing.Forwarded || !r.Call.Fabric.Here() {
 		return nil, api.Fail(api.ReadOnly, "fabric %q is still being copied to this location: wait for the copy, or use another location", r.Call.FabricName)
 	}
 	t := &target{service: s, call: r.Call}
@@ -67,7 +69,7 @@ type Request struct {
 	Definition       value.Value
 	Secrets          map[string]string // values for the declared secrets that the fabric lacks
 	AllowDestructive bool
-	Token            string // continues an apply
+	Token            string // Result.Token of the previous request; empty for a new apply
 }
 
 // Difference is what an apply would do.
@@ -77,8 +79,8 @@ type Difference struct {
 	Unmanaged []definition.Object  `json:"unmanaged"`
 	// Adopted lists the declared objects that already exist but are unmanaged. The apply takes them over.
 	Adopted []definition.Object `json:"adopted,omitempty"`
-	// UpToDate is the version of the definition, if the fabric runs on a follower machine and already matches. The client then skips the apply,
-	// which would move the fabric to the location's owner machine and end its connections.
+	// UpToDate lets the client skip a needless apply. In a location of several machines, an apply moves the fabric to the Raft leader,
+	// which ends the fabric's connections. So if the fabric runs on a follower and already matches, UpToDate is the definition's version.
 	UpToDate string `json:"upToDate,omitempty"`
 }
 
@@ -106,7 +108,8 @@ func (a *Application) prepare(ctx context.Context, r Request) (*plan, error) {
 	if r.Token != "" && p.stored.Version == p.version { // the first request has checked it
 		return p, nil
 	}
-	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) { // the dry run cannot detect this, because its copy has no older locations
+	// A location may run a release without regions. The dry run cannot detect this, because its copy has no older locations.
+	if f := a.live.call.Fabric; introducesRegions(p.have, p.want) && feature.Lacks(f.FeatureLevel(), feature.Regions) {
 		if err := f.Require(ctx, feature.Regions); err != nil {
 			return nil, api.AsError(err)
 		}
@@ -180,7 +183,8 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		return Result{}, err
 	}
 	defer lock.Close()
-	if err := t.awaitRoles(ctx); err != nil { // waits for the roles and regions that the last apply changed
+	// Roles and regions replicate separately from the lock, so the last apply's changes to them may not have arrived yet.
+	if err := t.awaitRoles(ctx); err != nil {
 		return Result{}, err
 	}
 	started := t.service.Monotonic()
@@ -192,7 +196,9 @@ func (a *Application) Apply(ctx context.Context, r Request) (Result, error) {
 		err = t.call.Fabric.Require(ctx, feature.Regions)
 	}
 	if err == nil && r.Token == "" && (p.hasMigrations || len(p.seeds) > 0) && p.steps[0].phase < phaseData {
-		err = t.migrations().Synchronize(ctx) // otherwise a network partition could stop the apply after it has loosened schemas and constraints
+		// Catch up with all locations first. Otherwise a network partition could stop the apply after it has loosened schemas and
+		// constraints.
+		err = t.migrations().Synchronize(ctx)
 	}
 	if err == nil && len(p.steps) > 0 { // the next apply must know about every object that this one may create
 		err = p.storeRecord(ctx, lock, p.managed)

@@ -10,10 +10,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application declares its collections, roles, functions and other objects in a definition. As in Terraform, an apply compares the
+// definition with the fabric, plans the steps between them, and runs those. It may take several requests, and begins with a dry run on a
+// copy of the fabric without data.
+
 // phase orders the steps of a plan. Within a phase they keep the order in which they were planned.
 type phase int
 
 const (
+	// Regions are named sets of locations to which a collection can restrict its rows, so they come first.
 	phaseRegions         phase = iota
 	phaseRemoveConflicts       // removes what could conflict with new objects or with migrations
 	phaseLoosen                // relaxes constraints before the migrations
@@ -30,7 +35,7 @@ const (
 	phaseFunctions
 	phaseFaultHandlers // functions that consume a stream of faults (dead letters), which must exist first
 	phaseRemoveIssuers
-	phaseEndUsers // issuers and static files
+	phaseEndUsers // trusted identity providers (issuers) and the static website
 	phaseRemoveCode
 	phaseRemoveDerived // saved and materialized queries, graphs, roles and subscriptions
 	phaseRemoveIndexes
@@ -57,11 +62,9 @@ func (s *step) setRun(stepPhase phase, operation string, run func(context.Contex
 	s.phase, s.operation, s.run = stepPhase, operation, run
 }
 
-// plan has the steps that turn the current contents of a fabric (have) into those that an application's definition declares
-// (want). Running them is called an apply. It may take several requests, and begins with a dry run on a copy of the fabric without
-// data.
+// plan has the steps that turn the current contents of a fabric (have) into the declared ones (want).
 type plan struct {
-	target     *target
+	target     *target // the real fabric, or the copy of a dry run
 	have, want *contents
 	managed    map[definition.Object]bool // declared now or by an earlier apply
 	secrets    map[string]string
@@ -75,8 +78,8 @@ type plan struct {
 
 	steps         []*step
 	problems      problems
-	unmanaged     []definition.Object
-	adopted       []definition.Object // see Difference.Adopted
+	unmanaged     []definition.Object // objects that exist but are not managed; the apply leaves them alone
+	adopted       []definition.Object // declared objects that already exist, but were unmanaged
 	hasMigrations bool                // migrations are pending
 	seeds         map[string]int      // pending seed documents by collection
 	run           *execution          // set while the steps run on the real fabric
@@ -147,7 +150,7 @@ func planRemovals[T any](p *plan, kind, section string, have, want map[string]T)
 // for another object, as the output of a pipeline does.
 func (p *plan) classifyUndeclared(o definition.Object) bool {
 	switch {
-	case o.Kind == kindStream && isEventStream(o.Name): // it is removed by turning off the events of its collection
+	case o.Kind == kindStream && isEventStream(o.Name): // a collection's change feed, which is removed by turning off its events
 	case p.managed[o]:
 		return true
 	case (o.Kind == kindStream || o.Kind == kindCollection) && (p.have.autoCreated[o.Name] || p.have.pipelineTargets[o.Name]):
@@ -175,7 +178,7 @@ func (p *plan) checkKind(kind, section, name string) {
 	}
 }
 
-// checkUnaltered refuses differences in members that are fixed when an object is created.
+// checkUnaltered refuses differences in the JSON members that are fixed when an object is created.
 func checkUnaltered[T any](p *plan, path []string, have, want T, members ...string) {
 	if equalJSON(have, want) {
 		return

@@ -3,21 +3,21 @@
 //
 // # Guarantees
 //
-//   - The lock is one strong document: only one location at a time, its home, may write it. Taking, renewing and checking the
+//   - The lock is one linearizable document: only one location at a time, its home, may write it. Taking, renewing and checking the
 //     lock all write that document, so they fail with HomeUnreachable while the home is cut off.
 //   - A transaction that calls Lock.Fence commits only under the lock, regardless of clock skew.
 //   - Other steps of an apply rely on the lease: their context ends when a renewal fails. That is before the lease expires,
 //     unless the commit that wrote the lease took more than nine seconds.
 //
-// # Shapes
+// # Stored documents
 //
 //	_system.application/lock             {format, json}  a record: the holder, its lease and the last applied version
-//	_system.applieddata/migration:NAME   {format, json}  a Checkpoint
+//	_system.applieddata/migration:NAME   {format, json}  a Checkpoint: the progress of a data migration
 //	_system.applieddata/data:NAME:N      {format, json}  part N of the bytes of Lock.Store, in base64
 //	_system.applieddata/seed:HASH        {collection}    marks a key of the seed data; written by package migration
 //
-// The second collection is not strong, so that an apply depends on one home only. Its writes commit together with a write of the lock,
-// and therefore reach the next holder before the lock does.
+// Any location may write _system.applieddata, so the lock needs no location to be reachable but its own home. Those writes commit
+// together with a write of the lock, so a location that takes the lock next already has them.
 package applylock
 
 import (
@@ -130,7 +130,7 @@ func (l *Lock) transact(ctx context.Context, do func(*fabric.Tx) error) error {
 		if err = do(tx); err == nil {
 			_, err = tx.Commit(ctx, fabric.TxCommit{})
 		} else {
-			err = cmp.Or(tx.Confirm(ctx, nil), err)
+			err = cmp.Or(tx.Confirm(ctx, nil), err) // Confirm reports a stale read as a conflict
 		}
 		_ = tx.Rollback() // it only releases memory
 		if err == nil {

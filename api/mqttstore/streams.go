@@ -18,6 +18,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// MQTT messages are stored in streams, the database's message logs. The topic sensors/a/b is the key a/b of the stream sensors, if that
+// stream exists (the topic's own stream). All other topics share the catch-all stream api.TopicsStream. This file reads streams for
+// subscribers, and keeps their positions valid.
+
 // ErrGone means that a stream was dropped.
 var ErrGone = delivery.ErrGone
 
@@ -29,13 +33,13 @@ func translate(err error) error {
 	return stream.Translate(err)
 }
 
-// Stream is a handle on a stream. A stream stores its messages in batches, which each replica (location) numbers itself. In this
-// file a snapshot is a full state transfer from another replica. It renumbers the batches, after which the handle's methods fail.
+// Stream is a handle on a stream. The messages of one commit form a batch, and each location numbers the batches in its own order of
+// arrival. Installing a snapshot, a full state transfer from another location, renumbers them, after which the handle's methods fail.
 type Stream struct {
 	Name      string
 	ID        string // unique even among streams that reuse a name
 	log       stream.Log
-	local     bool
+	local     bool   // the stream is not replicated
 	numbering uint32 // the epoch of the batch numbers, which changes with each snapshot
 }
 
@@ -139,8 +143,8 @@ func (r *Ref) CopyBytes() int { return len(r.copy) }
 type Message struct {
 	Ref
 	Key, Payload []byte
-	Tag          api.MessageTag
-	Due          int64 // Unix milliseconds
+	Tag          api.MessageTag // MQTT metadata, such as the QoS
+	Due          int64          // when a delayed message is to be delivered, in Unix milliseconds
 	properties   []byte
 	seen         clock.Vector
 	replayEnd    uint64

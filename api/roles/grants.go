@@ -10,7 +10,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Level is an access level: a coarse permission that a user or API key gets directly, without a role. Subject is the resource that it applies to.
+// Level is an access level, such as read-only: a coarse permission that a user or API key (an api.Holder) gets directly, without a role.
+// Subject is what it gives access to: a fabric, or one resource in a fabric.
 type (
 	Level   = access.Level
 	Subject = access.Subject
@@ -67,19 +68,19 @@ func (v Verbs) FabricLevels(ctx context.Context, c *api.Call, h api.Holder, full
 }
 
 // Levels lists the resources of one kind in a fabric that a user or API key may use, or all of them if full is set. Only collections can be listed.
-func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Subject, full bool) ([]NamedLevel, error) {
-	if _, err := v.Level(ctx, c, h, Subject{Fabric: subject.Fabric}); err != nil {
+func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, resource Subject, full bool) ([]NamedLevel, error) {
+	if _, err := v.Level(ctx, c, h, Subject{Fabric: resource.Fabric}); err != nil {
 		return nil, err
 	}
 	out := []NamedLevel{}
-	if subject.Kind != access.KindCollection {
+	if resource.Kind != access.KindCollection {
 		return out, nil
 	}
-	f, err := v.service.Planet().Fabric(c.Tenant, subject.Fabric)
+	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
 	if err != nil {
 		return nil, api.AsError(err)
 	}
-	rights, err := v.service.Access().Rights(c.Identity, subject.Fabric)
+	rights, err := v.service.Access().Rights(c.Identity, resource.Fabric)
 	if err != nil {
 		return nil, api.AsError(err)
 	}
@@ -89,7 +90,7 @@ func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Su
 		if reserved.Hidden(coll.Name) || rights.Collection(coll.Name).Right() == 0 {
 			continue
 		}
-		l, err := v.service.Access().Level(h, Subject{Fabric: subject.Fabric, Kind: subject.Kind, Name: coll.Name})
+		l, err := v.service.Access().Level(h, Subject{Fabric: resource.Fabric, Kind: resource.Kind, Name: coll.Name})
 		if err != nil {
 			return nil, api.AsError(err)
 		}
@@ -101,64 +102,66 @@ func (v Verbs) Levels(ctx context.Context, c *api.Call, h api.Holder, subject Su
 }
 
 // Level returns the access level of a user or API key to a fabric or a resource in it.
-func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, subject Subject) (Level, error) {
+func (v Verbs) Level(_ context.Context, c *api.Call, h api.Holder, resource Subject) (Level, error) {
 	if !v.service.Owns(c, h) { // callers may read their own levels and those of their keys
-		if err := v.requireFabricAdmin(c, subject.Fabric); err != nil {
+		if err := v.requireFabricAdmin(c, resource.Fabric); err != nil {
 			return "", err
 		}
 	}
-	l, err := v.service.Access().Level(h, subject)
+	l, err := v.service.Access().Level(h, resource)
 	if err != nil {
 		return "", api.AsError(err)
 	}
-	return l, v.requireResource(c, subject)
+	return l, v.requireResource(c, resource)
 }
 
 // requireResource refuses fabrics and collections that do not exist for the caller. A stream can get a level before it is created.
-func (v Verbs) requireResource(c *api.Call, subject Subject) error {
-	if subject.Fabric == access.Default { // the wildcard "*"
+func (v Verbs) requireResource(c *api.Call, resource Subject) error {
+	if resource.Fabric == access.Default { // the wildcard "*"
 		return nil
 	}
-	f, err := v.service.Planet().Fabric(c.Tenant, subject.Fabric)
+	f, err := v.service.Planet().Fabric(c.Tenant, resource.Fabric)
 	if err != nil {
 		return api.AsError(err)
 	}
-	rights, err := v.service.Access().Rights(c.Identity, subject.Fabric)
+	rights, err := v.service.Access().Rights(c.Identity, resource.Fabric)
 	switch {
 	case err != nil:
 		return api.AsError(err)
-	case subject.Fabric != api.SystemFabric && rights.Nothing():
-		return api.NoFabric(subject.Fabric)
-	case subject.Kind != access.KindCollection || subject.Name == access.Default:
+	case resource.Fabric != api.SystemFabric && rights.Nothing():
+		return api.NoFabric(resource.Fabric)
+	case resource.Kind != access.KindCollection || resource.Name == access.Default:
 		return nil
 	}
-	if _, ok := f.Collection(subject.Name); !ok || reserved.Hidden(subject.Name) || rights.Collection(subject.Name).Right() == 0 {
-		return api.Fail(api.CollectionNotFound, "%s", errcode.Quote(subject.Name))
+	if _, ok := f.Collection(resource.Name); !ok || reserved.Hidden(resource.Name) || rights.Collection(resource.Name).Right() == 0 {
+		return api.Fail(api.CollectionNotFound, "%s", errcode.Quote(resource.Name))
 	}
 	return nil
 }
 
 // SetLevel gives a user or API key an access level. An empty level restores the default.
-func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, subject Subject, l Level) error {
-	err := v.requireFabricAdmin(c, subject.Fabric)
-	if subject.Fabric == access.Default {
+func (v Verbs) SetLevel(ctx context.Context, c *api.Call, h api.Holder, resource Subject, l Level) error {
+	err := v.requireFabricAdmin(c, resource.Fabric)
+	if resource.Fabric == access.Default {
 		err = c.RequireRoot()
 	}
 	if err != nil {
 		return err
 	}
-	if err := v.checkRestrictionChange(c, h, l == ""); err != nil { // only root may switch a user or key between restricted and unrestricted
+	// A holder without any role or level is unrestricted, so setting its first level or clearing its last affects all fabrics, and needs
+	// root.
+	if err := v.checkRestrictionChange(c, h, l == ""); err != nil {
 		return err
 	}
-	if err := v.requireResource(c, subject); err != nil {
+	if err := v.requireResource(c, resource); err != nil {
 		return err
 	}
-	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, subject, l))
+	return errcode.OrNil(v.service.Access().SetGrant(ctx, h, resource, l))
 }
 
 // LevelWarnings warns of a level that looks like a grant but is only an upper bound.
-func LevelWarnings(subject Subject, l Level) []string {
-	if subject.Fabric != access.Default || subject.Kind == "" || l == access.NoAccess || l == "" {
+func LevelWarnings(resource Subject, l Level) []string {
+	if resource.Fabric != access.Default || resource.Kind == "" || l == access.NoAccess || l == "" {
 		return nil
 	}
 	return []string{`a level on a resource of the fabric "*" only lowers access: to grant access, set the level in a named fabric`}
@@ -181,7 +184,7 @@ func (v Verbs) SetBilling(ctx context.Context, c *api.Call, h api.Holder, l Leve
 	return errcode.OrNil(v.service.Access().SetBilling(ctx, h, l))
 }
 
-// Attributes returns the attributes of a user or API key.
+// Attributes returns the attributes of a user or API key: named values that the conditions of roles can test.
 func (v Verbs) Attributes(_ context.Context, c *api.Call, h api.Holder) (value.Value, error) {
 	if err := v.service.RequireOwnerOrRoot(c, h); err != nil {
 		return value.Null(), err

@@ -14,7 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The documents of a site. The head of the highest generation has the last key of the collection.
+// A site is the static website that a fabric serves. Its files are stored as chunks, addressed by the file's hash. A deploy writes the
+// missing chunks, and then a head that points to the manifest, which maps paths to hashes.
+//
+// Two locations may deploy at once, and neither may delete a chunk that the other reuses. So chunks and heads belong to a generation, to
+// which only one replica id adds. A deploy under another id begins a higher generation. The highest one is served, and its head has the
+// last key of the collection:
 //
 //	c:GENERATION:SHA256:INDEX  {"data": BASE64}
 //	h:GENERATION               {"version": 1, "number": N, "origin": N, "manifest": {"sha256": HEX, "size": N}, "bytes": N}
@@ -25,8 +30,7 @@ const (
 	chunkBytes    = 128 << 10
 )
 
-// head is the root record of a site (a fabric's static files) in one generation: a series of deploys by one location, which
-// ends if that location rejoins the fabric. It is zero if nothing was ever deployed.
+// head describes the latest deploy of a generation. It is zero if nothing was ever deployed.
 type head struct {
 	Version  int    `json:"version"`
 	Number   uint32 `json:"number"` // the number of the generation
@@ -74,7 +78,7 @@ func chunkDocument(data []byte) value.Value {
 	return value.Object(value.Member{Name: "data", Value: value.String(base64.StdEncoding.EncodeToString(data))})
 }
 
-// contentReader reads a file one chunk at a time. It holds no view, so that a slow client keeps no old data on disk.
+// contentReader reads a file one chunk at a time. It holds no read snapshot, so that a slow client keeps no old data on disk.
 type contentReader struct {
 	ctx   context.Context
 	site  *Site

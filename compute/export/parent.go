@@ -16,12 +16,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cursor records the last batch that a region has sent to its parent fabric. A region is a child fabric for data that only some
-// locations may store. The parent stores the cursor, which holds none of the region's data.
+// Suppose that orders may be stored only in the EU, but totals computed from them are needed everywhere. The orders are then in a region:
+// a separate fabric that only the EU locations replicate. The totals belong in the application's main fabric, the parent. No transaction
+// spans both, so the region queues such rows in an outbox and sends them in batches.
+//
+// This file is the receiving side. It commits each batch with a compare-and-swap of the region's cursor, so a repeated batch has no
+// effect.
+
+// Cursor records the last batch that a region has sent. The parent stores it, so it holds none of the region's data.
 type Cursor struct {
-	Version    int          `json:"version"`
-	Keys       []string     `json:"keys"`              // the outbox keys of the batch's rows
-	ReadVector string       `json:"read"`              // the region's version vector at which they were read; it includes the removal of all earlier batches
+	Version int      `json:"version"`
+	Keys    []string `json:"keys"` // the outbox keys of the batch's rows
+	// ReadVector is the region's version vector when the rows were read. It includes the removal of all earlier batches from the outbox.
+	ReadVector string       `json:"read"`
 	Refused    errcode.Code `json:"refused,omitempty"` // why the only row of the batch was not written
 	Sender     string       `json:"sender"`            // the location that sent the batch
 }
@@ -34,8 +41,8 @@ type Position struct {
 
 // Batch is a request to the parent. Without keys in its cursor it only asks for the position.
 type Batch struct {
-	Region, ID string
-	Position   // the new cursor, and the revision that it replaces
+	Region, ID string // the region's name, and its id, which is the key of its cursor
+	Position          // the new cursor, and the revision that it replaces
 	Rows       []Row
 }
 
@@ -112,7 +119,7 @@ func (b *Batch) write(r *Row) fabric.Write {
 		doc = doc.With("_key", value.String(b.qualifyKey(key.Str())))
 	}
 	w := fabric.NewWrite(fabric.Upsert, r.Target, "", doc)
-	w.Depth = r.Depth
+	w.Depth = r.Depth // a hop count, which ends loops of jobs that trigger each other
 	return w
 }
 

@@ -21,13 +21,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline (a streaming query) cannot commit to the fabric and to Kafka atomically. So it writes its output rows to a buffer stream in
+// the fabric, and one location at a time, the owner, forwards them. Another location can take over, and should not send them again. It
+// recognises a row by its id: the replica id of the location that wrote it (its origin), the commit time, and its index in the commit.
+// Problems with rows are published as dead letters, called faults.
+
 // secondCopyTimeout is how long a sink waits for its rows to reach a second location before it reports a failure.
 const secondCopyTimeout = 3 * time.Second
 
 // sinkLink sends the rows in a sink's buffer stream to Kafka. It commits the Kafka transaction first, and then its position in
 // the fabric. After a crash between the two, the sentMark stored in Kafka tells the next run which rows to skip.
 type sinkLink struct {
-	// Only the location that owns the single partition (link.owned) of the buffer's subscription sends rows.
+	// link.owned is the owner's handle for reading the buffer stream, and has its position.
 	*link
 	sink    *kafka.Sink // nil while it is not connected
 	sent    sentMark
@@ -276,8 +281,8 @@ func (m *sentMark) add(stamp clock.Stamp, index uint32) bool {
 	return true
 }
 
-// rewindDiscarded moves the mark back to the last rows that still exist. It reports whether the eviction or restore of a
-// location has discarded rows that were already sent, which Fabric.Recall lists as Lost.
+// rewindDiscarded moves the mark back to the last rows that still exist, and reports whether it had to. The fabric can lose rows that
+// Kafka already has when a location is removed by force (evicted) or restored from a backup. Fabric.Recall lists such commits as Lost.
 func (m *sentMark) rewindDiscarded(f *fabric.Fabric) (discarded bool) {
 	var kept sentMark
 	for _, row := range *m {

@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
+// To report a consumer's backlog, a location counts the messages of a stream that the consumer has not handled. A stream is a log of
+// batches, each published by one transaction and numbered in order of arrival. Subtracting offsets is not enough: a consumer may read
+// only some keys, or the messages of one publishing location (origin), and its position may be a version vector.
+
 // KeyGroups is the number of hash buckets into which message keys are divided.
 const KeyGroups = 16
 
@@ -35,20 +39,20 @@ const (
 	minCachedBytes    = 256 << 10
 )
 
-// Counter counts the messages of a stream in logarithmic time. A batch is what one transaction published, and batches are
-// numbered in order of arrival. Counter caches sums in a tree over these numbers. Each sum is computed by the first count that
-// needs it, so publishing pays nothing. A Counter is not safe for concurrent use.
+// Counter counts the messages of a stream in logarithmic time, by caching sums in a tree over the batch numbers. Each sum is computed by
+// the first count that needs it, so publishing pays nothing. A Counter is not safe for concurrent use.
 type Counter struct {
 	Log       Log
 	Truncated clock.Stamp // earlier batches do not count
 
-	spans        map[span]*summary
-	first        uint64 // spans before this number are forgotten
-	timesLoaded  bool   // loadSpanTimes has run
-	countsGroups bool   // a count has asked for a key group; before the first such count, group 0 has all messages, and none is decoded
+	spans       map[span]*summary
+	first       uint64 // spans before this number are forgotten
+	timesLoaded bool   // loadSpanTimes has run
+	// countsGroups is set by the first count that asks for a key group. Until then no message is decoded, and all count as group 0.
+	countsGroups bool
 }
 
-// span is a range of batch numbers. Its size is a power of fanout, and divides from.
+// span is a node of the tree: a range of batch numbers. Its size is a power of fanout, and divides from.
 type span struct{ from, size uint64 }
 
 func (s span) end() uint64 { return s.from + s.size }
@@ -94,7 +98,7 @@ func (h *Head) isIntact(s span) bool {
 
 // Count returns how many messages match each selection, in the batches numbered from and higher.
 func (c *Counter) Count(r kv.Reader, from uint64, selections []Selection) ([]int64, error) {
-	head, err := c.Log.Head(r)
+	head, err := c.Log.Head(r) // how far old batches have been deleted
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +250,7 @@ func (w *countWalk) readLeaf(s span, sum *summary) (worthCaching bool) {
 	return messages >= minCachedMessages || bytes >= minCachedBytes
 }
 
-// summarize counts the messages of a batch, or of one fragment if compaction or an erasure has divided it. It decodes a large,
+// summarize counts the messages of a batch, or of one fragment if deleting some of its messages has divided it. It decodes a large,
 // undivided batch only once.
 func (c *Counter) summarize(b *Batch) originSummary {
 	if known := c.spans[span{b.Number, 1}]; known != nil && !b.divided {

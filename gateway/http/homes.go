@@ -7,8 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// getHome answers with the home of a document in a strongly consistent collection. The home is the owning location, the only
-// one that may write the document.
+// Normally any location may write a document. In a strongly consistent collection only one at a time may: the document's home. These
+// handlers show homes, and move them to another location.
+
+// getHome answers with the home of the document whose collection and key are in the path.
 func (q *request) getHome() error {
 	collection, key := q.path.at(1), q.path.at(2)
 	home, err := q.server.service.Home(q.ctx, &q.call, collection, key)
@@ -37,9 +39,9 @@ func (q *request) moveHome() error {
 	return q.getHome()
 }
 
-// getHomes describes which locations own the documents of a strongly consistent collection. In the reply, "home" is the
-// declared rule, and "owner" is the location that owns all documents that were not moved. "locations" counts the documents
-// moved to each location, and "waiting" those that each has requested.
+// getHomes summarises the homes of a collection. In the reply, "home" says how they are assigned: per "document", per "collection", or by
+// the named field. "owner" is the home of all documents that were not moved. "locations" counts the homes moved to each location, and
+// "waiting" those that each has requested but not yet received. "more" means that counting stopped at its limit.
 func (q *request) getHomes() error {
 	h, err := q.server.service.Homes(q.ctx, &q.call, q.path.at(1))
 	if err != nil {

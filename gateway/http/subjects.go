@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// subjectRequest is a request to move or erase data subjects. As in the GDPR, a data subject is a person. Their rows are stored
-// in the region that the path names.
+// subjectRequest is a request about the rows of a person, a data subject in the GDPR's terms. For data residency, those rows are stored
+// only in one region: a named set of locations, such as eu. They can be moved to another region, say when the person emigrates, or
+// erased. The URL path names the current region.
 type subjectRequest struct {
 	*request
 	subjects api.Subjects
@@ -23,7 +24,7 @@ func forSubjects(handler func(subjectRequest) error) func(*request) error {
 	}
 }
 
-// strictBody refuses unknown members, because these requests cannot be undone.
+// strictBody refuses unknown JSON fields, because these requests cannot be undone.
 func (q subjectRequest) strictBody(known ...string) *fields {
 	body, err := q.json()
 	if err != nil {
@@ -70,6 +71,7 @@ func (q subjectRequest) listErasures() error {
 	if err != nil {
 		return err
 	}
+	// Internally a region is a fabric of its own. The reply names the fabric that the client knows.
 	parent, _ := region.SplitFabric(q.call.FabricName)
 	return q.ok(http.StatusOK, str("tenant", q.call.Tenant), str("fabric", parent), str("region", q.subjects.Region), member("result", value.Array(list...)))
 }

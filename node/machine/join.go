@@ -12,11 +12,15 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// The machines of one location replicate their store through a Raft group. A new machine joins the group, or bootstraps (founds) it if it
+// finds no other machine. A machine whose store is too far behind for the Raft log first copies the store of a peer.
+
 // foundingDelay is the minimum wait before a machine bootstraps a new Raft group. If the machine has merely lost its disk, its
 // old group polls it within that time.
 const foundingDelay = 4 * pollInterval
 
-// enrol creates the identity of a new machine, by founding or joining a Raft group.
+// enrol founds or joins a Raft group, and stores the new machine's member id and group id. The store records which group has written it:
+// position.Group is 0 if it was never replicated.
 func (l *lifecycle) enrol(s *stores) error {
 	position, err := replicated.PositionOf(s.data)
 	if err != nil {
@@ -50,7 +54,7 @@ func (l *lifecycle) enrol(s *stores) error {
 	return s.saveIdentity(identity{ID: self.ID, Group: leader.Group, Members: leader.Members})
 }
 
-// knownAddresses returns where other machines of the location may be. If it knows of none, it waits for one to call.
+// knownAddresses returns where other machines of the location may be. If it knows of none, it waits a while for one to poll it.
 func (l *lifecycle) knownAddresses(ctx context.Context) []string {
 	addresses := slices.Concat(l.cfg.Join, l.callers)
 	for _, p := range l.peers.all() {
@@ -71,7 +75,7 @@ func (l *lifecycle) knownAddresses(ctx context.Context) []string {
 	return l.callers
 }
 
-// findLeader returns the report of the Raft leader. It queries the machines at the given addresses, and then the members that they list.
+// findLeader returns the status of the Raft leader. It queries the machines at the given addresses, and then the members that they list.
 func (l *lifecycle) findLeader(ctx context.Context, addresses []string) (*report, error) {
 	addresses = slices.Clone(addresses)
 	failure := errors.New("no majority of the machines answers")

@@ -42,7 +42,11 @@ type Config struct {
 	Intercept func(batch iter.Seq[kv.Operation], apply func() error) error
 }
 
-// Replica applies the log to one store, and takes part in elections.
+// Replica is one machine's member of the raft group that replicates a Pebble store within a location. It applies the log to the store,
+// and takes part in elections.
+//
+// Winning an election is not enough to write. The leader first calls Claim, which commits a claim record that fences earlier writers, and
+// returns the write handle, an Owner.
 type Replica struct {
 	cfg      Config
 	raft     *raft.Raft
@@ -55,12 +59,12 @@ type Replica struct {
 	work     sync.WaitGroup
 	lastTrim time.Duration // monotonic; only Trim uses it
 
-	lastClaim    atomic.Uint64                 // the index of the latest claim record, which begins an Owner's epoch, applied since the start
+	lastClaim    atomic.Uint64                 // the index of the latest claim record that was applied since the start
 	lastRecord   atomic.Uint64                 // the index of the latest record that was stored since the start
 	truncations  atomic.Uint64                 // counts raft's deletions of entries, before it stores others in their place
 	progress     signal                        // entries were stored or applied
 	writingSince atomic.Pointer[time.Duration] // monotonic; nil unless entries are being written
-	awaited      atomic.Pointer[awaitedEntry]  // set during a handover
+	awaited      atomic.Pointer[awaitedEntry]  // during a leadership transfer, the entry that the successor must store
 	workMu       sync.Mutex                    // orders additions to work before Close waits for it
 	closeOnce    sync.Once
 }
@@ -68,7 +72,7 @@ type Replica struct {
 // cachedEntries are kept in memory, so that sending and applying the latest ones reads no disk.
 const cachedEntries = 64
 
-// Start starts a replica. The caller closes both stores after it.
+// Start starts a replica. The caller closes cfg.Store and the store of cfg.Log after closing the replica.
 func Start(cfg Config) (*Replica, error) {
 	position, err := PositionOf(cfg.Store)
 	if err == nil && !cfg.Log.CanReplayFrom(position) {
@@ -111,7 +115,8 @@ func raftConfig(cfg *Config) *raft.Config {
 	return c
 }
 
-// watchLeader calls Config.OnChange, and deposes the owner when this machine loses the leadership. An idle owner would not notice otherwise.
+// watchLeader calls Config.OnChange, and invalidates the Owner when this machine loses the leadership. An idle one would not notice
+// otherwise.
 func (r *Replica) watchLeader() {
 	changes := make(chan raft.Observation, 1)
 	r.raft.RegisterObserver(raft.NewObserver(changes, false, func(o *raft.Observation) bool {
@@ -171,7 +176,7 @@ func (r *Replica) Close() {
 		r.raft.Barrier(0)
 		r.work.Wait()
 		_ = r.raft.Shutdown().Error() // it is always nil
-		r.state.applying.acquire()    // an Await may still use the stores
+		r.state.applying.acquire()    // a follower read (Replica.Await) may still use the stores
 		defer r.state.applying.release()
 		r.state.fences.endAll(r.Err())
 	})

@@ -11,7 +11,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/messages"
 )
 
-// Backlog counts the messages of a partition that a checkpoint does not cover.
+// This file computes consumer lag. A subscription, like a Kafka consumer group, reads a stream in partitions. A partition has all
+// messages, those published at one location (their origin), or those of one hash bucket of keys (a key group).
+//
+// Locations receive messages in different orders, so a partition's progress, its checkpoint, uses a version vector instead of an offset.
+// The messages of one commit form a batch, which its commit timestamp (stamp) identifies everywhere.
+
+// Backlog counts the messages of partition p of the stream coll that are unhandled at checkpoint c. It reads from the snapshot v.
 func Backlog(v *fabric.View, coll *fabric.Collection, p Partition, c Checkpoint) (int64, error) {
 	counts, err := countBacklogs(v, coll, []Partition{p}, []Checkpoint{c})
 	if err != nil {
@@ -90,7 +96,7 @@ func eachKey(v *fabric.View, coll *fabric.Collection, stamp clock.Stamp, visit f
 	})
 }
 
-// indexOf returns the index of the partition that holds a message, or -1. The origin identifies the location that published it.
+// indexOf returns the index of the partition that holds a message, or -1.
 func indexOf(all []Partition, origin clock.Origin, key []byte) int {
 	group := messages.KeyGroup(key)
 	return slices.IndexFunc(all, func(p Partition) bool { return p.includesOrigin(origin) && (p.groups == 0 || int(p.group) == group) })

@@ -29,10 +29,12 @@ const (
 // Location is one location of the development cluster.
 type Location struct{ Name, URL string }
 
-// Watcher deploys (applies) a project folder whenever it changes, and prints the logs of the functions at all locations.
+// Watcher is the live-reload loop of `selvedge dev`. A project folder declares an application: collections, server-side functions, a
+// static website and more. After each save, the Watcher changes the fabric to match the folder (an apply). It also prints the logs of the
+// functions at all locations.
 type Watcher struct {
 	Dir       string
-	Target    Target // the manifest chooses its fabric
+	Target    Target // where to deploy; the project's selvedge.yaml chooses the fabric
 	Locations []Location
 	// Ready is printed once: when all locations have the first version, or applying it has failed.
 	Ready string
@@ -128,6 +130,7 @@ func (w *Watcher) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The project may restrict data to sets of locations (regions), and name locations that the development cluster lacks.
 	warnings, err := deployment.fitRegions(w.Locations)
 	if err != nil {
 		return err
@@ -177,26 +180,27 @@ func diagnoseFailure(ctx context.Context, d *Deployment, applyErr error) error {
 	return applyErr
 }
 
-// awaitRollout waits until all locations have a version, and prints the addresses of the site if they are new.
+// awaitRollout waits until all locations have a version, and prints the addresses of the static website if they are new.
 func (w *Watcher) awaitRollout(ctx context.Context, d *Deployment, result client.ApplyResult) {
-	var sites strings.Builder
+	var websites strings.Builder
 	for _, location := range w.Locations {
 		if !w.awaitLocation(ctx, d.target.Client, location) {
 			return
 		}
-		if site := d.SiteURL(location.URL); site != "" {
-			fmt.Fprintf(&sites, "site %-5s %s\n", location.Name, site)
+		if address := d.SiteURL(location.URL); address != "" {
+			fmt.Fprintf(&websites, "site %-5s %s\n", location.Name, address)
 		}
 	}
 	fmt.Fprintf(w.out, "%s all locations have version %s\n", timeOfDay(), result.Version)
-	if sites.String() != w.shownSites {
-		w.shownSites = sites.String()
+	if websites.String() != w.shownSites {
+		w.shownSites = websites.String()
 		fmt.Fprint(w.out, w.shownSites)
 	}
 	w.printReady()
 }
 
-// awaitLocation reads at a location in the session of the apply, which succeeds once the apply's writes have replicated there.
+// awaitLocation waits until the apply has replicated to a location. The session of c guarantees read-your-writes, so a read there
+// succeeds only then.
 func (w *Watcher) awaitLocation(ctx context.Context, c *client.Client, location Location) bool {
 	for began, wait := time.Now(), pollInterval; ; {
 		locationClient, err := c.At(location.URL)

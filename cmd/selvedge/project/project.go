@@ -1,12 +1,13 @@
 // Package project translates between a project folder and the definition of an application: one JSON value that declares what a fabric holds.
 //
 // Load reads the manifest, selvedge.yaml, and the files beside it, and reports all problems at once, each with its file and line.
-// Export is its inverse: loading the exported files gives the same definition. Only the imports of code may lead
+// Export is its inverse: loading the exported files gives the same definition. Only imports in source code may lead
 // out of the folder, and nothing is written outside it.
 //
 // The package checks only syntax and structure. The server checks the semantics, and Project.Locate maps its findings to files and lines.
 //
-// An apply changes a fabric (database) until it matches the definition. The site is the set of static files that the fabric serves.
+// A folder can hold collection schemas, server-side functions, migrations, initial rows (seed files) and a static website (the site).
+// `selvedge apply` sends its definition to the server, which changes the fabric to match.
 package project
 
 import (
@@ -122,14 +123,14 @@ func (p *Project) newProblem(at Position, message string) Problem {
 	return Problem{at, message}
 }
 
-// HasSite reports whether the project has static files.
+// HasSite reports whether the project has a static website.
 func (p *Project) HasSite() bool { return len(asObject(p.definition["files"])) > 0 }
 
 // loader is the state of one Load.
 type loader struct {
 	*Project
 	root          *os.Root
-	explicitFiles map[string]bool // the files that the manifest names, which discover skips
+	explicitFiles map[string]bool // the files that the manifest names, which the scan of the folder (discover) skips
 	bytesRead     int64           // limited by maxProjectBytes
 	problems      Problems
 }

@@ -6,18 +6,22 @@ import (
 	"slices"
 )
 
-// This file converts the operators that buffer rows to and from the older single-record state format (version1.go). Each
-// operator has one section per part (key of PARTITION WITH):
+// A streaming query keeps its state as key-value entries (cells), grouped by key prefix (matchSpace, headSpace and so on). The older
+// format, version 1, has all state in one record (version1.go). This file exports cells to that record, and imports them from it, for the
+// operators that buffer rows. A pattern, such as "A, then B", buffers partial matches, and each of its conditions is a stage. A join
+// buffers both inputs. An output rate (OUTPUT ... EVERY) delays results.
+//
+// PARTITION WITH runs a query separately for each value of a key, called a part. The record has one section per operator and part. Below,
+// begun says that a match has started, first and last are its event times, taken is its progress within the current stage, and depth
+// counts the pipelines that a row has passed through:
 //
 //	pattern:           watermark | begun | for each stage, join keys: key, matches: first, last - first, depth, fields, a null
 //	branching pattern: watermark | begun | join keys: key, matches: first, last - first, depth, stage, taken, fields
-//	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if it has a length, the key of each row by arrival
-//	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of a snapshot
+//	join of streams:   watermark | for each side: join keys: key, rows: time, depth, fields | if count-based, the key of each row by arrival
+//	output rate:       watermark | periods: start or number of rows, delayed rows | the delayed rows of OUTPUT SNAPSHOT
 
-// exportMatches encodes the partial matches of a pattern, which is a sequence of row conditions called stages. In the format
-// above, begun says that a match has started, taken is the progress within the current stage, and depth is a row's hop count
-// through pipelines. stages is the number of stages that have lists of their own, and appendRest encodes what follows the times
-// and depth of a match.
+// exportMatches encodes the partial matches of a pattern. stages is the number of stages that have lists of their own, and appendRest
+// encodes what follows the times and depth of a match.
 func (o *matches) exportMatches(stages int, appendRest func(b []byte, p *partialMatch) []byte) map[string][]byte {
 	type section struct {
 		begun bool
