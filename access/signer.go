@@ -11,14 +11,15 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// claims is the JWT payload of a session token or of a ticket (a short-lived token with a limited scope).
+// claims is the JWT payload of a session token or of a ticket. A ticket is a short-lived token with limited rights, such as one that an
+// application hands to a browser.
 type claims struct {
 	Tenant   string `json:"tenant"`
 	Username string `json:"username"`
 	KeyID    string `json:"keyid,omitempty"`  // set if the token was issued for an API key
-	Scope    string `json:"scope,omitempty"`  // set in a ticket for a fabric; see Scope
-	Origin   string `json:"origin,omitempty"` // the revocations and the token issuer that a ticket depends on
-	// Epoch binds the token to the current password or key; see epoch.
+	Scope    string `json:"scope,omitempty"`  // the encoded Scope, which limits a ticket to one fabric
+	Origin   string `json:"origin,omitempty"` // how a ticket was issued, so that it can be revoked later
+	// Epoch is a fingerprint of the password or API key at the time of signing, so changing that credential invalidates the token.
 	Epoch string `json:"epoch"`
 	jwt.RegisteredClaims
 }
@@ -60,7 +61,7 @@ func (s signer) claims(id Identity, issuer string, expires time.Time) (claims, e
 		Issuer: issuer, IssuedAt: jwt.NewNumericDate(s.now()), ExpiresAt: jwt.NewNumericDate(expires)}}, err
 }
 
-// parseBearer verifies a token or ticket and returns its claims. Unlike bearer, it uses no cache.
+// parseBearer verifies a token or ticket and returns its claims. It uses no cache.
 func (s signer) parseBearer(text string) (*claims, error) {
 	var c claims
 	if err := s.parse(text, "", time.Minute, &c); err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A data subject is one person's rows in a region, a geo-partition of a fabric. It can be erased, or moved to another region. Package fabric checks its writes.
+// A region stores the rows of a fabric (its parent) that only certain locations may hold. One person's rows there, a data subject, can be
+// erased or moved to another region while requests use them. This file refuses or retries such requests; package fabric checks the writes.
 
 const (
 	subjectMoveTimeout = 5 * time.Second // how long a request is retried while its subject moves
@@ -28,7 +29,7 @@ func (s *Scopes) sleepBeforeRetry(ctx context.Context) bool {
 	return env.Sleep(ctx, s.service.clock, scopeRetryInterval) == nil
 }
 
-// runVerb runs the request's handler. It refuses a data subject that was moved or erased, and retries for up to subjectMoveTimeout while one is moving.
+// runVerb runs verb, the request's handler. It refuses a moved or erased subject, and retries a moving one for up to subjectMoveTimeout.
 func (s scopeRouter) runVerb(verb Verb) error {
 	r := s.request
 	if r.Call.parent == nil { // the request does not run in a region
@@ -38,8 +39,7 @@ func (s scopeRouter) runVerb(verb Verb) error {
 		err := s.runWithSubjectCheck(verb)
 		again := err != nil && AsError(err).Code == SubjectMoving && s.canRetry() && s.service.Monotonic() < end
 		if again {
-			// Wait releases the request's CPU slot during the sleep.
-			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) })
+			r.Call.work.Wait(r.context(), func() { again = s.sleepBeforeRetry(r.context()) }) // frees the request's CPU slot meanwhile
 		}
 		if !again {
 			return err
@@ -92,7 +92,7 @@ func (s scopeRouter) checkSubject() error {
 	return checkReadKey(c.Fabric.Scope, v, t.Collection, key)
 }
 
-// checkReadKey refuses to read a key of a placed (geo-partitioned) collection outside its region, or while its subject is moving, moved or erased.
+// checkReadKey refuses to read a key of a geo-partitioned collection outside its region, or if its subject is moving, moved or erased.
 func checkReadKey(scope fabric.Scope, v *fabric.View, collection, key string) error {
 	coll, ok := v.Collection(collection)
 	if !ok || coll.Placement == nil {
@@ -119,7 +119,7 @@ func failsOneKey(err error) bool {
 	return code == SubjectErased || code == SubjectMoved || code == WrongScope
 }
 
-// refusePlaced refuses to read a placed collection in the parent, where it would seem empty.
+// refusePlaced refuses to read a geo-partitioned collection (one with a Placement) in the parent, where it would seem empty.
 func refusePlaced(f *fabric.Fabric, collection string) error {
 	if coll, ok := f.Collection(collection); ok && coll.Placement != nil && f.Scope.Region == "" {
 		return regional.NeedsRegion(collection)

@@ -9,7 +9,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Subjects moves and erases the data subjects of a region (a geo-partition of a fabric). A data subject is a person with all their rows. Package cluster/subject does the work.
+// Subjects erases one person's rows (a GDPR data subject), or moves them between regions: groups of locations to which rows are confined.
 type Subjects struct {
 	Regions Regions
 	Region  string
@@ -36,7 +36,7 @@ func (s Subjects) Move(ctx context.Context, subject, to, id string) (value.Value
 	return s.call(ctx, "subject.move", value.Object().With("subject", value.String(subject)).With("to", value.String(to)).With("id", value.String(id)))
 }
 
-// Erase begins an erasure unless it has begun, and returns the receipt so far. now truncates the region's change history without waiting for its expiry.
+// Erase starts an erasure, unless it has begun, and returns the progress. now truncates the region's change history before it expires.
 func (s Subjects) Erase(ctx context.Context, subject string, now bool) (value.Value, error) {
 	err := s.check(subject)
 	if err == nil && now {
@@ -64,7 +64,7 @@ func (s Subjects) check(name string) error {
 	c := s.Regions.Call
 	for _, coll := range parentOf(c.Fabric).Schema().All() {
 		if coll.Placement == nil || coll.Derived || coll.Publisher.Name != "" || reserved.Hidden(coll.Name) {
-			continue // it is global, a materialized query, a change stream or a system collection
+			continue // it is not stored in regions, or is a materialized query, a change stream or a system collection
 		}
 		if c.may(coll.Name, policy.Write) != nil || c.isRestricted(coll.Name) {
 			return Fail(Forbidden, "the right to write all rows and fields of every placed collection and stream is missing")
@@ -89,7 +89,7 @@ func (s Subjects) call(ctx context.Context, method string, request value.Value) 
 	if _, err := s.Regions.Get(s.Region); err != nil {
 		return value.Null(), err
 	}
-	reply, err := s.Regions.Service.Regions.Call(ctx, s.Regions.ref(s.Region), method, value.AppendJSON(nil, request))
+	reply, err := s.Regions.Service.Regions.Call(ctx, s.Regions.ref(s.Region), method, value.AppendJSON(nil, request)) // served by cluster/subject
 	if err != nil {
 		return value.Null(), AsError(err)
 	}

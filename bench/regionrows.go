@@ -1,5 +1,8 @@
 package bench
 
+// regionWorkloads measure the cost of data residency. A region stores the rows that only certain locations, its members, may hold. Any other
+// location is an outsider: it may forward requests, but should pay nothing for the region's writes. One person's rows (a data subject) can
+// move to another region or be erased. A receipt collects the confirmations of an erasure.
 func regionWorkloads() []Workload {
 	workload := func(name, short, flags string, locations int, measure regionMeasurement) Workload {
 		return Workload{name, short, flags, withRegions(name, locations, measure)}
@@ -14,9 +17,8 @@ func regionWorkloads() []Workload {
 	}
 }
 
-// regionRows are the report rows for bench/regions.sh. In a row, limit means that lower is better, and floor is the worst
-// acceptable value. A region is a child fabric that only some locations store, and an outsider is any other location. A receipt
-// collects the confirmations that one person's data is erased.
+// regionRows are the lines of the report for bench/regions.sh. target is the goal, floor is the worst acceptable value, and limit means that
+// lower is better.
 func regionRows() []row {
 	ratioWithin := func(workload, name, denominator string) func(figures) (float64, float64, bool) {
 		return ratio(workload, name, workload, denominator)

@@ -15,6 +15,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A fabric can confine rows to a region, such as "eu": only certain locations, the region's members, store them. A client that is
+// connected elsewhere may have to send its request to a member. It finds one in a routing table that it loads from GET /regions.
+
 const regionTableTTL = time.Minute
 
 // regionTables has the routing table of each fabric. Copies of a client with the same locations share it.
@@ -23,9 +26,9 @@ type regionTables struct {
 	byFabric  sync.Map   // *regionTable by fabric name
 }
 
-// regionTable is an immutable routing table. It maps a fabric's rows to regions (geo-partitions), and regions to the locations that store them.
+// regionTable is the immutable routing table of one fabric.
 type regionTable struct {
-	placements map[string]*Placement
+	placements map[string]*Placement // by collection or stream: the rule that assigns its rows to regions
 	members    map[string]*locations // the locations of each region that the client's own location does not serve
 	expires    time.Duration
 }
@@ -62,8 +65,8 @@ func (ts *regionTables) expire(fabric string) {
 	}
 }
 
-// require fails if the request has a Placement (placed) and the location's version lacks regions.
-// Such a location would ignore the placement, and store the rows everywhere.
+// require fails if a request confines rows to regions (placed is set) and the server is too old to support that. Such a server would ignore
+// the Placement, and store the rows everywhere.
 func (ts *regionTables) require(ctx context.Context, c *Client, placed bool) error {
 	if !placed {
 		return nil
@@ -137,7 +140,7 @@ func (t *regionTable) regionsOf(k *call) (regions []string, items []json.RawMess
 		key = path[4]
 	case route == "edges":
 		_, key, _ = strings.Cut(k.query.Get("vertex"), "/")
-	case route != "document" && route != "why" && route != "home":
+	case route != "document" && route != "why" && route != "home": // these three have paths like /ROUTE/COLLECTION/KEY
 		return nil, nil
 	}
 	if key != "" {

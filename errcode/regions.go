@@ -1,7 +1,9 @@
 package errcode
 
-// The errors of regions, which are child fabrics that only some locations hold. A scope is the parent fabric or one region.
-// A data subject is a person with the regional rows that are filed under them.
+// The errors of data residency. A region, such as "eu", stores the rows that only certain locations, its members, may hold. Collections
+// without that restriction are global. A transaction writes either global collections or one region; that is its scope.
+//
+// A data subject, as in the GDPR, is a person whose rows share a key prefix such as "eu:ana". They can be erased or moved to another region.
 const (
 	RegionNotFound    Code = "region-not-found"
 	RegionExists      Code = "region-exists"

@@ -10,21 +10,24 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// follower maintains a read-only replica of a fabric that another machine of the same location runs. That machine's writes
-// reach the local store as key-value batches. The follower updates the core, the fabric's in-memory state, with each batch, and
-// opens read snapshots only between batches, so that memory and store agree. It never commits anything itself.
+// follower maintains a read-only replica of a fabric. In a location with several machines, only one runs the fabric, that is, commits to it.
+// Its writes reach this machine's store as key-value batches. The follower updates the core, the fabric's in-memory state, with each batch,
+// and opens read snapshots only between batches, so that memory and store agree.
+//
+// It never commits anything itself, but takes the commit pipeline's sequencing lock, which serializes changes of the core.
 type follower struct {
-	set           *Followers
-	fabric        *Fabric
-	batch         *followedBatch // the one being applied; guarded by Followers.mu
-	applied       chan struct{}  // signals a batch to reportDurable; capacity 1
-	pendingReport *Report        // the running machine's status, held until the entries that it covers are applied; guarded by the sequencing lock
+	set     *Followers
+	fabric  *Fabric
+	batch   *followedBatch // the one being applied; guarded by Followers.mu
+	applied chan struct{}  // signals a batch to reportDurable; capacity 1
+	// pendingReport is the running machine's status, held until the entries that it covers are applied. The sequencing lock guards it.
+	pendingReport *Report
 
-	// reading is locked while the store is ahead of the core. It is taken after the sequencing lock, which serializes changes of the core.
+	// reading is locked while the store is ahead of the core. It is taken after the sequencing lock.
 	reading sync.RWMutex
 	ended   error // why the core no longer follows; either lock allows reading it
 
-	// These counters let mark skip needless requests. remoteBatches counts the loads and the batches with log entries of other
+	// These counters let the method mark skip needless requests. remoteBatches counts the loads and the batches with log entries of other
 	// locations, and markedBatches is its value before the last successful request.
 	remoteBatches, markedBatches atomic.Uint64
 }
@@ -109,7 +112,7 @@ func (fl *follower) stop(reason error) {
 
 func (fl *follower) close() {
 	p := fl.fabric.pipeline
-	p.betweenGroups(func(*Core) {
+	p.betweenGroups(func(*Core) { // holds the sequencing lock
 		fl.reading.Lock()
 		defer fl.reading.Unlock()
 		fl.stop(p.gate.closed())
@@ -137,7 +140,8 @@ func (fl *follower) view(wallMs int64) *View {
 	return &View{core: c, reader: s, state: state, number: state.number, wallMs: wallMs, own: s}
 }
 
-// mark asks the machine that runs the system fabric to call Mark, which writes an empty log entry.
+// mark asks the machine that runs the system fabric, the cluster's metadata database, to write a mark: an empty log entry that serves as a
+// causal barrier.
 //
 // A commit in another fabric must be applied after the system writes that this location has seen, but it can refer to only one
 // entry of the system fabric. It refers to the mark, because the mark depends on all those writes.

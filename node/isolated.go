@@ -27,13 +27,17 @@ type IsolatedCopy struct {
 	HTTP *http.Client
 }
 
-// OpenIsolated restores a fabric into the empty folder Data and serves it. The caller closes the copy and deletes the folder.
-// To restore a region (a geo-partition) together with its parent fabric, pass the name from region.FabricName. Personal data
-// that was erased after the backup must not come back, so the copy also applies the erasures in r.Erasures and those in the
+// OpenIsolated restores a fabric into the empty folder r.Data and serves it. The caller closes the copy and deletes the folder.
+//
+// Rows that only certain locations may hold are stored in a region, a hidden fabric beside the one that clients address (its parent). To
+// restore both, pass the name from region.FabricName as database.
+//
+// Personal data that was erased after the backup must not come back, so the copy also applies the erasures in r.Erasures and those in the
 // later backup r.Newest.
 func (r Restorer) OpenIsolated(ctx context.Context, tenant, database string) (_ *IsolatedCopy, err error) {
 	name := fabricName{tenant, database}
-	if r.Alone, r.isolated = true, &name; r.Plan != nil { // the copy does not rejoin the other locations
+	// Alone keeps the restored location from resuming replication with the others. r.Plan, if set, says which snapshot and log to download.
+	if r.Alone, r.isolated = true, &name; r.Plan != nil {
 		r.Encryption = EncryptionConfig{Key: NewEncryptionKey()} // a throwaway key: files left by a killed process are unreadable
 		if r.filter, err = fabricFilter(ctx, r.Plan, name); err != nil {
 			return nil, err
@@ -125,7 +129,7 @@ func (r registry) keepOnly(name fabricName) (location string, err error) {
 // checkComplete refuses a fabric that would wait for its data from other locations.
 func (r registry) checkComplete(reg registration) error {
 	core, err := fabric.OpenCore(r.db, fabric.Options{Number: reg.Number, Random: env.Real().Rand.Uint64})
-	// The copy is incomplete if its join had not finished, it has no replica id, or it knows no members.
+	// The fabric is incomplete if it was still being copied to this location, has no replica id, or knows no replicas.
 	if err == nil && (reg.Joining || reg.Self == 0 || len(core.Members().Counted()) == 0) {
 		err = fmt.Errorf("the fabric %s was being copied or removed at the time of the backup: use another time or location", reg.Name)
 	}

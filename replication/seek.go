@@ -6,19 +6,23 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// In a large fabric, each log is relayed along a planned tree. Locations that have lost their feeders (their parents in that
-// tree) may request the log from each other, and so form a routing loop. Missing entries would reveal the loop, but an idle log
-// has no new entries. The only sign is then that its author's claims (progress reports) stop arriving, which keeps writes from
-// being recognized as fully replicated. A location that receives no claims from a member therefore tries its other neighbours,
-// one at a time. If the member is down, this costs each location one round of its neighbours and then an occasional attempt.
+// Each location (member) of a fabric writes a log, and sends progress reports, called claims, along the same route. In a large fabric that
+// route is a planned tree. A neighbour from which a location receives a log is its feeder for that log.
+//
+// Suppose A and B both lose their feeder for C's log, and request it from each other. They now form a routing loop. Missing entries would
+// reveal it, but an idle log has no new entries. The only sign is then that C's claims stop arriving, which keeps writes from being
+// recognized as fully replicated. A location that receives no claims from a member therefore tries its other neighbours, one at a time. If
+// the member is down, this costs each location one round of its neighbours and then an occasional attempt.
 
 // Intervals of the feeder search, in milliseconds.
 const (
-	offPlanSeekDelay = claimIdleInterval + quiescentBeatInterval // without a claim, while not using the planned feeder; every loop has such a location
-	onPlanSeekDelay  = 15000                                     // without a claim, while using the planned feeder; the exit of a loop may be here
-	seekTimeout      = 2000                                      // for a neighbour to forward a new claim
-	seekBackoff      = 30000                                     // between attempts after every neighbour was tried
-	seekInterval     = 1000                                      // between checks of all members
+	// How long claims may be missing before a location that is not using its planned feeder searches. Every loop has such a location.
+	offPlanSeekDelay = claimIdleInterval + quiescentBeatInterval
+	// The same for a location that uses its planned feeder. It searches too, because it may be the one with a neighbour outside the loop.
+	onPlanSeekDelay = 15000
+	seekTimeout     = 2000  // for a neighbour to forward a new claim
+	seekBackoff     = 30000 // between attempts after every neighbour was tried
+	seekInterval    = 1000  // between checks of all members
 )
 
 // feederSearch is the search for a neighbour that receives the claims of one member.
@@ -37,7 +41,7 @@ func seekClaims(m *Machine) {
 		return
 	}
 	r.claimsCheckedAt = now
-	for _, o := range m.origins {
+	for _, o := range m.origins { // o is the local state of one member's log
 		wait := int64(onPlanSeekDelay)
 		if o.route.by == nil { // the log does not come from its planned feeder
 			wait = offPlanSeekDelay

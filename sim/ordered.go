@@ -9,12 +9,12 @@ import (
 	"github.com/selvedge-db/selvedge/sim/check"
 )
 
-// orderedReader reads the globally ordered change feed, which must list the same transactions in the same order at every
+// orderedReader is a simulated client of the globally ordered change feed, which must list the same transactions in the same order at every
 // location: that of their stamps (hybrid logical timestamps). It stays at one location, or moves between them.
 type orderedReader struct {
 	w          *world
 	rng        random
-	site       *site
+	site       *site  // the simulated location at which it reads
 	pinned     bool   // it never moves to another location
 	token      string // where the feed resumes; "" before the first read
 	startStamp string // the reader has received everything after startStamp, up to lastStamp
@@ -49,9 +49,10 @@ func (r *orderedReader) act() {
 	if r.site.serves() {
 		r.read()
 	}
-	r.w.after(r.w.shared(&r.rng, 50_000, 800_000), r.act)
+	r.w.after(r.w.shared(&r.rng, 50_000, 800_000), r.act) // shared draws a random pause, which is longer in large simulations
 }
 
+// read checks the transactions that are available. If the location has discarded the history at r.token, it starts without a token.
 func (r *orderedReader) read() {
 	since := r.token
 	feed, err := fabric.NewOrderedReader(r.site.core, since, "")

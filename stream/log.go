@@ -1,9 +1,9 @@
-// Package stream reads the streams of a fabric and stores the state of their local subscriptions: positions, acknowledgements and dead letters.
-// It checks no permissions and starts no goroutine.
+// Package stream reads the streams of a fabric, which are message logs like Kafka topics. It also stores the state of this location's
+// subscriptions (consumer groups): positions, acknowledgements and dead letters. It checks no permissions and starts no goroutine.
 //
-// Package subscription decides which consumer receives which message, package delivery runs that machine over a Cursor, and package partition
-// adds the subscriptions that all locations share. Package parking stores delayed and failed messages aside ("parks" them) and recalls
-// them when they are due, so that a position can advance past them.
+// Package subscription is the state machine that decides which consumer receives which message, and package delivery drives it. Package
+// partition adds the subscriptions that all locations share. Package parking sets delayed and failed messages aside until they are due, so
+// that a position can advance past them.
 //
 // A batch is the messages that one transaction publishes to one stream. Each location numbers batches in the order of their arrival, so an
 // offset (subscription.ID) is valid only there. Installing a snapshot, a copy of the fabric from another location, renumbers them.
@@ -41,9 +41,9 @@ const DurableTimeout = 30 * time.Second
 // Log is a handle of one stream at this location.
 type Log struct {
 	Fabric *fabric.Fabric
-	Core   *fabric.Core // installing a snapshot replaces the core and renumbers the batches
+	Core   *fabric.Core // the fabric's in-memory state; installing a snapshot replaces it and renumbers the batches
 	Name   string
-	ID     string // the collection's ID, because a later stream may reuse the name; empty matches any
+	ID     string // of the collection that stores the stream, because a later one may reuse the name; empty matches any
 }
 
 // NewLog returns the handle of a stream without checking that it exists.
@@ -66,8 +66,8 @@ func OpenLog(f *fabric.Fabric, name string) (Log, error) {
 // IsStale reports whether a snapshot was installed since the handle was made.
 func (l Log) IsStale() bool { return l.Core != l.Fabric.Core() }
 
-// Open returns a view of the stream, which the caller closes. It fails with delivery.ErrStalePosition after a snapshot, and with delivery.ErrGone
-// after the stream was dropped.
+// Open returns a read view of the fabric, which the caller closes, and the stream's collection. It fails with delivery.ErrStalePosition if
+// the handle is stale, and with delivery.ErrGone after the stream was dropped.
 func (l Log) Open() (*fabric.View, *fabric.Collection, error) {
 	if l.IsStale() {
 		return nil, nil, delivery.ErrStalePosition
@@ -120,7 +120,7 @@ func (l Log) Truncated() clock.Stamp {
 	return l.Core.Streams().RecentTruncation(coll)
 }
 
-// EachBatch decodes and visits the batches with numbers in [from, end). It rejoins the fragments of a batch that compaction or the
+// EachBatch decodes and visits the batches with numbers in [from, end). It reassembles the fragments of a batch that compaction or the
 // erasure of personal data has split. It also visits a batch whose messages were all erased, so that readers can pass it.
 func EachBatch(v *fabric.View, coll *fabric.Collection, from, end uint64, visit func(uint64, []delivery.Message) bool) error {
 	var decodeErr error

@@ -20,9 +20,10 @@ import (
 	"github.com/selvedge-db/selvedge/query"
 )
 
-// dryRun rehearses the plan of an apply, the steps that take a fabric from its current objects, plan.have, to the declared
-// ones, plan.want. It runs them through the ordinary API on an in-memory copy that has the fabric's objects but no data, so
-// that an invalid definition is refused before the real fabric changes.
+// dryRun rehearses an apply. As with `terraform apply`, the user declares the objects that a fabric should have: collections, functions,
+// roles and so on. A plan lists the steps from the current objects (plan.have) to the declared ones (plan.want). The dry run sends those
+// steps through the ordinary API to an in-memory copy that has the objects but no data, so that an invalid definition is refused before the
+// real fabric changes.
 type dryRun struct {
 	plan *plan
 	copy *target
@@ -50,7 +51,9 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	if p.have.usesRegions() || p.want.usesRegions() {
 		copied.others, copied.fabrics = without(live.locations(ctx), []string{copied.self.Name}), live.service.Planet().ListFabrics(live.call.Tenant)
 	}
-	copied.regions.installPermissive(p.have) // so that objects can be copied even if their region was dropped or restricted
+	// An object may name a region, a group of locations to which its rows are confined. That region may since have been dropped or
+	// restricted, so the objects are copied under permissive stand-ins, and the real settings are installed afterwards.
+	copied.regions.installPermissive(p.have)
 	r.copyObjects(ctx)
 	regions, err := live.regions().List()
 	if err != nil {
@@ -58,7 +61,8 @@ func (p *plan) checkByDryRun(ctx context.Context) error {
 	}
 	copied.regions.reset(regions)
 
-	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin() // Home exempts the operator from the tenant's limits
+	// From here on, code really runs and the caller's permissions apply. Identity.Home exempts the operator from the tenant's limits.
+	runner.real, t.call.Identity.Home = runnerEnv.Sandbox, live.call.Identity.Admin()
 	t.runOperation = func(id, _ string, do func() error) error {
 		if err := live.admit(id); err != nil {
 			return err
@@ -137,12 +141,14 @@ func (r *dryRun) checkOutcome(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Plan again from the result. A step that is still needed shows a difference from the definition.
 	residual := newPlan(t, after, p.want, nil)
 	residual.remoteLeftovers = p.remoteLeftovers    // undeclared local collections and streams that other locations still have
 	maps.Copy(after.autoCreated, p.remoteLeftovers) // roles may name them
 	residual.planObjects(ctx)
 	for _, s := range residual.steps {
-		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] { // a dry run skips liveOnly steps, and the pipelines of the copy lack their locations
+		// Some differences are expected: liveOnly steps run only on the real fabric, and the copy's pipelines lack their locations.
+		if !s.liveOnly && s.Kind != kindPipeline && !r.uncopied[s.Object] {
 			p.problems.addf(s.path, "the fabric would not keep this as it is declared: %s", cmp.Or(strings.Join(s.Details, "; "), s.String()))
 		}
 	}

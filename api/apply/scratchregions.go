@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// scratchRegions is the fake directory of regions (geo-partitions of a fabric) for the dry run of an apply. Its regions have
-// settings, but no storage.
+// scratchRegions fakes the regions of a fabric during a dry run. A region, such as "eu", stores the rows that only certain locations may
+// hold. Before an apply changes a fabric to match a declared configuration, it tries the changes on an in-memory copy without data. The
+// regions of that copy therefore have settings, but no storage.
 type scratchRegions struct {
 	location *scratchLocation
 
@@ -28,11 +29,14 @@ func (d *scratchRegions) reset(list []regional.Info) {
 	d.list = list
 }
 
-// installPermissive installs permissive regions, so that every object of c can be copied even if its region has since been dropped or restricted.
+// installPermissive installs the regions that c, the objects of the real fabric, declares or refers to. Each gets the most open policy for
+// locations outside it (region.Forward), so that an object can be copied even if its region has since been dropped or restricted.
 func (d *scratchRegions) installPermissive(c *contents) {
 	all := sortedKeys(c.Regions)
 	for _, p := range c.placements() {
-		all = append(append(all, "any"), p.Here...) // a placement by a field needs at least one region
+		// p is the rule that assigns rows to regions. It may list them (Here). If it reads them from a field, at least one region must
+		// exist.
+		all = append(append(all, "any"), p.Here...)
 	}
 	var list []regional.Info
 	for _, name := range sortedSet(all) {

@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// FunctionCall describes a running function that issues a ticket: a short-lived token for an end user, whose name is its subject.
+// FunctionCall describes a running server-side function that signs in an application's end user. For example, a login function checks a
+// password and then calls tickets.issue to get a ticket, a short-lived token, for the browser. As in a JWT, the subject is the user's name.
 type FunctionCall struct {
 	Tenant, FabricName string
 	Fabric             *fabric.Fabric
@@ -21,9 +22,10 @@ type FunctionCall struct {
 	RevokedCaller      bool             // the call itself has revoked the subject of its caller
 }
 
-// Issue signs a ticket for the function's call of tickets.issue, with which an application signs in its own end users. The
-// ticket records the time of its subject's last revocation in provenance.After, and only a later revocation invalidates it. A
-// revocation made earlier in the same transaction therefore does not.
+// Issue implements tickets.issue, and returns the signed ticket with its expiry.
+//
+// Revoking a subject invalidates the tickets issued so far. To that end a ticket records the time of its subject's last revocation
+// (provenance.After), and only a later one counts. A function can thus revoke a subject and then issue it a valid ticket in one transaction.
 func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, error) {
 	scope, life, err := c.readOptions(options)
 	if err != nil {
@@ -35,7 +37,9 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 	if !renewal || c.Caller.User != access.EndUser {
 		err = r.checkSubjectAvailable(c, subject)
 	}
-	if err == nil && renewal { // a renewed ticket is invalidated by a revocation during the call, or by a change of the caller's issuer
+	// A renewed ticket inherits the caller's provenance, so a revocation during the call, or a change of the caller's identity provider,
+	// invalidates it too.
+	if err == nil && renewal {
 		o, err = r.inherit(c.Caller)
 	}
 	if _, inherited := o.After[subject]; err == nil && (!inherited || c.RevokedCaller) {
@@ -55,7 +59,8 @@ func (r *Registry) Issue(c FunctionCall, options value.Value) (value.Value, erro
 	return value.Object(value.Member{Name: "ticket", Value: value.String(text)}, value.Member{Name: "expires", Value: value.Int(expires.Unix())}), err
 }
 
-// checkSubjectAvailable keeps a visitor who chooses a name at sign-up from impersonating a user or a provider's subject.
+// checkSubjectAvailable keeps a visitor who chooses a name at sign-up from impersonating a database user, or a user of an external identity
+// provider (an issuer).
 func (r *Registry) checkSubjectAvailable(c FunctionCall, subject string) error {
 	current, err := r.currentIssuers(c.Fabric)
 	if err != nil {

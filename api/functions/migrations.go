@@ -26,7 +26,7 @@ type Migrations struct {
 	Call    *api.Call
 }
 
-// Lock takes the fabric's apply lock; see applylock.Acquire.
+// Lock takes the lock that keeps two applies from changing the fabric at once; see applylock.Acquire.
 func (m Migrations) Lock(ctx context.Context, token string) (lock *applylock.Lock, held context.Context, err error) {
 	s, c := m.Service, m.Call
 	if err := c.RequireAdmin(); err != nil {
@@ -56,7 +56,7 @@ func (m Migrations) Pending(ctx context.Context, list []migration.Migration) ([]
 // Migrate runs batches of a pending migration; see migration.Runner.Migrate.
 func (m Migrations) Migrate(ctx context.Context, lock *applylock.Lock, one migration.Migration, budget time.Duration) (progress migration.Progress, err error) {
 	db := &migrationDatabase{Migrations: m}
-	if one.Language != migration.C8QL {
+	if one.Language != migration.C8QL { // C8QL is the query language, which needs no script loaded
 		if db.program, err = m.load(ctx, &one); err != nil {
 			return progress, err
 		}
@@ -93,7 +93,7 @@ func (d *migrationDatabase) runner(lock *applylock.Lock) *migration.Runner {
 	return &migration.Runner{Fabric: d.Call.Fabric, DB: d, Lock: lock, Clock: d.Service.Compute.Clock}
 }
 
-// Transact runs do with all rights in the fabric, like a function without roles, so that no row rule hides documents from a migration.
+// Transact runs do with all rights in the fabric, so that row-level security hides no documents from a migration.
 func (d *migrationDatabase) Transact(ctx context.Context, do func(migration.Tx) error) error {
 	var tx migrationTx
 	_, err := Of(d.Service).transact(ctx, d.Call, &Deployment{Name: "(migration)"}, stream.Acks{}, func(host *functionHost) error {
@@ -126,13 +126,13 @@ func (m Migrations) Synchronize(ctx context.Context) error {
 	return e.WithHelp("Apply again when every location is reachable. Evict a location that is gone for good.")
 }
 
-// migrationTx implements migration.Tx, and is the host of a migration's code.
+// migrationTx implements migration.Tx. It also answers the database calls (host calls) that a migration's script makes from its sandbox.
 type migrationTx struct {
 	*functionHost
 	code       *program.Program
 	written    int64
 	logs       []quickjs.Line
-	wrongScope error // set if the code tried to use a placed collection
+	wrongScope error // set if the script tried to use a geo-partitioned collection; see Ask
 }
 
 func (t *migrationTx) Storage() *fabric.Tx { return t.call.Tx() }
@@ -167,10 +167,11 @@ func (t *migrationTx) Call(cursor string) (string, error) {
 	return string(r.Value), cmp.Or(t.conflict, t.wrongScope, err) // the code may have caught them
 }
 
-// Ask remembers an attempt to use a placed collection (one stored in regions), so that a migration cannot skip its rows and count as done.
+// Ask answers a host call. The rows of a geo-partitioned collection are stored outside this transaction's reach, so using one fails with
+// WrongScope. Ask remembers that error: otherwise a script could catch it, skip those rows and count as done.
 func (t *migrationTx) Ask(method string, arguments []byte) []byte {
 	answer := t.handleHostCall(method, arguments)
-	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed { // see quickjs.Failure.Answer
+	if text, failed := bytes.CutPrefix(answer, []byte("!")); failed { // "!" precedes an encoded error
 		var failure quickjs.Failure
 		if json.Unmarshal(text, &failure) == nil && api.Code(failure.Code) == api.WrongScope {
 			t.wrongScope = api.Fail(api.WrongScope, "")

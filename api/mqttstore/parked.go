@@ -15,19 +15,21 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
-// A session has a state table for each stream of which it has parked (delayed) messages, and one record that lists these tables.
-// A state table is an ordered key-value table, and a cell is one of its entries. stamp is the commit timestamp of the
-// transaction that published the message, and index is the message's position in that transaction.
+// An MQTT session reads a stream in order, but may meet a message that is not due for another hour. To read on, the session parks it: it
+// stores a copy, sorted by due time. When that time comes, it recalls the message, that is, reads and deletes the copy.
+//
+// A session has one ordered key-value table for each stream with parked messages, and one record that lists these tables. A cell is a table
+// entry. stamp is the commit timestamp of the transaction that published the message, and index is the message's position in it.
 //
 //	cell   = due u64 | stamp | index u32 -> the copy of a message
 //	record = version | (stream | messages | bytes | key of the first cell)...
 const parkedVersion = 1
 
-// maxChangedBytes limits the bytes that a session parks or recalls (reads back when due) between two commits.
+// maxChangedBytes limits the bytes that a session parks or recalls between two commits.
 const maxChangedBytes = 1 << 20
 
-// Parked holds the delayed messages that a session has set aside until they are due. Its changes are committed with the next
-// Progress, so the caller must store a Progress between two calls of Recall for the same stream.
+// Parked holds a session's parked messages. Its changes are committed with the session's next delivery checkpoint (Progress), so the caller
+// must store a Progress between two calls of Recall for the same stream.
 type Parked struct {
 	tables       map[string]tableSummary // as stored, by Stream.ID
 	changes      map[string]*tableChange // by Stream.ID
@@ -199,7 +201,8 @@ func (n *Session) stageParked(w *writeBatch, cursors []Cursor) (Parked, error) {
 // apply changes the cells of a table and its summary. first becomes empty if no cell is left.
 func (s *tableSummary) apply(table *state.Table, cells []state.Cell) {
 	for _, cell := range cells {
-		if _, found := table.Get(cell.Key); found { // after a state transfer, the session may read and park a message twice
+		// The session may read and park a message twice after this location's data was replaced by a copy from another location.
+		if _, found := table.Get(cell.Key); found {
 			s.messages--
 		}
 		if cell.Value == nil {

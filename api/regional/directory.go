@@ -1,7 +1,8 @@
-// Package regional finds the regions of a fabric, and reaches their members.
+// Package regional finds and calls the locations that store the geo-partitioned rows of a fabric.
 //
-// A region is a child fabric that only some locations of its parent hold. Those are its members, and the others are outsiders.
-// A placed collection stores each row in one region, which its placement chooses. A global collection stores its rows in the parent.
+// Some rows may be stored only at certain locations, such as those of European customers in Frankfurt and Paris. They go into a region, here
+// "eu". A fabric replicates to all its locations, so a region is implemented as a separate, hidden fabric with its own list of locations,
+// its members. The fabric that clients address is the region's parent, and keeps the rows without such a restriction.
 package regional
 
 import (
@@ -39,7 +40,7 @@ type Directory interface {
 	List(tenant, fabric string) ([]Info, error)
 	// URLs returns the addresses of a region's members, the nearest first.
 	URLs(Ref) []string
-	// Open returns the local copy of a region, with the definitions that its parent has here. The copy may be a read replica.
+	// Open returns the local copy of a region, with the collection definitions of the parent's local copy. It may be a read replica.
 	Open(context.Context, Ref) (*fabric.Fabric, error)
 	// Call runs a handler at the nearest reachable member, which may be this location. A call whose outcome is unknown is not repeated.
 	Call(ctx context.Context, ref Ref, method string, body []byte) ([]byte, error)

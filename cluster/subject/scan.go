@@ -14,13 +14,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// These scans read the raw store, through View.Ground, because an erasure must also find what a fabric.View hides: expired documents,
-// and orphans (documents whose foreign key refers to a missing one).
+// To erase or move one person's data, these scans find it in a region, the part of a fabric that only certain locations store. The person is
+// the data subject, and is named by a key prefix REGION:ID: "eu:ana" owns the keys "eu:ana" and "eu:ana:order1".
+//
+// The scans read the raw store, through View.Ground, because an erasure must also find what a fabric.View hides: expired documents, and
+// orphans (documents whose foreign key refers to a missing one).
 
 // errStopScan ends a scan early.
 var errStopScan = errors.New("the scan has found enough")
 
-// belongsTo reports whether a key belongs to the data subject (a person) whose name, the key prefix REGION:ID, is given.
+// belongsTo reports whether a key belongs to the named subject.
 func belongsTo(name, key string) bool {
 	rest, ok := strings.CutPrefix(key, name)
 	return ok && (rest == "" || rest[0] == ':')
@@ -71,7 +74,8 @@ func countDocuments(v *fabric.View, name string) (count int, err error) {
 	return count, err
 }
 
-// findName returns the name with a hash, or "" if no key has it. It reads all keys of the region.
+// findName returns the subject whose name has the given hash, or "" if it has no keys here. It may read all keys of the region. A restore
+// from backup needs it, because it knows erased subjects only by their hashes.
 func findName(v *fabric.View, hash string) (name string, err error) {
 	for _, c := range placedCollections(v) {
 		space := v.Ground().Keys.DocumentSpace(c.Number)
@@ -115,7 +119,7 @@ func eachReferrer(v *fabric.View, f *schema.ForeignKey, key string, visit func(k
 	return eachIndexed(v, f.Index, visit, value.AppendKey(nil, forms[0]), value.AppendKey(nil, forms[1]))
 }
 
-// eachForeignEdge visits the edges of other subjects that begin or end at a key of this one.
+// eachForeignEdge visits the graph edges of other subjects that begin or end at a key of this one.
 func eachForeignEdge(v *fabric.View, placed []*fabric.Collection, name string, visit func(edges *fabric.Collection, key string) error) error {
 	var prefixes [][]byte
 	terminator := value.AppendKeyString(nil, "")

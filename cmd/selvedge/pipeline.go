@@ -15,8 +15,10 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// pipelineCommand builds the command group `selvedge pipeline`. A pipeline is a streaming SQL job. Its faults are its dead
-// letters, and client.Pipeline.Waits is the reason why it is stalled, if it is.
+// pipelineCommand builds the command group `selvedge pipeline`. A pipeline is a streaming SQL job, and its program is the SQL text. In the
+// output, "faults" counts dead letters (events that could not be handled), and "waits" says why a pipeline is stalled.
+//
+// The subcommands call connect(true), which returns a client without a session.
 func (a *app) pipelineCommand() *cobra.Command {
 	return holding("pipeline", "Deploy programs that turn streams into streams and collections",
 		"  selvedge pipeline deploy averages.sql\n  selvedge pipeline list\n  selvedge pipeline show averages",
@@ -136,14 +138,15 @@ func (a *app) pipelineShowCommand() *cobra.Command {
 	})
 }
 
-// showPipeline prints a pipeline's program and progress, with a row for each input partition (slice) and the location that processes it (Home).
+// showPipeline prints a pipeline's program and progress. Each of p.Slices is a partition of the input, and its Home is the location that
+// processes it.
 func showPipeline(w io.Writer, p *client.Pipeline) {
 	fmt.Fprintf(w, "%s\n\n", strings.TrimSpace(p.Text))
 	fmt.Fprintf(w, "%d events gave %d rows. %d events came late, %d faults are in %s.\n", p.Events, p.Rows, p.Late, max(p.Faults, p.FaultMessages), p.FaultsTo)
 	if p.Late > 0 {
 		fmt.Fprintln(w, "An event is late when its window ends before the watermark. One with a newer time, or without a time, makes older ones late: @App:lateness allows more disorder.")
 	}
-	if p.Regional {
+	if p.Regional { // the input is geo-partitioned, and each part (region) is processed separately
 		fmt.Fprintln(w, "It runs in each region of its input. Only --region shows the counts, for that region.")
 	} else {
 		fmt.Fprintf(w, "It runs at %s.\n", locationsText(p.Locations))

@@ -18,7 +18,8 @@ import (
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
-// streamCommand groups the subcommands for streams. All but publish call connect(true), which returns a client without a session.
+// streamCommand builds the command group `selvedge stream`. A stream is a message log like a Kafka topic, and a subscription is like a
+// consumer group. All subcommands but publish call connect(true), which returns a client without a session.
 func (a *app) streamCommand() *cobra.Command {
 	return holding("stream", "Create streams of messages, publish to them and read them",
 		"  selvedge stream create alarms\n  selvedge stream publish alarms '{\"sum\":7}'\n  selvedge stream read alarms --after earliest --limit 1\n  selvedge stream list",
@@ -80,8 +81,8 @@ func (a *app) listSubscriptions(ctx context.Context, s client.Stream) error {
 	})
 }
 
-// ownersText lists the owning location (Home) of each partition (slice) of a subscription that all locations share. For a
-// stalled partition it adds the reason (Waits).
+// ownersText fills the column HANDLED AT. A subscription that all locations share is split into partitions, s.Slices. One location, Home,
+// handles each of them, and Waits says why a partition is stalled.
 func ownersText(s *client.SubscriptionInfo) string {
 	var out []string
 	for _, item := range s.Slices {
@@ -115,7 +116,7 @@ func (a *app) streamCreateCommand() *cobra.Command {
 			return a.done(map[string]any{"created": args[0]}, "stream %s is created", args[0])
 		},
 	})
-	addPlacementFlags(c, &d.Placement)
+	addPlacementFlags(c, &d.Placement) // the flags for geo-partitioning
 	c.Flags().BoolVar(&d.Local, "local", false, "keep the stream at this location alone")
 	c.Flags().StringVar(&d.Retention, "retention", "", "how long messages are kept, such as 12h or 7d (default: 3d)")
 	c.Flags().BoolVar(&d.Compact, "compact", false, "keep the last message of each key beyond the retention")

@@ -9,6 +9,12 @@ import (
 	"strings"
 )
 
+// A pipeline's program, written in streaming SQL, can declare sources and sinks that talk to other systems. For example, a sink sends each
+// row as an HTTP request, and a source with the same sink.id receives the replies. This file parses and checks such connectors.
+//
+// A Stream value is a declaration in the program. Kafka records and replies wait in a stored stream of the fabric, named by Stream.Target:
+// an inbox for a source, or an outbox for a Kafka sink.
+
 // ToKafka is the kind of a Kafka sink. Its rows are queued in the stream named by Stream.Target until they are sent.
 const ToKafka SinkKind = "kafka"
 
@@ -163,7 +169,8 @@ func parseChoice(setting, first, second string) (isFirst bool, hint string) {
 
 func (k *Connector) setStatus(pattern string) (hint string) {
 	var err error
-	k.status, err = regexp.Compile("^(?:" + strings.ReplaceAll(pattern, `\\`, `\`) + ")$") // programs written for the compatible API may double the backslash
+	// Programs ported from other systems may double the backslash.
+	k.status, err = regexp.Compile("^(?:" + strings.ReplaceAll(pattern, `\\`, `\`) + ")$")
 	for status := 200; err == nil && status < 600; status++ {
 		if k.status.MatchString(strconv.Itoa(status)) {
 			return ""
@@ -195,7 +202,9 @@ func (c *checker) linkConnector(s *Stream) {
 		return
 	}
 	if !c.explicitPlacement && slices.ContainsFunc(c.Streams, func(s *Stream) bool { return s.Input && s.Kafka() != nil }) {
-		c.Placement = SingleLocation // the default, ByOrigin, does not suit Kafka: the location that publishes its records changes when another takes over the source
+		// The default, ByOrigin, processes an event at the location that published it. That does not suit Kafka: the location that publishes
+		// its records changes when another takes over the source.
+		c.Placement = SingleLocation
 	}
 	switch {
 	case c.Name == "":
@@ -250,7 +259,8 @@ func (p *Program) combinesRowsOf(source *Stream, statements []*statement) bool {
 // StatusProperty is the property of a reply that has its HTTP status.
 const StatusProperty = "HTTP_SC"
 
-// replyProperties lists what a source of replies can name after "trp:". It fails if the source has no sink.
+// replyProperties lists the transport properties, written "trp:NAME", with which a source of replies can fill its fields: the fields of the
+// row that caused the call, and for HTTP the status. It fails if the source has no sink.
 func (c *checker) replyProperties(source *Stream) (properties []string) {
 	k, found := source.Connector, false
 	for _, s := range c.Streams {

@@ -17,12 +17,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A program is the source text of a pipeline, and a Definition is the stored record that holds it. A pipeline that gets a new
-// program continues from the stored state: unchanged queries keep their windows and aggregates. Decoding that state requires
-// the program that wrote it, so a definition also keeps the earlier programs. Rows for external sinks wait in a stream of the
-// pipeline, its outbox.
+// A user can redeploy a pipeline, a streaming SQL job, with a changed program (its SQL text). This file decides what the pipeline's new
+// stored record, its Definition, takes over from the old one.
+//
+// Unchanged queries keep their windows and aggregates. Decoding that state requires the program that wrote it, so a definition also keeps
+// the earlier programs. The state and the read positions in all inputs belong to one subscription (durable consumer) of one input stream.
+// The exception is the placement Everywhere, under which each location runs the pipeline independently, without a subscription.
+//
+// Rows for external sinks wait in the pipeline's outbox, a stream with a subscription of its own.
 
-// Limits of the earlier programs of a definition. A partition whose state fits none of them keeps only its position.
+// Limits of the earlier programs of a definition. An input partition whose state fits none of them keeps only its read position.
 const (
 	maxEarlierPrograms = 32
 	maxEarlierBytes    = 256 << 10
@@ -135,8 +139,8 @@ func (d *Definition) keepSinks(previous *Definition, plan *flow.Plan) {
 	d.formerSinks = strings.Join(slices.Compact(former), ",")
 }
 
-// StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. A connector's stream
-// always starts at the latest message, because its existing messages were meant for an earlier pipeline.
+// StartFrom returns where a new pipeline starts to read an input, in the form that stream.Seek takes. An input that a connector fills, for
+// example from Kafka, always starts at the latest message, because its existing messages were meant for an earlier pipeline.
 func StartFrom(plan *flow.Plan, input string) string {
 	if plan.Program.StartsEarliest(input) && !slices.ContainsFunc(plan.Inputs, func(s *pipeline.Stream) bool { return s.Target == input && s.Connector != nil }) {
 		return stream.FromEarliest
@@ -234,7 +238,7 @@ func MoveLostStarts(f *fabric.Fabric, d *Definition, now int64) (patch value.Val
 func lostSubscription(f *fabric.Fabric, d *Definition, plan *flow.Plan) (bool, error) {
 	subscribed := d.SubscribedStream(plan)
 	if subscribed == "" || d.Scope.Regional() {
-		return false, nil // the positions are in each location's own state, or in the regions
+		return false, nil // the positions are in each location's own state, or in the fabric's geo-partitions
 	}
 	subscription, err := partition.Lookup(stream.NewLog(f, subscribed, ""), d.Scope.Subscription(d.Name))
 	if errors.Is(err, delivery.ErrGone) {

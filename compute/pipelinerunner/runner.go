@@ -19,24 +19,29 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 )
 
+// A pipeline is a streaming SQL job. Deploying one stores a Definition, a replicated record with its program (the SQL text). The Runner of
+// each location watches these records, and starts and stops tasks to match them.
+//
+// Rows that only certain locations may hold are stored in a region, which is implemented as a separate fabric. A pipeline that reads such
+// rows runs in each region.
+
 // Config is what a Runner needs of its location.
 type Config struct {
 	compute.Env
 	// EnsureTarget creates a stream or collection of a program unless it exists, within the limits of the tenant.
 	EnsureTarget func(ctx context.Context, target *pipeline.Stream) error
-	// Subscribe creates the subscription of a pipeline's input in a region (a child fabric held by some of the locations).
+	// Subscribe creates the subscription of a pipeline's input in a region.
 	Subscribe func(ctx context.Context, d *Definition, plan *flow.Plan, from string) error
-	// RoundTrip estimates the delay between two members. It has to give the same result at all locations.
+	// RoundTrip estimates the delay between two locations. It has to give the same result at all locations.
 	RoundTrip func(a, b *member.Member) time.Duration
 }
 
-// retryPolicy returns the delays after which a failed pipeline, or its outbox sender, starts again.
+// retryPolicy returns the delays after which a failed pipeline, or the sender of its sinks' calls, starts again.
 func retryPolicy() backoff.Policy {
 	return backoff.Policy{Min: 250 * time.Millisecond, Max: 2 * time.Second}
 }
 
-// Runner runs the pipelines of one fabric at this location. A Definition is the stored record of a pipeline, with the text of
-// its program. A pipeline's outbox is the stream that queues the calls of its sinks, and its links are its Kafka connectors.
+// Runner runs the pipelines of one fabric at this location.
 type Runner struct {
 	cfg        Config
 	supervisor *compute.Supervisor
@@ -101,9 +106,9 @@ func (r *Runner) pipelineTask(d Definition) compute.Task {
 	return compute.Task{Name: d.Name, Version: d, Run: run, Cleanup: func(ctx context.Context) error { return r.cleanUp(ctx, &d) }}
 }
 
-// sourcesTask calls AddSources after each schema change, even for a stopped pipeline. The sources of a stream are its lineage,
-// which decides who may read it. They are missing if an older release created the stream, or if a user dropped and recreated
-// it.
+// sourcesTask records the lineage of a pipeline's implicit streams, such as its log: their sources, which decide who may read them. The
+// lineage is missing if an older release created a stream, or if a user dropped and recreated it. The task therefore runs after each schema
+// change, even for a stopped pipeline.
 func (r *Runner) sourcesTask(d Definition) compute.Task {
 	type version struct {
 		text   string
@@ -130,8 +135,9 @@ func listComplete(f *fabric.Fabric) (all []Definition, complete bool, err error)
 	return all, err == nil && f.Here() && f.Core() == core, err // the data is present, and was not replaced during the read
 }
 
-// cleanUp runs after a definition was replaced or dropped. It retracts the local provisional rows of a dropped pipeline, and leaves
-// the rest to removeDropped. If the pipeline continues without an outbox, it removes the outbox subscription.
+// cleanUp runs after a definition was replaced or dropped. For a dropped pipeline it retracts the early results of this location's open
+// windows, and leaves the rest to removeDropped. If the new program needs no outbox, the stream that queues calls to external sinks, it
+// removes the subscription of that stream.
 func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	if old.id == "" { // a pipeline without an id stores nothing outside the subscription of its input
 		return nil
@@ -150,7 +156,7 @@ func (r *Runner) cleanUp(ctx context.Context, old *Definition) error {
 	return nil
 }
 
-// removeObsoleteLinks removes the subscriptions of links that a failed deployment or drop has left behind, because they would
+// removeObsoleteLinks removes the subscriptions of Kafka connectors that a failed deployment or drop has left behind, because they would
 // retain their messages forever.
 func (r *Runner) removeObsoleteLinks(ctx context.Context, _ func()) error {
 	stored, err := r.cfg.StoredSubscriptions(SubscriptionPrefix)

@@ -10,8 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// A region is a child fabric that only some locations hold. It stores the rows of placed collections; the other, global collections
-// are in its parent fabric.
+// A query may join customers, whose rows must stay in the EU, with products, which every location stores. Here customers is a placed
+// collection: its rows are stored in regions, hidden fabrics that only the permitted locations hold. products is a global collection: it
+// stays in the fabric that clients address, the parent of those regions. A query in a region therefore reads two snapshots, and this file
+// picks the right one for each collection.
 
 // openParent opens the snapshot from which a region reads global collections. It returns nil if the fabric is not a region.
 func (s *Store) openParent() (*Snapshot, error) {

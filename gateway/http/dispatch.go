@@ -15,8 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/api/routing"
 )
 
-// In a location of several machines, one machine is the owner and the others are followers. The owner may delegate a fabric (database) to
-// a follower, which then runs it as its only writer in the location. The other machines have read-only replicas of it.
+// A location can consist of several machines, and a request may arrive at any of them. One machine is the leader, called the owner, and the
+// others are followers. Each fabric has one writer in the location, the machine that runs it: the owner, or a follower to which the owner
+// has delegated it. The others have read-only replicas. A fabric moves when another machine becomes its writer.
+//
+// This file serves a request here if it can. Otherwise it forwards the request, or waits for the move to end and tries again.
 
 // routeTimeout is how long a request without a deadline of its own waits for its fabric to move, or for a machine that does not answer.
 const routeTimeout = 30 * time.Second
@@ -59,7 +62,7 @@ type dispatch struct {
 	aborted bool          // written under the lock of the routing table, and read once the request is unregistered
 	body    []byte        // non-nil if the request can be replayed
 
-	cancelDetached atomic.Pointer[context.CancelFunc] // see request.detach
+	cancelDetached atomic.Pointer[context.CancelFunc] // cancels work that request.detach has moved to another context
 
 	// The outcome of the last attempt:
 	detour error // why this machine did not serve the request, so that it must be routed again; see api.Request.Detour
@@ -135,7 +138,7 @@ func (d *dispatch) attempt() {
 	s.answer(q)
 	d.detour, d.fabric = q.api.Detour, routing.Fabric{Tenant: q.call.Tenant, Name: q.call.FabricName}
 	if d.detour != nil {
-		if q.whole && d.body == nil { // the attempt has read the whole body to find the region (geo-partition) of its rows
+		if q.whole && d.body == nil { // the attempt has read the whole body to find the geo-partition of its rows
 			d.saveBodyForReplay(q.body)
 		}
 		d.rewind()

@@ -10,7 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// siteHandler serves and deploys sites. A site is the static files of one fabric (database).
+// siteHandler hosts static websites; "site" in this file never means a location. A fabric can publish one website, such as the front end of
+// its application. It is served under a path of the API's host, where it shares a browser origin with the admin console, or on a host name
+// of its own (Address.OwnOrigin).
 type siteHandler struct {
 	service *api.Sites
 	domain  string // each site has its own host below this domain; empty if sites are served by path only
@@ -38,7 +40,8 @@ func (h *siteHandler) serveFile(q *request) error {
 	if !q.isReadMethod() {
 		return q.allow("GET, HEAD")
 	}
-	if !a.OwnOrigin && q.header("Service-Worker") != "" { // it would answer requests in the console's origin, without the sandbox
+	// A service worker would answer requests in the console's origin, without the browser sandbox that confines the website's pages.
+	if !a.OwnOrigin && q.header("Service-Worker") != "" {
 		return api.Fail(api.Forbidden, "a service worker needs a site with an origin of its own: see http.site-domain")
 	}
 	if err := q.restartDeadline(); err != nil {
@@ -46,6 +49,7 @@ func (h *siteHandler) serveFile(q *request) error {
 	}
 	// Another location may not know the host, and would mistake the path for an API path.
 	q.envelope.Routing = api.Routing{Forwarded: q.relay != nil, Forwardable: q.relay == nil && !a.OwnOrigin}
+	// Visit admits the anonymous request and loads the website, which is nil if there is none.
 	current, err := h.service.Visit(q.ctx, &q.api, a)
 	if err != nil {
 		return err

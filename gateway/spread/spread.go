@@ -1,7 +1,8 @@
-// Package spread splits a request about a placed collection into one request for each region, and merges the replies. A region is a child
-// fabric that only some locations (its members) hold. A placed collection stores its rows in regions, under keys that begin with the region.
+// Package spread does scatter-gather for requests to a geo-partitioned collection. Each partition is a region, such as "eu" or "us", which
+// only certain locations (its members) may store. A key begins with its region, so a bulk insert of "eu:ana" and "us:bob" is split into two
+// parts, one for each region, and their replies are merged.
 //
-// Each part is an ordinary HTTP request with the client's credential, so the region checks rights, policy and consistency. The
+// Each part is an ordinary HTTP request with the client's credential, so the region checks rights, data residency and consistency. The
 // parts share no transaction and no snapshot. A read fails unless all its regions answer. A write reports what each region did.
 package spread
 
@@ -112,7 +113,7 @@ func (p *Part) elements() ([]json.RawMessage, bool) {
 // Locator returns the region of an item of a request.
 type Locator func(item value.Value) (region string, err error)
 
-// Collection is a placed collection, as one request sees it.
+// Collection is a geo-partitioned collection, as one request sees it.
 type Collection struct {
 	Regions []string // all that can hold its rows
 	// Send runs the parts concurrently and sets their outcomes.

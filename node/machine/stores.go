@@ -15,8 +15,11 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// The machines of one location replicate its data with Raft. Each keeps two Pebble stores: the data and the Raft log. This file opens
+// and closes them, and sets the files of a damaged store aside instead of deleting them.
+
 const (
-	// LogFolder is the subfolder of the data folder that holds the Raft log (the "shared log") and this machine's identity.
+	// LogFolder is the subfolder of the data folder that holds the Raft log and this machine's identity.
 	LogFolder = "machine"
 	// DamagedFolder has the files that were set aside, until an operator deletes them.
 	DamagedFolder = "damaged"
@@ -33,7 +36,7 @@ type identity struct {
 	Members []replicated.Member `json:"members"` // as last known; the log has them only while a replica runs
 }
 
-// stores are the location's store and the shared log of this machine.
+// stores are this machine's copy of the location's data, and its Raft log.
 type stores struct {
 	data     *pebble.DB
 	logStore *pebble.DB
@@ -41,7 +44,7 @@ type stores struct {
 	identity identity
 	ctx      context.Context // ends with the first failure of either
 	fail     context.CancelCauseFunc
-	copies   sync.RWMutex // read-locked during each outgoing copy, so that close waits for it
+	copies   sync.RWMutex // read-locked while the data is sent to another machine, so that close waits for it
 }
 
 func logFailure(err error) error { return fmt.Errorf("%w: %w", replicated.ErrLog, err) }

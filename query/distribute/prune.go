@@ -13,12 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// locator is a field whose value determines the region (geo-partition) of its row: the key, the _id or the placing field, which is the partition key.
+// This file does partition pruning. The partitions of a collection are regions, each stored only at certain locations, and a key begins with
+// its region. FILTER c._key == "eu:ana" is thus false for every row of the region "us", which need not be asked. A collection's Placement is
+// its partitioning rule.
+
+// locator is a field whose value determines the region of its row: _key, _id or the partition key (see placingField).
 type locator struct {
 	row      *ast.Variable // a loop's row in the same region; nil for a document with a constant key
 	field    string
 	shards   int  // 0 if the value names the region; otherwise its hash chooses among so many shards
-	optional bool // the row comes from a call of DOCUMENT, which may find nothing
+	optional bool // the row comes from DOCUMENT, the query function for a lookup by key, which may find nothing
 }
 
 // locatorOf returns the locator that e reads, if it reads one.
@@ -89,7 +93,7 @@ func (a *analysis) colocated(loop *ast.For, following []ast.Operation) bool {
 }
 
 // conditionFolder simplifies conditions under the assumption that rows are in one region. That prunes regions, and also takes the keys and
-// values that concern other regions out of a regional part.
+// values that concern other regions out of the subquery that this region is sent.
 type conditionFolder struct {
 	*analysis
 	region string

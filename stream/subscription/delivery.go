@@ -7,6 +7,13 @@ import (
 	"github.com/selvedge-db/selvedge/internal/backoff"
 )
 
+// A Machine hands the messages of one subscription to its consumers, and tracks their acknowledgements. The modes are those of Apache
+// Pulsar: Exclusive and Failover deliver to one consumer, Shared to each in turn, and KeyShared to the one that owns the message's key.
+//
+// The messages in memory are the window, m.items, numbered from m.first. A message normally goes from ready to sent to done. After a failure
+// it waits until the attempt is stored, and is then retried or dead-lettered. A message that must wait may be parked: moved from the window
+// to disk, and recalled when it is due.
+
 // Join adds a consumer that takes up to limit messages at once.
 func (m *Machine) Join(consumerID uint64, limit int) error {
 	if m.Mode == Exclusive && len(m.consumers) > 0 {
@@ -86,7 +93,7 @@ func (m *Machine) Leave(consumerID uint64, crashed bool) {
 		it, number := &m.items[i], m.first+uint64(i)
 		switch {
 		case it.consumer != c:
-			m.mayPark = m.mayPark || it.state == delayed // a delayed message may now be parked, that is, moved to disk
+			m.mayPark = m.mayPark || it.state == delayed
 		case it.state == committing: // a transaction that acknowledges it is in flight
 			m.detachFromConsumer(it)
 		case it.state == sent && crashed:
@@ -100,7 +107,7 @@ func (m *Machine) Leave(consumerID uint64, crashed bool) {
 }
 
 // Next returns the next delivery, or false if nothing can be delivered at the moment. Messages for the dead-letter stream come
-// first, then requeued ones, then new ones. All are in the window, the messages in memory, which are numbered from m.first.
+// first, then requeued ones, then new ones.
 func (m *Machine) Next() (d Delivery, ok bool) {
 	for len(m.dead) > 0 {
 		number := m.dead[0]
@@ -257,9 +264,8 @@ func (m *Machine) Done(id ID) error {
 	return nil
 }
 
-// DoneUpTo is a cumulative acknowledgement: of a message and of those that precede it both in the stream and in the window (the
-// messages in memory). It leaves out the undelivered ones, and failed ones that are to be parked, that is, moved to disk until
-// they are recalled for a retry.
+// DoneUpTo is a cumulative acknowledgement: of a message and of those that precede it both in the stream and in the window. It leaves out
+// the undelivered ones, and failed ones that are to be parked.
 func (m *Machine) DoneUpTo(id ID) error {
 	if !m.Mode.Cumulative() {
 		return ErrCumulative

@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
+// A streaming query, such as a count per minute, emits a row when the watermark passes the end of a window. An unreachable location holds
+// the watermark back, and so stalls the output. With the annotation @App:provisional, the query emits an early result from the events that
+// it has: a provisional row, or preview. When the window really closes, a second row replaces or retracts it.
+
 // RevisionKind says whether a row is an early result, or replaces or retracts the early result with the same Revision.ID.
 type RevisionKind string
 
@@ -26,7 +30,7 @@ type Revision struct {
 	ID   string // identifies the query, window and group; unique within the partition
 }
 
-// previewer is a window that can emit provisional rows, or previews: early results while an unreachable location holds back the watermark.
+// previewer is a window operator that can emit provisional rows.
 type previewer interface {
 	// preview emits provisional rows, once for each group, for the windows that a watermark at mark would close. It returns false
 	// if the step, the pipeline's current transaction, reached its size limits first.
@@ -87,7 +91,7 @@ func (p *groupPosition) skipTo(window int64) {
 	}
 }
 
-// position reads the groupPosition that is stored as the only entry of a key space. If there is none, its window is the constant unset.
+// position reads the groupPosition that the operator stores under the key prefix space. If there is none, its window is the constant unset.
 func (o *operatorBase) position(space byte) groupPosition {
 	cell, found := o.table.Get(o.key(space))
 	if dec := o.decode(cell); found {

@@ -25,7 +25,7 @@ type Report struct {
 	Bytes  int64 // total size of the tables read
 	Clean  bool  // the store was closed cleanly, or is a checkpoint
 	Damage []Damage
-	Tails  []Tail // the file ends that opening the store would discard
+	Tails  []Tail // the ends of the write-ahead log or manifest that opening the store would discard
 }
 
 // Err is nil for a store without damage, and marked kv.ErrCorrupt otherwise.
@@ -230,7 +230,9 @@ func (d *DB) scrubTable(name string) error {
 	if !isDamage(err) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	tables, listErr := tablesOf(d.db) // a compaction may have replaced it, or Forget may have destroyed its key
+	// The error is no damage if the table has left the store meanwhile: a compaction may have replaced it, or Forget may have removed it and
+	// destroyed its encryption key.
+	tables, listErr := tablesOf(d.db)
 	if slices.ContainsFunc(tables, func(t tableFile) bool { return t.name == name }) {
 		d.reportDamage(Damage{name, err})
 	}
