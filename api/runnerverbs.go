@@ -17,14 +17,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// RunnerVerbs is the part of compute.Database that runs no user code. It calls the same API methods (verbs) as clients do, so the same checks and limits apply.
+// RunnerVerbs gives database access to runners: the background tasks that feed stream messages to users' functions and streaming SQL
+// pipelines. It is the part of compute.Database that runs no user code. It calls the same API methods (verbs) as clients do, so the
+// same checks and limits apply.
 type RunnerVerbs struct {
 	service      *Service
 	tenant, name string
 	fabric       *fabric.Fabric
 }
 
-// ForRunners returns the verbs for the runners of a fabric: the background tasks that drive its triggers and pipelines.
+// ForRunners returns the RunnerVerbs of the fabric f.
 func (s *Service) ForRunners(tenant, name string, f *fabric.Fabric) *RunnerVerbs {
 	return &RunnerVerbs{s, tenant, name, f}
 }
@@ -38,7 +40,7 @@ func (r *RunnerVerbs) Call(subscription string) *Call {
 		OwnSubscription: subscription}
 }
 
-// Admit runs do as one request of the tenant.
+// Admit runs do as one request within the tenant's limits, and passes it the message acknowledgements to commit.
 func (r *RunnerVerbs) Admit(ctx context.Context, options compute.TxOptions, do func(context.Context, *Call, stream.Acks) error) error {
 	ctx, cancel := context.WithTimeout(ctx, runnerTxTimeout)
 	defer cancel()
@@ -62,7 +64,7 @@ func (r *RunnerVerbs) Publish(ctx context.Context, stream string, messages []con
 	return err
 }
 
-// PublishWith implements compute.Database.
+// PublishWith implements compute.Database. It commits the writes and the messages in one transaction.
 func (r *RunnerVerbs) PublishWith(ctx context.Context, writes []fabric.Write, to string, messages []consumer.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, runnerTxTimeout)
 	defer cancel()
@@ -86,7 +88,7 @@ func (r *RunnerVerbs) PublishWith(ctx context.Context, writes []fabric.Write, to
 func (r *RunnerVerbs) Subscribe(ctx context.Context, stream, subscription, from string) error {
 	spec := SubscriptionSpec{Type: "shared"}
 	if coll, ok := r.fabric.Collection(stream); ok && !coll.Local {
-		spec.Scope = ScopeGlobal
+		spec.Scope = ScopeGlobal // the stream is replicated, so all locations share one subscription
 	}
 	_, err := StreamsOf(r.service).Subscribe(ctx, r.Call(subscription), stream, subscription, from, spec)
 	return err

@@ -67,8 +67,7 @@ func (l *StreamLimits) infos() []LimitInfo {
 	}
 }
 
-// ParseRetention parses how long messages are kept: a Go duration, or days as
-// in 7d. An empty text selects the default.
+// ParseRetention parses how long messages are kept: a Go duration, or days as in 7d. An empty text selects the default.
 func ParseRetention(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -101,7 +100,7 @@ type StreamInfo struct {
 	Local     bool // not replicated: each location has its own messages
 	Retention time.Duration
 	Compact   bool // the last message of each key is kept beyond the retention
-	// Placement is nil unless the messages are stored in regions.
+	// Placement assigns each message to a region, a geo-partition that only some locations store. It is nil for an ordinary stream.
 	Placement *region.Placement
 }
 
@@ -112,8 +111,8 @@ func streamInfo(coll *fabric.Collection) StreamInfo {
 // CanPublish reports whether the caller's roles allow publishing to a stream. That needs no right to read it.
 func CanPublish(c *Call, stream string) bool { return c.Rights.Collection(stream).WritesAll() }
 
-// openStream opens a view of a stream. The caller must have the right to all of
-// its messages.
+// openStream returns a read snapshot, which the caller closes with shut, and the stream's definition. The right must cover all
+// messages.
 func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric.Collection, error) {
 	if err := c.open(name); err != nil {
 		return nil, nil, err
@@ -127,7 +126,7 @@ func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric
 	v := c.Fabric.View()
 	coll, ok := v.Collection(name)
 	if !ok || coll.Stream == nil {
-		shut(v) // closes the snapshot
+		shut(v)
 		if ok {
 			return nil, nil, Fail(CollectionType, "%s is not a stream", quote(name))
 		}
@@ -136,8 +135,7 @@ func openStream(c *Call, name string, right policy.Right) (*fabric.View, *fabric
 	return v, coll, nil
 }
 
-// Exists reports whether a stream of this name exists and is visible to the
-// caller.
+// Exists reports whether a stream of this name exists and is visible to the caller.
 func (s Streams) Exists(c *Call, name string) bool {
 	coll, ok := c.Fabric.Collection(name)
 	return ok && coll.Stream != nil && !reserved.Hidden(name) && c.exists(name)
@@ -145,14 +143,15 @@ func (s Streams) Exists(c *Call, name string) bool {
 
 // Create makes a stream. Zero Retention is the default.
 func (s Streams) Create(ctx context.Context, c *Call, r StreamInfo) (StreamInfo, error) {
-	implied := c.mqtt && c.Rights.HasTopics() && r == StreamInfo{Name: TopicsStream} // topic patterns need this stream
+	// An MQTT client whose roles grant topic patterns needs TopicsStream, and may create it without the admin right.
+	implied := c.mqtt && c.Rights.HasTopics() && r == StreamInfo{Name: TopicsStream}
 	if !implied && !c.Rights.Collection(r.Name).Right().Has(policy.Admin) {
 		return r, AsError(policy.Missing(policy.Admin, r.Name))
 	}
 	if reserved.Hidden(r.Name) {
 		return r, Fail(CollectionExists, "%s", quote(r.Name))
 	}
-	if err := mayCreate(c, r.Local); err != nil { // a forwarded call may not create a local stream
+	if err := mayCreate(c, r.Local); err != nil { // a call forwarded by another location may not create an unreplicated stream
 		return r, err
 	}
 	if err := checkName("stream", r.Name, false); err != nil {
@@ -198,8 +197,7 @@ func (s Streams) List(ctx context.Context, c *Call) ([]StreamInfo, error) {
 	return out, c.settle(ctx, v)
 }
 
-// StreamChange holds the changeable settings of a stream. A nil field is unchanged, and a zero Retention selects the
-// default.
+// StreamChange holds the changeable settings of a stream. A nil field is unchanged, and a zero Retention selects the default.
 type StreamChange = fabric.StreamChange
 
 // Change changes how long the messages of a stream are kept.
@@ -225,7 +223,7 @@ func (s Streams) Drop(ctx context.Context, c *Call, name string) error {
 	if err := pipelinerunner.CheckStreamDrop(c.Fabric, name); err != nil {
 		return err
 	}
-	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name))) // after advances the session token
+	return s.service.after(c, c.Fabric.SchemaUpdate(ctx, fabric.DropCollection(name))) // after advances the read-your-writes token
 }
 
 // StreamMessage is a message that is published or read. ID, Published and Failed are set by the database.
@@ -239,11 +237,11 @@ type StreamMessage struct {
 	Properties value.Value // an object of strings, or null
 	Payload    []byte
 	JSON       bool           // Payload is JSON text
-	Tag        MessageTag     // set by the MQTT gateway and for faults; never taken from a request or shown in a reply
-	receipt    stream.Receipt // its ID is set for all messages that are read, its Holder for pulled ones
+	Tag        MessageTag     // set by the MQTT gateway and for dead letters; never taken from a request or shown in a reply
+	receipt    stream.Receipt // for acknowledging: ID is set on every read, Holder (of the lease) only on a pull
 }
 
-// MessageTag says how a message was published over MQTT, or that it is a fault: the record of an input that a function or pipeline failed on.
+// MessageTag says how a message was published over MQTT, or that it is a dead letter of a user's function or streaming SQL pipeline.
 type MessageTag = delivery.Tag
 
 func toStreamMessage(m *delivery.Message) StreamMessage {
@@ -300,9 +298,8 @@ func (s Streams) MayPublish(c *Call, stream string) error {
 	return err
 }
 
-// Publish publishes messages in one transaction, and returns their ids. If the
-// call has joined a transaction, it returns no ids, because the commit assigns
-// them.
+// Publish publishes messages in one transaction, and returns their ids. Within a client's open transaction (c.joined) it returns no
+// ids, because the commit assigns them.
 func (s Streams) Publish(ctx context.Context, c *Call, stream string, messages []StreamMessage) ([]string, error) {
 	if err := s.MayPublish(c, stream); err != nil {
 		return nil, err
@@ -345,7 +342,8 @@ func (s Streams) PublishUnchecked(c *Call, name string, m StreamMessage) error {
 	return c.joined.publish(name, batch)
 }
 
-// Rooms checks a right on a stream, and returns the presence rooms of its fabric. local says that the stream is not replicated.
+// Rooms checks a right on a stream, and returns the fabric's presence channels, which track who is online. local says that the stream
+// is not replicated.
 func (s Streams) Rooms(c *Call, name string, right policy.Right) (_ *presence.Rooms, local bool, _ error) {
 	v, coll, err := openStream(c, name, right)
 	if err != nil {

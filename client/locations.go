@@ -13,6 +13,10 @@ import (
 	"time"
 )
 
+// A client can be given the addresses of several locations. It calls the first, fails over to the next when that stops serving, and
+// fails back once the first is healthy again. Two kinds of call must stay at one location: the retry of a write that may have
+// committed there (call.held), and a call that uses state which exists only there (Client.bound).
+
 // Failover settings of a client with several locations.
 const (
 	checkInterval        = 10 * time.Second // between health checks of the first location after a failover
@@ -263,7 +267,8 @@ func mayHaveHappened(err error) bool {
 
 // boundTo returns a client that calls only one location, for state that exists only there.
 func (c *Client) boundTo(address string) *Client {
-	if !slices.Contains(c.locations.list, address) { // the address comes from the routing table of a region (geo-partition)
+	// The address need not be a configured one: requests for geo-partitioned rows can be routed to a location that stores them.
+	if !slices.Contains(c.locations.list, address) {
 		other := *c
 		other.locations, other.bound = &locations{list: []string{address}, pinned: map[string]string{}}, ""
 		return &other

@@ -5,9 +5,12 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// A graceful departure has four steps. The location hands over the role of anchor (the member that decides on membership) if it has it,
-// refuses writes, waits until the other members have all that it acknowledged, and then asks
-// the anchor to end its membership.
+// A location that stops replicating a fabric must not take the only copy of a write with it. One of the fabric's locations (members),
+// the anchor, decides on membership. The leaving location hands that role over if it has it, refuses writes, waits until the other
+// members have all that it acknowledged, and then asks the anchor to end its membership.
+//
+// The types here are state machines without I/O. The caller calls Next, performs the Effect that it returns (such as an RPC, a flush
+// or a sleep), and passes the Outcome to the next call, until the effect is Done.
 
 // HandOver makes another member the anchor if this location is the anchor.
 type HandOver struct {
@@ -22,7 +25,7 @@ func (h *HandOver) Next(_ int64, last Outcome) Effect {
 		return Done{Err: last.Err}
 	}
 	h.begun = true
-	self, members := h.Fabric.Members()
+	self, members := h.Fabric.Members() // self is this location's replica id (Origin), or 0 if it has none
 	if self != members.Anchor() || self == 0 {
 		return Done{}
 	}
@@ -58,7 +61,7 @@ func (d *Drain) Next(_ int64, last Outcome) Effect {
 	self, members := d.Fabric.Members()
 	switch {
 	case !d.flushed:
-		d.flushed, d.self = true, self
+		d.flushed, d.self = true, self // a location that is evicted and joins again gets a new id
 		return Flush{}
 	case last.Err != nil && d.laggingMember == "":
 		return Done{Err: last.Err}
@@ -100,7 +103,8 @@ func (l *Leave) Next(now int64, last Outcome) Effect {
 
 func (l *Leave) onHandedOver(err error) Effect {
 	if err != nil {
-		return l.finishAfter(Gate{Open: true}, err) // the last member stays, even if the fabric's list of locations omits it
+		// Allow writes: the last member stays, even if the fabric's configured list of locations omits it.
+		return l.finishAfter(Gate{Open: true}, err)
 	}
 	l.phase, l.onPhaseDone = (&Drain{Fabric: l.Fabric}).Next, l.onDrained
 	return Gate{} // closes the fabric for writes

@@ -8,12 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CounterRights describes a bounded counter and each location's escrow (see Allowance), which the API calls its rights.
+// A bounded counter, such as a stock that must not fall below 0, keeps its bounds under concurrent writes by escrow: the distance to
+// each bound is divided among the locations. With a stock of 10, one location may be allowed to subtract 6 and another 4, without
+// asking each other. The API calls these shares rights. This file reports them from a read snapshot (View).
+
+// CounterRights describes a bounded counter and each location's escrow.
 type CounterRights struct {
 	Value    value.Value // set even if the document does not show the field
 	Min, Max value.Value // null where there is no such bound
 	Here     Allowance   // of this location
-	By       []Allowance // every location with escrow, this one included, ordered by clock.Origin
+	By       []Allowance // every location with escrow, this one included, ordered by replica id (clock.Origin)
 }
 
 // Allowance is how far a location can lower and raise a counter without coordination. Null means no limit.
@@ -32,14 +36,14 @@ func (v *View) CounterRights(collection, key string, path value.Path) (r Counter
 	if decl.Sides == 0 { // neither a lower nor an upper bound
 		return r, false, nil
 	}
-	dkey := v.core.keys.Document(nil, c.Number, key)
-	record, _, err := v.reader.Get(dkey)
+	storeKey := v.core.keys.Document(nil, c.Number, key)
+	record, _, err := v.reader.Get(storeKey)
 	if err != nil {
 		return r, true, err
 	}
 	doc, err := v.core.decode(record, c, v.state)
 	if err != nil {
-		return r, true, corrupt(dkey, err)
+		return r, true, corrupt(storeKey, err)
 	}
 	a := accountOf(doc, c, path) // the counter's value and its escrow by location
 	decimal := func(n int64, side crdt.Sides) value.Value {

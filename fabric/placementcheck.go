@@ -9,16 +9,22 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// placementCheck checks local writes to a placed collection, one whose rows are stored in regions (child fabrics at some of the locations).
-// It refuses a row of another region, and a row of a data subject (a person) that is moving between regions or is closed (moved or erased).
-// All writes pass the check, so a mistake in routing cannot store a row outside its region.
+// Some rows may be stored only in certain locations, such as those in the EU. A collection with such rows is "placed": its Placement
+// assigns each row to a region, a separate fabric that only the permitted locations hold.
+//
+// A key such as eu:alice:order1 begins with its region and its data subject, the person whom the row is about. A subject can be moved
+// to another region, or erased. A record in SubjectsCollection then says so, and blocks writes of the subject's rows.
+
+// placementCheck checks a local transaction's writes to a placed collection. It refuses a row of another region, and a row of a data
+// subject that is moving, has moved or was erased. All writes pass the check, so a mistake in routing cannot store a row outside its
+// region.
 type placementCheck struct {
-	core       *Core
-	prepared   *Prepared
+	core       *Core     // core.region names the region that this fabric is; empty for an ordinary fabric
+	prepared   *Prepared // the transaction
 	collection *schema.Collection
 }
 
-// applies reports whether there is anything to check. The rows of a materialized query have keys of their own.
+// applies reports whether there is anything to check. The rows of a materialized view (Derived) have keys of their own.
 func (c placementCheck) applies() bool {
 	return c.collection.Placement != nil && !c.collection.Derived
 }
@@ -57,10 +63,10 @@ func (c placementCheck) document(w *Write, key string) (string, *Error) {
 // The write operations with which an erasure removes documents, including those that are hidden from readers.
 const (
 	Expel        = expel          // removes a document, even if it has expired
-	RemoveOrphan = removeOrphanOp // removes a document that is hidden because its parent is gone
+	RemoveOrphan = removeOrphanOp // removes a document that is hidden because the target of its foreign key is gone
 )
 
-// checkLinks refuses references and edges to a data subject that is moving or closed, because its removal would break them.
+// checkLinks refuses references and edges to a data subject that is moving, moved or erased, because its removal would break them.
 func (c placementCheck) checkLinks(doc value.Value) (bad *Error) {
 	for _, f := range c.collection.References {
 		if key, ok := f.Target(doc); ok && bad == nil {
@@ -187,7 +193,9 @@ func (c placementCheck) checkSubject(key string) *Error {
 	storeKey := c.core.keys.Document(nil, records.Number, region.RecordKey(subject))
 	var record []byte
 	var err error
-	if p.reader != nil { // an interactive transaction checks again at its commit, and must not acquire ownership of the record
+	// An interactive transaction (p.reader is set) bypasses its own reader. It checks again at its commit, and must not make this location
+	// the record's owner, the only one that may write it.
+	if p.reader != nil {
 		record, _, err = c.core.db.Get(storeKey)
 	} else {
 		record, err = c.core.get(p, storeKey)

@@ -8,8 +8,9 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/layout"
 )
 
-// TableID names a state table (package state), whose key-value pairs are called cells. Its constructor decides whether the table
-// replicates, and with which owner it is deleted.
+// TableID names a state table: an ordered map in which a background job keeps its working state, such as the open windows of a
+// streaming query. The table's key-value pairs are called cells. The constructor of the id decides whether the table replicates, and
+// which object owns it. Deleting that owner deletes the table.
 type TableID struct {
 	Name  string // distinguishes the tables of one owner
 	scope byte   // layout.ReplicatedScope or layout.LocalScope
@@ -19,7 +20,7 @@ type TableID struct {
 // tableOwner is the object to which a table belongs, such as a subscription. A deleted owner never comes back.
 type tableOwner struct {
 	kind byte
-	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a Core
+	key  string // by kind: a SubscriptionKey, the identity of a collection, or the random id of a Core (one open instance of the fabric)
 	id   string // the id of the subscription; empty for other kinds
 }
 
@@ -33,24 +34,25 @@ const (
 )
 
 // SubscriptionTable names a replicated table that belongs to a global subscription, a stream consumer whose progress all locations
-// share. declarationKey is the result of SubscriptionKey.
+// share. declarationKey, the result of SubscriptionKey, is the key of the document that defines the subscription.
 //
-// Every partition of the subscription may write the table, which lets a partition take over another's state. The caller must
-// ensure that there is only one writer at a time.
+// The subscription divides its messages into partitions. The consumer of any partition may write the table, which lets it take over
+// another's state. The caller must ensure that there is only one writer at a time.
 //
 // The table is deleted after the subscription is removed or given a new start position, or its stream is dropped.
 func SubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.ReplicatedScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }
 
-// LocalSubscriptionTable is like SubscriptionTable, but stays at this location. Evicting or restoring the location can change the
-// position of a partition but not the table. So the name should include the writer's replica id (clock.Origin), which is new after
-// either.
+// LocalSubscriptionTable is like SubscriptionTable, but is not replicated. If this location is removed by force or restored from a
+// backup, a partition's replicated progress can change while the table does not. So the name should include the writer's replica id
+// (clock.Origin), which is new after either event.
 func LocalSubscriptionTable(declarationKey, id, name string) TableID {
 	return TableID{name, layout.LocalScope, tableOwner{ownedBySubscription, declarationKey, id}}
 }
 
-// PositionTable names the local table of a stream's reader. It is deleted with the position, or after the stream is dropped.
+// PositionTable names the local table of a stream's reader, whose read offset is stored under the name position. The table is deleted
+// with that offset, or after the stream is dropped.
 func PositionTable(stream *Collection, position string) TableID {
 	return TableID{position, layout.LocalScope, tableOwner{kind: ownedByPosition, key: stream.Identity().Text()}}
 }

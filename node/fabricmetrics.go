@@ -47,6 +47,8 @@ func (c fabricCollector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	c.node.mu.Unlock()
+	// A location can have several machines. If another one, a delegate, runs a fabric, the metrics of collectContents come from there by
+	// RPC. delegated has the ids of those fabrics for each connection.
 	delegated := map[*rpc.Conn][]string{}
 	for tenant, fabrics := range byTenant {
 		metrics := newFabricMetrics(c.labelsOf(tenant))
@@ -73,10 +75,7 @@ func (c fabricCollector) labelsOf(tenant string) prometheus.Labels {
 	return prometheus.Labels{"tenant": tenant}
 }
 
-// collect sends the commit and replication counters of the open fabric h, and the replication lag of each member. "folds" are
-// compactions of merge metadata, and "purges" are physical deletions of documents. "stale" counts commit attempts whose reads
-// were outdated, and "unmarked" counts commits that could not record their dependency on the system fabric. "repeats" are
-// duplicate batches.
+// collect sends the commit and replication counters of the open fabric h, and the replication lag of each location that holds it.
 func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	send := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, label string) {
 		metric, err := prometheus.NewConstMetric(d, kind, v, h.reg.Name, label)
@@ -87,17 +86,21 @@ func (m fabricMetrics) collect(to chan<- prometheus.Metric, h *hosted) {
 	}
 	status := h.fabric.Status()
 	s := status.Counters
+	// "folds" are compactions of CRDT metadata, and "purges" are physical deletions of documents. "stale" counts commit attempts whose
+	// reads were outdated. "unmarked" counts commits that could not record their causal dependency on _system, the fabric with the users
+	// and permissions.
 	for event, v := range map[string]uint64{"commits": s.Commits, "entries_applied": s.Entries, "documents_merged": s.Merged,
 		"conflicts": s.Conflicts, "folds": s.Folds, "purges": s.Purges, "expired": s.Expired, "stale": s.Stale, "unmarked": s.Unmarked} {
 		send(m.events, prometheus.CounterValue, float64(v), event)
 	}
+	// The runner replicates the fabric's log. "repeats" are batches of entries that it received more than once.
 	r := h.runner().Status()
 	for event, v := range map[string]uint64{"entries_received": r.Counters.EntriesReceived, "bytes_received": r.Counters.BytesReceived,
 		"bytes_sent": r.Counters.BytesSent, "pulls": r.Counters.PullsSent, "repeats": r.Counters.Repeats,
 		"snapshots_given": r.Counters.SnapshotsGiven, "snapshots_taken": r.Counters.SnapshotsTaken, "alarms": r.Counters.Alarms} {
 		send(m.replication, prometheus.CounterValue, float64(v), event)
 	}
-	// Replication remembers former members, whose lag would grow for ever.
+	// Replication remembers locations that have left, whose lag would grow for ever.
 	applied := r.Applied()
 	for _, location := range memberNames(status.Members) {
 		if upTo, known := applied[location]; known {

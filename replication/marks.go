@@ -6,17 +6,19 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// This file makes two kinds of membership change in a fabric that relays logs along trees instead of a full mesh (a sparse one).
+// Each member (location) of a fabric has its own log, which all others replicate. A fabric that is too large for a full mesh is called
+// sparse, and relays the logs along trees. This file handles two consequences of a failed member in such a fabric.
 //
-// A mark is a log entry by which a member confirms that it accepts no more entries from the evicted members. The anchor, which
-// coordinates membership, needs these confirmations to choose the last entry of each evicted log.
+// When a member is evicted (removed by force), the others may have received different amounts of its log, and must agree on where it
+// ends. So each writes a mark into its own log: an entry that confirms that it accepts no more entries from the evicted members. The
+// anchor, the member that coordinates membership, needs these confirmations to choose the last entry of each evicted log.
 //
 // The anchor also makes a silent member a leaf of the relay trees, so that logs are routed around it.
 
 // Intervals in milliseconds.
 const (
 	markInterval = 1000  // between marks of one member
-	markTimeout  = 5000  // before an eviction report, sent as a message, replaces a missing mark
+	markTimeout  = 5000  // before a member that could not commit its mark confirms by a message instead
 	leafTimeout  = 30000 // silence after which a member stops being a relay
 	leafInterval = 1000  // between the anchor's checks for silent members
 )
@@ -37,25 +39,25 @@ func routesKnown(m *Machine) bool {
 
 // markEnds commits a mark once this location has acted on all known evictions, and the entries that it received from the
 // evicted members are durable. The mark's causal dependencies tell the anchor how much of their logs this location has, because
-// the anchor applies the mark only after those entries. markEnds returns true if the mark is overdue, for example because an
-// untrusted clock blocks all commits here.
+// the anchor applies the mark only after those entries. markEnds returns true if the mark is overdue, for example because a
+// suspect wall clock blocks all commits here.
 func markEnds(m *Machine) (overdue bool) {
-	k, evicted := &m.evict.marks, m.progress.Members.Evicted()
+	timers, evicted := &m.evict.marks, m.progress.Members.Evicted()
 	// A mark carries the number of evictions so far. No new one is needed if this location's last mark has the current number.
 	if m.progress.Members.Marked(m.cfg.Self) == evicted {
-		k.neededSince = 0
+		timers.neededSince = 0
 		return false
 	}
-	if k.neededSince == 0 {
-		k.neededSince = m.now.Mono
+	if timers.neededSince == 0 {
+		timers.neededSince = m.now.Mono
 	}
-	if k.requestedAt == 0 || m.now.Mono-k.requestedAt >= markInterval {
+	if timers.requestedAt == 0 || m.now.Mono-timers.requestedAt >= markInterval {
 		if _, durable := m.ownReport(); durable {
-			k.requestedAt = m.now.Mono
+			timers.requestedAt = m.now.Mono
 			m.emit(AppendMember{member.Change{Kind: member.Mark, Origin: m.cfg.Self, Evicted: evicted}})
 		}
 	}
-	return m.now.Mono-k.neededSince >= markTimeout
+	return m.now.Mono-timers.neededSince >= markTimeout
 }
 
 // placeLeaves lets the anchor stop routing logs through silent members, by making them leaves.

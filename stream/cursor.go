@@ -15,15 +15,19 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A local subscription consumes a stream at one location, and must remember what its consumers have acknowledged. The stream consists
+// of batches, each with the messages of one transaction. A batch has a stamp that is the same everywhere: its commit time and its
+// origin, the replica id of the publishing location. It also has a number, which each location assigns in order of arrival.
+//
+// A subscription's position uses the numbers. But installing a snapshot, a copy of the fabric from another location, renumbers the
+// batches. So the progress is also stored as a version vector of stamps, from which the position is then rebuilt.
+
 // Record is what a location stores of a local subscription:
 //
-//	version | declaration as JSON, with its length | vector | position
-//
-// A position consists of the numbers that batches (the messages of one transaction) have at this location. Installing a snapshot,
-// a copy of the fabric from another location, renumbers the batches, and the position is then rebuilt from the vector.
+//	version | Spec as JSON, with its length | Done | Position
 type Record struct {
 	Spec     Spec
-	Done     clock.Vector // for each origin (incarnation of a location), the time up to which its batches are acknowledged
+	Done     clock.Vector // for each origin, the time up to which its batches are acknowledged
 	Position subscription.Position
 }
 
@@ -143,7 +147,7 @@ func (c *Cursor) Seek(v *fabric.View, coll *fabric.Collection, from string) erro
 	c.Done, c.Position, c.firstUnacked = nil, subscription.Position{Upto: after}, after.Number
 	if from == FromLatest {
 		c.Done = v.Vector()
-	} else if from != "" && from != FromEarliest && !coll.Local { // a snapshot does not renumber a local stream
+	} else if from != "" && from != FromEarliest && !coll.Local { // a snapshot does not renumber an unreplicated stream
 		c.Done, err = doneBefore(v, coll, &c.Position)
 	}
 	return err
@@ -177,12 +181,12 @@ func doneBefore(v *fabric.View, coll *fabric.Collection, p *subscription.Positio
 	return done, err
 }
 
-// Start returns what package delivery needs to run the loaded subscription. A window of 0 is DefaultWindow.
+// Start returns what package delivery needs to run the loaded subscription. window limits unacknowledged messages; 0 is DefaultWindow.
 func (c *Cursor) Start(window int) delivery.Start {
 	return delivery.Start{Stream: c, Config: c.Spec.DeliveryConfig(window), Position: c.Position, Parked: c.parked}
 }
 
-// Store implements delivery.Stream.
+// Store implements delivery.Stream. It commits the position, the parked messages and the dead letters together.
 func (c *Cursor) Store(ctx context.Context, commit *parking.Commit, dead []delivery.Message) error {
 	writes, committed, err := c.CommitWrites(commit)
 	if err != nil {
@@ -199,7 +203,8 @@ func (c *Cursor) Store(ctx context.Context, commit *parking.Commit, dead []deliv
 	return nil
 }
 
-// CommitWrites implements PositionWriter.
+// CommitWrites implements PositionWriter. It returns the writes that store a new position and the changes to the parked messages.
+// After committing them, the caller calls committed, which advances the cursor in memory.
 func (c *Cursor) CommitWrites(commit *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
 	next := *c
 	next.Position = commit.Position

@@ -15,10 +15,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planCollections plans the schema changes that turn the fabric's collections, p.have, into those that the application's
-// definition asks for, p.want. Constraints have two forms here. The definition has Invariants, such as unique keys, checks and
-// foreign keys, and Strong, which lets only one location at a time write a document. schema.Promises is the parsed form of
-// both, and a Declaration is a request to change them.
+// An application declares its collections in a definition, and applying that makes the fabric match. This file plans the steps, which
+// run later, ordered by phase. To replace a constraint, for example, one step drops the old one (phaseLoosen), the application's data
+// migrations run, and another step adds the new one (phaseTighten).
+//
+// The code calls constraints promises. A definition declares them in two fields: Invariants, such as unique keys, checks and foreign
+// keys, and Strong, which lets only one location at a time write a document. normalPromises parses both into a schema.Promises, and
+// setPromises writes them back.
+
+// planCollections plans the steps that turn the existing collections, p.have, into the declared ones, p.want.
 func (p *plan) planCollections() {
 	created := map[string]bool{}
 	for _, name := range sortedKeys(p.want.Collections) {
@@ -52,6 +57,7 @@ func operationFor(c definition.Collection, general, keyValue string) string {
 // dropCollection drops a collection. It first removes the foreign keys of the other removed collections that refer to it,
 // because they may form a cycle.
 func dropCollection(ctx context.Context, t *target, name string, removed map[string]bool) error {
+	// A null value for schema.Referring removes all foreign keys of a collection.
 	dropReferences := api.PropertiesChange{Promises: api.PromisesRequest{Invariants: new(value.Object(value.Member{Name: schema.Referring}))}}
 	for _, child := range t.call.Fabric.Schema().Referring(name) {
 		if child.Name != name && removed[child.Name] {
@@ -168,7 +174,8 @@ func (p *plan) setProperties(stepPhase phase, name string, from, to definition.C
 	}
 }
 
-// checkNewCRDTFields refuses a new bounded counter in a field that documents already have. It prepares the schema change and discards it.
+// checkNewCRDTFields refuses a new counter with a min or max in a field that documents already have. It prepares the schema change and
+// discards it.
 func (p *plan) checkNewCRDTFields(ctx context.Context, name string, to definition.Collection) error {
 	f, promises := p.target.call.Fabric, promisesRequest(to)
 	d, err := f.Promises().Declare(promises.Strong, promises.Invariants)

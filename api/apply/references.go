@@ -16,9 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// danglingReferences checks an application's objects, c, for references to missing ones, such as a function whose role is not
-// declared. Most API calls tolerate such references, because separate requests can come in any order. A definition is applied
-// as a whole, so its dry run can refuse new ones.
+// danglingReferences checks an application's declared objects, c, for references to missing ones, such as a function whose role is not
+// declared. Most API calls tolerate such references, because separate requests can come in any order. An application is deployed as a
+// whole, so the dry run before the deployment can refuse new ones. Queries are checked against the fabric t.
 func danglingReferences(ctx context.Context, t *target, c *contents) (found problems) {
 	secrets := setOf(c.Secrets)
 	exists := map[string]func(string) bool{
@@ -46,17 +46,19 @@ func danglingReferences(ctx context.Context, t *target, c *contents) (found prob
 	for name, f := range c.Functions {
 		require(kindStream, []string{f.Stream}, "functions", name, "stream")
 		require(kindRole, f.Roles, "functions", name, "roles")
-		require(kindRole, f.Tickets, "functions", name, "tickets")
+		require(kindRole, f.Tickets, "functions", name, "tickets") // the roles for which it may issue short-lived tokens
 		require(kindSecret, f.Secrets, "functions", name, "secrets")
 	}
 	for name, p := range c.Pipelines {
 		d := pipelinerunner.Definition{Name: name, Text: p.Program}
-		provided := func(target string) bool { return c.autoCreated[target] && pipelinerunner.IsOwnStream(name, target) } // it may exist only in regions
+		// A pipeline (a streaming SQL program) need not declare the dead-letter, log and outbox streams that the database creates for it. c
+		// may not list them as streams, because they may exist only in the fabric's geo-partitions.
+		provided := func(target string) bool { return c.autoCreated[target] && pipelinerunner.IsOwnStream(name, target) }
 		require(kindCollection, slices.DeleteFunc(pipelineTargets(name, p.Program), provided), "pipelines", name)
 		require(kindQuery, d.Grant().Queries, "pipelines", name) // the saved queries that its sinks run
 		require(kindSecret, d.Secrets(), "pipelines", name)
 	}
-	for name, declared := range c.Issuers {
+	for name, declared := range c.Issuers { // external identity providers, whose tokens map to roles
 		d, err := convert[api.Issuer](declared)
 		found.add(err, "issuers", name)
 		require(kindRole, d.RoleNames(), "issuers", name)

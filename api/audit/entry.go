@@ -17,7 +17,7 @@ const Collection = reserved.Audit
 
 // Entry records one operation or refusal. Empty fields are not stored.
 type Entry struct {
-	Tenant, User, Key string
+	Tenant, User, Key string // the caller; Key names its API key
 	Ticket            bool   // the credential was a short-lived scoped token
 	Subject           string // the device, if the credential names one
 	Operation         string
@@ -65,7 +65,7 @@ func (e Entry) truncated() Entry {
 
 func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// document is the entry as it is stored.
+// document returns the stored form of a record, which stands for r.count identical entries between the times r.at and r.last.
 func (r *record) document(location string, retention time.Duration) value.Value {
 	members := []value.Member{{Name: "time", Value: value.String(formatTime(r.at))}, {Name: "location", Value: value.String(location)}}
 	for _, m := range []struct{ name, text string }{{"operation", r.Operation}, {"outcome", r.outcome()}, {"tenant", r.Tenant}, {"user", r.User}, {"key", r.Key},

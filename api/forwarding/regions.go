@@ -11,6 +11,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// Rows that must stay in the EU, say, are kept in a region: a geo-partition of a fabric that only some locations, its members, store.
+// When a client asks another location for those rows, that location forwards the request to a member, if the region's policy on access
+// from outside allows it.
+
 // The RPC methods that Regions registers with regional.Directory.
 const (
 	requestMethod = "request" // runs a Request
@@ -20,8 +24,8 @@ const (
 // nearestTTL is how long requests with new idempotency keys go to the same member before the directory chooses again.
 const nearestTTL = 30 * time.Second
 
-// Regions sends requests to the members of regions. A region is a child fabric that only some locations, its members, store.
-// Regions is safe for concurrent use.
+// Regions forwards requests to the members of regions. Its directory finds the members and makes the RPCs. Regions is safe for
+// concurrent use.
 type Regions struct {
 	directory regional.Directory
 	location  string
@@ -30,7 +34,7 @@ type Regions struct {
 	mu      sync.Mutex
 	nearest map[regional.Ref]nearestMember
 	// keys maps the hash of each idempotency key to the member that received it. A retry at another member, which may not have the
-	// write yet, would run it twice.
+	// write yet, would run it twice. olderKeys is the previous generation of keys, replaced at rotatedAt.
 	keys, olderKeys map[uint64]keyBinding
 	rotatedAt       time.Duration
 }
@@ -45,7 +49,7 @@ type keyBinding struct {
 	repeated bool // a second request has come with the key
 }
 
-// NewRegions returns the sender of a location.
+// NewRegions returns a Regions for this location, whose name is location.
 func NewRegions(directory regional.Directory, location string, clock env.Clock) *Regions {
 	return &Regions{directory: directory, location: location, clock: clock, nearest: map[regional.Ref]nearestMember{}}
 }

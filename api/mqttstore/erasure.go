@@ -10,11 +10,16 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
-// erasedKeys reports whether a message key belongs to a data subject (a person) whose data was erased. It is nil unless the
-// fabric is a region (a geo-partition). An erasure rewrites the stored records of all sessions, but a connected session still
-// has the subject's keys in memory, so its later writes must filter them out too.
+// When a person (a data subject) has their data erased, as under the GDPR, the message keys that name them must go too. Persistent
+// MQTT sessions store such keys in two records: the head has the topic filters, and the progress record has the unfinished deliveries.
+// An erasure rewrites the stored records of all sessions. A connected session still has the keys in memory, so its later writes must
+// filter them out as well.
+
+// erasedKeys reports whether a message key belongs to an erased subject. A nil function means that none does.
 type erasedKeys func(key string) bool
 
+// erasedIn looks keys up in f's records of erased subjects. It returns nil unless f is a region, a geo-partition of a database,
+// because subjects exist only there. Their keys begin with the region and the person, as in eu:alice.
 func erasedIn(f *fabric.Fabric) erasedKeys {
 	if f.Scope.Region == "" {
 		return nil
@@ -64,7 +69,8 @@ func encodeHead(h head, erased erasedKeys) []byte {
 	return data
 }
 
-// matchesFilter reports whether a filter names an erased subject, alone or after a stream. A shared filter stays, because it identifies a group.
+// matchesFilter reports whether a topic filter, KEY or STREAM/KEY, names an erased subject. A $share filter never matches: it must be
+// kept, because it identifies a group of subscribers.
 func (erased erasedKeys) matchesFilter(filter string) bool {
 	first, rest, _ := strings.Cut(filter, "/")
 	return erased != nil && first != "$share" && (erased(first) || erased(rest))
@@ -83,7 +89,8 @@ func (erased erasedKeys) filterScans(all []Scan) (kept []Scan) {
 	return kept
 }
 
-// storedKey returns the key of the message if the Ref contains it.
+// storedKey returns the key of the message that r refers to, or "" if r does not store it. r.key is set for a retained message, and
+// r.copy holds the whole of a delayed one.
 func (r *Ref) storedKey() string {
 	if r.copy == "" {
 		return r.key

@@ -17,12 +17,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkRequest asks a region (a child fabric that stores some of a collection's rows) whether its documents satisfy new
-// constraints, which package fabric calls promises.
+// Before a collection gets a new constraint, such as a unique key, its existing documents must be checked. A geo-partitioned
+// collection has its definition in one fabric, the parent, and its documents in regions: separate fabrics that only certain locations
+// may store. So Check asks each region by RPC, and handleCheck answers there. The answers name no key or value, because those must not
+// leave the region.
+
+// checkRequest asks a region whether its documents satisfy new constraints, which package fabric calls promises.
 type checkRequest struct {
 	Collection  string
-	Declaration *fabric.Declaration
-	Counters    map[string]string // the declarations of new bounded counters as JSON, by field
+	Declaration *fabric.Declaration // the change of the constraints, or nil
+	Counters    map[string]string   // the declarations of new bounded counters (with a min or max) as JSON, by field
 }
 
 // refusal says why the rows of a region violate a new constraint. The zero value means that they do not.
@@ -58,7 +62,7 @@ func addedConstraints(coll *fabric.Collection, d *fabric.Declaration) []string {
 	if d == nil {
 		return nil
 	}
-	next := coll.Promises.Declared(*d)
+	next := coll.Promises.Declared(*d) // the constraints after d; the added ones have d.Number as their id
 	return slices.DeleteFunc(next.Names(), func(name string) bool { return next.Numbers[name] != d.Number })
 }
 
@@ -66,7 +70,7 @@ func addedBoundedCounters(coll *fabric.Collection, declarations map[string]value
 	out := map[string]string{}
 	for field, shape := range declarations {
 		path, err := value.ParsePath(field)
-		if err != nil || coll.Declared.At(path).Type != crdt.Register {
+		if err != nil || coll.Declared.At(path).Type != crdt.Register { // a field without a CRDT declaration is a register
 			continue // the parent refuses a bad or changed declaration
 		}
 		if d, err := crdt.ParseDeclaration(path, shape); err == nil && d.Sides != 0 { // it has a min or a max

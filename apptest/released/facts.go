@@ -1,8 +1,9 @@
 // Package released checks that this source tree is backward compatible with the public interfaces of earlier releases.
 //
-// Each surface (replies, the OpenAPI document, commands, the two clients) is reduced to Facts: short statements about subjects,
-// such as "GET /version: .version string". A recorded fact must stay true, so additions pass, and a removal or a change of type
-// fails. A requirement is the reverse: a subject that was recorded must not gain one.
+// Each interface, or surface (replies, the OpenAPI document, commands, the two clients), is reduced to Facts: short statements about
+// subjects. For example, the subject "GET /version" has the fact ".version string". The facts recorded at a release must stay true, so
+// additions pass, and a removal or a change of type fails. A requirement, such as a mandatory parameter, is the reverse: it may go
+// away, but a recorded subject must not gain one.
 //
 // Not guaranteed: meanings. A JSON member that keeps its type and holds something else passes.
 package released
@@ -82,7 +83,7 @@ func Check(releases fs.FS, file string, observe func(release string) (Facts, err
 	return breaks, nil
 }
 
-// untypedSuffix is the suffix of the fact about a member that was null. The recording
+// untypedSuffix is the suffix of the fact about a JSON member that was null. The recording
 // cannot know its type, so the member only has to be present.
 const untypedSuffix = " present"
 

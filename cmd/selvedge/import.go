@@ -25,7 +25,7 @@ type importFlags struct {
 	batch                                   int
 	batchGiven                              bool // --batch was set explicitly
 	readOptions                             rowfile.Options
-	definition                              definitionFlags
+	definition                              definitionFlags // for the optional file with the collection's settings and indexes
 }
 
 const importHelp = `Import a file (- for the standard input) into a collection, which is created if it is missing. Each row becomes a document.
@@ -187,8 +187,8 @@ type importSummary struct {
 }
 
 func (a *app) importFile(ctx context.Context, file string, o importFlags) error {
-	// A placed collection stores each row in a region, a subset of the locations, so rows may go to other locations than the one at --url.
-	// Session consistency makes those locations wait until the new collection has replicated to them.
+	// A collection with a placement is geo-partitioned, so its rows may go to other locations than the one at --url. Session consistency
+	// (read your writes) makes those locations wait until the new collection has replicated to them.
 	placed := o.definition.file != nil && o.definition.file.Collection.Properties["placement"] != nil
 	sessionless := !placed
 	c, err := a.connect(sessionless)
@@ -203,6 +203,7 @@ func (a *app) importFile(ctx context.Context, file string, o importFlags) error 
 	if o.resume && in.id == (fileIdentity{}) {
 		return usagef("--resume needs a file that can be read again: %s is a pipe or a device", file)
 	}
+	// state tracks which rows are imported, for --resume.
 	state, err := openImportState(file, in.id, o.resume, importTarget{c.URL(), c.FabricName(), o.to, a.flags.region})
 	if err != nil {
 		return err

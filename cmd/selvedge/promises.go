@@ -62,7 +62,8 @@ func (p *promiseFlags) put(spec *client.CollectionSpec) error {
 	return nil
 }
 
-// promiseState describes the state of a constraint, and names the documents or regions that violate it.
+// promiseState describes a constraint, which is pending until it holds at every location, and then active. It names the documents that
+// violate it or, for a geo-partitioned collection, the partitions (regions) that have such documents.
 func promiseState(p *client.Promise) string {
 	if p.BrokenBy != nil {
 		return fmt.Sprintf("pending: %d documents break it, such as %s", p.BrokenBy.Count, strings.Join(p.BrokenBy.Keys, ", "))

@@ -13,10 +13,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// When a user's function or streaming SQL pipeline (r.owner) cannot handle a message, a dead letter, called a fault, goes to its
+// stream of faults. After fixing the cause, the user asks for a retry. Retried faults stay in the stream, so this file uses a stored
+// cursor to find the others, and rebuilds the original messages from them.
+
 // maxPageBytes bounds the memory of a page.
 const maxPageBytes = 8 << 20
 
-// page holds the oldest faults (dead letters of a function or pipeline) that have not been retried.
+// page holds the oldest faults that have not been retried.
 type page struct {
 	faults []delivery.Message
 	until  string // the id of the last fault to retry; see Result.Until
@@ -43,7 +47,8 @@ func (r *retrier) readPage(until string) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	retried, _, err := readCursor(v, &r.owner) // the last retried fault of each origin (location)
+	// A Stamp is a commit timestamp, and its Origin identifies the committing location. retried has the last retried fault of each.
+	retried, _, err := readCursor(v, &r.owner)
 	if err != nil {
 		return page{}, err
 	}

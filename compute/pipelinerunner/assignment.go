@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// A list of locations can limit where a pipeline runs. Each partition is assigned to one of them, which takes it as soon as it can. Another listed
-// location takes over while it is unreachable. Locations that are not on the list process nothing.
+// A pipeline (a streaming SQL program) reads a replicated stream in partitions, and one location at a time processes each. A user can
+// limit the pipeline to a list of locations. Each partition is then assigned to one of them, which takes it as soon as it can. While
+// that location is unreachable, another listed one takes over. Locations that are not on the list process nothing.
 
 // LocationNames returns the locations that may run the pipeline, or nil when all may.
 func (d *Definition) LocationNames() []string { return splitList(d.Locations) }
@@ -39,7 +40,8 @@ func (d *Definition) listedMembers(members member.Table) (listed []member.Member
 // updateAssignment recomputes which location should own each partition, because locations join and leave the fabric.
 func (s *subscriptionRun) updateAssignment() {
 	_, members := s.Fabric.Membership()
-	if s.program.hasFixedPartitions() { // the state is not replicated, so each partition stays at the location that published its messages
+	// If the pipeline's state is not replicated, each partition stays at the location that published its messages.
+	if s.program.hasFixedPartitions() {
 		s.set.Assign(fixedAssignment(members))
 		return
 	}
@@ -51,8 +53,9 @@ func (s *subscriptionRun) updateAssignment() {
 	s.set.Assign(s.program.def.assignment(s.subscription.Partitions(), members, s.RoundTrip))
 }
 
-// assignment gives the partition of an origin (the location that published its messages) to the nearest listed member, and spreads other
-// partitions evenly. All locations compute the same assignment, since they know the same members. It is nil without a list.
+// assignment chooses a listed location for each partition, or returns nil without a list. A partition that holds the messages
+// published at one location (part.Origin is its replica id) goes to the listed location nearest to it. Other partitions are spread
+// evenly. All locations compute the same assignment, since they know the same members.
 func (d *Definition) assignment(parts []partition.Partition, members member.Table, roundTrip func(a, b *member.Member) time.Duration) *partition.Assignment {
 	if d.Locations == "" {
 		return nil

@@ -15,10 +15,15 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// Scope says whether a pipeline runs in a fabric or in its regions. A region is a child fabric for data that only some
-// locations may store. A stream or collection is "placed" if it is stored in regions, and "global" if it is stored in the
-// parent. A pipeline with a placed input is regional: it runs once in each region of that input, and not in the parent. Other
-// pipelines have the zero Scope.
+// Suppose that European orders may be stored only in the EU. They are then kept in a region: a separate fabric, held only by the
+// permitted locations, that belongs to the main fabric, its parent. A stream or collection is "placed" if it is stored in regions, and
+// "global" if it is stored in the parent.
+//
+// A pipeline (a streaming SQL program) over those orders must run in the region too. What it writes to a global output leaves the
+// region, whose policy may allow all rows, only aggregates, or nothing. This file checks a program against these rules.
+
+// Scope says where a pipeline runs. One with a placed input is regional: it runs once in each region of that input, and not in the
+// parent. Other pipelines have the zero Scope.
 type Scope struct {
 	input string // the placed stream
 	since string // the first deployment, in Unix milliseconds
@@ -38,8 +43,8 @@ func (sc Scope) Includes(f *fabric.Fabric) bool {
 // maxRegionalName keeps the name of the subscription within 64 bytes.
 const maxRegionalName = 40
 
-// Subscription returns the name of a pipeline's subscription to its input. A region may learn of a drop and a new deployment at
-// the same moment, so there the name includes the time of the first deployment.
+// Subscription returns the name of a pipeline's subscription to its input. If a pipeline is dropped and deployed again, a region may
+// learn of both at once. To tell the two pipelines apart, a regional name includes the time of the first deployment.
 func (sc Scope) Subscription(pipelineName string) string {
 	if sc.Regional() {
 		return SubscriptionPrefix + pipelineName + ":" + sc.since
@@ -76,6 +81,8 @@ func ChooseScope(f *fabric.Fabric, regions []region.Region, d, previous *Definit
 	return sc, err
 }
 
+// placedInput returns the first placed input, and its rule for assigning rows to regions. A Target is the stored stream or collection
+// behind a name in the program. A change feed has the placement of its collection, ChangesOf.
 func placedInput(f *fabric.Fabric, plan *flow.Plan) (string, *region.Placement) {
 	for _, s := range plan.Inputs {
 		if p := scope.Placement(f, cmp.Or(s.ChangesOf, s.Target)); p != nil {
@@ -91,7 +98,7 @@ func IsOwnStream(pipelineName, target string) bool {
 }
 
 // globalTargets checks a program against the placements of the parent fabric. For a regional pipeline it returns the tables and
-// outputs that live in the parent, each with a description of its rows for the regions' export policies.
+// outputs that live in the parent, each with a description of its rows for the regions' policies.
 func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *flow.Plan) (map[*pipeline.Stream]export.Content, error) {
 	if !sc.Regional() {
 		return nil, checkNoPlacedTargets(parent, pipelineName, plan)
@@ -113,7 +120,9 @@ func (sc Scope) globalTargets(parent *fabric.Fabric, pipelineName string, plan *
 		case IsOwnStream(pipelineName, name):
 		case placement != nil && !scope.Covers(placement, input):
 			return nil, sc.refuse("cannot use %s, which is not placed in all of them", quoted)
-		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0: // with `here`, the location that receives a row determines its region, not the row's content
+		// Late is the stream for events that miss their window. With `here`, the location that receives a row determines its region, not the
+		// row's content.
+		case placement != nil && name == plan.Program.Late && len(placement.Here) == 0:
 			return nil, sc.refuse("needs a stream of late events that is placed with `here`, unlike %s", quoted)
 		case placement != nil:
 		case s.Local || exists && coll.Local:

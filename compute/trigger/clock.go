@@ -12,9 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A function's schedule and its timers each have a strong document: one that only its owning location (Promises.Home) may write. The
-// transaction that publishes a due time also writes that document, so only the owner can publish, and each time is published
-// once across all locations.
+// A user's function can run on a recurring schedule, or at one-off timers. A due time becomes a message in the stream that the
+// function consumes. Every location watches the clock, but each time must be published only once.
+//
+// So the publishing transaction also writes a "last fired" document: one for the schedule, and one for the timers. Only one location
+// at a time owns such a document and may write it; Promises().Home says which. If the owner is late, another location tries the
+// transaction, which must acquire the ownership to commit.
 
 const (
 	schedulePollInterval = 5 * time.Second  // a schedule may change, and the wall clock may jump
@@ -39,7 +42,7 @@ func (t *trigger) pollingTask(interval time.Duration, fire func(context.Context)
 }
 
 // fireWhenDue runs fire in a transaction if the due time has passed, and otherwise returns the time remaining. A location that
-// does not own the strong document with this key waits takeoverDelay longer.
+// does not own the "last fired" document with this key waits takeoverDelay longer.
 func (t *trigger) fireWhenDue(ctx context.Context, key string, due int64, fire func(context.Context, compute.Tx) error) (time.Duration, error) {
 	owner, err := t.env.Fabric.Promises().Home(function.Schedules, key)
 	if err != nil {

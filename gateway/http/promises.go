@@ -5,9 +5,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// promises reads the constraints that a collection declares: "strong" (strong consistency) and "invariants".
-// Clients written for another service send strongConsistency or isSpot instead of "strong". They send them even when false, so only true counts.
-// explicit is false only if p.Strong comes from one of those two aliases.
+// promises reads a collection's constraints, which the API calls promises, from a request body: "strong" (linearizable documents) and
+// "invariants" (such as unique keys).
+//
+// The gateway also serves the API of another database service, whose clients send strongConsistency or isSpot instead of "strong".
+// They send them even when false, so only true counts. explicit is false only if p.Strong comes from one of those two aliases.
 func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
 	if v, given := f.of.Get("invariants"); given {
 		p.Invariants = &v
@@ -23,7 +25,9 @@ func (f *fields) promises() (p api.PromisesRequest, explicit bool) {
 	return p, p.Strong == nil
 }
 
-// promiseMembers returns the JSON fields that describe the constraints of a collection, which the API calls promises.
+// promiseMembers returns the JSON fields that describe the constraints of a collection. A new constraint is pending until it holds at
+// every location. "brokenBy" names existing documents that violate it. For a geo-partitioned collection, "regions" names the
+// partitions in which it is pending or violated.
 func promiseMembers(p *api.PromisesInfo) []value.Member {
 	states := make([]value.Value, len(p.States))
 	for i, s := range p.States {

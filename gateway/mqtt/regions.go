@@ -12,9 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// A region is a child fabric that only some locations hold, and a placed stream stores its messages in regions. A connection is
-// bound to one scope: the parent fabric or one region. Its session is stored there, and its subscriptions read from there. A
-// connection to the parent can also publish to placed streams.
+// Some messages may be stored only in certain locations, such as those in the EU. Their stream is "placed": it keeps them in regions,
+// separate fabrics that only the permitted locations hold. The main fabric is the regions' parent.
+//
+// An MQTT client connects either to the parent or, by its user name, to one region. Its session is stored there, and its subscriptions
+// read from there. A connection to the parent can also publish to placed streams.
 
 // namedRegion returns the region in a user name that begins with FABRIC.REGION and a colon.
 func namedRegion(user, fabric string) string {
@@ -25,17 +27,17 @@ func namedRegion(user, fabric string) string {
 	return ""
 }
 
-// checkWillRegion refuses a will that could not reach its region, because the client cannot be told later.
+// checkWillRegion refuses an MQTT will message that could not reach its region, because the client cannot be told later.
 func (n *session) checkWillRegion(m *api.Publication) error {
-	rows := n.server.service.Scopes.Placed(&n.call, m.Stream)
-	if rows == nil { // the stream is not placed
+	placed := n.server.service.Scopes.Placed(&n.call, m.Stream)
+	if placed == nil { // the stream is not placed
 		return n.server.checkStreamInRegion(&n.call, m.Stream, m.Key)
 	}
-	name, err := rows.RegionOfMessage(m.Key)
+	name, err := placed.RegionOfMessage(m.Key)
 	if err != nil {
 		return err
 	}
-	return rows.Admit(name) // applies the region's policy on access from other locations
+	return placed.Admit(name) // applies the region's policy on access from other locations
 }
 
 // checkStreamInRegion refuses, on a connection to a region, a topic or filter whose stream is outside that region.
@@ -53,9 +55,11 @@ func (s *Server) checkStreamInRegion(c *api.Call, stream, topic string) error {
 	return api.Fail(api.WrongScope, "the stream of the topic is not placed in region %s: use a connection without a region", c.Fabric.Scope.Region)
 }
 
-// commitPlaced is like commit, for a transaction with messages for a region. It bypasses the shared commit queue, where a
-// distant region would delay other clients. unreleased holds the packet ids of the QoS 2 messages that await their PUBREL, and
-// t.records, if set, stores them with the persistent session.
+// commitPlaced commits a transaction that has messages for a region. It bypasses the commit queue that clients share, where a distant
+// region would delay the others.
+//
+// unreleased holds the packet ids of the QoS 2 messages that await their PUBREL, and t.records, if set, stores them with the
+// persistent session. No transaction spans the parent and a region, so publishPlaced refuses one that still has such records.
 func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) error {
 	if len(t.records) == 0 || slices.ContainsFunc(t.messages, func(m api.Publication) bool { return m.Tag.QoS == 2 }) {
 		return p.session.commit(t)
@@ -67,24 +71,24 @@ func (p *publisher) commitPlaced(t *transaction, unreleased map[uint16]uint64) e
 	return p.stored.SaveUnreleased(unreleased)
 }
 
-// firstPlacedStream returns the first stream of a transaction that is placed, or nil.
+// firstPlacedStream returns a handle for publishing to the transaction's first placed stream, or nil if it has none.
 func (s *Server) firstPlacedStream(c *api.Call, t *transaction) *api.PlacedRows {
 	for i := range t.messages {
 		if i > 0 && t.messages[i].Stream == t.messages[i-1].Stream {
 			continue
 		}
-		if rows := s.service.Scopes.Placed(c, t.messages[i].Stream); rows != nil {
-			return rows
+		if placed := s.service.Scopes.Placed(c, t.messages[i].Stream); placed != nil {
+			return placed
 		}
 	}
 	return nil
 }
 
-func publishPlaced(ctx context.Context, rows *api.PlacedRows, t *transaction) error {
+func publishPlaced(ctx context.Context, placed *api.PlacedRows, t *transaction) error {
 	if len(t.records) > 0 {
 		return api.Fail(api.WrongScope, "QoS 2 stores a message together with its persistent session: begin the user name with FABRIC.REGION and a colon")
 	}
-	_, err := rows.Publish(ctx, t.messages)
+	_, err := placed.Publish(ctx, t.messages)
 	return err
 }
 

@@ -12,13 +12,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// The machines of a location are the members of a Raft group. Its leader, the owner, serves the location, and the others proxy clients
+// to it. Each machine polls the others to learn which are up and which leads. It also compares its wall clock with the owner's,
+// because a machine that took over with a wrong clock would assign wrong commit timestamps.
+
 const pollInterval = 250 * time.Millisecond
 
 // peers polls the other machines of the location for their status reports.
 type peers struct {
 	ctx        context.Context
 	cfg        *Config
-	state      *state
+	state      *state // this machine's state; load returns an immutable snapshot, a view
 	link       *link
 	pollers    sync.WaitGroup
 	open       sync.Map // has each *peer that may have connections as a key, also one that is no longer listed
@@ -99,7 +103,8 @@ func (ps *peers) watch(p *peer) {
 		// One refused poll is no reason to disconnect: the last replies of a machine that has just stopped may still be unread.
 		case r == nil && clock.Monotonic()-answeredAt >= pollTimeout && ps.owner(ps.state.load()) != p:
 			p.disconnect()
-		case r != nil && r.ClockTrusted && (answeredAt-sentAt).Milliseconds() < maxClockOffsetMs: // a slow answer looks like an offset
+		// Only an owner whose own clock checks pass reports ClockTrusted. A slow answer is ignored, because it looks like an offset.
+		case r != nil && r.ClockTrusted && (answeredAt-sentAt).Milliseconds() < maxClockOffsetMs:
 			ps.compareClock(r.WallMs)
 		}
 		if wasUp && r == nil && p.ctx.Err() == nil {
@@ -123,7 +128,7 @@ func (ps *peers) all() []*peer {
 
 // owner returns the peer that leads the location, to which clients are proxied. It returns nil if no other machine is known to lead.
 func (ps *peers) owner(v *view) *peer {
-	if v.replica != nil && !v.removed {
+	if v.replica != nil && !v.removed { // this machine takes part in Raft
 		return ps.get(v.replica.Leader().ID)
 	}
 	p, _ := ps.reportedLeader()
@@ -190,6 +195,7 @@ const (
 	maxClockOffsetMs   = 100
 )
 
+// compareClock records a reading of the owner's clock. If the local clock is too far off, it marks this machine as unfit to lead.
 func (ps *peers) compareClock(wallMs int64) {
 	ps.clockCheck.Store(&clockCheck{ps.cfg.Env.Clock.Monotonic(), wallMs})
 	offset := time.Duration(ps.cfg.Env.Clock.WallMs()-wallMs) * time.Millisecond

@@ -1,13 +1,16 @@
-// Package distribute cuts a query over placed collections into regional parts and a final part. It is pure.
+// Package distribute plans scatter-gather queries over geo-partitioned collections. It does no I/O.
 //
-// A region is a partition of a fabric that only some locations, its members, store. A placed collection has its rows in regions, usually by
-// the value of its placing field; other collections are global. The final part runs at the coordinator, the location that received the query.
+// Suppose that orders are stored in the EU or the US, depending on their country. Each of the two is a region: a partition of a fabric
+// that only some locations, its members, store. Such a collection is called placed, and country is its placing field. Other
+// collections are global. To sum all orders, each region sums its own (a regional part), and the coordinator, the location that
+// received the query, adds the sums (the final part).
 //
 // A regional part is a query of its own, written for each region without the conditions that concern other regions. Its rows are
 // arrays: the sort keys, then the columns that the final part needs. The final part reads them with FOR row IN GATHER(n).
 //
 // Guarantees: the result is that of the query over the union of the regions, or the query is refused. No regional part depends on
-// the result of another one. None has a key of another region, unless that region's policy is forward.
+// the result of another one. None contains a document key of another region, unless that region's policy lets its data pass
+// through other locations (region.Forward).
 //
 // Not guaranteed: the order of rows that no SORT or COLLECT orders.
 //
@@ -36,7 +39,7 @@ type Config struct {
 	// Confined means that the caller has selected the one entry of Regions, so the rows of other regions do not count.
 	Confined  bool
 	FullCount bool // the caller also wants the number of rows before the last LIMIT
-	// Hides reports whether the caller reads a field as null. It may be nil.
+	// Hides reports whether the caller's permissions mask a field, so that it reads as null. It may be nil.
 	Hides func(collection, field string) bool
 }
 
@@ -55,8 +58,8 @@ type Query struct {
 	// SingleRegion is the one region whose rows the query concerns, so that it can run there unchanged. It is empty if there is none.
 	SingleRegion string
 	Writes       bool // a query that writes always has a SingleRegion
-	// ReadsLocal means that the query reads rows that each location keeps for itself: an unreplicated collection, or a materialized
-	// query that is not placed. Only a final part waits for such a materialized query to catch up.
+	// ReadsLocal means that the query reads rows that each location keeps for itself: an unreplicated collection, or a materialized view
+	// that is not placed. Such a view can lag behind its source, and only a final part waits for it to catch up.
 	ReadsLocal bool
 
 	analysis *analysis

@@ -8,18 +8,20 @@ import (
 	"github.com/selvedge-db/selvedge/codec"
 )
 
-// StreamBatch is a batch of messages as a location returns it. Each message has the form PRODUCER/NUMBER, with numbers of equal
-// width.
+// StreamBatch holds the messages that one transaction published, as a location returns them. Stamp is the commit timestamp. Each
+// message has the form PRODUCER/NUMBER, with numbers of equal width.
 type StreamBatch struct {
 	Stamp    clock.Stamp
 	Messages []string
 }
 
-// StreamContents compares the stream that the location named site shows at version vector v with the published messages in l, the
-// simulator's record of all commits. The batches may be in any order. No message may be lost, duplicated or invented, and each
-// producer's messages must be in order. Messages committed at or before keptSince (Unix milliseconds) may be gone, and a
-// truncation removes those with earlier commit timestamps.
-func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vector, keptSince int64, actual []StreamBatch) {
+// StreamContents checks the batches that a simulated location shows at version vector v against l, the simulator's record of all
+// commits. generation tells the stream from dropped ones of the same name.
+//
+// No message may be missing, duplicated or invented. Each producer's messages must be in order; otherwise the batches may be in any
+// order. Messages committed at or before keptSince (Unix milliseconds) may have expired, and a truncation removes those with earlier
+// commit timestamps. Commits that a crash undid before they were durable (entry.lost) do not count.
+func StreamContents(l *Ledger, location, name string, generation uint32, v clock.Vector, keptSince int64, actual []StreamBatch) {
 	coll := collection{"", name, generation}
 	var truncatedAt clock.Stamp
 	for _, e := range l.trunc[coll] {
@@ -37,13 +39,13 @@ func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vec
 	for _, a := range actual {
 		published, exists := want[a.Stamp]
 		if delete(want, a.Stamp); !exists || !slices.Equal(published, a.Messages) {
-			l.Fail(Delivery, site, "the stream %s has the messages %q at stamp %s, want %q", name, a.Messages, a.Stamp, published)
+			l.Fail(Delivery, location, "the stream %s has the messages %q at stamp %s, want %q", name, a.Messages, a.Stamp, published)
 			return
 		}
 		for _, m := range a.Messages {
 			producer, _, _ := strings.Cut(m, "/")
 			if m <= last[producer] {
-				l.Fail(Delivery, site, "the stream %s shows %s after %s", name, m, last[producer])
+				l.Fail(Delivery, location, "the stream %s shows %s after %s", name, m, last[producer])
 				return
 			}
 			last[producer] = m
@@ -51,7 +53,7 @@ func StreamContents(l *Ledger, site, name string, generation uint32, v clock.Vec
 	}
 	for _, e := range l.published[coll] {
 		if messages, missing := want[e.entry.Stamp]; missing && e.entry.Stamp.Time.Millis() > keptSince {
-			l.Fail(Delivery, site, "the stream %s lacks %q of %s", name, messages, e.entry.Stamp)
+			l.Fail(Delivery, location, "the stream %s lacks %q of %s", name, messages, e.entry.Stamp)
 			return
 		}
 	}
@@ -66,7 +68,7 @@ type KeyedMessage struct {
 
 // CompactedContents compares a location's compacted stream at vector v with the published messages. The last message of each key, by stamp, must
 // match.
-func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.Vector, actual []KeyedMessage) {
+func CompactedContents(l *Ledger, location, name string, generation uint32, v clock.Vector, actual []KeyedMessage) {
 	coll := collection{"", name, generation}
 	var published []KeyedMessage
 	for _, e := range l.published[coll] {
@@ -80,7 +82,7 @@ func CompactedContents(l *Ledger, site, name string, generation uint32, v clock.
 	want, got := latestPayloads(published), latestPayloads(actual)
 	for _, m := range published {
 		if got[m.Key] != want[m.Key] {
-			l.Fail(Delivery, site, "the stream %s shows %q as the last message of %s, want %q", name, got[m.Key], m.Key, want[m.Key])
+			l.Fail(Delivery, location, "the stream %s shows %q as the last message of %s, want %q", name, got[m.Key], m.Key, want[m.Key])
 			return
 		}
 	}

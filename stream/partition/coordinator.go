@@ -12,14 +12,19 @@ import (
 	"github.com/selvedge-db/selvedge/stream/delivery"
 )
 
+// A global subscription is a consumer group that spans locations; a local one exists at a single location. The messages of a global
+// subscription are divided into partitions, and one location at a time owns and delivers each. Each partition has a document that only
+// one location at a time, its home, may write. A location takes partitions over with a claim: a transaction that writes their
+// documents, and so makes it their home.
+
 // Config gives a Coordinator its clock and its source of randomness.
 type Config struct {
 	Clock env.Clock
 	Rand  env.Rand
 }
 
-// Coordinator holds all in-memory state of the subscriptions of one fabric: consumers, leases, owned partitions and claims. A
-// claim is a transaction by which this location takes ownership of partitions. Coordinator is safe for concurrent use.
+// Coordinator holds this location's in-memory state of the subscriptions of one fabric: consumers, leases on messages, owned
+// partitions and claims. It is safe for concurrent use.
 type Coordinator struct {
 	cfg           Config
 	subscriptions *delivery.Subscriptions
@@ -66,7 +71,7 @@ func (c *Coordinator) Set(s *Subscription) *Set {
 	state := c.sets[s.ID]
 	if state == nil {
 		if len(c.sets) >= maxSets {
-			clear(c.sets) // checkpoints are read from the store again
+			clear(c.sets) // the partitions' positions are read from the store again
 		}
 		state = &setState{owned: map[string]*Owned{}}
 		c.sets[s.ID] = state
@@ -134,8 +139,7 @@ func (r *claimResult) wait(ctx context.Context) error {
 	}
 }
 
-// claim makes this location the owner of partitions. Their homes (the right to write their documents) then stay here for
-// the duration grace, even without consumers.
+// claim makes this location the owner of partitions. They then stay here for the duration grace, even without consumers.
 func (c *Coordinator) claim(ctx context.Context, s *Subscription, grace time.Duration, wanted ...Partition) error {
 	results, err := c.beginClaim(s, grace, wanted)
 	for _, r := range results {
@@ -144,7 +148,8 @@ func (c *Coordinator) claim(ctx context.Context, s *Subscription, grace time.Dur
 	return err
 }
 
-// beginClaim commits in the background the claim that Claims.Begin returns, if any. It returns the results of all claims that cover the partitions.
+// beginClaim starts a claim in the background for those wanted partitions that need one, as Claims.Begin decides. It returns the
+// results to wait for, including those of earlier claims that are still in flight.
 func (c *Coordinator) beginClaim(s *Subscription, grace time.Duration, wanted []Partition) (results []*claimResult, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The key spaces that all windows have. A key space is a one-byte prefix within an operator's range of the state table, an
-// ordered key-value store whose entries are called cells.
+// This file implements GROUP BY for the windows of a streaming SQL program (a pipeline), as in a sum of sales per shop and minute. The
+// groups are kept in the state table, an ordered key-value store whose entries are called cells. An aggregate such as sum has an
+// accumulator in its group's cell. One that needs all its values, such as collect, stores them in further cells, its items.
+
+// The one-byte key prefixes that all windows use within their operator's range of the state table.
 const (
 	groupSpace = 'g'
 	itemSpace  = 'i' // see items.go
@@ -83,21 +86,25 @@ func (g *group) append(b []byte) []byte {
 }
 
 // windowBase is embedded by all window operators. It assigns input rows to groups, and computes the result row of each group.
+// From operatorBase it has q, the compiled query, and r, the running pipeline.
 type windowBase struct {
 	operatorBase
 	functions []aggregateFunc
-	unordered bool          // rows arrive in any order, so first() and last() must compare event times and row ids
-	scope     []byte        // the encoded group key of the current row: key of PARTITION WITH | GROUP BY values as JSON, each followed by a comma | 0
-	args      []value.Value // what the current row adds to the aggregates
-	group     group         // a buffer
-	result    []value.Value // a buffer for the row of a group
+	unordered bool // rows arrive in any order, so first() and last() must compare event times and row ids
+	// scope identifies the current row's group: key of PARTITION WITH | GROUP BY values as JSON, each followed by a comma | 0
+	scope  []byte
+	args   []value.Value // what the current row adds to the aggregates
+	group  group         // a buffer
+	result []value.Value // a buffer for the row of a group
 }
 
 func newWindowBase(base operatorBase) windowBase {
 	w := base.q.Window
-	base.lag += base.q.patternLag // rows from a pattern arrive late, so the window's watermark trails by that much
+	// Rows that come from pattern matching arrive late, so the window's watermark trails by that much.
+	base.lag += base.q.patternLag
 	o := windowBase{operatorBase: base, args: make([]value.Value, len(w.Aggregates)), result: make([]value.Value, len(w.Row)+2)}
-	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running // reorders means that a buffer sorts the input by event time
+	// language2 is version 2 of the SQL dialect. reorders means that a buffer sorts the input by event time.
+	o.unordered = o.q.language2 && !o.q.reorders && w.Kind != pipeline.Running
 	for _, call := range w.Aggregates {
 		f := aggregateFuncs[call.Kind]
 		f.takesNulls = f.takesNulls || call.Arg == nil
@@ -229,7 +236,7 @@ func (o *windowBase) deleteItems(g *group) {
 	}
 }
 
-// emit emits the result row of a group. If that fails, only this row is reported as a Fault.
+// emit emits the result row of a group. If that fails, only this row is reported as a dead letter (Fault).
 func (o *windowBase) emit(scope []byte, g *group, start, last int64) {
 	o.r.isolateFaults(g.depth, func() {
 		o.send(scope, o.results(g), start, eventMeta{Time: last, Depth: g.depth})

@@ -63,13 +63,13 @@ func unusableFolderError(dir string, err error) error {
 	if cause, advice := disk.Explain(err); cause != "" {
 		err = fmt.Errorf("%s; %s: %w", cause, advice, err)
 	}
+	// mark adds the matching sentinel error of package kv, such as kv.ErrFull.
 	return mark(fmt.Errorf("folder %s cannot be used: %w", dir, err))
 }
 
-// openLocked checks the format, the keys, and the ends of the write-ahead log and manifest, and then opens Pebble. mark
-// classifies errors as those of package kv.
+// openLocked checks the format, the encryption keys, and the ends of the write-ahead log and manifest, and then opens Pebble.
 func openLocked(dir string, lock *pebble.Lock, o Options) (*DB, error) {
-	version, err := readFormat(o.FS, dir)
+	version, err := readFormat(o.FS, dir) // 0 for a new store
 	if err != nil {
 		return nil, mark(err)
 	}
@@ -116,7 +116,8 @@ func newDB(dir string, lock *pebble.Lock, o Options, ring *encrypted.Ring, saved
 	d.encryption.ring, d.encryption.saved, d.encryption.done = ring, saved, make(chan struct{})
 	if ring != nil {
 		d.encryption.files = encrypted.New(o.FS, ring)
-		if o.Groups != nil && !o.Keys.Plain() { // separate the sstables by key group
+		// Groups names ranges of keys that get their own sstables and encryption key, so that each can be crypto-shredded.
+		if o.Groups != nil && !o.Keys.Plain() {
 			d.Groups = o.Groups
 			d.encryption.files.SetGrouping(isTable, d.Groups.groupOfTable)
 		}
