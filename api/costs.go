@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Cost tells a user whether one constraint of a collection, such as a unique key, makes a write at this location wait for another location. Most writes commit
-// locally, but a constraint can need the consent of the location that owns the document or value. The API calls constraints promises, and that owner the home.
+// Cost tells a user whether a constraint ("promise" in the API) makes a write at this location wait. Most writes commit locally. But a new
+// value of a unique key, or a write to a strongly consistent document, needs the consent of the location that owns it (its "home").
 type Cost struct {
 	Collection   string // set for a query; empty for a single document
 	Promise      string // as in strong or unique(email), or the path of a bounded counter
@@ -23,7 +23,7 @@ type Cost struct {
 	Down, Up     value.Value // how much this location may subtract and add on its own ("rights" in Text); null for a side without a bound
 }
 
-// Costs lists, by promise, the coordination that a write of a document needs at this location.
+// Costs lists, by constraint, the coordination that a write of a document needs at this location. An empty key stands for a query.
 func (s *Service) Costs(_ context.Context, c *Call, collection, key string) ([]Cost, error) {
 	if err := c.open(collection); err != nil { // refuses a collection that is hidden from the caller
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/stream/partition"
 )
 
-// SubscriptionSpec declares a subscription.
+// SubscriptionSpec declares a subscription: a durable consumer group, either local to one location or global (shared by all of them).
 type SubscriptionSpec = stream.Spec
 
 // SubscriptionInfo describes a subscription.
@@ -22,8 +22,8 @@ type SubscriptionInfo struct {
 	Consumers  int             // at this location
 	Backlog    int64           // messages that are not acknowledged
 	Skipped    int64           // messages that retention removed before they were acknowledged
-	Partitions []PartitionInfo // for a global subscription (shared by all locations): the partitions that are claimed or have a backlog
-	Worker     bool            // it belongs to a function or pipeline, so no caller can use or change it
+	Partitions []PartitionInfo // if global: the partitions that a location has claimed or that have a backlog
+	Worker     bool            // it feeds a stored function or a pipeline (streaming SQL), so no caller can use or change it
 }
 
 // Subscribe is Declare with a whole spec, which replaces the stored one.
@@ -202,7 +202,7 @@ func (s Streams) subscriptions(ctx context.Context, c *Call, streamName, only st
 		return nil, AsError(err)
 	}
 	for i := range out {
-		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil // true for the subscriptions of functions and pipelines
+		out[i].Worker = refuseWorkerSubscription(streamName, out[i].Name, &out[i].SubscriptionSpec) != nil
 	}
 	return out, c.settle(ctx, v)
 }

@@ -80,6 +80,7 @@ func createNewLocationFabric(c *client.Client) error {
 }
 
 // probeNewLocation waits for the first read, and then writes documents and reads each back until the location serves from its own copy.
+// Until then, the location forwards the requests to the one that has the data.
 func probeNewLocation(ctx context.Context, c *client.Client, began time.Time, r *Result) error {
 	for {
 		_, err := c.Get(ctx, benchDocuments, "k0", nil)

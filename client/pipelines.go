@@ -29,7 +29,8 @@ type Pipeline struct {
 	Warnings  []string            `json:"warnings"`    // effects of the deployment that its author may not expect
 	Created   []string            `json:"created"`     // streams and collections that the deployment has made
 
-	// Regional reports that it runs in the regions of its input. Only a client of one of them (InRegion) gets its progress.
+	// Regional reports that its input is geo-partitioned, and that it runs separately in each partition (region).
+	// Only a client that has selected one of them with InRegion gets its progress.
 	Regional bool `json:"regional,omitempty"`
 
 	// FaultMessages counts the messages in the stream FaultsTo, including failed requests and queries of sinks. It is 0 for a caller who may not read them.
@@ -40,10 +41,10 @@ type Pipeline struct {
 	Watermark int64         `json:"watermark"`       // the lowest of its partitions, in Unix milliseconds; 0 for none
 	HeldBy    PipelineClock `json:"heldBy,omitzero"` // the slowest input, which holds the watermark back
 
-	Connections []Connection `json:"connections"`
+	Connections []Connection `json:"connections"` // its inputs and outputs
 }
 
-// PipelineClock names the event time of the messages that one location publishes to one stream.
+// PipelineClock identifies one input of the watermark. Event time is tracked separately for each stream and publishing location.
 type PipelineClock struct {
 	Stream   string `json:"stream"`
 	Location string `json:"location"`

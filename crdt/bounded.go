@@ -8,16 +8,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A bounded counter stays within its bounds although every location changes it without coordination. It uses escrow: each origin
-// (incarnation of a location) holds rights, and may lower the counter by its Down rights and raise it by its Up rights. A change
-// spends rights of one side and creates as many of the other. A separate operation transfers rights between origins.
+// A bounded counter stays within its bounds although every location changes it without coordination. It uses escrow: of a stock of 10
+// with a minimum of 0, one replica may hold the rights to subtract 6, and another 4. Each replica, identified by its origin, may lower the
+// counter by its Down rights and raise it by its Up rights. A change spends rights of one side and creates as many of the other, where
+// those sides are bounded. A separate operation transfers rights between origins.
 //
-// The state of a bounded counter is kept outside the document's tree, and no insert, unset or removal clears it. Clearing
+// The state of a bounded counter is kept outside the document's tree of fields, and no insert, unset or removal clears it. Clearing
 // would lose a concurrent change together with the rights that it spent. The tree records only whether the field is visible
 // (Node.Counted). Every write is therefore a delta: writing 7 over 10 subtracts 3, and creating a document with 500 adds 500
 // to the hidden value of the counter.
 //
-// The state consists only of sums, so merging needs no stamps and there is no history to fold (compact).
+// The state consists only of sums, so merging needs no timestamps and there is no history to compact.
 
 // Sides selects the lower bound of a counter, the upper bound, or both.
 type Sides uint8
@@ -45,7 +46,7 @@ func (r Rights) Of(side Sides) int64 {
 type BoundedCounter struct {
 	Path   value.Path
 	Sum    int64    // the value, in units of 10^-scale
-	Rights []Rights // sorted by origin; an uncommitted transaction, whose stamp is Pending, has origin 0
+	Rights []Rights // sorted by origin; an uncommitted transaction has origin 0
 }
 
 // isZero reports whether the state equals that of a counter that was never changed.

@@ -9,10 +9,12 @@ import (
 	"time"
 )
 
-// requireEscrow returns a function that acquires the escrow which the transaction lacks, or nil if it lacks none. Escrow is the
-// amount by which a location may change a bounded counter alone; errors and the manual call it "rights". A change that exceeds
-// the counter's bounds is refused only after this location has applied what the others had committed, because they may have
-// made room.
+// A bounded counter, such as a stock that must not fall below 0, divides its room among the locations. Each may spend its share (escrow;
+// "rights" in errors and the manual) alone. A location that holds 3 of a stock of 10 and wants to subtract 5 has a shortage: its commit
+// asks the other holders for a transfer, waits, and is prepared again. An Acquisition tracks that request. Subtracting 11 is out of bounds.
+
+// requireEscrow returns a function that acquires the escrow which the transaction lacks, or nil if it lacks none. Before it refuses a change
+// as out of bounds, the location catches up with the commits of the others where it can, because they may have made room.
 func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFunc {
 	if len(t.needs.shortages) == 0 {
 		return nil
@@ -47,7 +49,7 @@ func (p *commitPipeline) requireEscrow(t *Prepared, c *commitOptions) acquireFun
 }
 
 // BoundsError returns an error if the transaction would take a counter out of its bounds, as far as this location knows. It is for
-// callers that drive a Core themselves.
+// callers that drive the fabric's state machine (Core) without a commitPipeline.
 func (p *Prepared) BoundsError() error {
 	for i := range p.needs.shortages {
 		if s := &p.needs.shortages[i]; s.outOfBounds() {

@@ -23,10 +23,13 @@ import (
 // queries keep their state (package state). A key with its value is called a cell. Tables are written with a Transaction and read
 // through a View.
 //
-// A replicated table is written only together with the position of a subscription's partition, which one location owns at a time, with handovers
-// in causal order. So all locations apply its changes in one order, without reads or merge metadata.
+// A table is local, or replicated so that another location can take over a partition of a subscription with its state. Only the location
+// that holds the partition writes such a table, together with its position in the stream, and handovers are in causal order.
+// So all locations apply the changes in one order, without reads or merge metadata.
 //
-// Like Streams it belongs to one Core, which is replaced when a snapshot from another location is installed. So callers do not keep it.
+// Each table has an owner, such as a subscription or a collection, and is garbage-collected once that is gone.
+//
+// Callers must not keep a Tables. It belongs to the fabric's state machine (Core), which a snapshot from another location replaces.
 type Tables struct {
 	core        *Core
 	cache       *state.Cache
@@ -35,11 +38,13 @@ type Tables struct {
 	scratches   atomic.Uint64 // counts the calls of NewScratch
 	collections atomic.Pointer[collectionSet]
 
-	// The sequencer's lock guards the fields below.
+	// The lock of the sequencer, the fabric's single writer, guards the fields below.
 
-	levelStored bool   // the flag replicates is persisted, under layout.StateCells
-	unstripped  []byte // a lower bound of the keys in layout.Stripping, which lists the log entries that still carry cells; nil if there are none
-	sweep       tableSweep
+	levelStored bool // the flag replicates is persisted, under layout.StateCells
+	// Cells replicate inside log entries, and are later stripped from them. The key space layout.Stripping lists the entries that still
+	// carry cells. unstripped is a lower bound of its keys, or nil if there are none.
+	unstripped []byte
+	sweep      tableSweep
 }
 
 // Tables returns the state tables of the core.
@@ -68,7 +73,8 @@ func (ts *Tables) MayGrow(bytes int64) bool {
 	return bytes < ts.MaxBytes() && (f == nil || f.cfg.CheckGrowth == nil || f.cfg.CheckGrowth() == nil)
 }
 
-// Replicates reports whether replicated tables may be written, which needs a global subscription and feature.Cells at every member.
+// Replicates reports whether replicated tables may be written. That needs feature.Cells at every location, and PartitionsCollection,
+// which stores the subscriptions that locations share.
 // Once true it stays true, even after a restart with the other members unreachable, and locations with older versions cannot join.
 func (ts *Tables) Replicates() bool {
 	if f := ts.core.streams.fabric; !ts.replicates.Load() && f != nil {
@@ -198,8 +204,8 @@ func (ts *Tables) digest(ctx context.Context, v *View) (uint64, error) {
 		d.sum += xxhash.Sum64(id.append(codec.AppendVarint(nil, size)))
 		space := id.cellSpace(ts.core.keys)
 		return true, each(v.reader, space, layout.End(space), func(key, cell []byte) error {
-			// Skip the copies of messages that wait for redelivery, because in a region each location erases personal data from them
-			// at its own time. The table's other cells still list those messages.
+			// In a region (a geo-partition), each location erases a person's data at its own time, also from the copies of messages that
+			// wait for redelivery. So skip those copies. The table's other cells still list the messages.
 			if ts.core.region != "" && id.parksMessages() && bytes.HasPrefix(key[len(space):], id.copyPrefix()) {
 				return d.checkContext()
 			}

@@ -13,9 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
-// While a fabric is being copied to this location, other locations answer its requests; see package forwarding. The system
-// fabric is the exception, because authentication needs it. It also stores the directory: the replicated catalogue of all
-// locations, and of the fabrics that each should hold.
+// A location that is added to a fabric accepts requests before it has copied the data, and forwards them to locations that have it
+// (holders); see package forwarding. Requests to the system fabric are not forwarded, because authentication needs a local copy of it.
+// That fabric also stores the directory: the replicated catalogue of all locations, and of the fabrics that each should hold.
 
 // startForwarding sets up forwarding for the open fabric h. It is called when a copy of the fabric begins, before replication starts.
 func (h *hosted) startForwarding() {
@@ -24,7 +24,7 @@ func (h *hosted) startForwarding() {
 	if h.reg.ID == systemID || system == nil {
 		return
 	}
-	// The other machines of this location must look the fabric up again, to learn that they cannot serve it.
+	// A location can have several machines. A new catalog version makes the others look the fabric up again, and learn that they cannot serve it.
 	defer n.catalog.Add(1)
 	if f := h.forwarder.Load(); f != nil {
 		f.Restart()
@@ -132,8 +132,7 @@ func markCopying(n *Node, id string, places map[string]place, list []api.Locatio
 	return list
 }
 
-// listedLocations returns a fabric's locations from the directory, for a fabric that has no
-// member table here.
+// listedLocations returns a fabric's locations from its directory entry l. It is for fabrics whose own membership list is not stored here.
 func listedLocations(n *Node, l listing.Listing) []api.Location {
 	return markCopying(n, l.ID, n.places(), slices.DeleteFunc(n.AllLocations(), func(at api.Location) bool { return !l.Locations[at.Name] }))
 }

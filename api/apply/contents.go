@@ -17,6 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An apply makes a fabric match a declarative definition, as kubectl apply does. This file has the form in which the two are compared.
+
 // The kinds of objects. They are stored, and appear in replies.
 const (
 	kindRegion       = "region"

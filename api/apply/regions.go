@@ -14,6 +14,12 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
+// This file compares the regions that a definition declares with those of the target fabric, and plans the changes. A region is a
+// geo-partition: "eu" might hold the rows that only Frankfurt and Paris may store. The placement of a collection assigns its rows to
+// regions: by a field, by the location that writes them (Here), or by a hash, in which case each shard is a region.
+// A region's policy Outside says what may pass through other locations: nothing (Refuse), aggregates, or whole rows (Forward).
+// Public lists the fields whose values may leave with aggregates.
+
 func (t *target) regions() api.Regions { return api.Regions{Service: t.service, Call: t.call} }
 
 func (t *target) readRegions(_ context.Context, c *contents) error {
@@ -54,10 +60,7 @@ func regionChange(from, to definition.Region) regional.Change {
 	return change
 }
 
-// regionPlanner adds the steps that turn the existing regions (plan.have) into the declared ones (plan.want). A region is a
-// geo-partition of the fabric that only some locations store, and a placement assigns the rows of a collection to regions. Each
-// shard is a region too. The policy Outside says what may pass through other locations: nothing, aggregates or whole rows.
-// Public lists the fields whose values may leave with aggregates.
+// regionPlanner adds the steps that turn the existing regions (plan.have) into the declared ones (plan.want).
 type regionPlanner struct {
 	plan       *plan
 	locations  []string                         // the fabric's locations
@@ -171,7 +174,8 @@ func (c *contents) omitImpliedShards(locations []string, managed map[definition.
 	})
 }
 
-// checkPipelines redeploys the pipelines in the dry run's copy if regions change, because a new policy may forbid what an unchanged pipeline exports.
+// checkPipelines redeploys the pipelines (streaming SQL programs) in the dry run's empty copy of the fabric if regions change.
+// A new policy may forbid the output that an unchanged pipeline sends out of a region.
 func (r *dryRun) checkPipelines(ctx context.Context, declared map[string]definition.Pipeline) {
 	if !slices.ContainsFunc(r.plan.steps, func(s *step) bool { return s.phase == phaseRegions }) {
 		return

@@ -1,10 +1,10 @@
-// Package functions has the operations (verbs) on stored functions and their secrets, and the host that serves the database calls of their code.
-// Transactions in JavaScript and migrations use the same host. It calls the verbs of package api, so code meets the same rights and limits
-// as a client. RunnerEnv gives the same access to the runners of triggers, pipelines and exports.
+// Package functions deploys and runs server-side functions, and manages their secrets. A function is a user's code that runs on a request,
+// on a schedule, or for each message of a stream (a trigger). A call is one transaction, unless DeployRequest.Action is set.
 //
-// A call of a function is one transaction. An action is a function that instead runs several, and can wait for other services between them.
-// A trial is a dry run. A fault is the record of a message that a function could not handle.
-// A region is a child fabric for the rows that only some locations may store. The collections and streams of its parent are called global.
+// The code reaches the database through a host object, as do JavaScript transactions and migrations. The host calls the operations (verbs)
+// of package api, so code meets the same permissions and limits as a client. RunnerEnv gives that access to background jobs, such as triggers.
+//
+// A function can also run in a region, a geo-partition for rows that only some locations may store. Data outside regions is called global.
 package functions
 
 import (
@@ -56,7 +56,7 @@ type DeployRequest struct {
 	Strict       bool     // unsupported locale options and unhandled rejections fail the call
 	Action       bool     // it can run several transactions, and wait for other services between them
 	RunAsCaller  bool     // it has the rights of its caller
-	Tickets      []string // the roles for which it may issue tickets
+	Tickets      []string // the roles for which it may issue short-lived access tokens
 	Limits       function.Limits
 	SourceMap    string // the source map, if Source is a bundle
 }
@@ -75,7 +75,7 @@ func (d *DeployRequest) version(user string) Deployment {
 const (
 	defaultAttempts      = 5
 	maxFunctionAttempts  = 100
-	maxFunctionNameBytes = 45 // keeps the names of its subscription and fault stream within 64 bytes
+	maxFunctionNameBytes = 45 // keeps the names of its subscription and dead-letter stream within 64 bytes
 )
 
 // Deploy stores a version of a function and uses it from then on. Code that cannot be loaded is refused.
@@ -154,7 +154,8 @@ func prepareFunction(ctx context.Context, c *api.Call, d *DeployRequest) error {
 	}
 	for _, name := range ownStreams {
 		err := stream.Ensure(ctx, c.Fabric, name, false)
-		// Requests and timers may contain any data, so record their lineage: readers need the right to read the function and all data.
+		// These streams queue the function's outgoing HTTP requests and its timers, which may contain any data. AddSources makes
+		// their readers need permission to read both the function and all data.
 		if err == nil && name != d.Name+trigger.ScheduleSuffix {
 			err = stream.AddSources(ctx, c.Fabric, name, trigger.Sources(d.Name)...)
 		}

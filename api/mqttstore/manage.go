@@ -12,10 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// This file lets the stream API manage MQTT sessions. A session appears as a subscription of each stream in which it has a
-// shared subscription or a hold, which is a record that keeps its undelivered messages from being trimmed. A stored session has
-// three parts. Its head has the topic filters. Progress has its cursors, in-flight deliveries and unfinished scans of retained
-// messages. Parked has copies of messages that await later delivery.
+// MQTT topics are stored in streams, and a persistent session keeps its undelivered messages from being trimmed, with a record called
+// a hold. So a device that never returns pins a backlog. This file lets the stream API list, move and remove sessions: each appears as
+// a subscription of every stream in which it has a hold or an MQTT shared subscription ($share/...).
+//
+// A stored session has three parts. Its head has the topic filters. Progress has its cursors, in-flight deliveries and unfinished scans
+// of retained messages. Parked has copies of messages that await later delivery.
 
 // maxCountedSessions limits the work of Count.
 const maxCountedSessions = 1_000_000
@@ -25,7 +27,8 @@ func memberKey(streamName, session string) string {
 	return memberPrefix + streamName + idSeparator + session
 }
 
-// covers reports whether the subscription's filter can match topics of a stream.
+// covers reports whether the subscription's filter can match topics of a stream. The first level of a topic names its stream, and
+// api.TopicsStream takes the topics that have none of their own.
 func (s *Subscription) covers(streamName string) bool {
 	filter := s.Filter
 	if s.isShared() {
@@ -59,7 +62,8 @@ func (s *Store) eachSession(source *Stream, visit func(name string) bool) error 
 	v := s.fabric.View()
 	defer closeView(v)
 	first, members := holdScope{stream: source.ID}.key(0, ""), memberKey(source.Name, "")
-	const holdNumberBytes = 12 // a fabric.HoldKey has the epoch of the batch numbers and a batch number before the session's name
+	// The key of a hold (fabric.HoldKey) has the held position, an epoch and a batch number, before the session's name.
+	const holdNumberBytes = 12
 	more := true
 	for _, space := range []struct {
 		prefix     string

@@ -1,6 +1,7 @@
-// Package placed asks regions about the definitions of placed collections. Such a collection is defined in a parent fabric, and stores its rows in
-// regions: child fabrics at some of the locations. The parent therefore cannot tell
-// whether documents break a promise (a constraint), whether a promise is active, or whether an index is filled.
+// Package placed checks the constraints and indexes of geo-partitioned ("placed") collections. Such a collection is defined in one fabric,
+// the parent, but its rows are in regions: separate fabrics, such as "eu", each stored only at the locations that may hold those rows.
+// When a user adds a constraint or an index, the parent therefore has to ask the regions whether existing documents violate the
+// constraint, whether it is active yet, and whether the index is built.
 //
 // Replies name only collections, constraints and indexes: no key, value or count leaves a region.
 package placed
@@ -32,7 +33,7 @@ type Definitions struct {
 	clock     env.Clock
 }
 
-// New registers the handlers with a directory, which may be nil.
+// New registers the RPC handlers with directory, which finds and calls regions. It may be nil.
 func New(directory regional.Directory, clock env.Clock) *Definitions {
 	d := &Definitions{directory, clock}
 	if directory != nil {

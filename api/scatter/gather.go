@@ -28,9 +28,9 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// Gather is the gather side of a scatter-gather query. It pages through the results of the subqueries (parts) that run in
-// regions, and feeds them to the final part, which merges them at this location. It implements query.Remote, and belongs to the
-// query's goroutine.
+// Gather is the gather side of a query over a collection that is partitioned into regions, such as "eu" and "us", each stored at its own
+// locations. The planner splits the query into subqueries (parts) that run in the regions, and a final part that runs here. Gather pages
+// through the results of the subqueries, and feeds them to the final part. It implements query.Remote, and belongs to the query's goroutine.
 type Gather struct {
 	directory regional.Directory
 	options   query.Options
@@ -45,7 +45,7 @@ type regionStream struct {
 	ref       regional.Ref
 	part      int
 	request   Request
-	refusal   error // the policy forbids the request, so it is not sent
+	refusal   error // the region's data residency policy forbids the request, so it is not sent
 	page      Page
 	pageBytes int
 	items     []value.Value // what is left of the page
@@ -59,11 +59,12 @@ func (c *Coordinator) Open(ctx context.Context, plan *distribute.Plan, r *query.
 	request.Options.Profile, request.Options.Count = 0, false
 	for i, part := range plan.Parts {
 		g.merges = append(g.merges, merge{Part: part})
-		// The full count must come with the first page, because the final part may ask for no other.
+		// The full count (the rows before LIMIT) must come with the first page, because the final part may ask for no other.
 		request.Aggregates, request.Options.FullCount, request.Options.Stream = part.Aggregates, part.FullCount, !part.FullCount
 		for _, to := range part.Requests {
 			request.Text, request.Bind = to.Text, value.AppendJSON(nil, to.Bind)
 			info := c.region(to.Region)
+			// Admit checks what the region lets leave its locations. info.Member says that this location is one of them.
 			g.streams = append(g.streams, &regionStream{ref: regional.Ref{Tenant: c.Tenant, Fabric: c.Fabric, Region: to.Region}, part: i, request: request,
 				refusal: (&Member{&request, info.Region, !info.Member}).Admit()})
 		}
@@ -259,7 +260,7 @@ func (g *Gather) Close() {
 	}
 }
 
-// release closes a member's cursor in the background.
+// release closes the remote cursor of s in the background.
 func (g *Gather) release(s *regionStream) {
 	request, location := Request{Caller: s.request.Caller, Cursor: s.page.Cursor, Close: true}, s.page.Location
 	if s.page.Cursor, s.items = "", nil; request.Cursor == "" {

@@ -10,8 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A listing is the entry of a fabric in the replicated catalog. A founder is a location that created the fabric, named by its replica
-// id (origin). The listing of a region, whose name is PARENT.REGION, has two more members; TOKEN is the random id of one write:
+// A region holds those rows of a fabric (its parent) that only certain locations may store, such as the customers in the EU. It is a fabric
+// itself, named PARENT.REGION, so it has its own entry (listing) in the replicated catalog. This file makes a region end with its parent,
+// and records what data may leave it.
+//
+// Catalog writes need no consensus, so several locations can create the same fabric concurrently. Each is a founder, identified by its
+// replica id (ORIGIN), and the fabric exists until all those creations are dropped. A region's listing has two extra JSON fields,
+// in which TOKEN is the random id of one write:
 //
 //	parents:  {FOUNDER: "ID ORIGIN ORIGIN ...", ...}   the id and the founders of the parent, as each founder of the region knew them
 //	policies: {TOKEN: {v: 1, outside, public}, ...}     a multi-value register: a change removes the values that it has seen
@@ -23,7 +28,7 @@ type Exposure struct {
 	Public  []string      // the fields by which those locations may group aggregates
 }
 
-// IsRegion reports whether the fabric is a region: a child fabric that only some of its parent's locations store.
+// IsRegion reports whether the fabric is a region of another.
 func (l Listing) IsRegion() bool {
 	_, name := region.SplitFabric(l.Name)
 	return name != ""
@@ -75,8 +80,7 @@ func (l Listing) ExposurePatch(e Exposure, token uint64) value.Value {
 	return value.Object().With("policies", policies.With(fmt.Sprintf("%016x", token), policy))
 }
 
-// BindTo extends a patch to a region's listing so that dropping the parent also drops the region. Several locations can create
-// a fabric concurrently, and each is one of its founders. So the binding is recorded per founder of the region.
+// BindTo extends a patch to a region's listing so that dropping the parent also drops the region. Each founder records its own binding.
 func BindTo(patch value.Value, founder clock.Origin, parent Listing) value.Value {
 	words := []string{parent.ID}
 	for _, o := range parent.LiveFounders() {
@@ -94,7 +98,8 @@ func (l *Listing) Inherit(parent Listing) {
 			l.Dropped[founder] = true
 		}
 	}
-	if len(l.Locations) == 0 && l.Lives() { // concurrent changes have emptied the list, but the last member never leaves
+	// Concurrent changes can empty the list, but the last location never leaves. Keep the one that coordinates membership.
+	if len(l.Locations) == 0 && l.Lives() {
 		l.Locations = map[string]bool{l.Anchor: true}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/client"
 )
 
-// collectionRestore makes the target of an import match a definition.
+// collectionRestore recreates a collection's settings during an import, from the definition file that was exported with its rows.
 // It declares indexes, schema and constraints (called promises or invariants) first, so that they check each row.
 // Declarations that would refuse rows of a valid export come after the rows. Every step can be repeated after an interruption.
 type collectionRestore struct {
@@ -30,7 +30,7 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 	if d.file == nil || d.rowsOnly {
 		return nil, nil
 	}
-	// A definition belongs to the whole database, so InRegion("") removes any restriction to one region (geo-partition).
+	// The client may be limited to the rows of one region (geo-partition). InRegion("") lifts that, because all regions share the definition.
 	r := &collectionRestore{client: c.InRegion(""), file: d.name, needsCreate: collectionMissing, needsExtend: collectionMissing}
 	want := a.adaptDefinition(d.file, o.to, d.withSeals)
 	r.early, r.late = splitDefinition(want)
@@ -47,9 +47,9 @@ func (a *app) planRestore(ctx context.Context, c *client.Client, o *importFlags,
 	return r, nil
 }
 
-// adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored. An
-// export does not record which increase-only fields were frozen ("sealed"); withSeals says that the caller restores that
-// itself.
+// adaptDefinition returns the definition for the target collection, and warns about the parts that cannot be restored.
+// For example, a field that may only increase can be frozen ("sealed") at its final value, and an export does not record that.
+// withSeals says that the caller seals such fields again, so that no warning is needed.
 func (a *app) adaptDefinition(file *definitionFile, target string, withSeals bool) client.Definition {
 	d := file.Collection
 	d.Name, d.Properties = target, maps.Clone(d.Properties)

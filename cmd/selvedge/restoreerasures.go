@@ -12,8 +12,11 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
+// If a person (a data subject, in GDPR terms) is erased on Tuesday, restoring Monday's backup would bring their rows back. So a restore
+// accepts lists of erasures, and repeats them. Each list covers one region: a partition of a fabric that only certain locations store.
+
 // erasureList holds the fields of the reply to GET /regions/{region}/erasures that a restore needs. Each record is the hashed
-// name of a data subject: a person whose rows were erased or moved to another region.
+// name of a person whose rows were erased or moved to another region.
 type erasureList struct {
 	Tenant, Fabric, Region string
 	Result                 []struct {
@@ -67,7 +70,8 @@ func decodeErasures(from io.Reader, erasures map[node.RegionName][]string) error
 }
 
 // reportErasures prints for each region whether its erasure list was applied, and returns the number of erased subjects by region.
-// Rejoins means that the region will copy its data from other replicas, and Listed that the erasures after the backup are known.
+// A region that will copy its data from other replicas (Rejoins) gets their erasures too, and needs no list. Any other region brings
+// erased persons back, unless the restore knew the erasures after the backup (Listed).
 func reportErasures(w io.Writer, lists map[node.RegionName][]string, regions []node.RestoredRegion) map[string]int {
 	erased := map[string]int{}
 	for _, g := range regions {

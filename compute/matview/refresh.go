@@ -60,7 +60,9 @@ func (v *view) runRefreshes(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder() // the position in the log that this refresh includes
+		// The refresh will include all commits up to the local sequence number order. core identifies the copy of the fabric that
+		// the number refers to, because a snapshot from another location can replace that copy.
+		began, core, order := clock.Monotonic(), v.fabric.Core(), v.fabric.NewestOrder()
 		read, err := v.refresh(ctx)
 		<-v.views.cfg.RefreshSlots
 		if err != nil && ctx.Err() == nil && fabric.CodeOf(err) != fabric.HistoryGone { // it will probably fail until the data change

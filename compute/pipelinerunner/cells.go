@@ -13,7 +13,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/feature"
 )
 
-// StateTables is what a Processor needs of fabric.Tables. The simulator changes their feature level and their cache.
+// A pipeline (a streaming SQL job) must keep its windows and aggregates across restarts. It usually reads its input through a subscription
+// whose partitions can move between locations. A Processor runs one partition, and commits a checkpoint, called its record, with its output.
+// A version 1 record has the whole state inline. A version 2 record names a key-value table, so that a commit writes only the changed
+// entries (cells). Older releases, which lack feature.Cells, know only version 1.
+
+// StateTables is what a Processor needs of fabric.Tables. The simulator wraps it to imitate older releases and to vary the cache.
 type StateTables interface {
 	Replicates() bool
 	MaxBytes() int64
@@ -22,8 +27,7 @@ type StateTables interface {
 	Reader(v *fabric.View, id fabric.TableID) state.Reader
 }
 
-// stateTable is the key-value store of a partition's state; its entries are called cells. The partition's record, its stored
-// checkpoint, names the table. stateTable is zero if the state is inline in the record, as in the older format (version 1).
+// stateTable is the table of one partition. It is zero for a version 1 record.
 type stateTable struct {
 	tableInfo
 	id    fabric.TableID
@@ -33,7 +37,7 @@ type stateTable struct {
 }
 
 // usesStateTable reports whether the partition keeps its state in a table. It always does if the pipeline has no subscription,
-// in which case p.cursor is nil. A partition of a subscription keeps a version 1 record until all members support
+// in which case p.cursor is nil. A partition of a subscription keeps a version 1 record until all locations support
 // feature.Cells, because any of them may take it over.
 func (p *Processor) usesStateTable() bool {
 	return p.cursor == nil || p.stored.hasTable() || p.tables.Replicates()
@@ -60,8 +64,8 @@ func (p *Processor) open(v *fabric.View) (err error) {
 }
 
 // openTableState implements open for a partition with a state table. It starts with an empty state if the table is unreplicated
-// and was written by another location, or by this one before it rejoined the fabric. It also does so if the state fits neither
-// the pipeline's current program nor a known earlier version.
+// and was written under another replica id. That includes an earlier id of this location, whose tables may reflect commits that the fabric
+// has discarded. It also starts empty if the state fits neither the pipeline's current program nor a known earlier version.
 func (p *Processor) openTableState(v *fabric.View) (err error) {
 	info, header, isNewTable := p.stored.table, p.stored.flow, !p.stored.hasTable()
 	lost := p.cursor != nil && info.localAt != 0 && info.localAt != p.cursor.Self // localAt is the only location that has an unreplicated table

@@ -24,8 +24,15 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// regionTasks implements Runner.tasks for a region: a child fabric for data that only some locations may store. The definitions
-// come from the parent fabric, and Definition.Scope says in which regions each one runs.
+// This file runs pipelines (streaming SQL jobs) on data that must stay at certain locations. Orders from the EU, say, are stored in the
+// region "eu": a separate fabric that only EU locations hold. The main fabric, its parent, has the pipeline definitions and the "global"
+// collections, which have no Placement (rule that assigns rows to regions). A pipeline that sums orders runs inside each region. No
+// transaction spans two fabrics, so it "exports" sums for a global table: it commits them to a queue that is later delivered to the parent.
+//
+// A key in a region can name the person whom the data is about (the data subject). Output inherits that name, so that it can be erased
+// with the person's other data.
+
+// regionTasks implements Runner.tasks for a region. Definition.Scope says in which regions each pipeline runs.
 func (r *Runner) regionTasks() (tasks []compute.Task, err error) {
 	all, err := ListInherited(r.cfg.Fabric)
 	r.prunePlans(all)
@@ -73,7 +80,7 @@ func (r *Runner) provision(ctx context.Context, d *Definition) error {
 	if err := r.cfg.Subscribe(ctx, d, plan, from); err != nil {
 		return err
 	}
-	d.DeclareOutbox(ctx, r.cfg.Env)
+	d.DeclareOutbox(ctx, r.cfg.Env) // subscribes to the pipeline's queue of outgoing requests, if it has one
 	return nil
 }
 
@@ -180,8 +187,8 @@ func (s *regionStep) checkKey(v *fabric.View, table, key string) error {
 	return s.checkSubject(v, key)
 }
 
-// checkSubject wraps fabric.Scope.CheckSubject. If the key's data subject (the person whom the data is about) was erased or has
-// moved to another region, only the row fails. Other errors fail the step.
+// checkSubject wraps fabric.Scope.CheckSubject. If the key's data subject was erased or has moved to another region, only the row fails.
+// Other errors fail the step.
 func (s *regionStep) checkSubject(v *fabric.View, key string) error {
 	err := s.scope.CheckSubject(v, key)
 	if err != nil && !consumer.SubjectErasedOrMoved(s.scope, v, key) {

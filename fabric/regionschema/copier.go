@@ -1,9 +1,11 @@
-// Package regionschema copies the definitions of placed collections between a parent fabric and one of its regions.
+// Package regionschema keeps the definitions of geo-partitioned ("placed") collections equal in a fabric and its regions.
 //
-// A placed collection stores its rows in regions, which are child fabrics. A scope is the parent or one region.
-// Every location of the region copies each setting to the scope that has an older version of it. It does so in both directions, because the
-// eviction of a location can make the parent lose a change that a region has kept. The owning locations of documents, the escrow of bounded
-// counters and the activation of constraints stay in their scope, so nothing that derives from rows reaches the parent.
+// A region is a separate fabric for the rows that only certain locations may store, such as those of EU customers. Users define a collection
+// in the main fabric, the parent, so a new index, for example, has to be copied to the regions that hold the rows.
+//
+// Every location of a region copies each setting to whichever of the two fabrics has an older version. That can be the parent: when a failed
+// location is removed by force, the parent can lose a change that a region has kept. Nothing that derives from rows may reach the parent,
+// so document ownership, the escrow of bounded counters and the activation state of constraints are not copied.
 package regionschema
 
 import (
@@ -64,7 +66,7 @@ type Copier struct {
 	lastSynced atomic.Pointer[schemas] // the last state in which the region lacked nothing
 }
 
-// New returns the copier of a regional fabric, which may be a read-only replica.
+// New returns the copier of a region. In a location with several machines, one runs the region, and the others have read-only replicas.
 func New(region *fabric.Fabric, clock env.Clock) *Copier {
 	return &Copier{region: region, clock: clock}
 }

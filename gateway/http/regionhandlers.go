@@ -14,9 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/gateway/spread"
 )
 
-// spreadHandlers maps operation ids to scatter-gather handlers, which split a request over the regions that store a
-// collection's rows. A region is a child fabric (database) that only some locations hold. Such a handler runs in the parent
-// fabric, in place of the ordinary handler, if the request names no region.
+// A "placed" collection is partitioned into regions, such as "eu" and "us", each stored only at the locations that may hold its rows.
+// The fabric that the client addresses (the parent) defines the collection. So a count must ask the regions and add up their replies,
+// and a bulk insert must send each document to its region.
+
+// spreadHandlers maps operation ids to such scatter-gather handlers. They replace the ordinary handler if the request names no region.
 var spreadHandlers = map[string]func(*request) error{
 	"insertDocument":       spreadWrite(api.OpInsert),
 	"insertDocuments":      spreadWrite(api.OpInsert),
@@ -46,7 +48,7 @@ var spreadHandlers = map[string]func(*request) error{
 // maxConcurrentParts bounds the regions that one request uses at a time.
 const maxConcurrentParts = 32
 
-// spreadRequest is a request about a placed collection, one whose rows are stored in regions. It is split into one part per region.
+// spreadRequest is a request about a placed collection. It is split into one part per region.
 type spreadRequest struct {
 	q        *request
 	rows     *api.PlacedRows

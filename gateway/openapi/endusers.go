@@ -1,5 +1,6 @@
 package openapi
 
+// The JSON shapes of an issuer, a trusted identity provider. "?" marks an optional field, [T] is an array, and <T> a map from strings to T.
 const (
 	issuerMembers = `issuer: string, audience: string, jwksUri?: string, subjectPrefix?: string, roles?: [string], roleClaims?: <<[string]>>, attributes?: <string>`
 	issuerResult  = `{name: string, ` + issuerMembers + `}`

@@ -13,16 +13,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// PurgeRequest asks each machine to remove deleted data from its files.
+// PurgeRequest asks each machine to remove deleted data from its files. The machines of a location replicate a Pebble store through Raft,
+// so a deleted row lingers in their SSTables and logs. That is not acceptable when, for example, a person's data must be erased.
 type PurgeRequest struct {
 	Ranges []pebble.Range `json:"ranges"`
 	// Index is a Raft log index. No entry at or after it contains the deleted data.
 	Index uint64 `json:"index"`
 
-	// The fields below are for Host.PurgeFiles.
+	// The fields below are for Host.PurgeFiles, which cleans the files outside the store that keep unreplicated writes after an eviction.
 
 	FabricID string   `json:"fabric"`
-	Region   string   `json:"region"`
+	Region   string   `json:"region"`   // the geo-partition of the fabric that held the data
 	Subjects []string `json:"subjects"` // the erased persons, as hashes
 }
 
@@ -96,6 +97,7 @@ func (s *state) purge(ctx context.Context, r PurgeRequest) error {
 	if v.replica == nil || v.stores == nil {
 		return errNoReplica
 	}
+	// Damaged files that were set aside for an operator may still contain the data.
 	if damaged, err := disk.Exists(cfg.FS, cfg.FS.PathJoin(cfg.Data, DamagedFolder)); err != nil {
 		return err
 	} else if damaged {

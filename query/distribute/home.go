@@ -10,8 +10,9 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// footprint collects the regions (geo-partitions) that a query may touch. A reference that is followed at run time adds none,
-// because the executor refuses one that leaves the region.
+// footprint does partition pruning. A "placed" collection is partitioned into regions, each stored at its own locations, and a row's key
+// tells its region, as in "eu:42". The planner needs the regions that a query may touch to decide where it runs.
+// A reference to another row that is followed at run time adds no region, because the executor refuses one that leaves the region.
 type footprint struct {
 	*analysis
 	regions map[string]bool
@@ -89,7 +90,8 @@ func (f footprint) addWrite(collection string, target ast.Expr, insert bool) {
 		if !insert && f.addKey(p, target) || f.addKey(p, key) || f.addPlacingField(p, target) {
 			return
 		}
-		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 { // rows are placed in the writing location's own region
+		// With the rule Here, a new row goes to the first of the listed regions that this location stores (f.Member).
+		if i := slices.IndexFunc(p.Here, func(name string) bool { return slices.Contains(f.Member, name) }); insert && i >= 0 {
 			f.regions[p.Here[i]] = true
 			return
 		}
@@ -112,8 +114,8 @@ func (f footprint) fieldOf(doc ast.Expr, name string) ast.Expr {
 
 // addKey adds the region of a key, and reports whether the key determines one.
 func (f footprint) addKey(p *region.Placement, key ast.Expr) bool {
-	// If the key is a field of a row that the query reads, and that field names the row's region (it is not hashed over shards),
-	// the read adds the region.
+	// In FOR o IN orders REMOVE o._key IN orders, the loop already adds the regions. That holds for any field of a row that names
+	// the row's region (a locator), but not for one that is hashed to choose a shard.
 	if l, ok := f.locatorOf(key); ok && l.shards == 0 {
 		return true
 	}

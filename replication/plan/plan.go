@@ -24,8 +24,9 @@ func Default() Shape { return Shape{Mesh: 32, Near: 4, Directions: 8, Far: 8, Ch
 // MaxMembers is the largest number of members with planned links.
 const MaxMembers = 4096
 
-// Plan is the replication topology of a fabric: the links between its members, and a relay tree for each member's log. A
-// clock.Origin identifies both a member and its log. A Plan is immutable.
+// Plan is the replication topology of a fabric. Each member (location) has a log of its own writes, which all others need. A small fabric
+// is a full mesh. In a large one that takes too many connections, so members link to some neighbours, and relay each log along a tree
+// rooted at its writer. A clock.Origin identifies both a member and its log. A Plan is immutable.
 type Plan struct {
 	members []member.Member // sorted by origin
 	origins []clock.Origin  // parallel to members

@@ -7,10 +7,11 @@ import (
 	"slices"
 )
 
-// Sales is the sequential reference model of a pipeline that sums sales in windows.
+// Sales is the reference model of a streaming SQL job (pipeline) that sums sales by shop in tumbling windows. The simulator gives it
+// the published sales and the pipeline's output rows, and Check detects sales that were lost or counted twice.
 type Sales struct {
 	window     int64 // milliseconds
-	perOrigin  bool  // each origin has windows of its own
+	perOrigin  bool  // each publishing location (origin) has windows of its own
 	lateShop   string
 	wantRows   map[saleGroup]saleSum
 	rows       map[saleGroup]saleSum

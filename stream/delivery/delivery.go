@@ -1,18 +1,17 @@
 // Package delivery runs the subscriptions of streams at one location.
 //
-// Package subscription decides which consumer receives which message. This package is its runner: it reads the stream, stores positions
-// and wakes consumers. Subscriptions holds those of a fabric that have consumers. Each of them has one goroutine; a subscription
-// without consumers is a stored position and nothing else.
+// A subscription is a durable consumer group. A state machine (subscription.Machine, "the machine") decides which consumer receives which
+// message. This package does its I/O: it reads the stream, stores positions and wakes consumers. A subscription with consumers has one
+// goroutine, and is listed in its fabric's Subscriptions. One without consumers is only a stored position.
 //
-// "The machine" is the subscription.Machine. The window of a subscription is the unfinished messages that the machine has in memory; the window
-// of a consumer is the number of messages that it may hold at once.
+// The machine keeps a limited set of unfinished messages in memory: the subscription's window. A consumer's window is its prefetch limit.
 //
 // # Guarantees
 //
 //   - Each message is delivered until a consumer acknowledges it, or until it has used up its attempts. Then it goes to the
 //     dead-letter stream, in the transaction that acknowledges it.
-//   - A consumer holds at most as many messages as its window. A consumer that is slow or vanishes delays no other consumer.
-//   - A message is not delivered once its truncation is durable. It counts as done, even if a consumer holds it.
+//   - A consumer holds at most as many messages as its prefetch limit. A consumer that is slow or vanishes delays no other consumer.
+//   - A message is not delivered once it is durably truncated from the stream. It counts as done, even if a consumer holds it.
 //   - Only the consumer that received a message last can acknowledge it.
 //   - What Flush waited for is durable. Without Flush, acknowledgements are durable soon after, or when the last consumer leaves
 //     or Subscriptions is closed; a crash before that leads to another delivery.
@@ -21,9 +20,9 @@
 //
 // # Errors
 //
-// ErrGone means that the stream was dropped, ErrStalePosition that the consumer has to join again because the location has replaced
-// its copy of the stream or lost a partition, ErrRepositioned that another caller
-// has set the position, and ErrClosed that the location is stopping. ErrNotHeld refuses the acknowledgement of a message that the consumer does not
+// ErrStalePosition means that the consumer has to join again: a snapshot from another location has replaced the local copy of the stream,
+// or this location no longer owns the subscription's partition. ErrGone means that the stream was dropped, ErrRepositioned that another caller
+// has set the position, and ErrClosed that the location is stopping. ErrNotHeld refuses to acknowledge a message that the consumer does not
 // hold, and ErrBusy a change of a subscription that has consumers. The errors of package subscription are passed on.
 package delivery
 
@@ -72,8 +71,8 @@ type Tag struct {
 	QoS      byte
 	Retain   bool
 	Shadowed bool   // it went to the default MQTT stream, because its publisher had no access to the topic's own stream
-	Fault    bool   // the server has published the message to record a failure of a function or an outbox
-	Client   uint64 // a hash of the publisher's credential and client id; 0 for a pipeline
+	Fault    bool   // the server has published the message to record a failure of a stored function or an outgoing request
+	Client   uint64 // a hash of the publisher's credential and client id; 0 if a streaming SQL job published it
 }
 
 // size estimates the memory of a message in bytes.
@@ -82,6 +81,7 @@ func (m *Message) size() int { return 128 + len(m.Key) + len(m.Properties) + len
 // Stream is the storage behind a subscription: its messages and its position. It is safe for concurrent use.
 type Stream interface {
 	// Read visits the batches in order, starting at number from, until visit returns false. It shows only durable batches.
+	// A batch is what one transaction published to the stream.
 	Read(from uint64, visit func(number uint64, messages []Message) bool) error
 	// Changed returns a channel that is closed when there may be more to read than before the call.
 	Changed() <-chan struct{}

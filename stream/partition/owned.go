@@ -13,19 +13,22 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// Owned is a partition of a subscription that all locations share, while this location owns it. Consumers track their progress
-// as a position in the local copy of the stream. Owned stores that as a checkpoint, from which any location can continue. Each
-// such write carries the term, a fencing token for this period of ownership, so it fails after a takeover. Owned implements
-// delivery.Stream. Read, Changed, Truncated and Verify may be called at any time, the other methods by one goroutine at a time.
+// Owned is a partition that this location currently owns, of a subscription (consumer group) that all locations share.
+//
+// Each location numbers a stream's messages in its own order of arrival, so a position here means nothing to the next owner. Owned therefore
+// stores progress as a checkpoint, which names messages by commit timestamp; a Tracker converts between the two. Each such write carries
+// the term, a fencing token for this period of ownership, so it fails after a takeover.
+//
+// Owned implements delivery.Stream. Read, Changed, Truncated and Verify may be called at any time, the others by one goroutine at a time.
 type Owned struct {
 	Partition
 	Log      stream.Log
 	Tracker  *Tracker              // as of the checkpoint at which this location began
 	Position subscription.Position // as committed last
-	State    []byte                // the state of a pipeline, which updates this field after each commit
+	State    []byte                // the state of a consuming stream processor, which updates this field after each commit
 
 	sub            *Subscription
-	spec           stream.Spec // as of the last Set.Open, because a declaration can change within a term
+	spec           stream.Spec // as of the last Set.Open, because the settings can change within a term
 	self           clock.Origin
 	term           string
 	current        *Tracker                   // as of Position
@@ -33,7 +36,7 @@ type Owned struct {
 	failedAttempts map[subscription.ID]uint16 // the attempts in the checkpoint at which this location began
 }
 
-// Verify fails with delivery.ErrStalePosition if another location is the partition's home (its only writer), or a later term has begun.
+// Verify fails with delivery.ErrStalePosition if this location is no longer the owner (Home), or a later term has begun.
 func (o *Owned) Verify() error {
 	status, err := o.sub.ownership(o.Partition, o.self)
 	if status.Home != o.self || err == nil && status.Term != o.term {
@@ -69,7 +72,7 @@ func (o *Owned) PositionWrites(p *subscription.Position) (writes []fabric.Positi
 	return []fabric.PositionWrite{w}, func() { o.current, o.Position, o.checkpoint = next, *p, fabric.CheckpointText(&checkpoint) }, err
 }
 
-// CommitWrites implements stream.PositionWriter.
+// CommitWrites implements stream.PositionWriter. It adds to PositionWrites the changes to the table of delayed and failed (parked) messages.
 func (o *Owned) CommitWrites(c *parking.Commit) (writes []fabric.PositionWrite, committed func(), err error) {
 	if writes, committed, err = o.PositionWrites(&c.Position); err == nil {
 		writes[0].Cells = o.sub.parkedTable(o.Partition).Writes(c)

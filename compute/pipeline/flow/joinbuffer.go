@@ -7,21 +7,22 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// joinBuffer holds the rows of a join of streams. They are stored in the order in which they expire, so the store appends at one end and deletes at
-// the other. The rows of one side and join key are linked from the newest to the oldest. A link to a row that has expired ends the list.
+// joinBuffer keeps the rows of both inputs (sides) of a windowed stream join, so that, say, a payment finds the order that came before it.
+// A side is time-based, and its rows expire as the watermark advances, or count-based, and keeps its last N rows (SLIDING_LENGTH).
 //
-//	headSpace | scope -> for each side, a link to its newest row
-//	rowSpace: for a side without a length, a timer (link.expiry, link.number) -> side | scope | link to the next row | time, depth | fields
-//	lengthSpace | side | part               -> how many rows a side with a length has had
-//	lengthSpace | side | part | link.number -> a row of such a side
+// Rows are kept in a key-value table in the order in which they expire, so the store appends at one end and deletes at the other.
+// For lookups, the rows of one side and scope are linked from the newest to the oldest. A link to an expired row ends the list.
+// A scope is part | the join key as JSON, where part is the key of the query's PARTITION WITH clause. The keys and values (cells) are:
 //
-// part is the key of PARTITION WITH, and a scope is part | the join key as JSON. A side "with a length" is count-based: its
-// window holds its last N rows (SLIDING_LENGTH).
+//	headSpace | scope                       -> for each side, a link to its newest row
+//	rowSpace | link.expiry | link.number    -> a time-based row: side | scope | link to the next row | eventMeta | fields
+//	lengthSpace | side | part               -> how many rows a count-based side has had
+//	lengthSpace | side | part | link.number -> a count-based row, encoded likewise
 type joinBuffer struct {
 	operatorBase
-	rows      state.Timers
-	scope     []byte    // of the current row
-	shortcuts shortcuts // in-memory skip pointers into the lists
+	rows      state.Timers // rowSpace: each row is a timer that fires at its expiry
+	scope     []byte       // of the current row
+	shortcuts shortcuts    // in-memory skip pointers into the lists
 }
 
 const (
