@@ -11,16 +11,19 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Tenant is an account of the planet (the whole installation): users, keys and fabrics that no other tenant sees. The planet's
-// own tenant, whose name Access.planet returns, is that of the operator and exists from the start.
+// Tenant is a customer's account: users, API keys and fabrics that no other tenant sees. All tenants share one installation, called
+// the planet. The operator who runs it has a tenant too, the planet's own, which exists from the start. Access.planet returns its
+// name.
 type Tenant struct {
 	Name               string
 	Email, DisplayName string
-	Plan               string // the plan's name
+	Plan               string // the name of its service plan, which sets its usage limits
 	Active             bool   // credentials of an inactive tenant are refused
 	Contact, Metadata  value.Value
 	CreatedAt          int64 // Unix milliseconds; zero for the planet's own tenant
-	RootSuspended      bool  // root is locked out by a write meant for an earlier user of its name; set only in replies to the operator
+	// RootSuspended means that the tenant's user root is locked out, because it has received a replicated write that was meant for an
+	// earlier user of that name. It is set only in replies to the operator.
+	RootSuspended bool
 }
 
 // TenantChange sets the fields that are not nil. Objects are merged, and null removes a member.
@@ -180,13 +183,12 @@ func (y Tenancy) CheckNew(t *Tenant) error {
 	return a.freeEmail(t.Email, t.Name, RootUser) // fails if another user has the address
 }
 
-// Create creates a tenant and its user root. provision prepares the tenant's
-// resources. It runs after all checks and just before the commit, for one
-// tenant at a time.
+// Create creates a tenant and its user root. provision prepares the tenant's resources. It runs after all checks and just before the
+// commit, for one tenant at a time.
 //
-// Two tenants of one name would merge and share their data, so the commit also writes a reservation: a document of that name which
-// only one location at a time owns and may write. The first owner is the location that coordinates membership. A location that takes
-// over the document has received any tenant that an earlier owner created.
+// If two locations created the same name concurrently, replication would merge the two tenants and their data. So the commit also
+// writes a reservation: a document of that name which only one location at a time owns and may write. The first owner is the location
+// that coordinates cluster membership. A location that takes over the document has received any tenant that an earlier owner created.
 func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provision func() error) error {
 	a := y.access
 	if password == "" {
@@ -226,7 +228,7 @@ func (y Tenancy) Create(ctx context.Context, t Tenant, password string, provisio
 		return err
 	}
 	// The commit ignores the caller's deadline, because an unknown outcome could leave
-	// resources without a tenant.
+	// resources without a tenant. The random id in creationsMember tells this root from earlier users of its name.
 	_, err = a.system.Commit(context.WithoutCancel(ctx), fabric.Transaction{Writes: append(reservation,
 		fabric.NewWrite(fabric.Insert, tenantsCollection, t.Name, t.document()),
 		fabric.NewWrite(fabric.Upsert, usersCollection, t.Name+":"+RootUser, root.document(hash).With(creationsMember, a.random.newCreations())))})

@@ -19,10 +19,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// writeCPUEstimate estimates the processor time that a write uses while its request
-// waits for the disk.
+// writeCPUEstimate estimates the processor time that a write uses while its request waits for the disk.
 const writeCPUEstimate = 40 * time.Microsecond
 
+// newMeter returns the meter that counts what each tenant (customer account) uses here, and enforces the limits of its service plan.
 func newMeter(s *Service, cfg *Config) *metering.Meter {
 	clock, cores := cfg.Env.Clock, cfg.Cores
 	if cores <= 0 {
@@ -81,12 +81,12 @@ func (s *Service) MeasureTenants() {
 	s.tenants.EvictIdle(24 * time.Hour)
 }
 
-// estimateStoredBytes estimates the size of a tenant's documents at this location, as JSON, and adds that of its static files and state tables.
+// estimateStoredBytes estimates what a tenant stores here: its documents as JSON, its static websites and its stream-processing state.
 func estimateStoredBytes(fabrics Fabrics, tenant string) (total int64) {
 	for _, name := range withRegions(fabrics.ListFabrics(tenant)) {
 		f, err := fabrics.Fabric(tenant, name)
 		if err != nil {
-			continue // it was dropped after the listing, or is a region of other locations
+			continue // it was dropped after the listing, or is a geo-partition (region) that only other locations store
 		}
 		v := f.View()
 		for _, c := range v.Collections() {
@@ -97,7 +97,7 @@ func estimateStoredBytes(fabrics Fabrics, tenant string) (total int64) {
 		total += site.StoredBytes(v)
 		stateBytes, _ := f.Streams().Tables().TotalBytes(v) // as with collections, what cannot be read is not charged
 		liveQueryBytes, _ := livequery.StateBytes(f.Streams().Tables(), v)
-		total += max(0, stateBytes-liveQueryBytes) // live queries are not charged, or a reader could use up the storage of writers
+		total += max(0, stateBytes-liveQueryBytes) // live queries are free, or a reader could use up the writers' storage quota
 		shut(v)
 	}
 	return total
@@ -133,7 +133,7 @@ func queryGrows(text string) bool {
 	return false
 }
 
-// Received counts bytes of the request's body.
+// Received counts bytes of the request's body, except in a speculative call: a query that a read replica tries, and forwards if it fails.
 func (c *Call) Received(bytes int) {
 	if c.work.Tenant != nil && !c.speculative {
 		c.work.Tenant.AddBytesIn(bytes)
@@ -204,7 +204,7 @@ func (s *Service) Usage(c *Call, tenant, span string) (u Usage, err error) {
 		return u, AsError(err)
 	}
 	if s.FlushFollowers != nil {
-		c.work.Wait(context.Background(), s.FlushFollowers)
+		c.work.Wait(context.Background(), s.FlushFollowers) // fetches what the location's other machines have not reported yet
 	}
 	u = Usage{Tenant: tenant, Plan: plan.Name, Limits: limitUsage(s, tenant)}
 	u.History, err = s.planet.History(tenant, span)

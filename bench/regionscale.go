@@ -17,7 +17,11 @@ import (
 	"github.com/selvedge-db/selvedge/node"
 )
 
-// regionSize is the number of locations in each region: a child fabric that replicates only among those locations.
+// This benchmark compares full with partial replication in a cluster of many locations. In a plain fabric, every location applies
+// every write. A region is a partition of the fabric that only some locations store, so only those apply its writes. A "scope" is
+// either kind of replication group.
+
+// regionSize is the number of locations in each region.
 const regionSize = 5
 
 // regionScale writes at all locations: first to one fabric, then to regions of neighbours by longitude.
@@ -81,12 +85,12 @@ func (s *replicatedScope) write(ctx context.Context, member int, i int64) error 
 }
 
 // writeToScopes measures the idle cluster, and then writers that wait for all replicas. The time includes the last of those waits.
-// Each element of replicas is one replication group (scope): the whole fabric, or one region.
+// Each element of replicas lists the replicas of one scope.
 func (r *regionRun) writeToScopes(ctx context.Context, name string, replicas [][]replica) error {
 	scopes := make([]replicatedScope, len(replicas))
 	for i, list := range replicas {
 		for _, p := range list {
-			c, err := p.begin(ctx)
+			c, err := p.begin(ctx) // starts an API call, only to get at the replica's open fabric
 			if err != nil {
 				return err
 			}

@@ -22,12 +22,13 @@ type Role struct {
 	Topics      map[string][]string       `json:"topics,omitempty"`      // "publish" and "subscribe" by MQTT pattern, as vehicles/@device/#
 	Operations  *RoleOperations           `json:"operations,omitempty"`
 
-	// The location fills these; SetRole does not send them.
+	// The server fills these; SetRole does not send them.
 	Implied  *ImpliedRules `json:"implied,omitempty"`
 	Warnings []string      `json:"warnings,omitempty"` // implied grants, and names that match no data
 }
 
-// RoleMembership is an attribute that lists the field Select of the documents that match Where.
+// RoleMembership defines a variable (attribute) for a role's conditions, whose value the database looks up: the field Select of the
+// documents that match Where. For example, @teams can list the field team of the documents in members whose user is the caller.
 type RoleMembership struct {
 	Collection string                     `json:"collection"`
 	Where      map[string]json.RawMessage `json:"where"` // by field: a constant, or an attribute as "@user"
@@ -83,13 +84,14 @@ func (c *Client) RemoveRole(ctx context.Context, name string) error {
 	return c.do(ctx, &call{method: http.MethodDelete, path: rolePath(name)}, nil)
 }
 
-// HeldRoles are the roles of a user or an API key in the fabric. Unlimited means that it was
-// never given roles or access levels in any fabric, and so may do everything.
+// HeldRoles are the roles of a user or an API key in the fabric. Rights can also be granted without a role, as an access level (rw, ro
+// or none). Unlimited means that the holder was never given roles or access levels in any fabric. Such a user may do everything, and
+// such a key has the rights of its user.
 type HeldRoles struct {
 	Roles     []string `json:"result"`
 	Unlimited bool     `json:"unlimited"`
-	// Stale means that it has lost access to this fabric: a change of its permissions arrived late, and was meant for a dropped
-	// fabric of the same name.
+	// Stale means that the holder has lost access to this fabric: a change of its permissions was replicated late, and was meant for
+	// a dropped fabric of the same name.
 	Stale bool `json:"stale,omitempty"`
 }
 
@@ -143,7 +145,7 @@ func (c *Client) FreeKey(ctx context.Context, id string) (HeldRoles, error) {
 	return c.heldRoles(ctx, http.MethodDelete, keyPath(id), nil)
 }
 
-// TicketRequest says what a ticket allows.
+// TicketRequest says what a Ticket, a short-lived bearer token, allows.
 type TicketRequest struct {
 	Roles      []string       // roles of the fabric; nil means all the caller's rights there
 	Attributes map[string]any // read by the conditions of roles, such as user

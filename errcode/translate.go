@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// From returns the Error within err. It translates errors of the packages below; an unknown error becomes Internal.
+// From returns the Error within err, which is the form that clients see. Errors of the storage, access and query packages are
+// translated to a Code from the catalogue of public error codes; an unknown error becomes Internal.
 func From(err error) *Error {
 	var e *Error
 	if errors.As(err, &e) {

@@ -12,14 +12,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// Followers are the followed fabrics of one store. A followed fabric is read-only: another machine runs it, and its batches
-// reach this store already durable. Its writes fail with ReadOnly, and it never tells peers up to which time its log is complete. It does
-// not wake readers of streams, and refuses linearizable (strong) reads. Once it is closed or has failed, new reads fail too.
+// Followers are the read replicas of fabrics on one machine. In a location of several machines, one machine runs each fabric, and Raft
+// copies its write batches, already durable, into the key-value stores of the others. To serve reads, such a machine opens the fabric
+// as "followed", and Apply keeps the fabric's state in memory in step with the store.
+//
+// A followed fabric fails writes with ReadOnly, and never tells other locations up to which time its log is complete. It does not wake
+// readers of streams, and refuses linearizable (strong) reads. Once it is closed or has failed, new reads fail too.
 //
 // The zero value is usable.
 type Followers struct {
-	mu       sync.Mutex // held during a batch; taken before the locks of a follower
-	byNumber map[uint32][]*follower
+	mu       sync.Mutex             // held during a batch; taken before the locks of a follower
+	byNumber map[uint32][]*follower // by the fabric's number, which is part of its key prefix in the store
 }
 
 // followedTailBytes limits the changelog in memory. It is small because the records of a followed fabric hold nothing that the store lacks.
@@ -130,6 +133,7 @@ func (fs *Followers) split(batch iter.Seq[kv.Operation]) (parts []*followedBatch
 	}
 	for op := range batch {
 		number, ok := layout.FabricOf(op.Key)
+		// A range deletion ends at op.Value, and can span several fabrics.
 		if op.Kind == kv.OpDeleteRange && (!ok || bytes.Compare(op.Value, layout.End(op.Key[:layout.PrefixLen])) > 0) {
 			fs.eachWithin(op, add)
 		} else if ok {
@@ -156,14 +160,17 @@ func overlaps(op kv.Operation, prefix []byte) bool {
 	return bytes.Compare(op.Value, prefix) > 0 && bytes.Compare(op.Key, layout.End(prefix)) < 0
 }
 
-// Mark makes the local log of the system fabric (_system) depend on all entries applied here, by writing an entry without data if necessary.
-// The machine that runs that fabric calls it to answer Config.Mark of another machine.
+// Mark keeps causal order between the system fabric (_system), which holds users and roles, and the other fabrics: what a location had
+// applied of _system before a commit must precede that commit at every location. Mark makes this location's log of _system depend on
+// all entries applied here, by appending an entry without data (a mark) if necessary.
+//
+// A machine that only follows _system cannot append, so its Config.Mark asks the machine that runs _system to call Mark.
 func Mark(ctx context.Context, system *Fabric) error {
 	if fl := system.pipeline.follower; fl != nil {
 		return fl.refusal()
 	}
-	// The caller may have applied a group commit that is not published here yet, so this waits for the open one.
-	ahead := false // whether remote entries other than marks (see isMark) were applied after the last local entry
+	// The caller may have applied a group commit that is not visible here yet, so this waits for the one in progress.
+	ahead := false // whether remote entries other than marks were applied after the last local entry
 	system.pipeline.betweenGroups(func(core *Core) { ahead = core.seq.Ahead() })
 	if !ahead {
 		return system.Failure()

@@ -11,8 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
-// machineAdmin lets the gateway list and change the machines of the location, and translates the errors for clients.
-// The "owner" is the machine that leads the location.
+// machineAdmin lets the HTTP API list and change the machines of the location, and translates the errors for clients. A location can
+// run on several machines, which form a Raft group. The leader is called the owner, and the type ownership holds its state as leader.
 type machineAdmin struct{ members *machine.Membership }
 
 // admin returns the gateway's interface for managing machines, or nil in a single-machine location.

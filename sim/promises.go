@@ -16,6 +16,9 @@ import (
 // a document's end is after its start, and clients write one or both fields. A location that has not received the declaration
 // can still violate it, so it becomes active only once it is known to hold everywhere. From then on no read may find a
 // violation. Some location then withdraws it, and the cycle repeats.
+//
+// The world is the simulated cluster, a site is one of its locations, and s.core is that location's database engine. Delays are in
+// microseconds of virtual time. A run can enable a mutant, a deliberate bug that the simulator's checks must catch.
 
 const (
 	spansName  = "spans"
@@ -24,13 +27,13 @@ const (
 
 func spansCheckName() string { return schema.NameOf(schema.Check, spansCheck) }
 
-// declarationVector is a location's version vector when it first saw a declaration. Only mutants (injected bugs) use it, as site.sighting.
+// declarationVector is a location's version vector when it first saw a declaration. Only mutants use it, as site.sighting.
 type declarationVector struct {
 	declaration uint64
 	at          clock.Vector
 }
 
-// activate continues the activation of the constraints (promises) that this location owns.
+// activate continues the activation of the constraints that this location is responsible for (Promises.Owner).
 func (s *site) activate() {
 	for more := s.serves(); more; {
 		var change fabric.SchemaChange
@@ -89,7 +92,8 @@ func (s *site) tamperActivation(change fabric.SchemaChange) fabric.SchemaChange 
 	return fabric.SetProperties(spansName, fabric.Properties{Extra: map[string]string{schema.ExtraActive: active.Text()}})
 }
 
-// planSpans schedules writes of spans, declarations of the check, and reads that verify it, until fault injection ends (w.healed).
+// planSpans schedules writes of spans (documents with a start and an end), declarations of the check, and reads that verify it,
+// until fault injection ends (w.healed).
 func (w *world) planSpans() {
 	if !w.cfg.Checks {
 		return

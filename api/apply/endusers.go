@@ -15,22 +15,29 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// planRoles adds the steps that turn the existing roles (p.have) into the declared ones (p.want). It updates each role in up to
-// three steps, so that no collection is exposed while the plan runs; see denyCollections. First the old role is denied the new
-// collections. Then the declared role is stored, but denied the collections that are being removed. After their removal, it is
-// denied only the unreplicated ones that other locations still have.
+// An apply deploys an application: it compares what the fabric has (p.have) with what the application declares (p.want), plans steps
+// for the differences, and runs them phase by phase. This file plans what concerns the application's end users: roles, trusted token
+// issuers, rate limits and the static website.
+
+// planRoles adds the steps that turn the existing roles into the declared ones. The steps are not one transaction. If a role may read
+// "*" and the apply adds a collection with a row filter for it, all rows would be readable until the new role is stored. So each role
+// changes in up to three steps.
+//
+// First the old role is denied the new collections. Then the declared role is stored, but denied the collections that are being
+// removed. After their removal, it is denied only the leftovers: unreplicated collections that are no longer declared, but that other
+// locations still have.
 func (p *plan) planRoles() {
 	set := func(stepPhase phase, action, name string, role definition.Role, details []string) {
 		p.add(action, object(kindRole, name), []string{"roles", name}, details).setRun(stepPhase, "setRole", func(ctx context.Context, t *target) error {
 			return errorOf(roles.Of(t.service).SetRole(ctx, t.call, name, valueOf(role)))
 		})
 	}
-	// A declared collection counts as new if this apply creates it in regions, or if it cannot have data yet.
+	// A declared collection counts as new if this apply creates it geo-partitioned (newlyPlaced), or if it cannot have data yet.
 	isNew := func(name string) bool {
 		return p.want.kindOf(name) != "" && (p.newlyPlaced[name] || !p.target.mayHoldData(name))
 	}
 	// removed gives an empty list of rights to each collection that an earlier apply declared and this one does not. That includes
-	// remoteLeftovers, the unreplicated ones that other locations still have.
+	// the leftovers.
 	removed := map[string]value.Value{}
 	for _, name := range slices.Concat(sortedKeys(p.have.Collections), sortedKeys(p.have.Streams), sortedKeys(p.have.Materialized), sortedKeys(p.remoteLeftovers)) {
 		if p.remoteLeftovers[name] || p.want.kindOf(name) == "" && p.managed[object(p.have.kindOf(name), name)] {
@@ -90,8 +97,8 @@ func denyCollections(role, other definition.Role, selected func(collection strin
 	return role
 }
 
-// planIssuers plans the changes of trusted token issuers. Storing an issuer contacts the provider, so the dry run skips these
-// steps (liveOnly), and planIssuers validates them itself.
+// planIssuers plans the changes of issuers, the identity providers whose tokens the fabric trusts. Storing an issuer contacts the
+// provider, so the dry run that validates a plan skips these steps (liveOnly), and planIssuers validates them itself.
 func (p *plan) planIssuers() {
 	stored, err := convert[map[string]api.Issuer](p.have.Issuers)
 	p.problems.add(err, "issuers")
@@ -119,7 +126,8 @@ func (p *plan) planIssuers() {
 	}
 }
 
-// planLimitsAndFiles plans the limits of end users and the static files. A removal is a Put of the empty value.
+// planLimitsAndFiles plans the rate limits of end users (SubjectLimits) and the files of the static website (Sites). A removal is a
+// Put of the empty value.
 func (p *plan) planLimitsAndFiles() {
 	have, want := p.have, p.want
 	for _, s := range append(planUpserts(p, kindLimits, "subjectLimits", have.limits(), want.limits()), planRemovals(p, kindLimits, "subjectLimits", have.limits(), want.limits())...) {

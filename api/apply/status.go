@@ -13,7 +13,11 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
-// Status describes the last apply, the deployment of an application's definition, and how the fabric has drifted from it since.
+// An apply makes a fabric match a definition, which declares an application's collections, functions, roles and other objects. It
+// leaves a record of what it declared, much like Terraform's state. This file stores that record and compares it with the fabric.
+
+// Status describes the last apply, and how the fabric has drifted from it since. Unmanaged lists the objects that no apply has
+// declared.
 type Status struct {
 	Version    string              `json:"version"`
 	AppliedAt  int64               `json:"appliedAt"` // Unix milliseconds
@@ -85,14 +89,15 @@ func (a *Application) Pull(ctx context.Context) (*definition.Definition, error) 
 	for _, m := range have.Materialized {
 		omitDerivedNames(m.Indexes)
 	}
-	have.Files, err = a.live.service.Sites.ReadAll(ctx, a.live.call)
+	have.Files, err = a.live.service.Sites.ReadAll(ctx, a.live.call) // the static website
 	return &have.Definition, err
 }
 
 const (
 	recordName   = "definition"
 	recordFormat = 1
-	// regionsFormat marks records with regions or placements, so that an older version refuses them instead of dropping those fields.
+	// regionsFormat marks records that use geo-partitioning (regions), so that an older release refuses them instead of dropping those
+	// fields.
 	regionsFormat = 2
 )
 
@@ -103,7 +108,7 @@ type record struct {
 	Contents contents `json:"contents"` // the applied definition, without data and with hashes in place of code
 	// Managed lists the objects that earlier applies declared. The next apply removes those that its definition omits.
 	Managed []definition.Object `json:"managed"`
-	// Local lists, by location, the managed objects that only an apply at that location can remove.
+	// Local lists, by location, the managed objects that are not replicated. Only an apply at that location can remove them.
 	Local map[string][]definition.Object `json:"local,omitempty"`
 	// NewlyPlaced lists the geo-partitioned collections and streams that an unfinished apply creates.
 	NewlyPlaced []string `json:"newlyPlaced,omitempty"`

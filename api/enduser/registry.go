@@ -1,10 +1,11 @@
-// Package enduser authenticates the people who use an application and have no user record: by the tokens of the issuers that a fabric
-// trusts, or by tickets that its functions issue. A ticket is a short-lived signed credential, and a subject is the name of an end user.
-// The package also revokes tickets and tokens by subject.
+// Package enduser authenticates the people who use an application and have no database account. Such a person presents either
+// a token, a JWT from an identity provider (issuer) that the fabric trusts, or a ticket, a short-lived credential that the database
+// signs, for example for the application's sign-in function. Both can be revoked by subject, which is the name of the end user.
 //
 // # Stored documents
 //
-// They are in the fabric itself, so they reach exactly its locations. Each has the member version, which is 1.
+// They are in system collections of the fabric itself, so they replicate to exactly its locations. The columns below are the
+// collection, the key and the fields. Each document also has the field version, which is 1.
 //
 //	reserved.EndUsers     issuer:NAME             definition (issuer.Definition as JSON text)
 //	reserved.EndUsers     keys:NAME               cache (JSON text: source, fetched in Unix milliseconds, jwks)
@@ -16,7 +17,8 @@
 //
 // A ticket records the last revocation of its subject that the issuing location knew of, and any later revocation invalidates
 // it. No clocks are compared, so this also covers a ticket that a disconnected location issued before it learned of a
-// revocation. A provider token is compared by its claim iat. A derived ticket inherits these records.
+// revocation. For a token, its issue time (the claim iat) is compared with the time of the revocation. A ticket that is
+// obtained with another ticket inherits what that ticket has recorded.
 package enduser
 
 import (
@@ -43,9 +45,10 @@ import (
 type Config struct {
 	Access func() *access.Access // a function, because a location opens Access after its API
 	Fabric func(tenant, name string) (*fabric.Fabric, error)
-	Send   func(ctx context.Context, r *requests.Request, key string) (requests.Answer, error) // blocks the same addresses as for functions
-	Clock  env.Clock
-	Log    *slog.Logger
+	// Send makes the HTTP requests to identity providers. It blocks the addresses that user-defined functions may not reach.
+	Send  func(ctx context.Context, r *requests.Request, key string) (requests.Answer, error)
+	Clock env.Clock
+	Log   *slog.Logger
 }
 
 // Registry knows the issuers and revocations of all fabrics of a location. It is safe for concurrent use.
@@ -96,7 +99,8 @@ type fabricState struct {
 type issuerSnapshot struct {
 	number  uint64 // unique among all fabrics
 	changes uint64
-	schema  weak.Pointer[schema.Schema] // a read replica calls observers before a new collection is visible
+	// schema is compared too, because a read replica can count a change before a newly created collection is visible.
+	schema  weak.Pointer[schema.Schema]
 	issuers []*trustedIssuer
 }
 

@@ -8,14 +8,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// checkScope keeps a function's database call within the function's scope, because a transaction writes only one. A scope is
-// either a region, which is a geo-partition that only some locations store, or its parent fabric, whose collections are called
-// global. A function in a region may read global collections and publish to global streams, but may not write global documents.
-// checkScope also passes the key to recordSubject.
+// Some rows may be stored only at certain locations, such as those in the EU. They live in a region: a separate database at those
+// locations, attached to a parent fabric. The parent's own collections and streams are called global. A transaction cannot write two
+// databases, so each call of a user-defined function runs in one scope: a region, or the parent.
+
+// checkScope keeps a function's database call within the function's scope. A function in a region may read global collections and
+// publish to global streams. It may not write global documents, nor issue or revoke tickets (credentials of end users). checkScope
+// also passes the key to recordSubject.
 func (h *functionHost) checkScope(method string, args []value.Value) error {
 	f := h.call.Fabric
 	if f.Scope.Region == "" && method != "publish" {
-		return nil // the transaction itself refuses geo-partitioned collections, and records their region for scripts
+		// In the parent, the transaction itself refuses collections that are stored in regions, and records their region for scripts.
+		return nil
 	}
 	writes, key := true, ""
 	switch method {
@@ -26,7 +30,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	case "insert", "upsert":
 	case "publish":
 		messageKey, _ := args[2].Get("key")
-		writes, key = false, messageKey.Str() // a global stream gets the message through the outbox
+		writes, key = false, messageKey.Str() // allowed for a global stream too; see export
 	case "tickets.issue", "tickets.revoke":
 		if f.Scope.Region != "" {
 			return api.Fail(api.WrongScope, "tickets are global, so a function cannot issue or revoke them in region %s", f.Scope.Region)
@@ -36,7 +40,7 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 		return nil
 	}
 	name := args[0].Str()
-	if f.Scope.Region == "" && scope.Placement(f, name) == nil {
+	if f.Scope.Region == "" && scope.Placement(f, name) == nil { // the stream is not stored in regions
 		return nil
 	}
 	if err := h.call.CheckVisible(name); err != nil {
@@ -50,8 +54,8 @@ func (h *functionHost) checkScope(method string, args []value.Value) error {
 	return err
 }
 
-// recordSubject attributes the call's later HTTP requests, timers and exports to the data subject of key, the person whom the
-// row belongs to, unless the call already has a subject.
+// recordSubject notes whose personal data the call handles, unless that is known already. The key eu:ana:1 belongs to the person (data
+// subject) eu:ana. The call's later HTTP requests, timers and messages to global streams are attributed to that person.
 func (h *functionHost) recordSubject(key string) {
 	if regionName := h.call.Fabric.Scope.Region; regionName != "" && h.subject == "" {
 		h.subject = scope.Subject(regionName, key)
@@ -73,6 +77,7 @@ func (h *functionHost) export(stream string, m api.StreamMessage) error {
 		return api.Fail(api.WrongScope, "%s is a local stream, which region %s cannot reach", errcode.Quote(stream), regionName)
 	}
 	row := export.Row{Target: stream, Value: string(m.Payload), Subject: h.subject, Key: m.Key, EventTime: m.EventTime, Due: m.Due}
+	// The region's policy decides whether the message may leave it.
 	policy, err := s.Exports.Region(c.Tenant, c.FabricName)
 	if err != nil {
 		return err

@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/fabric"
 )
 
+// A persistent MQTT session must resume where it stopped, even after a restart. Its messages stay in the streams that store the
+// topics. A stream is a log of numbered batches, each with the messages of one transaction. This file encodes how far the session has
+// read, what is still undelivered or unacknowledged, and which batches the streams must therefore keep.
+
 // Progress is the part of an MQTT session that changes with each delivery. It stores references to messages, and copies only
 // those that have outlived their stream's retention period.
 type Progress struct {
@@ -20,13 +24,12 @@ type Progress struct {
 	Scans    []Scan
 }
 
-// Cursor is the position of a session in a stream that its topic filters cover. A stream is a sequence of numbered batches,
-// each with the messages of one transaction.
+// Cursor is the position of a session in a stream that its topic filters cover.
 type Cursor struct {
 	Stream string // Stream.ID
 	Position
 	Starts  map[string]uint64 // the first batch that a filter may match, for filters that were added ahead of the position
-	Dormant bool              // the client may not read the stream, so the session holds none of its messages
+	Dormant bool              // the client may not read the stream, so the cursor does not hold back its retention
 }
 
 // Flight is an in-flight delivery: one with QoS 1 or 2 that the client has not fully acknowledged.
@@ -41,7 +44,8 @@ type Flight struct {
 	Identifiers []int // the subscription identifiers of MQTT 5
 }
 
-// Deferral is a message behind the cursor that still awaits delivery and has not been copied to the session's Parked tables.
+// Deferral is a message that the cursor has passed but that still awaits delivery. It has not been copied to Parked, the session's
+// store of delayed messages, so the stream must keep it.
 type Deferral struct {
 	Ref
 	Due int64 // Unix milliseconds
@@ -115,6 +119,7 @@ func (s holdScope) key(number uint64, session string) string {
 
 // The record of a Progress has a count before each list. Numbers are uvarints, and texts have their length in front.
 // number is a batch number, index a message's position in its batch, and stamp the commit timestamp of the batch.
+// After a state transfer, a cursor skips the batches below the number replay that its version vector already covers.
 //
 //	progress = version | last id | holds | cursors | flights | deferrals | scans
 //	hold     = stream | numbering | number
@@ -148,7 +153,7 @@ type progressEncoder struct {
 	data    []byte
 	streams map[string]int
 	last    Ref
-	erased  erasedKeys // matches the keys of erased persons, which must not be stored; may be nil
+	erased  erasedKeys // matches message keys that must not be stored, because they name a person whose data was erased; may be nil
 }
 
 func encodeProgress(p *Progress, h retentionHolds, erased erasedKeys) []byte {
@@ -260,6 +265,7 @@ type progressDecoder struct {
 	last    Ref
 }
 
+// decodeProgress is the inverse of encodeProgress. The argument of each Count is a lower bound on the bytes of one list element.
 func decodeProgress(data []byte) (p Progress, h retentionHolds, err error) {
 	d := progressDecoder{Reader: codec.NewReader("progress of an MQTT session", data)}
 	if d.Byte() != progressVersion {

@@ -10,9 +10,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Resolver finds the regions that the rows of one request belong to. A region is a child fabric at some of the parent's
-// locations. A placed collection partitions its rows among regions by its Placement; a global collection keeps them in the
-// parent.
+// Resolver finds where the rows of one request are stored, so that the request can be routed there.
+//
+// Some rows may be stored only at certain locations, such as those in the EU. They live in a region: a separate database at those
+// locations (its members), attached to a parent fabric. A "placed" collection is partitioned among regions by a rule, its Placement:
+// by a field, by a hash, or by where each row is written (Placement.Here). A "global" collection keeps its rows in the parent.
 type Resolver struct {
 	Regions  []Info
 	ListErr  error  // set if Regions may be incomplete; only global collections resolve then
@@ -33,7 +35,7 @@ func (r Resolver) Find(name string) (Info, error) {
 	return Info{}, errcode.Fail(errcode.RegionNotFound, "the fabric has no region %s", errcode.Quote(name))
 }
 
-// OfExistingRow returns the region of a stored row.
+// OfExistingRow returns the region of a stored row, which its key determines: eu:ana is in the region eu.
 func (r Resolver) OfExistingRow(p *region.Placement, key string) (string, error) {
 	name, err := p.RegionOfKey(WholeKey(p, key))
 	if err != nil {
@@ -67,7 +69,8 @@ func (r Resolver) OfValue(p *region.Placement, v value.Value) (string, error) {
 	return r.checkOrDefault(p, name, err)
 }
 
-// checkOrDefault checks the region that a placement has chosen. If it chose none, the row goes to the named region, or else to one at this location.
+// checkOrDefault checks the region that a placement has chosen. If it chose none, the row goes to r.Named, or else to the first of
+// localRegions.
 func (r Resolver) checkOrDefault(p *region.Placement, name string, err error) (string, error) {
 	if err != nil {
 		return "", errcode.Wrap(errcode.BadDocument, err)
@@ -118,7 +121,7 @@ func (r Resolver) OfCollection(collection string, p *region.Placement) (string, 
 	return "", NeedsRegion(collection)
 }
 
-// NeedsRegion is the error for a request that reaches the rows of a placed collection in the parent.
+// NeedsRegion is the error for a request that runs in the parent but needs the rows of a placed collection.
 func NeedsRegion(collection string) *errcode.Error {
 	return errcode.Fail(errcode.WrongScope, "the rows of %s are stored in regions: name one in the header %s, for a transaction when it begins",
 		errcode.Quote(collection), region.Header).WithHelp("Commands take `--region`, the Go client `InRegion`, and the JavaScript client `inRegion`.")
@@ -160,7 +163,7 @@ func (r Resolver) OfTransaction(body value.Value) (string, error) {
 func (r Resolver) OfBatch(body value.Value) (string, error) {
 	list, _ := body.Get("operations")
 	var scope writeScope
-	acked := "" // an acknowledgement has no key, so it follows the other operations
+	acked := "" // a placed stream with an ack; an ack has no key, so the other operations choose its region
 	for i, op := range list.Items() {
 		kind, collection := textOf(op, "op"), textOf(op, "collection")
 		if kind == "publish" || kind == "ack" {

@@ -5,15 +5,19 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/member"
 )
 
-// EvictionRows returns the version vector entries that a session token must always keep. A token normally omits the writes that
-// every member has, but an evicted location is no longer a member and may lack them. So the token keeps the last log entry with
-// which each anchor (membership coordinator) completed an eviction. An evicted location never receives that entry, so it cannot
-// satisfy the token, even if it does not know that it was evicted.
+// EvictionRows returns the version vector entries (rows) that a session token must always keep.
+//
+// The token gives a client read-your-writes across locations: it lists log positions that a location must have applied before it
+// answers. To stay short, it omits the writes that every member of the fabric has. But a location that was evicted (removed by force)
+// may lack those writes, and may still serve clients because it does not know of its eviction.
+//
+// The location that coordinates membership completes an eviction with an entry in its own log, which the evicted location never
+// receives. The token keeps the last such entry of each coordinator, so an evicted location cannot satisfy it.
 func EvictionRows(members member.Table) (rows clock.Vector) {
 	closed := members.Closed() // the former members, whose logs have ended
 	for i := range closed {
 		// end is the log entry that completed the eviction.
-		// The entries of an evicted anchor are implied by the entry that completed its own eviction.
+		// The entries of an evicted coordinator are implied by the entry that completed its own eviction.
 		if end := closed[i].Closed; members.StateOf(end.Origin) != member.Closed {
 			rows.Raise(end.Origin, end.Time)
 		}

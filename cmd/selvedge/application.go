@@ -17,10 +17,12 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
+// allowDestructiveHelp describes --allow-destructive. A promise is a constraint of a collection, such as a unique key.
 const allowDestructiveHelp = "also make changes that lose data or withdraw a promise"
 
-// projectCommands holds the commands init, apply, pull and types, and their flags. They work on a project folder, which
-// declares the contents of a fabric.
+// projectCommands holds the commands init, apply, pull and types, and their flags. They work on a project folder, whose files declare
+// an application: the collections, functions, roles and other objects of a fabric. apply deploys the folder, and pull writes one from
+// a running fabric. The field app is the command-line program itself, not that application.
 type projectCommands struct {
 	app                             *app
 	template                        string
@@ -157,7 +159,7 @@ type applyReport struct {
 	Fabric  string `json:"fabric"`
 	Applied bool   `json:"applied"`
 	Version string `json:"version,omitempty"`
-	Site    string `json:"site,omitempty"`
+	Site    string `json:"site,omitempty"` // the URL of the application's static website
 	client.ApplicationDiff
 }
 
@@ -204,8 +206,8 @@ func (p *projectCommands) apply(ctx context.Context, dir string) error {
 	if p.app.flags.output == outputTable {
 		report.writeDiff(p.app.data())
 	}
-	// The server sets UpToDate to the applied version if the fabric already matches and runs on a follower machine. The apply is
-	// then skipped, because it would move the fabric to the leader and end its connections.
+	// In a location of several machines, an apply moves the fabric to the Raft leader, which ends its connections at a follower. To avoid
+	// a needless move, the server sets UpToDate to the applied version if the fabric runs on a follower and already matches.
 	result := client.ApplyResult{Version: report.UpToDate, Changes: report.Changes}
 	if report.UpToDate == "" || len(report.Changes) > 0 { // even without changes, an apply records which objects the project declares
 		result, err = deployment.Apply(ctx)
@@ -267,6 +269,7 @@ func (p *projectCommands) pull(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+	// The fabric stores bundled code, which must not take the place of the source files that it was built from.
 	if sources := files.SupersededSources(dir); len(sources) > 0 {
 		return advise(fmt.Errorf("nothing was written to %s, because the fabric has only the bundles of these sources: %s", dir, strings.Join(sources, ", ")),
 			"--force does not replace sources; pull into a new folder and compare")

@@ -15,9 +15,12 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// subjectCommands are the commands that move and erase data subjects, with their flags. A data subject is a person, such as
-// eu:ana, with the rows filed under them in a region: a geo-partition that only some locations store. The receipt of an erasure
-// lists which of those locations have purged the data from their files.
+// subjectCommands are the commands that move and erase the data of one person (a data subject, as in the GDPR), with their flags. The
+// subject eu:ana owns the rows filed under that name in the region eu: a partition of the fabric that only some locations, its
+// members, store.
+//
+// An erasure removes the rows and "closes" the name, so that it cannot be used again. Copies remain in each member's retained log (the
+// history) and files until the member purges them. The receipt of the erasure lists which members have done so.
 type subjectCommands struct {
 	app            *app
 	subjects       client.Subjects
@@ -90,7 +93,7 @@ func (s *subjectCommands) move(ctx context.Context, args []string) error {
 	return s.app.print(map[string]any{"subject": args[0], "movedTo": name}, func(w io.Writer) { fmt.Fprintln(w, name) })
 }
 
-// historyHint explains why an erasure takes long. The members are the locations that store the region, and the history is their retained log.
+// historyHint explains why an erasure takes long.
 const historyHint = "Members purge their files when the history has passed (24 hours by default); --now cuts it."
 
 func (s *subjectCommands) reportReceipt(r client.ErasureReceipt) {
@@ -160,8 +163,8 @@ func (s *subjectCommands) printReceipt(w io.Writer, r client.ErasureReceipt) {
 	}
 }
 
-// printErasures prints the erasure lists of the named regions, by default all. If one fails it prints nothing, so that a
-// restore cannot get a partial list.
+// printErasures prints the erasure lists of the named regions, by default all. A restore applies them, so that an old backup does not
+// bring erased data back. If one region fails, nothing is printed, so that a restore cannot get a partial list.
 func (s *subjectCommands) printErasures(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		regions, err := s.subjects.Client.Regions().List(ctx)

@@ -1,4 +1,7 @@
-// Package pipelinerunner runs the pipelines of a fabric. Package pipeline parses their programs, and package flow computes their rows.
+// Package pipelinerunner runs the pipelines of a fabric. A pipeline is a stream-processing job: a program of continuous SQL queries
+// that, for example, reads a stream of orders and writes the revenue per minute. Package pipeline parses the program, and package flow
+// computes its results. This package feeds it input and commits its output and state, so that it can resume after a crash or failover.
+// The input is split into partitions, which can run at different locations.
 //
 // # Terms
 //
@@ -7,10 +10,12 @@
 //   - A global subscription is a consumer group across locations. One location at a time owns each of its partitions, for a term (epoch).
 //   - A state table is the key-value store for the windows and aggregates of one partition. A cell is one of its entries.
 //   - The record of a partition is its stored checkpoint, which names its state table. The older "version 1" record holds the state inline.
-//   - An origin identifies one incarnation of a location, from joining the fabric until it leaves, is evicted or is restored. Then it is closed.
+//   - An origin identifies one incarnation of a location, from joining the fabric until it leaves, is evicted or is restored. Then it is
+//     closed: it publishes nothing more.
 //   - An "earlier version" or "later version" is another release of Selvedge. An "earlier program" is a previous deployment of the pipeline.
 //   - A link copies between Kafka and a stream. The outbox is the stream of pending HTTP requests and calls of saved queries.
-//   - A region is a child fabric for data that only some locations may store. A "placed" stream or collection is stored in regions.
+//   - A region is a separate database, attached to the fabric, for rows that only some locations may store, such as those in the EU.
+//     A "placed" stream or collection is stored in regions.
 //
 // # Layers
 //
@@ -27,7 +32,8 @@
 //
 // # Placement
 //
-// A program's placement says how its input is partitioned: by "origin", by "key" (hashed into key groups), or not at all ("one").
-// The pipeline has a global subscription of only one input stream; the records hold its positions in the others.
-// With the placement "everywhere" it has no subscription: each location processes all messages and has a local record and table.
+// A program's placement, not to be confused with "placed" above, says how its input is partitioned: by the location that published
+// each message ("origin"), by a hash of the "key", or not at all ("one").
+// The pipeline has a global subscription of only one input stream; the partitions' checkpoints hold its positions in the others.
+// With the placement "everywhere" it has no subscription: each location processes all messages and has its own checkpoint and state.
 package pipelinerunner

@@ -21,12 +21,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// publishRow publishes a row to its output stream, or to the stream that feeds its sink. m is the row as a message. In a region
-// (a child fabric), a row for the parent fabric is queued for export instead.
+// A pipeline (a stream-processing job) can send its result rows to a sink: a log, a saved query, an MQTT topic or an HTTP endpoint.
+// Nothing may be sent before the pipeline's transaction commits, so this file turns each row into a stream message that commits with
+// it.
+
+// publishRow publishes a row to its output stream, or to the stream that feeds its sink. m is the row as a message.
 func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) error {
+	// The pipeline may run in a region: a separate database for rows that only certain locations may store. Its transaction cannot write
+	// the main fabric, so export queues a row that is bound there for later delivery.
 	if o.region.isExported(row) {
 		return o.export(row)
 	}
+	// In a region, the message key says whose personal data the message holds.
 	if err := o.setRegionKey(v, row, m); err != nil {
 		return err
 	}
@@ -61,7 +67,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 			return err
 		}
 		if k := row.Into.Connector; k != nil {
-			r.Reply = k.SinkID // pairs the sink with the sources that consume its replies
+			r.Reply = k.SinkID // the pipeline's inputs with this id receive the HTTP responses
 		}
 		return o.publishCall(row, m, r.Value())
 	}
@@ -71,7 +77,7 @@ func (o *Output) publishRow(v *fabric.View, row *flow.Row, m *codec.Message) err
 // publishCall queues the HTTP request or saved-query call of a row in the pipeline's outbox stream, from which it is sent after the commit.
 func (o *Output) publishCall(row *flow.Row, m *codec.Message, content value.Value) error {
 	if k := row.Into.Connector; k != nil && k.SinkID != "" {
-		// Record the sink and the row, so that the reply can be routed to the sources that consume it.
+		// Record the sink and the row, so that the reply can be routed to the pipeline's inputs that consume it.
 		content = content.With(outbox.CallField, outbox.Call(k.SinkID, value.Lazy(row.Text)))
 	}
 	m.Payload = value.AppendJSON(nil, content)

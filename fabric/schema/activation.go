@@ -7,15 +7,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON. The location Promises.Owner writes it.
+// A constraint ("promise"), such as a unique key or a CHECK, can be added to a collection while all locations keep writing. It cannot
+// be relied on at once: existing documents may violate it, and so may the writes of locations that have not learned of it yet. The
+// location that declared it (Promises.Owner) records it as active once both are ruled out.
+
+// ExtraActive is the key in CollectionSpec.Extra under which Activation is stored as JSON. Promises.Owner writes it.
 const ExtraActive = "active"
 
-// Activation records which constraints ("promises") of a collection are in force. A new constraint is not active at once:
-// existing documents may violate it, and so may the writes of locations that have not learned of it yet. An active one holds at
-// every location that has applied this record. Each is identified by the number of its declaration, so that a constraint that
-// is withdrawn and declared again does not count as active.
+// Activation records which promises of a collection are in force. An active one holds at every location that has applied this record.
+// Each declaration of a promise has its own number, so that a promise that is withdrawn and declared again does not count as active.
 type Activation struct {
-	Active map[string]uint64     // by name
+	Active map[string]uint64     // the number of the active declaration, by the promise's name
 	Since  map[string]int64      // when they became active, Unix milliseconds, by name
 	Broken map[string]Violations // promises that existing documents violate, by name
 }
@@ -35,7 +37,7 @@ type State struct {
 	Broken Violations // why it is not active yet; zero if it only waits for other locations to learn of it
 }
 
-// States returns the state of each promise, in the order of Names.
+// States returns the state of each promise, in the order of Promises.Names.
 func (c *Collection) States() []State {
 	var out []State
 	for _, name := range c.Promises.Names() {

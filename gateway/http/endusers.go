@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// endUserRequest is a request about the credentials of end users, who have tokens but no user record: trusted token issuers, and revocations.
+// endUserRequest is a request that manages how an application's end users sign in. They have no database account. They present a JWT
+// from an identity provider that the fabric trusts (an issuer), or a short-lived credential that the database has signed (a ticket).
 type endUserRequest struct {
 	*request
 	endUsers api.EndUsers
@@ -79,6 +80,7 @@ func (q endUserRequest) dropIssuer() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
+// revokeTickets revokes the tickets and JWTs of the end user whom the required field subject names.
 func (q endUserRequest) revokeTickets() error {
 	body, err := q.json()
 	if err != nil {

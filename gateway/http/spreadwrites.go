@@ -13,8 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// The handlers in this file split a write by region, and merge the replies. A region is a child database for rows that only some
-// locations may store.
+// A collection can be partitioned into regions: separate databases for rows that only certain locations may store. One bulk write
+// may then hold rows for both eu and us. The handlers in this file split ("spread") such a request, send each region its share, and
+// merge the replies. No transaction spans regions, so an all-or-nothing write must stay within one.
 
 // locator returns a function that finds the region of an item.
 func (s *spreadRequest) locator(op api.Op) spread.Locator {
@@ -76,6 +77,7 @@ func (s *spreadRequest) sendItems(status int, done []spread.Item, silent bool) e
 func (s *spreadRequest) setValues() error    { return s.writeValues(api.OpInsert) }
 func (s *spreadRequest) removeValues() error { return s.writeValues(api.OpRemove) }
 
+// writeValues sets or removes entries of a key-value collection.
 func (s *spreadRequest) writeValues(op api.Op) error {
 	q := s.q
 	sync, err := q.sync()
@@ -114,6 +116,7 @@ func (s *spreadRequest) truncateKeyValues() error {
 	return s.q.named(s.rows.Name, s.regions.WriteEverywhere(s.q.ctx, s.template)) // replies with the name, or with the error
 }
 
+// insertPoints writes time-series points, and replies with their total and the highest revision.
 func (s *spreadRequest) insertPoints() error {
 	q := s.q
 	sync, err := q.sync()
@@ -149,7 +152,7 @@ func (s *spreadRequest) publishMessage() error {
 	if err != nil {
 		return err
 	}
-	r.Query.Set("key", key) // package url drops a parameter with a semicolon
+	r.Query.Set("key", key) // set again, because net/url drops a parameter that contains a semicolon
 	if _, err = q.read(); err != nil {
 		return err
 	}
@@ -187,7 +190,7 @@ func (s *spreadRequest) publishMessages() error {
 	return q.result(http.StatusAccepted, value.Lazy(spread.AppendItems(nil, ids)))
 }
 
-// importWriter returns nil for an import that is not split over regions.
+// importWriter returns the function that writes the batches of a file import to their regions, or nil if the import is not split.
 func (r regionRelay) importWriter(q *request) api.ImportWriter {
 	s, err := r.newSpreadRequest(q)
 	if err != nil {

@@ -7,10 +7,14 @@ import (
 	"slices"
 )
 
-// Handoff lets a continuous backup span a clean restart without a gap. Each run of a Shipper uploads its own generation, an
-// unbroken sequence of log segments, which normally cannot be restored before it has a snapshot. A Handoff records where a
-// generation ended with all writes uploaded. The next Shipper uploads a link to that point, so that a restore can replay both
-// logs onto the older snapshot.
+// A continuous backup consists of snapshots of the store and a log of its writes, which a Shipper uploads in numbered segments. A
+// restore loads a snapshot and replays the log. Each run of a Shipper begins a new unbroken sequence of segments, a generation, which
+// by itself cannot be restored until it has a snapshot. That would leave a gap after every restart.
+//
+// So after a clean restart the Shipper uploads a link, an object whose name says "generation B continues where A ended". A restore can
+// then replay both logs onto A's snapshot.
+
+// Handoff records where a generation ended with all writes uploaded. Close returns it, and the next Shipper's Resume links to it.
 type Handoff struct {
 	Version    int       `json:"version"`
 	Generation uint64    `json:"generation"`
@@ -57,7 +61,7 @@ func (s *Shipper) Resume(from Handoff) (resumed bool) {
 	return true
 }
 
-// linkPattern does not match segmentPattern, so versions without links ignore them.
+// linkPattern does not match segmentPattern, so older releases ignore links.
 const linkPattern = "%016x-after-%016x-%d"
 
 // link says that a generation begins with the state in which another one has ended. Its content is that of an empty segment.

@@ -12,10 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
-// clientRouter lets clients connect to any machine of a location. The Raft leader, called the owner, runs the location's
-// server; a follower answers only some reads, and requests for the fabrics delegated to it. The router serves a request or MQTT
-// connection through this machine's gateway if it can, and otherwise proxies it. It decides from a view, an immutable snapshot
-// of this machine's state.
+// clientRouter lets clients connect to any machine of a location. The machines form a Raft group, whose leader (the owner) runs the
+// database server, view.location. A follower answers only some reads, and requests for the fabrics that the leader has delegated to it
+// to run. The router serves a request or MQTT connection through this machine's protocol handlers (its gateway) if it can, and
+// otherwise proxies it. It decides from a view, an immutable snapshot of this machine's state.
 type clientRouter struct {
 	cfg       *Config
 	state     *state
@@ -83,7 +83,7 @@ func (c *clientRouter) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 	hops, _ := strconv.Atoi(hr.Header.Get(hopsHeader))
 	hr.RemoteAddr = hr.Header.Get(clientHeader)
 	if hr.Header.Get(viaOwnerHeader) == "true" {
-		hr = hr.WithContext(routing.ViaOwner(hr.Context()))
+		hr = hr.WithContext(routing.ViaOwner(hr.Context())) // the leader has already authenticated the request
 	}
 	for _, name := range []string{hopsHeader, clientHeader, viaOwnerHeader} {
 		hr.Header.Del(name)
@@ -98,6 +98,7 @@ func (c *clientRouter) serveForwarded(w http.ResponseWriter, hr *http.Request) {
 // another machine has taken over is discarded: a read is then retried, and a write is reported as in doubt.
 func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) {
 	ctx, reason := hr.Context(), noOwner
+	// The callback returns false to be retried.
 	reached := c.state.retryUntilRouted(ctx, func(v *view) bool {
 		local, fence := v.gatewayFor(hr)
 		if local == nil {
@@ -111,7 +112,7 @@ func (c *clientRouter) route(w http.ResponseWriter, hr *http.Request, hops int) 
 			return true
 		}
 		clear(w.Header())
-		if reply.forward != nil {
+		if reply.forward != nil { // the gateway wrote no reply, and names the machine that should
 			if hr = reply.forward.WithContext(ctx); reply.machine != routing.Owner {
 				reason = "machine " + reply.machine + ", which runs the fabric, does not answer"
 			}
@@ -139,6 +140,7 @@ func (c *clientRouter) serveMQTT(conn net.Conn) {
 	})
 }
 
+// serveForwardedMQTT takes a connection that was proxied here for the leader. If another machine leads, it closes the connection.
 func (c *clientRouter) serveForwardedMQTT(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	c.state.retryUntilRouted(ctx, func(v *view) bool {

@@ -9,8 +9,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// pushdown builds one regional part: the subquery that each region (geo-partition) runs on its rows of the placed, that is
-// partitioned, collections. The final part runs at the coordinator and combines their results.
+// A "placed" collection is partitioned among regions, each stored only at certain locations. A query over it is cut into regional
+// parts, subqueries that each region runs on its own rows, and a final part, which combines their results at the coordinator. For FOR
+// o IN orders SORT o.total LIMIT 10 RETURN o, each region sends its first ten rows, and the final part merges them and keeps ten.
+//
+// As in ArangoDB's AQL, a query is a list of operations, and COLLECT is GROUP BY. An operation is "rowwise" if a later filter may as
+// well run before it, and "repeatable" if it gives the same result each time and has no side effects.
+
+// pushdown builds one regional part. The embedded cutter holds the state for the whole query.
 type pushdown struct {
 	*cutter
 	part     Part
@@ -18,14 +24,14 @@ type pushdown struct {
 	driver   int             // the index in ops of the loop that gives each region its own rows
 	regional ast.Set         // the variables that ops declare
 	order    []ast.SortKey   // the order of the rows that ops produce
-	row      *ast.Variable   // a row of the part, in the final part
+	row      *ast.Variable   // the variable with which the final part loops over the regions' results
 	columns  []ast.Expr
 	columnAt map[string]int // indexes into columns, by expression text
 }
 
 // cutLoop pushes as many operations as it can down into a regional part, and returns the operations of the final part.
 // ops[first] is the first one that reads a placed collection. Reads that cannot be pushed down stay in the result, and make Cut
-// refuse the query.
+// refuse the query. fullCount asks for the number of rows before the last LIMIT.
 func cutLoop(ops []ast.Operation, first int, c *cutter, fullCount bool) []ast.Operation {
 	p := &pushdown{cutter: c, regional: ast.Set{}, row: c.newVariable("row"), columnAt: map[string]int{}}
 	for _, o := range ops[:first] {

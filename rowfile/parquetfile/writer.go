@@ -25,7 +25,12 @@ const (
 	rowGroupBytes = 32 << 20
 )
 
-// Writer writes documents as rows. It keeps them in a temporary file until Close, because the last one can change the columns.
+// Writer writes schemaless JSON documents as Parquet rows, with a column for each top-level field (member). It keeps them in a
+// temporary file until Close, because the last one can change the columns.
+//
+// What the columns cannot represent goes into a JSON overflow column, the "rest": members without a column, an explicit null where
+// NULL means absent, and numbers like 1.50 that a double would format differently. The file's metadata holds a layout, which tells a
+// reader how to restore the documents.
 type Writer struct {
 	out        io.Writer
 	spool      *spool.File

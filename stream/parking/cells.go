@@ -10,9 +10,13 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/state"
 )
 
-// A Lot parks the delayed and failed messages of a subscription: it stores them in a key-value table, with a timer for when they
-// are due. Messages that must keep the order of their key wait in one queue per key. In the layout below, a commit timestamp
-// (stamp) and an index identify a message. Numbers in keys are big-endian, those in values varints, and times Unix milliseconds.
+// A subscription holds only a limited number of messages in memory, and those that wait for a delay or a retry could fill that room.
+// So a Lot (as in parking lot) copies them to a key-value table, with a timer for when they are due. Messages that must keep the
+// order of their key wait in one queue per key; the others wait alone.
+//
+// This file encodes the table's key-value pairs, called cells. A message is identified by the timestamp (stamp) of the commit that
+// published it, and its index in that commit. A sequence number gives the order of parking, and an entry is scheduling metadata.
+// Numbers in keys are big-endian, those in values varints, and times Unix milliseconds.
 //
 //	h                    version | messages | queues | skipped | sequence | first timer | newest stamp
 //	m | stamp | index    the copy of a message
@@ -136,11 +140,11 @@ func queuedCell(key, sequence uint64) []byte {
 // View is the committed state of a Lot and its stream. Table holds the parked messages as key-value pairs,
 // called cells. The read methods record their first error, which err returns.
 type View struct {
-	Table     *state.Table // without changes
+	Table     *state.Table // has no uncommitted writes
 	Truncated clock.Stamp  // the stream has lost the messages with lower stamps
 	KeepMs    int64        // how long a message is kept after it was first parked or due; 0 for no limit
 	Accepts   bool         // further messages may be parked
-	// BatchOf returns the number that a batch has at this location.
+	// BatchOf returns the position, in this location's copy of the stream, of the messages that were committed with a stamp.
 	BatchOf func(clock.Stamp) (number uint64, found bool, err error)
 
 	readErr error

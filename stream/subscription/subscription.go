@@ -1,20 +1,22 @@
 // Package subscription decides which consumer of a stream receives which message, and tracks which messages are done.
 //
-// A Machine is a local subscription, or one partition of a global one. It is a state machine without goroutine, clock or disk. Its runner
+// A subscription is a consumer group, with the modes of Apache Pulsar. It is either local to one location, or global: shared by the
+// locations and split into partitions. A Machine is the state machine of a local subscription or of one partition. It has no goroutine,
+// clock or disk. Its caller, the runner,
 //
 //   - feeds it messages in the order of the stream: Wanted says which, Offer takes them;
 //   - tells it of consumers, of acknowledgements and of the time: Join, Allow, Leave, Done, Fail, Tick;
 //   - sends what Next returns, and stores what Position returns, followed by Stored.
 //
-// The window is the limited set of messages in memory. Package parking moves delayed and failed messages (see Park) from the window
-// into key-value records, called cells, and recalls them into the window when they are due.
+// The window is the limited set of messages in memory. Messages that wait for a delay or a retry could fill it and stall the rest.
+// So package parking "parks" them on disk (see Park), and "recalls" them into the window, under a new ID, when they are due.
 //
 // # Guarantees
 //
 //   - A message is delivered until a consumer acknowledges it or it has used up its attempts. Then Next returns it once more, for
 //     the dead-letter stream.
 //   - While a consumer has a message, no other consumer receives it, unless the timeout for acknowledgements has passed.
-//   - The number of failed attempts is stored before the next delivery, so a message that kills its location still runs out
+//   - The number of failed attempts is stored before the next delivery, so a message that crashes the server still runs out
 //     of attempts.
 //   - A Machine that starts from a stored position delivers every message that was not done at that time, and no message that was.
 //   - Exclusive, Failover: one consumer receives all messages, in order. KeyShared: one consumer at a time has the messages of
@@ -71,7 +73,7 @@ type Message struct {
 	Delay    time.Duration // before its first delivery, or before the retry of a recalled message
 	Failed   uint16        // attempts of a recalled message
 	Parking  Parking       // unless NotParked, the message is selected for parking at once
-	FailedBy uint64        // see Unfinished
+	FailedBy uint64        // the consumer of its last delivery, which may still acknowledge it; 0 for none
 	Done     bool          // no consumer wants this message, nor the earlier ones that were not offered
 }
 
@@ -100,11 +102,11 @@ const (
 	failedUnstored       // the failed attempt is not stored yet
 	deadLettering        // on its way to the dead-letter stream
 	committing           // a transaction that acknowledges it is being committed
-	parking              // it leaves the window when its cells are committed
+	parking              // it leaves the window when its parked copy is committed
 	done
 )
 
-// item is a message of the window.
+// item is a message of the window. Lists of messages refer to it by number: window.first plus its index in window.items.
 type item struct {
 	id             ID
 	offset         ID // in the stream; it differs from id only for a recalled message
@@ -112,7 +114,7 @@ type item struct {
 	key            uint64
 	deadline       time.Duration
 	consumer       *consumer // the consumer that holds the message or that it waits for; nil for none
-	change         uint64    // in state failedUnstored, the change that must be stored before the message proceeds
+	change         uint64    // in state failedUnstored, the value of Machine.changes that must be stored before the message proceeds
 	failedAttempts uint16
 	state          state
 	parking        Parking
@@ -151,7 +153,7 @@ type Machine struct {
 	dead         []uint64      // messages in state deadLettering that Next has not returned
 	nextDeadline time.Duration // no item is due before this time
 
-	pendingAttempts  map[ID]uint16 // failed attempts of the messages in Position.Left, until they are offered
+	pendingAttempts  map[ID]uint16 // failed attempts of the stored position's unacknowledged messages, until they are offered
 	laterAttempts    map[ID]uint16 // failed attempts of messages after the stored position, until they are offered
 	retries          Retries       // when the failed messages may be delivered again
 	lastOffered      ID            // the last message that was offered

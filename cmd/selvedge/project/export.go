@@ -11,8 +11,12 @@ import (
 	"github.com/selvedge-db/selvedge/internal/textinput"
 )
 
+// This file serves `selvedge pull`. The server describes a deployed application as one JSON document, its definition, with source
+// code and static web files inline. Export turns that into a folder that a developer can edit. Loading the folder, which bundles
+// JavaScript and expands variables, must give the same definition again.
+
 var (
-	// portableName matches names that every file system stores unchanged, unless deviceName matches too.
+	// portableName matches names that every file system stores unchanged, unless they are reserved on Windows (deviceName).
 	portableName = regexp.MustCompile(`^(\.well-known|[\w@][\w@ .+()-]{0,100}[\w)-]|\w)$`)
 	deviceName   = regexp.MustCompile(`(?i)^(con|prn|aux|nul|com\d|lpt\d) *(\.|$)`)
 	nonWord      = regexp.MustCompile(`\W+`)
@@ -40,7 +44,7 @@ func Export(definition []byte, fabric string) (Files, error) {
 	if fabric != "" {
 		e.manifest["fabric"] = fabric
 	}
-	for _, kind := range namedSources() {
+	for _, kind := range namedSources() { // functions, pipelines and saved queries
 		section := asObject(e.manifest[kind.section])
 		for _, name := range sortedKeys(section) {
 			if e.exportSource(kind, name, asObject(section[name])); isEmpty(section[name]) {

@@ -8,9 +8,12 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// batches buffers the contents of count-based batches in the state table. Each key of PARTITION WITH (a "part") has one open
-// batch. When that has received a given number of rows, its members are released in key order, over as many steps (size-limited
-// transactions) as needed.
+// batches lets a streaming query emit its results once per N rows, as in "the total per product of every 100 orders". A batch
+// collects keyed entries, its members: here, one total per product. After the Nth row they are released (emitted) in key order.
+// The query runs in steps, which are size-limited transactions, so a large release can take several.
+//
+// A query with PARTITION WITH has one open batch for each partition key ("part"). All of this is stored in a key-value table, whose
+// values are called cells. Unfinished releases use its timers as a FIFO queue, with a sequence number in place of the time.
 //
 //	openSpace | part       -> the batch that takes rows
 //	memberSpace | id | key -> a member of a batch
@@ -31,7 +34,7 @@ const (
 // batch describes the rows of one batch.
 type batch struct {
 	id, rows    uint64
-	start, last int64
+	start, last int64 // event times
 }
 
 func (b batch) append(cell []byte) []byte {

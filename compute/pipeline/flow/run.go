@@ -12,6 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline's program is a set of continuous SQL queries over message streams. This file is its event loop. The caller passes a batch
+// of messages (a Step) to Run.Do, and commits the resulting rows together with the changed operator state.
+//
+// Any location can publish to an input, so each pair of input stream and publishing location (a Source) has its own event-time clock.
+// The slowest clocks set the watermark that closes windows. An unreachable location can thus hold a window open, and the window may
+// meanwhile emit early results, called provisional rows.
+
 // Event is a message of the input. Times are Unix milliseconds.
 type Event struct {
 	Input   int          // the number of its stream in Plan.Inputs
@@ -36,19 +43,19 @@ type Step struct {
 	Upto   int64
 	UptoAt int64          // the time at which Upto was looked up; with 0 the step emits no provisional rows
 	Unread []Source       // sources that have messages after Events, and so are not idle
-	Closed []clock.Origin // origins that have ended: they publish nothing after Events and Unread
+	Closed []clock.Origin // replica ids that are retired: they publish nothing after Events and Unread
 	// Find visits, in key order, the documents of a table whose field has the given value, or all documents if field is empty. See also KeysAfter.
 	// indexed is false when no index covers the field. Programs without joins do not need it.
 	Find func(table, field string, wanted value.Value, visit func(doc value.Value) bool) (indexed bool, err error)
 	// Write stores a row for a table as soon as it is produced. If it refuses the row, later rows of the step do not see it. Write may be nil.
 	Write func(row *Row) (refused error)
-	// Script calls a JavaScript function of the program, and returns its result as JSON. An error is a fault. Script may be nil.
+	// Script calls a JavaScript function of the program, and returns its result as JSON. An error becomes a Fault. Script may be nil.
 	Script func(name string, args []value.Value) ([]byte, error)
 	// Overdue reports that the step has taken too long, and should leave the rest for the next one. It may be nil.
 	Overdue func() bool
 }
 
-// Row is a row that leaves the program. A provisional row is an early result of a window that still waits for unreachable locations.
+// Row is a row that leaves the program.
 type Row struct {
 	Into   *pipeline.Stream
 	Change pipeline.Change // what the row does to a table
@@ -80,7 +87,7 @@ type Result struct {
 	Rows   []Row
 	Faults []Fault
 	Late   []int // events that came too late for a query
-	Fired  bool  // a trigger has fired, so the state has to be stored
+	Fired  bool  // a trigger (a scheduled source of rows) has fired, so the state has to be stored
 }
 
 // Counts holds the counters of a run since the program was deployed.
@@ -91,8 +98,8 @@ type Counts struct {
 // Run is the state of a program for one partition of its input. It belongs to one goroutine.
 type Run struct {
 	Counts
-	// MaxBytes limits the total size of the state table's entries (cells). A row that needs more becomes a Fault, because waiting
-	// would stall the watermark that frees space.
+	// MaxBytes limits the total size of the operator state, a key-value table whose entries are called cells. A row that needs more
+	// becomes a Fault, because waiting would stall the watermark that frees space.
 	MaxBytes int64
 
 	plan             *Plan
@@ -105,11 +112,11 @@ type Run struct {
 	sequence         uint64  // see nextSequence
 	lastID           uint64  // the highest chain.id so far
 	untilDue         int64   // how far the clocks have to advance until an operator may emit a row, or never
-	advanceRequested bool    // see operatorBase.wake
+	advanceRequested bool    // an operator has work to do before the next event, even if the watermark stands still
 	damaged          bool    // a cell is missing or cannot be decoded
 
 	partitionKey []byte // the current key of PARTITION WITH, as JSON
-	groupKey     []byte // the GROUP BY values of the row that is being passed to an output rate
+	groupKey     []byte // the GROUP BY values of the row that is being passed to an output rate limiter
 	rowID        rowID
 	previewing   bool // the current row is provisional, so other queries do not get it
 	now          int64
@@ -203,7 +210,7 @@ func (r *Run) process(s *Step) (done bool) {
 			out.Late = append(out.Late, out.Taken)
 		}
 	}
-	if r.version1 && len(s.Unread) > 0 { // an earlier release that resumes this state would not wait for the unread sources
+	if r.version1 && len(s.Unread) > 0 { // an older Selvedge that resumes this state would not wait for the unread sources
 		return true
 	}
 	r.clocks.advanceIdle(s.Upto, s.Unread)
@@ -320,7 +327,7 @@ func (r *Run) filterRow(queryIndex int, row []value.Value, m eventMeta) {
 	r.output(queryIndex, row, m)
 }
 
-// output applies HAVING and the output rate to a result row.
+// output applies HAVING and the output rate limiter to a result row.
 func (r *Run) output(queryIndex int, row []value.Value, m eventMeta) {
 	q := &r.plan.queries[queryIndex]
 	if q.having != nil && !q.having(r.env, row) || r.rowErr != nil {
