@@ -30,7 +30,7 @@ func (s *Service) openAudit(cfg *Config) *audit.Log {
 		}})
 }
 
-// auditFabric finds the fabric that holds a tenant's audit log: the tenant's system fabric if this location has its data, and otherwise that of the operator's tenant.
+// auditFabric finds where a tenant's audit log goes: its _system fabric if this location stores that, else the operator's (access.Home).
 func (s *Service) auditFabric(tenant string) (*fabric.Fabric, error) {
 	if tenant != "" {
 		if f, err := s.planet.Fabric(tenant, SystemFabric); err == nil && f.Here() {
@@ -58,7 +58,7 @@ func (r *Request) audit(err error) {
 	if r.Codec != nil {
 		r.Codec.Describe(&e)
 	}
-	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data that must stay in a region is removed
+	r.service.audit.Record(r.router().redact(e)) // every location stores the log, so data under residency rules is removed
 }
 
 // statusOf returns the HTTP status that stands for an outcome in the audit log.
@@ -75,7 +75,7 @@ func (r *Request) statusOf(err error) int {
 
 func (r *Request) isAudited(op *operation.Spec, status int) bool {
 	if r.tentative && status >= http.StatusBadRequest && status < http.StatusInternalServerError {
-		return false // the gateway repeats each write of a refused batch separately
+		return false // a batch was refused: its writes are retried, and audited, one by one
 	}
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	return op.Audit == operation.AuditAlways || refused && op.Audit == operation.AuditRefusals

@@ -5,18 +5,18 @@ import (
 	"slices"
 )
 
-// Eviction asks to remove locations from the whole installation (the planet).
+// Eviction asks to remove locations without their cooperation, say after a fire, from the whole installation (the planet).
 type Eviction struct {
 	Locations []string
-	Replace   bool // keep their fabrics for new locations of the same names, and move only the coordination of membership elsewhere
+	Replace   bool // new locations with the same names will replace them, and copy the same fabrics
 	DryRun    bool // change nothing
 }
 
 // EvictedFabric is the effect of an eviction on one fabric.
 type EvictedFabric struct {
 	Tenant, Fabric string
-	Outcome        string // "evicted", "kept", "lost" or "blocked"
-	NewAnchor      string // the location that now decides on the fabric's membership; empty if unchanged
+	Outcome        string // "evicted", "kept" (for the replacements), "lost" (no other complete copy) or "blocked" (left unchanged)
+	NewAnchor      string // the location that takes over committing the fabric's joins and evictions; empty if unchanged
 	Warning        string // explains "lost" and "blocked"
 }
 
@@ -25,7 +25,7 @@ func (s *Service) EvictFromPlanet(ctx context.Context, c *Call, e Eviction) ([]E
 	if err := c.RequirePlanetAdmin(); err != nil {
 		return nil, err
 	}
-	if c.Tenant != s.access.Home() { // Home is the operator's tenant
+	if c.Tenant != s.access.Home() { // Home is the tenant that operates the installation
 		return nil, Fail(Forbidden, "this evicts from the fabrics of all tenants: send the request to the operator's tenant")
 	}
 	if e.Locations = slices.Compact(slices.Sorted(slices.Values(e.Locations))); len(e.Locations) == 0 {

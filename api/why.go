@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Why is the provenance of a document: the writes that its fields come from, and the writes that lost.
+// Why explains a document's value after concurrent writes were merged: which write each field comes from, and which writes lost.
 type Why struct {
 	ID, Rev string // Rev is empty if the document does not exist
 	Writes  []SourceWrite
@@ -42,7 +42,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 			continue // the document's own timestamp is that of its newest field
 		}
 		out.addSource(f.Stamped, f.Path)
-		for _, part := range f.Parts {
+		for _, part := range f.Parts { // a CRDT field can combine several writes
 			out.addSource(part.Stamped, f.Path)
 		}
 	}
@@ -51,7 +51,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 	if err != nil {
 		return out, err
 	}
-	state, err := s.planet.MeshState(c.Tenant, c.FabricName)
+	state, err := s.planet.MeshState(c.Tenant, c.FabricName) // for the names of the locations
 	if err != nil {
 		return out, AsError(err)
 	}
@@ -62,7 +62,7 @@ func (s *Service) Why(ctx context.Context, c *Call, collection, key string) (Why
 	if notFoundErr != nil && len(out.Lost) == 0 {
 		return out, notFoundErr
 	}
-	c.saw(c.Fabric.Seen()) // advances the session token
+	c.saw(c.Fabric.Seen()) // the session's later reads must be at least this fresh
 	return out, nil
 }
 

@@ -116,22 +116,23 @@ func (e *events) open(ctx context.Context, k *call) (http.Header, error) {
 	return response.Header, nil
 }
 
-// request makes one attempt to connect. A client from InRegion connects to a location that stores its region, and reloads the
-// routing table once if that location turns out not to.
+// request makes one attempt to connect. Client.InRegion limits a client to a region: a partition of the data that only certain locations
+// store. Such a client picks one of them from its routing table, and reloads the table once if the location turns out not to store the region.
 func (e *events) request(ctx context.Context, k *call, body []byte) (*http.Response, error) {
 	c := e.client
 	route := routedCall{k, c}
 	connect := func(table *regionTable) (*http.Response, error) {
-		member := route.clientForRegion(table, c.region)
-		response, err := member.once(ctx, k, body) // one attempt, without retries
-		e.failedOver = err != nil && member.failed(k, err) && e.failovers < len(member.locations.list)-1
+		target := route.clientForRegion(table, c.region)
+		response, err := target.once(ctx, k, body) // one attempt, without retries
+		e.failedOver = err != nil && target.failed(k, err) && e.failovers < len(target.locations.list)-1
 		return response, err
 	}
-	if c.region == "" || route.isPinned() {
+	if c.region == "" || route.isPinned() { // a pinned call must go to the client's own location
 		return connect(nil)
 	}
 	table, err := c.regions.table(ctx, c)
-	if status := StatusOf(err); err != nil && status != http.StatusForbidden && status != http.StatusNotFound { // the client's own location may serve it without a table
+	// If the table is forbidden or missing, go on without it: the client's own location may store the region.
+	if status := StatusOf(err); err != nil && status != http.StatusForbidden && status != http.StatusNotFound {
 		return nil, err
 	}
 	response, err := connect(table)
@@ -189,11 +190,11 @@ func (e *events) disconnect() {
 type event struct {
 	id, name string
 	data     []byte
-	waiting  []string // locations named in a comment
+	waiting  []string // the locations whose writes the server is waiting for
 }
 
-// readEvent reads up to the empty line that ends an event. Comments are keepalives, and may
-// name the locations that the feed waits for.
+// readEvent reads up to the empty line that ends an event. SSE comment lines are keepalives, and may
+// name the locations that a change feed waits for.
 func readEvent(lines *bufio.Reader, markAlive func()) (event, error) {
 	var e event
 	hasFields := false

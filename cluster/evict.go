@@ -10,17 +10,20 @@ import (
 	"github.com/selvedge-db/selvedge/mesh"
 )
 
+// An eviction removes a location from a fabric without its cooperation, say because it is lost for good. Of the locations that replicate a
+// fabric (its members), only one, the anchor, commits evictions. The others forward the request to it.
+
 // anchorTimeout is how long a call waits before the anchor counts as unreachable, in milliseconds.
 const anchorTimeout = 2000
 
-// EvictRequest asks the anchor, the member that decides on membership, to end a location's membership.
+// EvictRequest asks the anchor to evict a location.
 type EvictRequest struct {
 	Fabric, Location string
 	// Origin is the replica id to evict; a location gets a new one each time it joins. Zero means its current one.
 	Origin clock.Origin `json:",omitempty"`
 }
 
-// Evict is the state machine that ends a location's membership. Only the anchor commits evictions, so any other location forwards the request.
+// Evict is the state machine of one eviction. It does no I/O itself.
 type Evict struct {
 	Fabric  Fabric
 	Request EvictRequest
@@ -29,7 +32,8 @@ type Evict struct {
 	anchor string // the anchor that was called; empty if it is this location
 }
 
-// Next takes the outcome of the previous effect and returns the next effect.
+// Next returns the next action for the caller to perform, given the outcome of the last one: Call sends the request to the anchor, Append
+// commits the eviction here, and Done ends the run.
 func (e *Evict) Next(_ int64, last Outcome) Effect {
 	if e.begun {
 		return Done{Err: e.wrapError(last.Err)}
@@ -49,7 +53,7 @@ func (e *Evict) Next(_ int64, last Outcome) Effect {
 	case !isMember:
 		return refuse(CodeNoMember, "location %q is not a member of fabric %q", e.Request.Location, e.Fabric.Title())
 	case e.Request.Origin != 0 && m.Origin != e.Request.Origin:
-		return Done{} // that incarnation is gone, and the location has rejoined
+		return Done{} // that replica is already gone; the location has since joined again under a new id
 	}
 	return Append{Change: member.Change{Kind: member.Evict, Origin: m.Origin}}
 }

@@ -6,19 +6,23 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// confirmEscrow returns the schema change that confirms this location's pending initial escrow, or nil. The initial escrow is
-// the whole distance from a new bounded counter to its bounds, which the declaring location gets (see prepareBounds).
-// Confirmation waits until every member has applied the declaration: then all concurrent declarations have arrived, and no
-// other location can hold the same escrow. The wait is kept in memory and begins again after a restart.
+// A bounded counter, such as a stock that must not fall below 0, uses escrow: each location holds a share of the distance to the bound, and
+// spends it without asking the others. The location that declares the counter starts with all of it (see prepareBounds). But two locations may
+// declare the same counter concurrently, so this initial escrow is pending, and unusable, until every location of the fabric has applied the
+// declaration. By then all concurrent declarations have arrived, and no other location can hold the same escrow.
+
+// confirmEscrow returns the schema change that makes this location's pending escrow usable, or nil if none is ready. The wait is kept in
+// memory and begins again after a restart.
 func (ps *Promises) confirmEscrow() (change SchemaChange) {
 	c := ps.core
 	// When a pending escrow is first seen, remember this location's version vector, which covers the declaration. Confirm it once
-	// every member has applied that much (the stable vector). One call confirms the escrow of at most one collection.
+	// every location has applied that much (the stable vector). One call confirms the escrow of at most one collection.
 	stillPending := map[schema.PendingEscrow]clock.Vector{}
-	for _, coll := range c.pub.schema.WithUpkeep() {
+	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		var confirmed []schema.PendingEscrow
 		for _, p := range coll.PendingEscrow {
-			if ps.owners.successor(p.From) != c.pub.self { // this location neither declared the counter nor inherited it
+			// Skip it unless this location declared the counter, or has taken over from a declaring location that left the fabric.
+			if ps.owners.successor(p.From) != c.pub.self {
 				continue
 			}
 			id := p

@@ -11,8 +11,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// An orphan is a document whose referenced parent was removed. Every location hides it at once. The location that removed the
-// parent also removes the orphan permanently, so that it does not reappear when the parent's key is reused.
+// One location may remove a customer while another adds an order with a foreign key to that customer. The order is then an orphan: a document
+// whose parent was removed. Every location hides it at once. The location that removed the parent also removes the orphan permanently, in
+// rounds of background work, so that it does not reappear when the parent's key is reused.
 
 // maxOrphansPerRound is how many orphans one round examines at most.
 const maxOrphansPerRound = 1024
@@ -29,7 +30,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 	left, size := min(maxOrphansPerRound, c.limits.Writes), 0
 	for _, coll := range c.pub.schema.WithUpkeep() { // the collections that need background maintenance
 		for _, f := range coll.References {
-			space := c.keys.OrphanSpace(f.Index.Number)
+			space := c.keys.OrphanSpace(f.Index.Number) // the key prefix that lists the orphans of this foreign key
 			lower := space
 			if len(after) > 0 {
 				if number := after[:len(space)]; string(number) != string(space) {
@@ -37,7 +38,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 				}
 				lower, after = append(after, 0), nil
 			}
-			keys, err := c.take(lower, layout.End(space), left)
+			keys, err := c.take(lower, layout.End(space), left) // reads the first keys of the range
 			if err != nil {
 				return nil, false, err
 			}
@@ -66,7 +67,7 @@ func (ps *Promises) OrphanRemovals() (writes []Write, more bool, err error) {
 }
 
 // mustRemoveOrphan reports whether this location is responsible for an orphan because it removed the parent. If the remover has left
-// the fabric, the anchor (the member that decides on membership) is responsible.
+// the fabric, the location that commits joins and evictions (the anchor) is responsible.
 func (ps *Promises) mustRemoveOrphan(f *schema.ForeignKey, key string, record []byte) (bool, error) {
 	c := ps.core
 	if !codec.RecordOrphaned(record) {
@@ -82,6 +83,7 @@ func (ps *Promises) mustRemoveOrphan(f *schema.ForeignKey, key string, record []
 	}
 	pkey := c.keys.Document(nil, f.To.Number, target)
 	parent, _, err := c.db.Get(pkey)
+	// The parent must be a tombstone: hidden, and not because it is an orphan itself.
 	if err != nil || !codec.RecordHidden(parent) || codec.RecordOrphaned(parent) {
 		return false, err
 	}
@@ -89,7 +91,7 @@ func (ps *Promises) mustRemoveOrphan(f *schema.ForeignKey, key string, record []
 	if err != nil {
 		return false, corrupt(pkey, err)
 	}
-	remover := state.Root().Stamp.Origin
+	remover := state.Root().Stamp.Origin // the replica id in the timestamp of the removal
 	if c.pub.members.StateOf(remover) == member.Closed {
 		remover = c.pub.members.Anchor() // an earlier anchor may also remove it, which is harmless
 	}
@@ -115,5 +117,5 @@ func orphansRound(ctx context.Context, f *Fabric, failures *upkeepFailures) (mor
 		_, err = f.Commit(ctx, Transaction{Writes: writes})
 	}
 	failures.report(ctx, "removing orphans", err)
-	return more && f.pipeline.latch(err) == nil
+	return more && f.pipeline.latch(err) == nil // latch also stops all writes if the store has failed
 }

@@ -16,9 +16,12 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine"
 )
 
+// The development server (Dev) runs all locations of an installation (DevConfig.Places) in one process. This file gives each location several
+// machines, so that failover can be tried locally. They form a Raft group, whose leader, the owner, runs the location's server (Node).
+// Throughout, i is the index of a location and k that of a machine in it.
+
 const (
-	// maxDevMachines bounds the machines that the development server (Dev) runs in one process, over all its locations
-	// (DevConfig.Places). Each machine has two stores and sends heartbeats.
+	// maxDevMachines bounds the machines of all locations together. Each machine has two stores and sends heartbeats.
 	maxDevMachines = 48
 	// devMachineTimeout is longer than the default, because the machines compete for the same processors.
 	devMachineTimeout = 2 * time.Second
@@ -162,7 +165,8 @@ func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) er
 				fail(fmt.Errorf("location %s, machine %s: %w", location, own.Machine.Name, err))
 			}
 		})
-		if isFounder { // an existing group needs a majority instead, so its machines start together
+		// The founder of a new group must be up before the others join. An existing group needs a majority, so its machines start together.
+		if isFounder {
 			starts.Wait()
 		}
 	}
@@ -171,7 +175,7 @@ func (d *Dev) startMachines(ctx context.Context, i int, cfg Config, s shared) er
 	return context.Cause(ctx)
 }
 
-// readmit adds the machines that were removed in an earlier run, which would otherwise never become ready.
+// readmit adds back the machines that were removed from the Raft group in an earlier run, which would otherwise never become ready.
 func (d *Dev) readmit(ctx context.Context, location string) {
 	for env.Sleep(ctx, d.shared.env.Clock, readmitInterval) == nil {
 		n := d.Node(location)
@@ -254,7 +258,7 @@ func (g *devGroup) Close(ctx context.Context) error {
 	return errors.Join(failed...)
 }
 
-// drainFollowers keeps the location from being handed over to a machine that is about to stop. It returns the owner's index, or -1.
+// drainFollowers keeps the leadership from passing to a machine that is about to stop. It returns the owner's index, or -1.
 func (g *devGroup) drainFollowers(ctx context.Context) int {
 	for k, m := range g.machines {
 		isOwner := func(s machine.Status) bool { return s.Name == devMachineName(k) && s.State == machine.StateOwner }

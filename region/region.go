@@ -1,10 +1,13 @@
-// Package region has the names, keys and placement rules of regions. It is pure.
+// Package region has the names, keys and placement rules of regions. It does no I/O.
 //
-// A region is a hidden child of a fabric, held by some of that fabric's locations. The key of a regional row begins with
-// its region, so routing needs no directory:
+// Some rows may be stored only at certain locations, say those of European customers only in Europe. A region holds such rows. A fabric
+// replicates to all its locations, so the region eu of the fabric shop is a separate, hidden fabric, shop.eu, at only some of them. shop is
+// called its parent.
+//
+// The key of a row in a region begins with the region's name, so routing needs no lookup per row:
 //
 //	eu:ana        a data subject: a person, whose rows are moved or erased together
-//	eu:ana:0k3f   a row that is filed under it
+//	eu:ana:0k3f   another row of that person, such as an order
 package region
 
 import (
@@ -25,7 +28,7 @@ type Policy string
 const (
 	Refuse     Policy = "refuse"     // nothing
 	Aggregates Policy = "aggregates" // receive counts, sums and averages, grouped by public fields
-	Forward    Policy = "forward"    // pass requests and results through its memory
+	Forward    Policy = "forward"    // proxy requests and results, without storing them
 )
 
 // Region is the definition of a region.
@@ -33,7 +36,7 @@ type Region struct {
 	Name      string
 	Locations []string
 	Outside   Policy
-	Public    []string // each as "collection.field"
+	Public    []string // the fields by which Aggregates may group, each as "collection.field"
 }
 
 // FabricName returns the name of a region's fabric.
@@ -64,7 +67,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// ShardName returns the name of shard i of n. The first is 1.
+// ShardName returns the name of the region that holds shard i of n of a sharded collection. The first is 1.
 func ShardName(i, n int) string { return "s" + strconv.Itoa(i) + "of" + strconv.Itoa(n) }
 
 // OfKey returns the region with which a key begins. The region need not exist.
@@ -76,7 +79,7 @@ func OfKey(key string) (region string, ok bool) {
 	return region, true
 }
 
-// SubjectOf returns the data subject of a regional key: its first two parts. The key of an MQTT message continues with a slash.
+// SubjectOf returns the data subject of a key: eu:ana for eu:ana:0k3f, and also for eu:ana/phone, the key of an MQTT message.
 func SubjectOf(key string) (subject string, ok bool) {
 	region, ok := OfKey(key)
 	if !ok {

@@ -16,10 +16,12 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv"
 )
 
-// This workload checks the replication of stream-processing state. Each partition of a subscription has a key-value table,
-// whose entries are called cells, and only the location that owns the partition may write it. The simulated locations (sites)
-// take partitions from each other and change the tables at random. Each commit also stores the table's size and hash with the
-// partition's position, and the table must match that summary at every location and at any time.
+// This workload checks the replication of stream-processing state. A subscription to a stream is divided into partitions, as in a Kafka
+// consumer group. Each partition has a read position and a key-value table, whose entries are called cells. Only the location that owns the
+// partition may write them.
+//
+// The simulated locations (sites) take partitions from each other and change the tables at random. Each commit also stores the table's size
+// and hash with the read position, and the table must match that summary at every location and at any time.
 
 const cellKeys = 400 // enough for a deleted range to be logged as a range
 
@@ -31,7 +33,7 @@ type cellWriter struct {
 
 func newCellWriter(rng random, s *site) *cellWriter {
 	k := &cellWriter{subscriber: subscriber{subscriptionSpec: subscriptionSpec{tasksName, "cells", 2}, s: s, rng: rng}}
-	s.w.after(k.rng.between(500_000, 1_000_000), k.act)
+	s.w.after(k.rng.between(500_000, 1_000_000), k.act) // s.w is the simulated world, which schedules events
 	return k
 }
 
@@ -105,6 +107,7 @@ func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collec
 			table.Put(key(), key()[k.rng.below(4):])
 		}
 	}
+	// Term is a fencing token: the commit fails if the partition has been claimed again.
 	w := fabric.PositionWrite{Stream: k.stream, Partition: &fabric.PartitionWrite{Key: fabric.PartitionKey(k.name, p.Name), Term: p.term, State: summarizeCells(table)}}
 	w.Cells = []fabric.CellsWrite{{Table: k.tableID(coll, p), Changes: table.Changes()}}
 	k.committing[p.Name] = true
@@ -115,8 +118,8 @@ func (k *cellWriter) commitRandomChanges(table *state.Table, coll *fabric.Collec
 	})
 }
 
-// checkFinal checks all tables at the end of a run. The log carries cells only to replicate them, so it also checks that no log
-// entry still waits to have them removed.
+// checkFinal checks all tables at the end of a run. Entries of the replication log carry cells only to replicate them, and are stripped of
+// them later. So it also checks that the queue of entries to strip (layout.Stripping) is empty.
 func (k *cellWriter) checkFinal() {
 	if !k.s.serves() || k.s.state.dead {
 		return

@@ -9,22 +9,24 @@ import (
 	"github.com/selvedge-db/selvedge/replication/plan"
 )
 
-// topology records which pairs of locations have a link. In a sparse mesh, replication's link planner (plans) chooses the
-// pairs. In a full mesh, plans is nil and all pairs are linked.
+// topology records which pairs of simulated locations (sites) have a network link. In a full mesh, plans is nil and all pairs are linked. That
+// does not scale, so in a sparse mesh replication's planner (plans) links each location to a few others, which relay its writes.
 type topology struct {
 	plans    *replication.Plans
-	wantedBy map[[2]int]int // by pair of indexes, the lower one first
+	wantedBy map[[2]int]int // why each link exists (byLower, byHigher, byPlan), by pair of site indexes, the lower first
 }
 
 // newTopology uses plans for a run with many locations, or with sparse links.
 func newTopology(cfg Config) topology {
 	shape := plan.Default()
 	switch {
-	case cfg.Torn: // no relays: each location receives every log directly from its writer, even a partly isolated one
+	case cfg.Torn:
+		// This scenario evicts locations that go on writing. It uses no relays: each location receives writes directly from
+		// their writer, even a partly isolated one.
 		shape = plan.Shape{Near: cfg.Locations, Children: cfg.Locations}
 	case cfg.Sparse:
 		shape = plan.Shape{Near: 1, Directions: 2, Far: 1, Children: 2}
-	case cfg.Locations < shape.Mesh:
+	case cfg.Locations < shape.Mesh: // few enough for a full mesh
 		return topology{}
 	}
 	return topology{replication.NewPlans(shape), map[[2]int]int{}}
@@ -56,7 +58,7 @@ func (n *network) dialled(s *site, names []string) {
 	}
 }
 
-// setLinkWanted sets or clears one reason for a link between two locations, and starts or ends its sessions.
+// setLinkWanted sets or clears one reason for a link between two locations, and connects or disconnects them as needed.
 func (n *network) setLinkWanted(a, b *site, reason int, wanted bool) {
 	id := [2]int{min(a.index, b.index), max(a.index, b.index)}
 	before := n.topology.wantedBy[id]

@@ -11,15 +11,16 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Collection holds a caller's rights to one collection, combined from all of its roles. It decides which documents and fields
-// the caller may read and write.
+// Collection enforces row-level and field-level security for one caller in one collection. Each role of the caller contributes a grant, which
+// may limit access to the documents that match a row condition, hide fields, or list the writable fields. Grants add up: a field is visible if
+// any read grant that matches the document shows it.
 type Collection struct {
 	right         Right
 	reads, writes []*grant // one per role with that right, except roles that can match no document
 	seesAll       bool     // every document, with every field
 	changesAll    bool     // no row condition or field rule restricts writes
 	everHidden    *mask    // fields that are hidden in at least some documents
-	memberships   []string // the IDs of the looked-up attributes (see Membership) that row conditions use
+	memberships   []string // the IDs of the lookups that row conditions use, such as the caller's teams
 	// seesDocument, if set, also hides documents by their key or content.
 	seesDocument func(key string, doc value.Value) bool
 }
@@ -110,7 +111,7 @@ func (c *Collection) Show(doc value.Value) (value.Value, bool) {
 	return doc, true
 }
 
-// ShowStored is Show for a stored row, which has no system attributes. It copies only if it
+// ShowStored is Show for a stored row, which has no _key, _id or _rev in its text. It copies only if it
 // hides a field.
 func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	hidden, ok := c.visibility(func(b *predicate.Bound) bool { return b.HoldsStored(doc.Text, doc.Collection.Name, doc.Key) })
@@ -126,7 +127,8 @@ func (c *Collection) ShowStored(doc *rows.Row) (rows.Row, bool) {
 	return out, true
 }
 
-// redactedHash replaces the content hash in a revision, which would let a caller guess hidden values.
+// redactedHash hashes the visible part of a document. A revision (_rev) is a timestamp followed by a hash of the whole content, against which
+// a caller could test guesses of hidden values, so this hash replaces it.
 func redactedHash(shown []byte) uint32 { return crc32.ChecksumIEEE(shown) }
 
 // visibility reports whether a document is visible, and which of its fields are hidden. holds evaluates a row condition on that document.

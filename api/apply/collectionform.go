@@ -16,10 +16,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An application declares its collections in a definition, and a deployment changes the stored collections to match. To compare the two, this
+// file converts both to a normal form: a definition.Collection with defaults omitted and one spelling for each setting. It also builds the API
+// requests that create or update a collection.
+
 // extraConsistency is the key in Collection.Extra under which package api stores the default consistency level of a collection.
 const extraConsistency = "consistency"
 
-// collectionOf converts a stored collection to normal form, which omits defaults so that it can be compared with its declaration.
+// collectionOf converts a stored collection to normal form. It omits the indexes that edges and constraints create implicitly.
 func collectionOf(coll *fabric.Collection) (definition.Collection, error) {
 	out := definition.Collection{Local: coll.Local, Placement: placementOf(coll.Placement), CRDT: membersOf(coll.Declared.Value()), Events: coll.Events, Consistency: coll.Extra[extraConsistency],
 		WaitForSync: coll.WaitForSync, AllowAsync: coll.AllowAsync, Stream: coll.HasStream, Expiration: coll.Expires,
@@ -124,8 +128,9 @@ func shortSchema(text string) (value.Value, error) {
 	return s, err
 }
 
-// promisesOf parses the declared constraints (promises) of a collection. Promises.Home is the rule that picks the single
-// writing location of each document; it is empty unless the collection is strong.
+// promisesOf parses the constraints of a collection, which package schema calls promises. They come from c.Invariants (unique keys, foreign
+// keys and the like) and from c.Strong. In a strong collection, only one location at a time may write each document. Promises.Home is the rule
+// that picks that location, and is empty for other collections.
 func promisesOf(c definition.Collection) (schema.Promises, error) {
 	promises, err := schema.ParseInvariants(valueOf(c.Invariants))
 	if err != nil {
@@ -138,7 +143,8 @@ func promisesOf(c definition.Collection) (schema.Promises, error) {
 			}
 		}
 	}
-	if _, err := schema.Declare(nil, new(valueOf(c.Invariants))); err != nil { // normalizing would hide what a declaration refuses
+	// Validate the constraints as written, because normalizing could hide a mistake.
+	if _, err := schema.Declare(nil, new(valueOf(c.Invariants))); err != nil {
 		return promises, withPath(err, "invariants")
 	}
 	promises.Home, err = schema.ParseStrong(c.Strong)

@@ -22,8 +22,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// target is the fabric that an apply, the deployment of an application's definition, reads and changes: the real one, or the
-// in-memory copy of a dry run.
+// target is the fabric to which an application is deployed. The application's definition declares collections, functions, roles and so on. A
+// deployment reads what exists, plans a step for each difference, and performs the steps: first as a dry run on an in-memory copy without
+// data, then on the real fabric. A target is either of the two.
 type target struct {
 	service  *api.Service
 	call     *api.Call
@@ -55,7 +56,7 @@ func (t *target) admit(id string) error {
 	return nil
 }
 
-// perform runs a step.
+// perform makes one planned change. A dry run skips the body of a liveOnly step, which the plan has checked in another way.
 func (t *target) perform(ctx context.Context, s *step) error {
 	if s.operation == "" {
 		return s.run(ctx, t)
@@ -72,7 +73,8 @@ func (t *target) perform(ctx context.Context, s *step) error {
 	})
 }
 
-// mayHoldData reports whether a collection or stream may have contents.
+// mayHoldData reports whether a collection or stream may have contents. A geo-partitioned one (Placement) always may, because its rows are
+// stored in separate fabrics that are not counted here.
 func (t *target) mayHoldData(name string) bool {
 	v := t.call.Fabric.View()
 	defer func() { _ = v.Close() }()
@@ -90,7 +92,7 @@ func (t *target) collections() []fabric.Collection {
 	return v.Collections()
 }
 
-// read returns the fabric's current objects, in the normal form of a definition.
+// read describes the fabric's current objects as a definition would declare them, with defaults omitted.
 func (t *target) read(ctx context.Context) (*contents, error) {
 	c := &contents{autoCreated: map[string]bool{stream.TopicsStream: true}, pipelineTargets: map[string]bool{}}
 	for _, part := range []func(context.Context, *contents) error{t.readRegions, t.readCollections, t.readQueries, t.readFunctions, t.readPipelines, t.readRoles, t.readEndUsers} {
@@ -115,7 +117,8 @@ func (t *target) readCollections(ctx context.Context, c *contents) (err error) {
 		if err != nil {
 			return err
 		}
-		// Event streams and derived streams, such as those for dead letters, are created implicitly. Those for function logs and metrics are not.
+		// The server creates the streams of change events, and those derived from other data, such as dead letters. The streams for function
+		// logs and metrics are the exception: the user creates them.
 		if optIn := coll.Name == stream.LogStream || coll.Name == stream.MetricStream; isEventStream(coll.Name) || !optIn && len(stream.Sources(&coll)) > 0 {
 			c.autoCreated[coll.Name] = true
 		}
@@ -133,7 +136,7 @@ func (t *target) readStream(ctx context.Context, coll *fabric.Collection) (defin
 	if !isEventStream(coll.Name) {
 		out.Placement = placementOf(coll.Placement)
 	}
-	if coll.Placement != nil { // its subscriptions are in the regions
+	if coll.Placement != nil { // a geo-partitioned stream keeps its subscriptions in its partitions
 		return out, nil
 	}
 	list, err := t.streams().Subscriptions(ctx, t.call, coll.Name)
@@ -190,7 +193,7 @@ func (t *target) readPipelines(_ context.Context, c *contents) error {
 	for _, d := range list {
 		c.Pipelines[d.Name] = definition.Pipeline{Program: d.Text, Active: nilIfTrue(!d.Stopped), Locations: d.LocationNames()}
 		for _, name := range pipelineTargets(d.Name, d.Text) {
-			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) { // its dead-letter, log or outbox stream
+			if d.Scope.Regional() && pipelinerunner.IsOwnStream(d.Name, name) { // for dead letters, logs or outgoing requests
 				c.autoCreated[name] = true
 			}
 			c.pipelineTargets[strings.TrimSuffix(name, rows.EventsOf(""))] = true

@@ -14,8 +14,11 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// A membership is a list of values that a role looks up in a collection, such as the caller's teams. These limits apply to one
-// membership of one caller.
+// A role may say that callers see only the documents of their own teams, and that a collection lists who is in which team. Such a lookup is a
+// membership: it finds the documents that match its Where conditions for the caller, and selects values from them, here the team names. It
+// must use the primary key or an index.
+
+// These limits apply to one membership of one caller.
 const (
 	maxItems = 100_000 // documents that are read, and values
 	maxBytes = 16 << 20
@@ -27,8 +30,8 @@ const itemBytes = 96
 // Collection has the properties that decide whether a collection can hold memberships.
 type Collection struct {
 	Indexes []fabric.IndexSpec
-	// Unsuitable is set for collections that cannot hold memberships: streams and time series, and also regional and local
-	// collections and materialized queries, whose changes do not reach other locations in order with the data.
+	// Unsuitable is set for streams and time series. It is also set for geo-partitioned collections, unreplicated ones and materialized
+	// queries, whose changes do not reach other locations in order with the data that they would guard.
 	Unsuitable bool
 }
 
@@ -89,7 +92,7 @@ func indexPrefix(m *policy.Membership, x *fabric.IndexSpec) (prefix []value.Valu
 	return prefix
 }
 
-// result holds the memberships of a caller as of one view of the fabric.
+// result holds the memberships of a caller as of one snapshot of the fabric.
 type result struct {
 	resolved *policy.Resolved
 	schema   *schema.Schema
@@ -181,7 +184,7 @@ func (l *lookup) scan(x *fabric.Index, prefix []value.Value) error {
 
 func (l *lookup) add(key string) error {
 	d, found, err := l.view.Get(l.collection.Name, key)
-	if err != nil && fabric.CodeOf(err) != fabric.BadKey { // an attribute need not be a valid key
+	if err != nil && fabric.CodeOf(err) != fabric.BadKey { // the key may come from the caller's identity, and be invalid
 		return err
 	}
 	if !found {

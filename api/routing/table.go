@@ -1,10 +1,10 @@
-// Package routing says which machine of a location runs a fabric, and keeps requests away from a fabric while it moves.
+// Package routing says which machine of a location runs a fabric, and holds requests back while the fabric moves to another machine.
 //
-// One machine owns the location, and the others are followers. The owner runs each fabric unless it has delegated it to a follower.
-// A machine that does not run a fabric can keep a read replica of it, the followed copy.
+// The machines of a location form a Raft group, whose leader is called the owner. One machine runs each fabric, that is, executes its writes:
+// the owner, unless it has delegated the fabric to a follower. The other machines can keep a read replica.
 //
-// Each machine has a Table. A request enters it before it looks up its fabric, and leaves when it is answered. A move is
-// Drain, the replacement of the fabric, and Set. No request enters between Drain and Set.
+// Each machine has a Table. A request registers there as a Visit before it looks up its fabric, and leaves when it is answered. To move a
+// fabric, the caller calls Drain, replaces the open fabric, and calls Set with the new machine. No request enters between Drain and Set.
 package routing
 
 import (
@@ -39,7 +39,7 @@ type Config struct {
 	Peers Peers
 	// Sync waits until this machine has every write that the location acknowledged before the call. It is nil on the owner.
 	Sync func(context.Context) error
-	// Readable opens the followed copy of a fabric if necessary, and reports whether it can answer reads.
+	// Readable opens this machine's read replica of a fabric if necessary, and reports whether it can answer reads.
 	Readable func(Fabric) bool
 }
 
@@ -55,13 +55,14 @@ type Table struct {
 
 // route records which machine runs a fabric, and which requests are using it on this machine (visits).
 type route struct {
-	fabric      Fabric
-	machine     string
-	exists      bool // a request has found the fabric. Routes of other names are not kept, since any client can make them up
+	fabric  Fabric
+	machine string
+	// exists is set once a request has found the fabric. Any client can make up names, so prune drops unused routes without it.
+	exists      bool
 	load        time.Duration
 	visits      map[*Visit]struct{}
 	shortVisits int             // visits that end by themselves
-	busy        int             // see MarkBusy
+	busy        int             // while positive, only a forced Drain succeeds
 	moving      chan struct{}   // non-nil while requests are held; closed to release them
 	visitEnded  chan struct{}   // wakes Drain
 	lifetime    context.Context // ends when the long-lived visits must stop
@@ -96,7 +97,8 @@ func (t *Table) Set(f Fabric, machine string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.route(f)
-	name, _ := region.SplitFabric(f.Name) // requests for a region name its parent
+	// A geo-partition of "shop" is a fabric named like "shop.eu". Requests for it name "shop", so it counts under that name.
+	name, _ := region.SplitFabric(f.Name)
 	if r.machine != Owner {
 		t.delegated[name]--
 	}

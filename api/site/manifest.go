@@ -1,17 +1,19 @@
-// Package site stores the static files of a fabric and serves them over HTTP.
+// Package site hosts a static website (the site) in a fabric: it stores the files and serves them over HTTP.
 //
 // # Storage
 //
-// Content is addressed by its SHA-256 and cut into chunks, which are documents of reserved.Site. The manifest, which maps paths to
-// hashes, is stored in the same way. A deploy writes the missing chunks and then one head document that names the manifest. A location
-// applies a log in order, so it serves the old files until it has all the new ones.
+// Content is addressed by its SHA-256 and cut into chunks, which are documents of the system collection reserved.Site. The manifest, which
+// maps paths to hashes, is stored in the same way. A deploy writes the missing chunks and then one head document that names the manifest.
+// Other locations apply these writes in order, so they serve the old files until they have all the new ones.
 //
 // # Concurrent deploys
 //
-// If locations shared chunks, one could remove a chunk that a concurrent deploy reuses. Heads and chunks therefore belong to a
-// generation, to which only one incarnation of a location (its life from one join of the fabric on) adds.
-// The site is the head of the highest generation. A location continues
-// that generation if it is its own, and otherwise begins a higher one. It can then remove lower generations, because they never win again.
+// Two locations can deploy at the same time. If they shared chunks, one could remove a chunk that the other reuses. Heads and chunks therefore
+// belong to ordered generations, and only the location that began a generation adds to it. A location that leaves the fabric and joins again
+// counts as a different one.
+//
+// The head of the highest generation is served. A deploying location continues that generation if it is its own, and otherwise begins a higher
+// one. It can then remove lower generations, because they never win again.
 package site
 
 import (

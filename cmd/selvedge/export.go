@@ -20,7 +20,8 @@ import (
 
 const formatParquet = "parquet"
 
-// exportFlags are the flags of the export command.
+// exportFlags are the flags of the export command. Besides the documents, it can write the collection's definition (type, indexes, schema and
+// constraints) to a second file, from which an import recreates the collection.
 type exportFlags struct {
 	out, format, delimiter string
 	definition             string // the path of the definitionFile to write, empty for none
@@ -181,9 +182,8 @@ func (a *app) export(ctx context.Context, c *client.Client, collection string, o
 	return nil
 }
 
-// definitionTargets returns the files to which the collection's definition (type, indexes, schema and constraints) is written.
-// They include a definition file that an earlier export left next to the output, because an import would apply it to the new
-// file.
+// definitionTargets returns the files to which the definition is written. They include one that an earlier export left next to the output,
+// because an import would apply it to the new file.
 func (a *app) definitionTargets(o *exportFlags) (names []string) {
 	sidecar := o.out + definitionSuffix
 	if _, err := os.Stat(sidecar); err == nil && o.isFileOutput() && filepath.Clean(sidecar) != filepath.Clean(o.definition) {

@@ -15,17 +15,20 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// cursorCollection holds a document {retried: "ID ID"} for each function or pipeline, beside the documents of schedules and
-// timers. The keys cannot collide, because no function has an empty name.
+// When a user's function or stream pipeline (the Owner) cannot handle a message, it leaves a fault in a dead-letter stream. A user can ask any
+// location to retry the faults. A replicated cursor records how far the retries have got, so that the next run skips those.
+
+// cursorCollection holds each cursor as a document {retried: "ID ID"}, with one message id per publishing location. It also holds the
+// schedules and timers of functions, whose keys begin with the function's name. That is never empty, so they cannot collide with cursorKey.
 const cursorCollection = reserved.Schedules
 
 func cursorKey(o *Owner) string { return ":faults:" + string(o.Kind) + ":" + o.Name }
 
-// cursor records the last retried fault (dead letter) of each origin (publishing location). It is valid at all locations,
-// because they store the messages of one origin in the same order.
+// cursor records the last retried fault of each publishing location (origin). It is valid at all locations, because they store the messages of
+// one origin in the same order.
 type cursor map[clock.Origin]position
 
-// position identifies a message by the hybrid timestamp (stamp) of its batch and its index in the batch.
+// position identifies a message by the hybrid timestamp of the transaction that published it, and its index among that batch of messages.
 type position struct {
 	stamp clock.Stamp
 	index uint32
@@ -88,7 +91,8 @@ func readCursor(v *fabric.View, o *Owner) (c cursor, rev string, err error) {
 
 // ensureCursors creates the collection of the cursors. It fails while a location runs an older version.
 func ensureCursors(ctx context.Context, f *fabric.Fabric) error {
-	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) { // a location with an older version would send a retried request under a new idempotency key
+	// A version without this feature would send a retried HTTP request under a new idempotency key.
+	if feature.Lacks(f.FeatureLevel(), feature.Webhooks) {
 		return f.Require(ctx, feature.Webhooks)
 	}
 	return reserved.Ensure(ctx, f, cursorCollection)

@@ -13,9 +13,9 @@ import (
 )
 
 // Function describes a built-in function of pipeline programs (streaming SQL). Each is a macro that expands to an expression of
-// C8QL, the query language. The checker and the reference page share these descriptions.
+// C8QL, the query language. Both the compiler (checker) and the reference documentation use these descriptions.
 type Function struct {
-	Family string // the part before the colon, empty for the core functions
+	Family string // the namespace, as in str:concat; empty for the core functions
 	Name   string
 	Params string // comma-separated names; [x] is optional and defaults to null, x... is variadic
 	Doc    string
@@ -106,8 +106,9 @@ func expand(text string, pos ast.Pos, bindings map[string]ast.Expr) ast.Expr {
 	})
 }
 
-// pathExpr converts a path such as $.a[0].b to an array of names and indexes. A path without indexes stays an expression, because the stored
-// state of a window is identified by the text of its keys and aggregates (flow.Plan), which must not change.
+// pathExpr returns an expression for the names and indexes of a path such as $.a[0].b. It splits a literal at compile time only if that is $
+// or has an index. Other literals must still be split at run time: a window finds its stored state by the text of its expanded keys and
+// aggregates (flow.Plan), so that text must not change between releases.
 func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 	if l, ok := e.(*ast.Literal); ok && l.Value.Kind() == value.KindString && (l.Value.Str() == "$" || strings.Contains(l.Value.Str(), "[")) {
 		text := strings.ReplaceAll(strings.TrimPrefix(l.Value.Str(), "$"), "[", ".[")
@@ -127,7 +128,7 @@ func pathExpr(pos ast.Pos, e ast.Expr) ast.Expr {
 	return expand(computedPath, pos, map[string]ast.Expr{"path": e})
 }
 
-// findFunction looks a function up in the original table, which every release supports.
+// findFunction searches only the functions that every release supports. Those in addedFunctions need all locations to be upgraded.
 func findFunction(name string, args int) *Function { return findFunctionIn(functions, name, args) }
 
 // findFunctionIn looks a function up by name. It ignores case except in unit conversions, where Mm is not mm. The number of

@@ -17,9 +17,14 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// CheckDrop refuses to discard the subscription of a pipeline that has provisional rows (early results of open windows), or may still
-// emit some. Only the owner of a partition can retract them, and it may be unreachable.
-// With the placement "everywhere", each location runs the pipeline by itself, and retracts its own rows after the drop.
+// A pipeline (a streaming SQL program) may be unable to close a window because a location is unreachable. With @App:provisional it then emits
+// early results, provisional rows, and later replaces or retracts them. It remembers these rows in its state, which is stored with its
+// subscription to the input stream. Deleting that subscription too early would leave them uncorrected forever.
+
+// CheckDrop refuses to discard the subscription of a pipeline that has provisional rows, or may still emit some. The drop cannot retract them
+// itself: one location processes each partition of the input, only it can retract that partition's rows, and it may be unreachable.
+//
+// A pipeline that each location runs independently ("everywhere") needs no check: see retractLocalRows.
 func CheckDrop(f *fabric.Fabric, d *Definition) error {
 	plan, err := Compile(d.Text)
 	if err != nil || d.SubscribedStream(plan) == "" {
@@ -67,6 +72,7 @@ func checkDiscard(f *fabric.Fabric, d *Definition, plan *flow.Plan, errorPrefix 
 	case plan.Program.Provisional == 0 && !slices.ContainsFunc(d.earlierPrograms(), isProvisional):
 		return nil
 	}
+	// A location that has not received the latest definition may still run one that emits provisional rows.
 	switch stored, found, err := v.Get(Collection, d.Name); {
 	case err != nil:
 		return errcode.From(err)
@@ -111,7 +117,8 @@ func hasProvisionalRows(f *fabric.Fabric, v *fabric.View, name, subscribed strin
 // retractionsPerCommit bounds the transactions of retractLocalRows.
 const retractionsPerCommit = 1000
 
-// retractLocalRows returns a transaction that retracts some provisional rows of a local state. It is empty if the state has none.
+// retractLocalRows cleans up after a dropped pipeline that each location ran independently. stored is the document of this location's state.
+// It returns a transaction that retracts some of the provisional rows, which is empty if none are left.
 func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document) (t fabric.Transaction, err error) {
 	id := localTable(stored.Key)
 	table, err := f.Streams().Tables().Open(v, id)
@@ -125,6 +132,7 @@ func retractLocalRows(f *fabric.Fabric, v *fabric.View, stored *fabric.Document)
 	name, _ := value.Lazy(stored.Text).Get("name")
 	out := Output{maxMessageBytes: f.Limits().DocumentBytes}
 	for i := range rows {
+		// Depth is a hop count, whose limit stops loops between pipelines.
 		if row := &rows[i]; !retractsInDroppedStream(v, row) && row.Depth < consumer.MaxDepth {
 			m := rowMessage(row, withRevision(nextDepthProperties(row.Depth), name.Str(), partition.Whole().Name, row.Revision))
 			_ = out.publish(row.Into.Target, &m) // if it is too large, so was the provisional row

@@ -1,5 +1,5 @@
-// Package reply turns what a function returns or throws into an HTTP reply or an error of package errcode. It blocks headers
-// that would affect other pages of the server.
+// Package reply turns what a user's server-side function returns or throws into an HTTP reply or an error of package errcode. Functions share
+// their host with other pages, such as the admin console, so it blocks headers that would affect those.
 package reply
 
 import (
@@ -71,7 +71,7 @@ func readObject(v value.Value) (r Public, problem string) {
 			if r.Body = []byte(m.Value.Str()); m.Value.Kind() != value.KindString && !m.Value.IsNull() {
 				r.Body, contentType = value.AppendJSON(nil, m.Value), "application/json; charset=utf-8"
 			}
-		case "response":
+		case "response": // the function returned a JavaScript Response
 			if problem := r.readResponse(m.Value); problem != "" {
 				return r, problem
 			}

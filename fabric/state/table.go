@@ -8,9 +8,12 @@ import (
 	"github.com/RaduBerinde/btreemap"
 )
 
+// A stream processor keeps state, such as the running sums of its windows, in an ordered table of key-value pairs (cells). It must commit that
+// state atomically with its input position and output, so Table only buffers writes. One such transaction is a step: the writer calls Begin,
+// reads and writes cells, commits Changes to the store itself, and then calls Committed, or Discard after a failure.
+
 const (
-	// StepBytes is the size of the uncommitted (dirty) cells at which a step should end. A cell is a key-value pair, and a step is
-	// one transaction of a table's writer.
+	// StepBytes is the size of the uncommitted (dirty) cells at which a step should end.
 	StepBytes = 4 << 20
 	// maxWrittenBytes ends a step that keeps overwriting its cells, since the arena may hold on to their old values.
 	maxWrittenBytes = 8 * StepBytes

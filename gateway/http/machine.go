@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// These handlers are about the server itself: its limits, version, locations, health, metrics and backups. q.plain sends a JSON value as it
+// is, while q.ok and q.result add the API's envelope {error, code}.
+
 func (q *request) listLimits() error {
 	return q.result(http.StatusOK, each(q.server.service.LimitInfos(), func(l *api.LimitInfo) value.Value {
 		return value.Object(str("name", l.Name), float("value", l.Value), str("unit", l.Unit), str("text", l.Text))
@@ -30,7 +33,7 @@ func (q *request) getVersion() error {
 	return q.plain(http.StatusOK, value.Object(out...))
 }
 
-// getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that drivers of AQL databases send.
+// getEngine, getTime, getStatus, getAvailability and getRole answer the server probes that other databases' drivers send.
 func (q *request) getEngine() error {
 	return q.plain(http.StatusOK, value.Object(str("name", "selvedge"), member("supports", value.Object(
 		member("dfdb", value.Bool(false)), member("indexes", textArray([]string{"primary", "edge", "persistent", "hash", "skiplist", "ttl", "geo", "fulltext"}))))))
@@ -85,7 +88,8 @@ func (q *request) getTenantDatacenters() error {
 	return q.plain(http.StatusOK, value.Array(value.Object(str("tenant", tenant), member("dcInfo", q.datacentersValue()))))
 }
 
-// setSpotDatacenter always fails with NotAvailable. Clients written for another service use it to choose a single writing location.
+// setSpotDatacenter always fails with NotAvailable. This server also implements the API of another database service, whose clients call this
+// to choose a single writing ("spot") location.
 func (q *request) setSpotDatacenter() error {
 	return later("there are no spot locations: declare a strong collection to give its documents one writing location")
 }
@@ -94,7 +98,7 @@ func (q *request) datacentersValue() value.Value {
 	return each(q.server.service.Locations(), q.datacenterValue)
 }
 
-// datacenterValue describes a location for clients written for another service, which call it a data centre.
+// datacenterValue describes a location for the clients of the service whose API this server also implements, which call it a data centre.
 // Their WebSockets connect to "api-" + tags.url, so tags.url is a host without that prefix and without a scheme.
 // api-127.0.0.1 is not a usable host, so a caller that connected to localhost gets that name in place of loopback addresses.
 func (q *request) datacenterValue(l *api.Location) value.Value {

@@ -8,12 +8,16 @@ import (
 	"github.com/selvedge-db/selvedge/api/mqttstore"
 )
 
-// dispatcher picks the next messages for one client, and queues them as flights: deliveries that are tracked until they are
-// acknowledged. The client's sender runs it once in each iteration (step) of its loop, and it does a bounded amount of work.
+// dispatcher picks the next messages for one MQTT client. The client's sender runs it once in each iteration (step) of its loop, and it does a
+// bounded amount of work.
 //
-// It takes messages from shared subscriptions first. Next come delayed messages that are due: those that the session only refers
-// to (deferred), then those of which it stores a copy (parked). Last it reads one page of a scan of retained messages or, if no
-// scan is ready, the client's cursor (feed) in each stream. A cursor counts batches, each the messages of one transaction.
+// Messages are stored in streams, which are durable logs. The topic orders/eu belongs to the stream "orders" if that exists, and otherwise to
+// the default stream. The client reads each stream through a cursor, its feed. Positions count batches, each the messages of one transaction.
+// A picked message becomes a flight, which is tracked until it is acknowledged. The window limits the unacknowledged flights.
+//
+// Shared subscriptions are served first. Next come messages that were published with a delay and are now due. The session stores a copy of
+// such a message (parked) or, if it has no room, only a reference (deferred); the deferred ones go first. Last, the dispatcher reads one page
+// of the retained messages that a SUBSCRIBE asked for (a scan) or, if no scan is ready, the feeds.
 type dispatcher struct {
 	*sources
 	flights       *flights
@@ -68,12 +72,11 @@ func (d *dispatcher) mayRead(f *feed) bool {
 	return f.tail != nil && len(d.deferred) < maxDeferred && !d.behindBarrier(f) // tail is nil while the feed has no subscription
 }
 
-// behindBarrier reports whether a feed must wait until the default stream is dispatched up to its barrier position. The default
-// stream holds the topics whose first level names no other stream. So if the feed's stream is new, earlier messages of its
-// topics can be there.
+// behindBarrier reports whether a feed must wait for the feed of the default stream. When a stream is new, earlier messages of its topics can
+// be in the default stream. To keep them in order, the other feeds wait until that one is dispatched up to its barrier position.
 func (d *dispatcher) behindBarrier(f *feed) bool {
-	first := d.feeds[0]
-	return f != first && first.tail != nil && first.Before(&first.barrier)
+	defaultFeed := d.feeds[0]
+	return f != defaultFeed && defaultFeed.tail != nil && defaultFeed.Before(&defaultFeed.barrier)
 }
 
 // mayScan reports whether retained messages may be sent. They wait until their feed has delivered everything published before
@@ -137,11 +140,11 @@ func (d *dispatcher) match(f *feed, m *message) (out *flight) {
 
 // selects reports whether a subscription gets a message of a stream.
 func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool {
-	n := d.session
+	session := d.session
 	switch {
 	case !m.topicValid || m.expires <= d.now || !matches(sub.filter, m.topic):
 		return false
-	case m.Tag.Client == n.tag && sub.group == "" && (sub.NoLocal || n.bridge):
+	case m.Tag.Client == session.tag && sub.group == "" && (sub.NoLocal || session.bridge): // the client's own message
 		return false
 	case stream != DefaultStream && stream != sub.primaryStream && !m.Tag.MQTT:
 		// The primary stream is the one that the filter's first level names, or else the default stream. From other streams, a filter with
@@ -152,7 +155,7 @@ func (d *dispatcher) selects(sub *subscription, stream string, m *message) bool 
 		// the publisher could not see it, so the message went to the default stream.
 		return false
 	}
-	return n.mayReceive(stream, m.topic)
+	return session.mayReceive(stream, m.topic)
 }
 
 // applyOptions adds the options of a subscription to a flight.

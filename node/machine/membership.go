@@ -13,6 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// The machines of a location replicate its store through one Raft log (the shared log). The leader is said to own the location. A new machine
+// joins as a learner, and gets a vote once it has caught up. Machines poll each other for a status report, from which the leader judges
+// whether a change of members is safe.
+
 // MaxMachines limits the machines of a location. Each machine receives every write, so more would only add cost.
 const MaxMachines = 7
 
@@ -28,6 +32,7 @@ var ErrNotFound = errors.New("the location has no such machine")
 
 var errNotLeader = errors.New("the owner of the location is changing")
 
+// nameOf returns the machine name with which a Raft member id begins. A replacement machine has the same name but another id.
 func nameOf(id string) string {
 	name, _, _ := strings.Cut(id, "/")
 	return name
@@ -48,7 +53,7 @@ func findMember(members []replicated.Member, matches func(replicated.Member) boo
 	return replicated.Member{}, false
 }
 
-// Membership lists and changes the machines of a location, which form a Raft group. Changes work only at its leader, the owner.
+// Membership lists and changes the machines of a location. Changes work only at the leader.
 type Membership struct {
 	cfg      *Config
 	state    *state
@@ -61,7 +66,7 @@ const (
 	StateOwner    = "owner"
 	StateFollower = "follower"
 	StateJoining  = "joining" // it copies the data or catches up, and does not count towards a majority yet
-	StateDrained  = "drained" // it follows and votes, but avoids owning, and tells load balancers that it is not ready
+	StateDrained  = "drained" // it follows and votes, but avoids leading, and tells load balancers that it is not ready
 	StateDown     = "down"    // it does not answer, or cannot use its disk
 )
 
@@ -231,7 +236,8 @@ func (ms *Membership) Add(ctx context.Context, machine string) error {
 	return ms.admit(ctx, joinRequest{r.Self, r.Group})
 }
 
-// Drain makes a machine give up the location and report that it is not ready, until its restart or Add. It does not wait for the handover.
+// Drain makes a machine give up leadership and report that it is not ready, until its restart or Add.
+// It does not wait for the handover.
 func (ms *Membership) Drain(ctx context.Context, name string) error {
 	return ms.changeMember(ctx, name, func(_ *replicated.Replica, m replicated.Member, others []*report) error {
 		if !slices.ContainsFunc(others, func(r *report) bool { return r != nil && r.Unfit == "" }) {
@@ -258,7 +264,8 @@ func (ms *Membership) Remove(ctx context.Context, name string) error {
 	})
 }
 
-// drainAndRemove lets a follower give its fabrics back before it is removed, because their writes wait for the shared log.
+// drainAndRemove drains a follower before it removes it. The leader may have delegated the writes of some fabrics to that follower. Those
+// writes wait for the Raft log, which a removed machine no longer receives, so it gets time to hand the fabrics back first.
 func (ms *Membership) drainAndRemove(ctx context.Context, replica *replicated.Replica, m replicated.Member) error {
 	p, before := ms.peers.get(m.ID), ms.peers.reportOf(m.ID)
 	if p == nil || !before.isReplicating() {

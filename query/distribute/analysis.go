@@ -14,17 +14,18 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// analysis records where a query touches placed (geo-partitioned) collections. Their rows are stored in regions, partitions
-// that only some locations (the members) hold. The coordinator is the location that received the query.
+// analysis records where a query touches geo-partitioned (placed) collections. Their rows are divided into regions, such as eu and us, each
+// stored only at certain locations. A query over them is split into a subquery for each region, and a final part that combines the results at
+// the coordinator: the location that received the query.
 type analysis struct {
 	Config
 	constants
 	rowOf          map[*ast.Variable]*rows.Collection // the variables of loops over placed collections
 	position       map[*ast.Variable]int              // orders the loops as in the query text; always positive
-	policies       map[string]region.Policy
-	names          map[string]bool // the variable names in use
+	policies       map[string]region.Policy           // by region: what locations outside it may do with its data
+	names          map[string]bool                    // the variable names in use
 	nextVariableID int
-	err            error // the first refusal
+	err            error // the first reason to reject the query
 	cutErr         error // why the query cannot be split, although it may run unchanged in a single region
 }
 
@@ -72,7 +73,7 @@ func (a *analysis) newVariable(name string) *ast.Variable {
 	return v
 }
 
-// reserveName renames a variable that would hide a collection, or clash with another variable, in the text of a regional part.
+// reserveName renames a variable that would hide a collection, or clash with another variable, in the text of a region's subquery.
 func (a *analysis) reserveName(v *ast.Variable) {
 	for {
 		if _, exists := a.Reader.Collection(v.Name); !exists && !a.names[v.Name] {
@@ -127,7 +128,7 @@ func (a *analysis) mayScanUnknown(e ast.Expr) bool {
 	return f != nil && callsByName(f) // CALL and APPLY may call any function
 }
 
-// isUnreplicated reports whether each location has its own rows of a collection, so that a member cannot read it for another location.
+// isUnreplicated reports whether each location has its own rows of a collection, so that no other can read it for the coordinator.
 func isUnreplicated(c *rows.Collection) bool { return c.Local && c.Placement == nil }
 
 // needsCoordinator reports whether only the coordinator can evaluate an expression.
@@ -150,7 +151,7 @@ func (a *analysis) needsCoordinator(e ast.Expr) bool {
 	return exists && isUnreplicated(c) || a.mayScanUnknown(e)
 }
 
-// lookup is a call of DOCUMENT that reads a placed collection.
+// lookup is a call of DOCUMENT, the query function that fetches documents by key, on a placed collection.
 type lookup struct {
 	collection *rows.Collection
 	argument   ast.Expr      // the key, the _id, or an array of them
@@ -228,7 +229,8 @@ func (a *analysis) firstPlaced(ops ...ast.Operation) string {
 
 func (a *analysis) touchesPlaced(ops ...ast.Operation) bool { return a.firstPlaced(ops...) != "" }
 
-// leakedKeyRegion returns a region other than here that has a key in ops and whose policy forbids sending that key out, or "".
+// leakedKeyRegion checks operations that are to be sent to the region here. A key in the query, such as eu:ana, is itself data of its region.
+// If ops contain a key of another region whose policy forbids sending it out, leakedKeyRegion returns that region, and otherwise "".
 func (a *analysis) leakedKeyRegion(here string, ops ...ast.Operation) (owner string) {
 	var search func(v value.Value) bool
 	// The key of a regional row has the form REGION:KEY, and its _id has COLLECTION/ before that.

@@ -12,6 +12,13 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/pebble"
 )
 
+// The machines of a location keep identical Pebble stores by sending write batches through Raft. Each command in the log is a record. Before
+// the leader writes, it commits a claim record, which makes it the Owner for an epoch, numbered by that record's index. Its later records
+// carry the epoch, so that those of a deposed Owner are rejected.
+//
+// The store saves its Position, the log index and epoch, with each batch. A Raft snapshot therefore holds no data, only the index up to which
+// the store was synced.
+
 // stateMachine applies committed records to the store. Raft calls it from one goroutine. Replica.Await calls it too, for
 // entries that are known to be committed before raft announces them.
 type stateMachine struct {
@@ -80,8 +87,9 @@ func (m *stateMachine) applyOnce(entry *raft.Log) applyResult {
 	return out
 }
 
-// apply executes one record. A claim begins the epoch of a new writer (Owner), and records of any other epoch are rejected. A
-// fence revokes a follower's permission to write. The parts of a batch are buffered until the last one arrives.
+// apply executes one record. A lease record renews the Owner's lease, and a release record ends its epoch. The Owner can permit a follower to
+// write too; either record may carry a fence, which revokes such a permission. A large batch spans several records, which are buffered until
+// the last one arrives.
 func (m *stateMachine) apply(entry *raft.Log) error {
 	r, err := decodeRecord(entry.Data)
 	switch {
@@ -161,7 +169,7 @@ func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	return storeSync{m.replica, m.position.Index}, nil
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. A snapshot has no data, so a store that is behind it stops the replica with ErrBehind.
 func (m *stateMachine) Restore(from io.ReadCloser) error {
 	var needed uint64
 	if err := binary.Read(from, binary.BigEndian, &needed); err != nil {

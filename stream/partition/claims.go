@@ -7,14 +7,17 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Status is what a location knows of one partition. The home is the one location that may write the partition's document,
-// and a term is one period of ownership, which begins with a claim.
+// Locations share the work of a subscription as a Kafka consumer group does: one location at a time owns each partition. A document per
+// partition records this, and only one location at a time, its home, may write that document. To claim a partition, a location becomes the
+// home and then writes a new term: a random fencing token, which keeps consumers of the previous term from committing their progress.
+
+// Status is what a location knows of one partition.
 type Status struct {
 	Partition
 	Key        string // the key of the partition's document
 	Home       clock.Origin
-	Term       string // empty if no location has claimed it
-	Checkpoint Checkpoint
+	Term       string          // empty if no location has claimed it
+	Checkpoint Checkpoint      // how far the partition has been consumed
 	Overdue    parking.Summary // summary of the delayed and failed messages if one of them is due, else zero
 }
 
@@ -68,5 +71,6 @@ func (c *Claims) Finish(claim *Claim) {
 	}
 }
 
-// InFlight returns the unfinished claim of a partition, or nil. Consumers wait for it, because the home moves here before the new term is committed.
+// InFlight returns the unfinished claim of a partition, or nil. Consumers wait for it: this location becomes the home before the new term is
+// committed, and in between OwnedBy can be true with the old term.
 func (c *Claims) InFlight(key string) *Claim { return c.inFlight[key] }

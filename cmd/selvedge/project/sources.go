@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/bundle"
 )
 
+// A project folder has a manifest, selvedge.yaml, and source files such as functions/checkout.ts. The server takes a single JSON value, the
+// definition. This file adds the text of each source file to the options that the manifest has under the same name. A file that the manifest
+// does not mention gets an entry of its own. l.positions records where each part came from, for error messages.
+
 // bundleError matches FILE:LINE:COLUMN: MESSAGE.
 var bundleError = regexp.MustCompile(`^(.+?):(\d+):\d+: (.*)`)
 
@@ -27,7 +31,7 @@ func namedSources() []sourceKind {
 	return []sourceKind{
 		{"functions", "code", []string{".js", ".ts", ".mjs", ".mts", ".wasm"}},
 		{"pipelines", "program", []string{".sql"}},
-		{"queries", "query", []string{".c8ql"}},
+		{"queries", "query", []string{".c8ql"}}, // C8QL is the query language
 	}
 }
 
@@ -88,7 +92,7 @@ func (l *loader) loadSource(kind sourceKind, key, name string, options object, d
 	return ""
 }
 
-// readSource reads a source file, and bundles its imports unless it is verbatim.
+// readSource reads a source file, and bundles the imports of a script unless it is verbatim. reference is the place that names the file.
 func (l *loader) readSource(file string, verbatim bool, reference Position) bundle.Result {
 	_, extension := splitName(file)
 	source := bundle.Result{Language: strings.TrimPrefix(extension[1:], "m")}

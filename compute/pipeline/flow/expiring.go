@@ -9,22 +9,25 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// expiringWindow is a sliding window that tracks when each row leaves. A query needs it if it emits a result for each leaving
-// row (EXPIRED EVENTS), keeps one row per unique key, or has a shared window, whose size counts the rows of all GROUP BY groups
-// together. The embedded field frames stores each group's rows, as the arguments of its aggregate functions, and aggregates all
-// of them. Each row also has an entry that says when it leaves.
+// expiringWindow is a sliding window of a streaming SQL query, such as the last 5 minutes or the last 100 rows, that tracks when each row
+// leaves. A query needs it if it emits a result for each leaving row (EXPIRED EVENTS), keeps one row per unique key, or has a shared window,
+// whose size counts the rows of all GROUP BY groups together.
 //
-// A time-based window handles arrivals and departures in event-time order, as the watermark passes them. Its keys in the state table are:
+// All state is in o.table, an ordered key-value table; a cell is one of its values. The embedded frames stores each group's rows there,
+// reduced to the arguments of the aggregate functions, and maintains the aggregates. This type adds a windowEntry for each row, under a key
+// that says when the row leaves. Below, | joins the parts of a key or value.
+//
+// A time-based window handles arrivals and departures in event-time order, as the watermark passes them. Its keys are:
 //
 //	expirySpace: a timer (time, departure | id of the row) -> entry
-//	             a timer (time, arrival | sequence number) -> entry without an id | time, depth | arguments
+//	             a timer (time, arrival | sequence number) -> entry without an id | eventMeta | arguments
 //
-// A count-based window has a queue for each part (key of PARTITION WITH) if it is shared, and otherwise for each group:
+// A count-based window (ignoresTime) has a queue for each group or, if it is shared, for each partition key (PARTITION WITH):
 //
-//	lengthSpace | queue            -> its rows, a lower bound of their positions, the next position
+//	lengthSpace | queue            -> its row count, a lower bound of their positions, the next position
 //	lengthSpace | queue | position -> entry
 //
-// With a unique key, uniqueSpace | part | key as JSON maps to the table key of the row's entry.
+// With a unique key, uniqueSpace | partition key | unique key as JSON maps to the table key of the row's entry.
 type expiringWindow struct {
 	frames
 	timeline state.Timers
@@ -190,11 +193,12 @@ func (o *expiringWindow) depart(e windowEntry, m eventMeta) {
 	o.retractRow(x, 0)
 	o.unlink(x)
 	if o.storeGroup(); o.q.Window.Events != pipeline.CurrentEvents {
-		m.Depth = max(m.Depth, x.Depth) // how many pipelines the events have passed through
+		m.Depth = max(m.Depth, x.Depth) // a hop count, which stops loops between streaming programs
 		o.emitFrame(x, m)
 	}
 }
 
+// advance handles the arrivals and departures that the watermark has reached.
 func (o *expiringWindow) advance() bool {
 	return o.timeline.Fire(o.watermark, func(at int64, _, cell []byte) bool {
 		if o.r.stepFull() { // the current transaction is full, overdue or broken
