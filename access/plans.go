@@ -31,7 +31,7 @@ var (
 	ErrPlanInUse    = errors.New("the plan is in use")
 )
 
-// maxPlans is the limit per planet (the whole installation).
+// maxPlans is the limit for the whole installation, which error messages call a planet.
 const maxPlans = 1000
 
 // planPrefix is the key prefix of plans in the configuration collection.

@@ -13,14 +13,15 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/reserved"
 )
 
-// Routing says whether a request may be forwarded to another location, and whether it already was. A location forwards while it is still copying the fabric, or
-// when the request is for a region that it does not store. A region is a geo-partition of a fabric. See package forwarding.
+// Routing says whether a request may be forwarded to another location, and whether it already was. A location that joins a fabric forwards
+// requests until it has copied the data. A location also forwards requests for a region that it does not store. A region holds the rows that
+// only certain locations, its members, may store. See package forwarding.
 type Routing struct {
 	Forwardable bool   // the request has a Codec that can encode it for another location
 	Forwarded   bool   // another location has forwarded it to this one
-	Lease       string // the cursor or transaction that it names
+	Lease       string // the ID of the open cursor or transaction that the request continues
 
-	Portable bool   // the operation can be sent to a member of its region: a location that may store the rows
+	Portable bool   // the operation can be forwarded to a member of its region
 	From     string // the location that has forwarded it
 	Regional bool   // that location has chosen the region, so the request goes no further
 	Outsider bool   // that location is not a member of the region
@@ -32,8 +33,8 @@ type remote struct {
 	affinity  forwarding.Affinity
 }
 
-// route returns nil if a call may use the local copy of its fabric, after waiting until that copy is as new as the replies to earlier forwarded calls. Otherwise
-// it fails, and sets c.remote if the call can be forwarded.
+// route returns nil if a call may use the local copy of its fabric. From session consistency up, it first waits until that copy is as new as the
+// replies to earlier forwarded calls. If the copy cannot be used, route fails, and sets c.remote if the call can be forwarded.
 func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 	c.forwarded, c.remote = e.Routing.Forwarded, nil
 	if !e.Data || s.forwarders == nil { // only requests for the contents of a fabric (Data) are forwarded
@@ -48,7 +49,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 			return err
 		}
 	}
-	var a forwarding.Affinity // names state at another location that the request may depend on
+	var a forwarding.Affinity // keeps the request at the location that knows its cursor, transaction or idempotency key
 	if e.Routing.Forwardable {
 		a.Lease = e.Routing.Lease
 	}
@@ -62,7 +63,7 @@ func route(ctx context.Context, s *Service, c *Call, e *Envelope) error {
 		if c.remote != nil || c.FabricName != SystemFabric {
 			return errStillCopying(c, "this request cannot be forwarded")
 		}
-		if err := sleepForSystemFabric(ctx, s, c.Tenant); err != nil {
+		if err := sleepForSystemFabric(ctx, s, c.Tenant); err != nil { // a new tenant's _system fabric is still on its way here
 			return err
 		}
 	}
@@ -77,9 +78,7 @@ func errStillCopying(c *Call, why string) *Error {
 	return Fail(ReadOnly, "fabric %q is being copied to this location, and %s; repeat it later, or use the first location that GET /nearest lists", c.FabricName, why)
 }
 
-// forwardGracePeriod is how long past the deadline this location waits for the reply
-// to a forwarded request, because the other location's error best explains the
-// timeout.
+// forwardGracePeriod is how long past the deadline a forwarded request is awaited: the other location's error best explains a timeout.
 const forwardGracePeriod = 2 * time.Second
 
 // forward runs the request at another location and writes the reply. If it neither fails nor sets r.forwarded, the request must start
@@ -126,8 +125,9 @@ func Report(c *Call, reply *forwarding.Reply) { reply.Seen, reply.Lease = c.seen
 // effectiveRights applies the restrictions that depend on the contents of the fabric. For a forwarded call it also hides unreplicated (local) collections and the
 // materialized queries over them, because their documents do not exist at the location that the client contacted.
 func effectiveRights(c *Call, rights *policy.Rights) *policy.Rights {
-	global := parentOf(c.Fabric)
-	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights)) // a misspelt restriction in a role denies access to its collection
+	global := parentOf(c.Fabric) // the fabric itself, even if the call runs in one of its regions
+	// A misspelt restriction in a role denies access to its collection.
+	rights = derived.Restrict(c.Fabric, rolereview.WithoutMisspelt(global, rights))
 	if c.mqtt {
 		return derived.WithTopics(c.Fabric, rights) // applies the topic patterns of the caller's roles
 	}

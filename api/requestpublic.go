@@ -12,17 +12,17 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// OpenPublic routes and admits a request without credentials to a public function. An empty tenant in the envelope means the operator's tenant.
+// OpenPublic routes and admits a call of a public function, which needs no credentials. The tenant defaults to the operator's (Home).
 func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Function, err error) {
 	s, c, e := r.service, r.Call, r.Envelope
 	c.Tenant, c.FabricName = cmp.Or(e.Tenant, s.access.Home()), cmp.Or(e.Fabric, SystemFabric)
-	if err := r.router().choosePublic(); err != nil { // selects the fabric itself or one of its regions
+	if err := r.router().choosePublic(); err != nil { // selects the fabric, or one of its regions (geo-partitions)
 		return fn, err
 	}
-	if err := r.enterRoute(routing.NeedWritable); err != nil { // fails unless this machine can write the fabric; a move to another machine then waits for the request
+	if err := r.enterRoute(routing.NeedWritable); err != nil { // this machine must be the fabric's writer; a handover waits for the request
 		return fn, err
 	}
-	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil { // fails if the request must be forwarded to another location
+	if err := route(ctx, s, c, &Envelope{Data: true, Routing: e.Routing}); err != nil { // fails if another location must serve it
 		return fn, err
 	}
 	if fn, err = s.findPublic(ctx, c, name); err != nil {
@@ -41,7 +41,7 @@ func (r *Request) OpenPublic(ctx context.Context, name string) (fn function.Func
 
 // findPublic begins a call without rights and finds the function. A private function gets the same error as a missing one.
 func (s *Service) findPublic(ctx context.Context, c *Call, name string) (function.Function, error) {
-	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights) // anonymous and restricted
+	c.Identity, c.Rights = access.Identity{Tenant: c.Tenant, Less: true}, new(policy.Rights) // no user; Less marks a restricted credential
 	_, regionName := region.SplitFabric(c.FabricName)
 	target, err := s.Scopes.open(ctx, c, regionName)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Service) findPublic(ctx context.Context, c *Call, name string) (functio
 		return function.Function{}, Fail(ReadOnly, "the fabric is being copied to this location, and cannot be read here yet")
 	}
 	c.Fabric = target
-	if err := s.Scopes.bindParent(c); err != nil { // a call in a region reads its limits and revocations from the parent fabric
+	if err := s.Scopes.bindParent(c); err != nil { // a region uses the limits and token revocations of the fabric that it is part of
 		return function.Function{}, err
 	}
 	fn, err := function.Find(ctx, target, name)

@@ -8,7 +8,7 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Ticket is a bearer token with limited rights in one fabric. Expires is in Unix seconds.
+// Ticket is a short-lived bearer token for a browser or device, with limited rights in one fabric. Expires is in Unix seconds.
 type Ticket struct {
 	Text    string
 	Expires int64
@@ -17,7 +17,7 @@ type Ticket struct {
 // TicketRequest says what a ticket allows. Without roles it has the caller's rights in the fabric. Zero seconds select the default lifetime.
 type TicketRequest struct {
 	Roles      []string
-	Attributes value.Value
+	Attributes value.Value // facts about the holder; "user" names the end user
 	Seconds    int
 }
 
@@ -31,11 +31,11 @@ func (s *Service) Ticket(ctx context.Context, c *Call, e *Envelope, request Tick
 		life = time.Duration(request.Seconds) * time.Second
 	}
 	scope := access.Scope{Fabric: c.FabricName, Roles: request.Roles, Attributes: request.Attributes}
-	authorization, err := e.nativeAuthorization(ctx, s)
+	authorization, err := e.nativeAuthorization(ctx, s) // converts an external identity provider's token to one that Delegate can verify
 	if err != nil {
 		return Ticket{}, err
 	}
-	if scope.Origin, err = s.endUsers.OriginOf(c.Fabric, &c.Identity, scope); err != nil { // lets the ticket be revoked
+	if scope.Origin, err = s.endUsers.OriginOf(c.Fabric, &c.Identity, scope); err != nil { // records how the ticket was issued, for revocation
 		return Ticket{}, AsError(err)
 	}
 	text, expires, err := s.access.Delegate(ctx, authorization, e.Local, scope, life)

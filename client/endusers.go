@@ -7,16 +7,16 @@ import (
 	"net/url"
 )
 
-// Issuer is an identity provider whose tokens a fabric trusts.
+// Issuer is an identity provider whose JWTs a fabric trusts, so that an application's end users need no database accounts.
 type Issuer struct {
 	Name          string                         `json:"name"`
 	Issuer        string                         `json:"issuer"`                  // the exact value of the claim iss
 	Audience      string                         `json:"audience"`                // a value of the claim aud
 	JWKSURI       string                         `json:"jwksUri,omitempty"`       // empty for OpenID discovery
 	SubjectPrefix string                         `json:"subjectPrefix,omitempty"` // goes before the claim sub; default Name and a colon
-	Roles         []string                       `json:"roles,omitempty"`         // for every token
-	RoleClaims    map[string]map[string][]string `json:"roleClaims,omitempty"`    // by the path of a claim, then by its value
-	Attributes    map[string]string              `json:"attributes,omitempty"`    // paths of claims, by attribute
+	Roles         []string                       `json:"roles,omitempty"`         // granted to every token
+	RoleClaims    map[string]map[string][]string `json:"roleClaims,omitempty"`    // claim path -> claim value -> roles granted
+	Attributes    map[string]string              `json:"attributes,omitempty"`    // user attribute -> path of the claim that supplies it
 }
 
 // EndUsers manages the token issuers and revocations of a fabric.
@@ -59,7 +59,8 @@ func (u EndUsers) DropIssuer(ctx context.Context, name string) error {
 	return u.Client.do(ctx, &call{method: http.MethodDelete, path: issuerPath(name)}, nil)
 }
 
-// Revoke invalidates, at all locations, the tickets (see Ticket) and provider tokens issued so far to the end user named subject.
+// Revoke invalidates, at all locations, the tokens issued so far to the end user named subject: those of identity providers, and the
+// short-lived ones that the database issues itself (see Ticket).
 func (u EndUsers) Revoke(ctx context.Context, subject string) error {
 	return u.Client.do(ctx, &call{method: http.MethodPost, path: "/ticket/revoke", body: map[string]any{"subject": subject}, repeat: repeatSafe}, nil)
 }

@@ -20,6 +20,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Users deploy JavaScript functions and pipelines (streaming SQL jobs) to a fabric. Background workers, the runners, feed them messages from
+// streams and commit their output. This file declares what the runners need from the rest of the server.
+
 // Database has the operations on one fabric that involve permissions, limits or metering. Package api/functions implements it,
 // and its errors are those of package errcode. The runners of functions and pipelines read the fabric directly.
 type Database interface {
@@ -58,8 +61,8 @@ type Tx interface {
 	Storage() *fabric.Tx
 	// Publish publishes messages with the commit.
 	Publish(ctx context.Context, stream string, messages []consumer.Message) error
-	// RunSinkQuery runs a saved query. It refuses one that a user with limited rights has edited. result has the first rows, separated
-	// by commas, and more reports that there are others.
+	// RunSinkQuery runs a saved query to which a pipeline sends its output, as the parameters in bind. It refuses a query that a user with
+	// limited rights has edited. result has the first rows, separated by commas, and more reports that there are others.
 	RunSinkQuery(ctx context.Context, name string, bind value.Value) (result []byte, more bool, err error)
 	// CallFunction calls the function TxOptions.As, and records the call in its log.
 	CallFunction(ctx context.Context, call Invocation) error
@@ -70,8 +73,8 @@ type Invocation struct {
 	Message string      // identifies the message in its fabric, at all locations
 	Event   []byte      // JSON
 	Trigger value.Value // the value that the function sees as its trigger property
-	Depth   int         // the chain depth of the messages that the function publishes; see consumer.Depth
-	Subject string      // the person whom the message is about, for erasure; may be empty
+	Depth   int         // for the messages that it publishes: the length of the chain of functions and pipelines behind them
+	Subject string      // the person whom the message is about, so that their data can be erased on request; may be empty
 }
 
 // Env holds the dependencies of the runners of one fabric.
@@ -94,8 +97,8 @@ type Env struct {
 	CheckGrowth func() error // fails while the tenant stores so much that state must not grow; nil for no limit
 }
 
-// Loggable returns the part of a message's error that may go to the server log. In a region (a geo-partition, which may hold
-// personal data) that is only the error code, because personal data could not be erased from that log.
+// Loggable returns the part of a message's error that may go to the server log. If e.Fabric is a region, the store for rows that only certain
+// locations may hold, that is only the error code: such rows may be personal data, which could not be erased from the log.
 func (e Env) Loggable(err error) any {
 	if e.Fabric.Scope.Region != "" {
 		return errcode.From(err).Code

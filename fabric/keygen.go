@@ -12,7 +12,7 @@ import (
 	"github.com/selvedge-db/selvedge/fabric/sequencer"
 )
 
-// freshKey generates a key of the kind that the collection declares.
+// freshKey generates the _key for a document that has none, of the kind that the collection declares. NumberedKeys is autoincrement.
 func freshKey(c *Core, collection *schema.Collection, wallMs int64) (string, *Error) {
 	switch collection.Keys.Type {
 	case schema.UUIDKeys:
@@ -59,14 +59,15 @@ func lastNumber(c *Core, collection uint32) (*atomic.Uint64, error) {
 		return nil, err
 	}
 	if c.follower != nil {
-		return last, nil // another machine raises it
+		return last, nil // not cached: this is a read replica, and the machine that writes the fabric raises the number
 	}
 	cached, _ := c.numbered.LoadOrStore(collection, last)
 	return cached.(*atomic.Uint64), nil
 }
 
-// numberEffects stores a high-water mark for each autoincrement key, generated or given by a client, and deletes the mark of the previous
-// number. So few marks remain, and the highest always does, whichever transaction commits first.
+// numberEffects makes the autoincrement counter durable. For a write with the numeric key n, generated or given by a client, it adds a marker
+// record for n to the commit, and deletes that of the previous number. Few markers remain, and the highest always does, whichever transaction
+// commits first. lastNumber reads it back.
 func numberEffects(c *Core, p *sequencer.Prepared, d *writing) {
 	n, err := strconv.ParseUint(d.key, 10, 64)
 	if err != nil || d.key != strconv.FormatUint(n, 10) {
@@ -105,8 +106,9 @@ func (f *Fabric) NewKey(collection string) (string, error) {
 	return key, nil
 }
 
-// generateStrongKeys chooses the keys of new strong documents in advance. Only the location that owns such a key may write it,
-// and a commit is prepared again after acquiring ownership. With a new key in each attempt, it would never own the key that it writes.
+// generateStrongKeys chooses keys in advance for new documents in strongly consistent collections. There, each key is owned by one location,
+// which alone may write it. A commit that lacks ownership acquires it and starts again. If each attempt generated a new key, the location
+// would never own the key that it writes.
 func (t *Transaction) generateStrongKeys(f *Fabric) {
 	cloned := false
 	for i := range t.Writes {

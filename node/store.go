@@ -13,14 +13,16 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// store is the store of a location. Reads also go through the writer, which fails them when another machine has taken over.
+// store is the Pebble database that holds a location's fabrics. A location is one machine, or several that replicate the store with Raft.
+// Their leader, the owner, does the writing, but can delegate a fabric to a follower. Reads also go through writer, which fails them when
+// another machine has taken over.
 type store struct {
 	*pebble.DB
 	writer kv.DB // takes the batches: DB itself, or a wrapper around it
 	// delegated maps fabric numbers to the *replicated.Delegate of each fabric that this follower runs on behalf of the leader.
 	delegated sync.Map
 	handoff   *backup.Handoff // where the continuous backup stopped; nil if the store may have changed since
-	purging   chan struct{}   // a semaphore, held while the files are purged; nil in a location of several machines
+	purging   chan struct{}   // a semaphore, held while deleted data is purged from the files; nil with several machines
 	folder    *handoffFolder  // keeps handoff across restarts; nil in a location of several machines
 }
 
@@ -32,7 +34,7 @@ func (s *store) of(number uint32) kv.DB {
 	return s
 }
 
-// followerStore is the store of a follower: a machine that is not its location's leader (the owner). Only the location's raft log changes it.
+// followerStore is the read-only store of a Raft follower. Only the Raft log changes it.
 type followerStore struct{ *pebble.DB }
 
 // Apply implements kv.DB.
@@ -69,6 +71,7 @@ func (s *store) Close() error { return s.writer.Close() }
 // openOwnStore opens the store of a location that has one machine.
 func openOwnStore(n *Node) (*store, error) {
 	folder := &handoffFolder{n.shared.fs, n.cfg.Data}
+	// The backup may resume from the saved handoff only if the store's files have not changed since. Opening changes them, so look first.
 	fingerprintBeforeOpen := folder.fingerprint()
 	db, err := n.cfg.Encryption.openKeyed(n.cfg.Data, pebble.Options{FS: n.shared.fs, Shared: n.shared.cache, MemtableBytes: n.cfg.Limits.Memtable, Memtables: n.shared.memtables,
 		Records: n.shared.records, OnFatal: n.storeFailed, OnDamage: damageWatch{n}.report, OnWarning: func(err error) { n.log.Warn("store", "error", err) }})

@@ -15,8 +15,10 @@ import (
 // planCacheSize is more than one because locations learn of new members at different times.
 const planCacheSize = 8
 
-// Plans computes plans (the links and relay trees of a fabric) and caches the most recent ones. The locations and fabrics of a
-// process share it. It is safe for concurrent use.
+// Plans computes replication topologies (plans) and caches the most recent ones. In a small fabric, every location (member) sends its log
+// directly to all others. In a large one, each connects to only some, and logs are relayed along trees. A plan lists those links and trees.
+//
+// The locations and fabrics of a process share one Plans. It is safe for concurrent use.
 type Plans struct {
 	shape plan.Shape
 	mu    sync.Mutex
@@ -28,16 +30,16 @@ type cachedPlan struct {
 	plan    *plan.Plan
 }
 
-// NewPlans returns a cache for plans of one shape.
+// NewPlans returns a cache for plans of one shape, which sets how many links a location has.
 func NewPlans(shape plan.Shape) *Plans { return &Plans{shape: shape} }
 
 // Mesh returns the largest number of members that form a full mesh.
 func (p *Plans) Mesh() int { return max(p.shape.Mesh, 2) }
 
-// Of returns the plan for the joined members of a table.
+// Of returns the plan for the joined members in a fabric's membership table.
 func (p *Plans) Of(t member.Table) *plan.Plan { return p.For(t.Remaining()) }
 
-// For returns the plan for members that are sorted by origin.
+// For returns the plan for members that are sorted by Origin, their replica ID.
 func (p *Plans) For(members []member.Member) *plan.Plan {
 	id := hashMembers(members)
 	p.mu.Lock()

@@ -12,9 +12,12 @@ import (
 	"github.com/selvedge-db/selvedge/rows"
 )
 
-// placementOf converts a placement to its form in a definition. A placement is the rule that assigns each row of a "placed"
-// collection or stream to a region (a geo-partition): by a field (By), by the location that receives the write (Here), or by a
-// hash.
+// Some rows may be stored only at certain locations, such as those of EU customers in Europe. A region is such a group of locations with its
+// rows. A "placed" collection or stream has a placement: the rule that picks the region of each row. This file handles placements for an
+// apply, which changes a fabric from its current configuration (have) to the one that a definition declares (want).
+
+// placementOf converts a placement to its form in a definition. The region is picked by a field (By), by the location that receives the write
+// (Here), or by a hash (ShardBy).
 func placementOf(p *region.Placement) *definition.Placement {
 	if p == nil {
 		return nil
@@ -73,11 +76,13 @@ func (c *contents) isPlaced(name string) bool {
 
 func (c *contents) usesRegions() bool { return len(c.Regions)+len(c.placements()) > 0 }
 
-// introducesRegions reports whether a definition uses regions in a fabric that has none yet, so that a location may be too old for them.
+// introducesRegions reports whether a definition uses regions in a fabric that has none yet. Some location may then still run a release that
+// does not support them.
 func introducesRegions(have, want *contents) bool {
 	return len(have.Regions) == 0 && want.usesRegions()
 }
 
+// shardsOf returns the names of the regions that serve as the shards of placements by hash.
 func shardsOf(placements map[string]*definition.Placement) map[string]bool {
 	shards := map[string]bool{}
 	for _, p := range placements {
@@ -88,7 +93,8 @@ func shardsOf(placements map[string]*definition.Placement) map[string]bool {
 	return shards
 }
 
-// refusePlacedQuery refuses a migration in C8QL that names a placed collection.
+// refusePlacedQuery refuses a data migration in C8QL, the query language, that names a placed collection. Migrations cannot reach rows in
+// regions.
 func refusePlacedQuery(ctx context.Context, t *target, text string) error {
 	parsed, err := t.service.ParseQuery(ctx, t.call, text)
 	if err != nil {

@@ -24,7 +24,8 @@ import (
 //go:embed script.js
 var scriptModule string
 
-// Script is a transaction in JavaScript, as the drivers of AQL databases send it. It runs with the rights of its caller.
+// Script is a transaction that a client sends as JavaScript source, as ArangoDB's drivers do. It runs like a deployed function, but with the
+// rights of its caller.
 type Script struct {
 	Action string      // a JavaScript function expression, which is called with Params
 	Params value.Value // any JSON
@@ -36,7 +37,8 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	if len(s.Action) == 0 || len(s.Action) > function.MaxSourceBytes {
 		return nil, api.Fail(api.BadParameter, "the action has %d bytes: want 1 to %d", len(s.Action), function.MaxSourceBytes)
 	}
-	sum := sha256.Sum256([]byte(c.Identity.Name() + " " + s.Action)) // the hash includes the user, so that users share no variables
+	// The hash serves as the version of the function. It includes the user, so that users share no JavaScript variables.
+	sum := sha256.Sum256([]byte(c.Identity.Name() + " " + s.Action))
 	fn := Deployment{Name: "action", Version: hex.EncodeToString(sum[:])}
 	code := function.Code{Source: "const action = (" + strings.TrimRight(s.Action, "; \t\r\n") + "\n)\n" + scriptModule}
 	p := program.New(c.Tenant, c.FabricName, &fn, func(context.Context) (function.Code, error) { return code, nil })
@@ -48,8 +50,10 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 		}
 	}
 	var r quickjs.Result
-	var targetRegion string // the region (geo-partition) in which the script has to run instead
-	revise, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
+	// Rows that only certain locations may hold are in a separate store, a region. If the script uses a region from outside, the transaction
+	// fails with WrongScope, and the error names the region in which the script has to run instead.
+	var targetRegion string
+	fillRevisions, err := runFunctionTx(ctx, f.service, c, stream.Acks{}, func() error {
 		stored, err := idempotent.storedResult(c)
 		if err != nil || stored != nil {
 			r = quickjs.Result{Value: stored}
@@ -75,7 +79,7 @@ func (f Verbs) RunScript(ctx context.Context, c *api.Call, s *Script) ([]byte, e
 	if err != nil {
 		return nil, scriptError(c.RedactError(err))
 	}
-	return revise(r.Value), nil // fills in the committed revisions of the documents in the result
+	return fillRevisions(r.Value), nil // the revisions of written documents are known only after the commit
 }
 
 // scriptError translates the error of a script. An uncaught database error

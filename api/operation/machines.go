@@ -1,21 +1,22 @@
 package operation
 
-// Machine specifies where an operation runs in a location of several machines.
+// Machine specifies where an API operation runs when a location is a Raft group of several machines. The leader, called the owner, runs the
+// fabrics, but can delegate a fabric to a follower. Only the machine that runs a fabric writes it; the others, including the owner, have read
+// replicas.
 type Machine uint8
 
 // The machines on which an operation can run.
 const (
-	// OnOwner is the default without Spec.Data: the machine that owns the location. It has read replicas (followed copies)
-	// of the fabrics that it has delegated to other machines.
+	// OnOwner runs on the owner. It is the default for operations that do not access a fabric's contents (Spec.Data is false).
 	OnOwner Machine = iota
 	// OnOwnerRecalling runs on the owner and may take a fabric back from the machine to which it was delegated. Moving a fabric
 	// must therefore not wait for such an operation.
 	OnOwnerRecalling
-	// OnFabricMachine is the default with Data: the machine that runs the fabric.
+	// OnFabricMachine runs on the machine that runs the fabric. It is the default if Spec.Data is true.
 	OnFabricMachine
-	// OnAnyMachine reads one collection and keeps no state, so a read replica can usually answer it.
+	// OnAnyMachine is for stateless reads of one collection, which a read replica can usually answer.
 	OnAnyMachine
-	// OnAnyMachineIfShort is a query. A machine may try it on a read replica, and forwards it to the fabric's machine if that fails.
+	// OnAnyMachineIfShort is for queries. A machine may try one on a read replica, and forwards it to the fabric's machine if that fails.
 	OnAnyMachineIfShort
 )
 
@@ -24,11 +25,11 @@ func machineOf(s *Spec) Machine {
 	case "getDocument", "headDocument", "readDocuments", "countDocuments", "listEdges", "getVertex", "getEdge",
 		"getValue", "headValue", "getValues", "countKeyValues", "listKeysOfValues":
 		return OnAnyMachine
-	case "runQuery", "runWorker":
+	case "runQuery", "runWorker": // a worker is a saved query
 		return OnAnyMachineIfShort
 	case "getDigest": // it pauses commits to pair a snapshot with the replication watermark
 		return OnFabricMachine
-	case "applyApplication": // it writes the fabric, and its roles in the system fabric
+	case "applyApplication": // it writes both the fabric and _system, which stores the fabric's roles
 		return OnOwnerRecalling
 	case "createFabric", "dropFabric", "setFabricLocations", "setAnchor", "evictLocation", "leaveFabric":
 		return OnOwnerRecalling

@@ -23,7 +23,11 @@ func retryPolicy() backoff.Policy {
 	return backoff.Policy{Min: 250 * time.Millisecond, Max: 5 * time.Second}
 }
 
-// view is one materialized query at this location. Only its own goroutine writes its rows.
+// view maintains one materialized query at this location. It keeps the result in an unreplicated collection, either incrementally from the
+// fabric's log, or by running the whole query again (a refresh). Only its own goroutine writes those rows.
+//
+// Rows that only certain locations may hold are stored apart, in regions. Each region is a fabric.Fabric of its own, and the fabric that users
+// see is their parent, with an empty Scope.Region. A collection or view with a Placement has its rows in the regions.
 type view struct {
 	views      *Views
 	name       string
@@ -61,8 +65,8 @@ func (v *view) run() {
 		return
 	}
 	maintain := func(ctx context.Context) (err error) {
-		if v.definition.Placement != nil && v.fabric.Scope.Region == "" { // the rows are stored in regions (child fabrics), and this is their parent
-			return v.runInParent(ctx)
+		if v.definition.Placement != nil && v.fabric.Scope.Region == "" {
+			return v.runInParent(ctx) // creates only an empty collection that routes reads to the regions
 		}
 		err = v.checkSourcesInRegion()
 		// The view starts over when a state transfer has replaced the fabric's data, or when its mode has changed.
@@ -91,7 +95,8 @@ func (v *view) mode() (incremental bool, reason string) {
 	if v.plan.Circuit == nil { // the query has no incremental dataflow
 		return false, v.plan.RefreshReason
 	}
-	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until { // the view has fallen back to full refreshes for a while
+	// The view may have fallen back to full refreshes for a while.
+	if v.fallback.count > 0 && v.views.cfg.Clock.Monotonic() < v.fallback.until {
 		return false, v.fallback.reason
 	}
 	if i := slices.IndexFunc(v.plan.Circuit.Collections, v.isUnreadable); i >= 0 {
@@ -141,7 +146,7 @@ func (v *view) publishSkipped() {
 	v.status.update(func(s *State) { s.LeftOut = text })
 }
 
-// ensureCollection creates the collection of the rows, and returns the state table that goes with it.
+// ensureCollection creates the collection of the rows, and returns the ID of the key-value table for the view's internal state.
 func (v *view) ensureCollection(ctx context.Context) (id fabric.TableID, err error) {
 	if _, exists := v.fabric.Collection(v.name); !exists {
 		spec := fabric.CollectionSpec{Name: v.name, Type: fabric.DocumentCollection, Model: "DOC", Local: true,

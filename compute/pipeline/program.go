@@ -8,26 +8,27 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Program is a parsed and checked pipeline, with all names and functions resolved.
+// Program is a parsed and checked pipeline, with all names and functions resolved. A pipeline is a job in streaming SQL: it declares streams
+// and tables, and continuous queries that read some of them and write others.
 type Program struct {
 	Name, Description string // empty if the program declares none
 	Placement         Placement
 	Lateness          int64    // how late events may arrive, in milliseconds
-	Earliest          bool     // the last subscription.initial.position is Earliest; see StartsEarliest
+	Earliest          bool     // the last subscription.initial.position option in the text says Earliest; see StartsEarliest
 	Late              string   // the stream that gets late events; empty when they are dropped
 	Mistakes          []string // warnings about constructs that compile but do not behave as written
 	Streams           []*Stream
 	Queries           []*Query // in dataflow order: the writers of a stream precede its readers
 
 	Language    int   // the version of the pipeline language: 1 or 2
-	Idle        int64 // the milliseconds after which a drained input is idle, or NeverIdle
+	Idle        int64 // the milliseconds after which a drained input stops holding back the watermark, or NeverIdle
 	Provisional int64 // the milliseconds after which a window that waits only for unreachable locations emits early results; 0 for never
-	LocalState  bool  // the state of the placement ByOrigin is not replicated
+	LocalState  bool  // with the placement ByOrigin, operator state is not replicated
 	Scripts     []Script
 
 	src              string
 	explicitLanguage bool     // the program declares its language
-	usesNewerSyntax  bool     // the program uses syntax that releases without state tables reject; see NeedsCells
+	usesNewerSyntax  bool     // see NeedsCells
 	warnings         []string // found while checking
 	ignoredClause    error    // see CheckNew
 	mistake          error    // see CheckDeploy
@@ -36,8 +37,8 @@ type Program struct {
 // NeverIdle is the Idle of a program whose inputs hold back the watermark until their next event.
 const NeverIdle = -1
 
-// NeedsCells reports whether the program needs feature.Cells, under which pipeline state is stored as the key-value entries
-// (cells) of a state table. Releases without that feature cannot read such a program.
+// NeedsCells reports whether the program uses syntax or connectors that releases without feature.Cells cannot read. That feature is named for
+// storing pipeline state as key-value entries (cells).
 func (p *Program) NeedsCells() bool { return p.usesNewerSyntax || p.UsesConnectors() }
 
 // CheckNew returns an error if the program has a clause without effect. Such a program must not be deployed or run.
@@ -50,7 +51,7 @@ type Script struct {
 	Returns    Type
 }
 
-// Placement specifies which events are processed together.
+// Placement specifies where events are processed, and which of them together, given that every location can publish to an input stream.
 type Placement string
 
 // The placements.
@@ -94,7 +95,7 @@ type Stream struct {
 	// Input and Output say whether the program reads or writes it in the fabric. Other streams exist only within the program.
 	Input, Output bool
 	Trigger       *Trigger // generates its rows, instead of the fabric; nil for other streams
-	Topic         *Topic   // nil unless the source selects or reads topics
+	Topic         *Topic   // nil unless the source filters or reads the topics of messages
 	Sink          Sink     // where its rows go, unless that is a stream or collection
 	Key           int      // the field that is the key of messages, -1 for none
 	Time          int      // the field that has the time of events, -1 for none
@@ -113,7 +114,7 @@ type Stream struct {
 
 	at               int // offset in the program text
 	form             form
-	inner            *partition // the PARTITION WITH block of a #stream; nil for other streams
+	inner            *partition // for a stream named #name, the PARTITION WITH block to which it is private; otherwise nil
 	written, read    bool
 	stored, inferred bool        // stored: declared as more than a plain STREAM, so never internal; inferred: a query defines its fields
 	onError          bool        // it has OnError.action = 'stream'
@@ -183,7 +184,8 @@ const (
 	Remove               // the document with the row's _key is removed
 )
 
-// PartitionKey computes the key of PARTITION WITH for the rows of a stream. A row whose key is null is dropped.
+// PartitionKey computes the key of a stream's rows for PARTITION WITH, a block whose queries keep separate state for each key. A row whose key
+// is null is dropped.
 type PartitionKey struct {
 	Stream *Stream
 	Key    ast.Expr // nil for a stream within PARTITION WITH, whose rows keep their key
@@ -238,7 +240,7 @@ type Join struct {
 	eventTime *ast.Variable // the event time of the joined row
 }
 
-// Pattern matches rows that follow each other.
+// Pattern matches rows that follow each other. `EVERY a=orders -> b=payments[id == a.id] WITHIN 5 sec` has the stages a and b.
 type Pattern struct {
 	Stages   []Stage
 	Every    bool  // a match can begin with each row; otherwise there is one match

@@ -11,6 +11,10 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
+// A user's JavaScript function runs in QuickJS, which is compiled to WebAssembly. Go drives the engine through its QTS_* exports, and refers
+// to JavaScript values by their addresses in the WebAssembly memory. Calls enter through `run` in prelude.js, our runtime support, which takes
+// a command such as "call". The function reaches the database by host calls (Host.Ask).
+
 // Limits bound an instance and its calls.
 type Limits struct {
 	Memory    int           // bytes of the function's data
@@ -27,7 +31,7 @@ func DefaultLimits() Limits {
 // Options are the settings of a deployment that change how its code runs.
 type Options struct {
 	Strict bool // unsupported locale options and unhandled promise rejections fail the call, instead of being logged
-	Action bool // the function has fetch, setTimeout and db.transaction; see package action
+	Action bool // the function is not one transaction, and has fetch, setTimeout and db.transaction; see package action
 }
 
 // Host is a function's interface to the database.
@@ -55,7 +59,7 @@ type Instance struct {
 	module api.Module
 	ctx    context.Context // carries the instance to host functions
 
-	// These are exports of the module. Reentrant calls need their own handles, whose names end in Nested.
+	// These are exports of the WebAssembly module. Reentrant calls need their own handles, whose names end in Nested.
 	call, resolveException, freeValue, jobPending      api.Function
 	newString, getString, freeString                   api.Function
 	newStringNested, getStringNested, freeStringNested api.Function

@@ -16,7 +16,11 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
-// inRegion reports whether the runner serves a region: a child fabric for data that only some locations may store.
+// Rows that only certain locations may hold, such as those of EU customers, are stored in a region. A region is a fabric.Fabric of its own,
+// replicated separately from the fabric that users see, its parent. Functions are deployed to the parent but also run in regions, so a region
+// needs its own supporting collections and streams, and its own subscriptions to the streams that trigger functions.
+
+// inRegion reports whether the runner triggers functions in a region, and not in the parent.
 func (r *runner) inRegion() bool { return r.env.Fabric.Scope.Region != "" }
 
 // removeObsoleteInRegion removes the region's subscriptions that no function needs.
@@ -39,13 +43,15 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	if err != nil {
 		return err
 	}
-	if early := fn.Created - clock.WallMs(); early > 0 { // the subscriptions begin at fn.Created, and would miss earlier requests and timers
+	// The function's subscriptions begin at fn.Created. If this clock is behind that time, they would miss messages published now.
+	if early := fn.Created - clock.WallMs(); early > 0 {
 		if err := env.Sleep(ctx, clock, time.Duration(early)*time.Millisecond); err != nil {
 			return err
 		}
 	}
+	// Replies keeps the results of calls that may be retried. Exports is the region's outbox of rows to be written to the parent.
 	collections, streams := []string{function.Replies, reserved.Exports}, []string(nil)
-	if len(fn.Hosts) > 0 {
+	if len(fn.Hosts) > 0 { // the function may send HTTP requests, which are queued in a stream
 		streams = append(streams, fn.Name+RequestsSuffix)
 	}
 	_, usesTimers := parent.Collection(function.Timers)
@@ -62,7 +68,7 @@ func Provision(ctx context.Context, clock env.Clock, f *fabric.Fabric, fn *funct
 	return err
 }
 
-// CheckStreams refuses a function if a collection that is stored in regions has the name of one of its streams.
+// CheckStreams refuses a function if a "placed" collection, one whose rows are stored in regions, has the name of one of its streams.
 func CheckStreams(f *fabric.Fabric, name string) error {
 	for _, suffix := range []string{FaultsSuffix, RequestsSuffix, ScheduleSuffix, TimersSuffix} {
 		if scope.Placement(f, name+suffix) != nil {

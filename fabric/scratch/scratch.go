@@ -12,19 +12,22 @@ import (
 	"github.com/selvedge-db/selvedge/store/kv/memory"
 )
 
-// Open returns an empty fabric whose only member is the named location. The caller closes it.
+// Open returns an empty fabric whose only replica is at the named location. compile parses the conditions of check constraints; if it is nil,
+// none can be declared. The caller closes the fabric.
 func Open(ctx context.Context, name, location string, machine env.Env, compile func(string) (*fabric.Predicate, error)) (*fabric.Fabric, error) {
 	var opened atomic.Pointer[fabric.Fabric]
 	f, err := fabric.Open(fabric.Config{Name: name, DB: memory.New(memory.Options{}), Env: machine, Options: fabric.Options{Number: 1, Compile: compile},
 		OnDurable: func() {
 			if f := opened.Load(); f != nil {
-				f.SetStable(f.Seen()) // marks all applied writes as held by every location; replication normally does that, and none runs here
+				// Mark all applied writes as held by every location. Replication normally does that, and none runs here.
+				f.SetStable(f.Seen())
 			}
 		}})
 	if err != nil {
 		return nil, err
 	}
 	opened.Store(f)
+	// Record the first membership change, which gives the location the replica ID (Origin) 1.
 	if err := f.Create(ctx, member.Change{Kind: member.Create, Origin: 1, Fabric: name, Name: location}); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -17,7 +17,8 @@ var collectionProperties = []string{"name", "type", "isLocal", "isSystem", "wait
 func misspeltProperties(body value.Value) (warnings []string) {
 	for _, m := range body.Members() {
 		switch {
-		case slices.Contains(collectionProperties, m.Name), m.Name == "isStream", m.Name == "code": // callers send back the properties that they have read
+		// isStream and code appear in replies, and callers send back what they have read.
+		case slices.Contains(collectionProperties, m.Name), m.Name == "isStream", m.Name == "code":
 		case slices.Contains([]string{"unique", "check", "reference", "increasing"}, m.Name):
 			warnings = append(warnings, fmt.Sprintf(`%q has no effect here; put it into "invariants"`, m.Name))
 		default:
@@ -29,9 +30,10 @@ func misspeltProperties(body value.Value) (warnings []string) {
 	return warnings
 }
 
-// ignoredViewProperties returns a warning for each property of a materialized query, other than the query itself, that a request tried to change.
+// ignoredViewProperties returns a warning for each property of a materialized view that a request tried to change in vain. Such a view is
+// presented as a collection, but only its query, the property "materialized", can change.
 func ignoredViewProperties(body value.Value, c *api.CollectionInfo) (warnings []string) {
-	if c.Upkeep == nil { // not a materialized query
+	if c.Upkeep == nil { // only materialized views have a maintenance status
 		return nil
 	}
 	properties := value.Object(collectionMembers(c)...)

@@ -8,8 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// streamAppValue describes a pipeline as a stream application, which is what clients
-// written for another service call it. Their "regions" are locations.
+// These handlers let clients written for Macrometa manage pipelines, which are jobs in streaming SQL. That API calls a pipeline a "stream
+// application", and the locations at which it runs "regions".
+
+// streamAppValue describes a pipeline as a stream application.
 func (q *request) streamAppValue(p *pipelines.Info) value.Value {
 	regions := p.Locations
 	if len(regions) == 0 {
@@ -40,8 +42,8 @@ func (q *request) sendStreamApp(p pipelines.Info, err error) error {
 	return q.sendStreamApps([]pipelines.Info{p}, err)
 }
 
-// readStreamApp reads the program in the body. Its name comes from @App:name or from the path. Regions that are not locations of the fabric are
-// ignored, because a program may name those of another system.
+// readStreamApp reads the pipeline in the request body. If name is empty, the annotation @App:name in its text supplies it. Regions that are
+// not locations of the fabric are ignored, because the request may name those of another system.
 func (q *request) readStreamApp(name string) (r pipelines.DeployRequest, err error) {
 	body, err := q.json()
 	if err != nil {

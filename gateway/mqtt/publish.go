@@ -14,6 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// An MQTT PUBLISH is stored as a message in one of the fabric's streams. The topic sensors/a/b becomes the key a/b in the stream sensors, if
+// that stream exists. A topic that names no stream goes to DefaultStream, with the whole topic as its key.
+
 // messageOverhead is the bytes charged for each message in addition to its payload, in queue limits and in the tenant's usage.
 const messageOverhead = 256
 
@@ -121,7 +124,7 @@ func (l *commitQueue) commit(n *session, t *transaction) (alone bool, err error)
 	})
 }
 
-// commit publishes messages in one transaction. It audits a refusal only if there is one message.
+// commit publishes messages in one transaction. A refusal goes to the audit log only if there is one message.
 func (n *session) commit(t *transaction) error {
 	ctx, cancel := n.server.detachedContext()
 	defer cancel()
@@ -154,6 +157,7 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 		if i > 0 && m.Stream == t.messages[i-1].Stream && m.Key == t.messages[i-1].Key {
 			continue
 		}
+		// A client can connect to one region, the store for data that only certain locations may hold. It must then stay within it.
 		if err := s.checkStreamInRegion(r.Call, m.Stream, m.Key); err != nil {
 			return err
 		}
@@ -164,7 +168,7 @@ func (s *Server) publish(ctx context.Context, r *api.Request, t *transaction) er
 			return err
 		}
 	}
-	if rows := s.firstPlacedStream(r.Call, t); rows != nil { // some stream is partitioned over regions
+	if rows := s.firstPlacedStream(r.Call, t); rows != nil { // a "placed" stream stores each message in one of the regions
 		return publishPlaced(ctx, rows, t)
 	}
 	return streams.PublishAll(ctx, r.Call, t.messages, t.records...)

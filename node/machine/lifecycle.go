@@ -15,14 +15,17 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
-// lifecycle is the main loop of a machine. It opens the stores, runs as a follower or as the owner (the Raft leader, which
-// serves the location), and starts over after a failure.
+// lifecycle is the main loop of one of the machines that replicate a location's data with Raft. It opens two stores, the data and the Raft
+// log, runs as a follower or as the owner (the Raft leader, which serves the location), and starts over after a failure. It publishes its
+// status to other goroutines through state, as immutable snapshots of type view.
 type lifecycle struct {
 	machine *Machine
 	cfg     *Config
 	state   *state
 	peers   *peers
-	callers []string // addresses of machines that tried to reach an earlier member with this machine's name
+	// A machine that loses its Raft log also loses its member ID and its list of peers. callers holds the addresses of machines that still
+	// tried to reach an earlier member of this name, so that this one can join through them.
+	callers []string
 }
 
 // fatalError ends the machine.
@@ -42,7 +45,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, replicated.ErrBehind):
+		case errors.Is(err, replicated.ErrBehind): // the Raft log cannot bring the data up to date; the next round copies it from a peer
 			continue
 		case errors.Is(err, kv.ErrCorrupt):
 			if err := l.replaceDamaged(ctx, err); err != nil {
@@ -99,7 +102,7 @@ func (l *lifecycle) findHealthyCopy(ctx context.Context, addresses []string, log
 	return err
 }
 
-// runStores opens the stores and uses them until they or the replica fail.
+// runStores opens the stores and uses them until they or the Raft node (the replica) fail.
 func (l *lifecycle) runStores(ctx context.Context) error {
 	s := new(stores)
 	s.ctx, s.fail = context.WithCancelCause(ctx)
@@ -116,7 +119,7 @@ func (l *lifecycle) runStores(ctx context.Context) error {
 	}
 	if err == nil && s.identity.ID == "" {
 		l.state.update(func(v *view) { v.self.ID, v.activity = "", "it is joining the other machines" })
-		err = l.enrol(s)
+		err = l.enrol(s) // founds or joins a Raft group
 		l.publishIdentity(s.identity)
 	}
 	if err == nil && s.identity.Founder {
@@ -138,7 +141,7 @@ func (l *lifecycle) publishIdentity(id identity) {
 	}
 }
 
-// runReplica follows the log, and owns the location whenever this machine leads.
+// runReplica runs the Raft node, and serves the location whenever this machine leads.
 func (l *lifecycle) runReplica(s *stores) error {
 	link := l.peers.link
 	replica, err := replicated.Start(replicated.Config{Self: l.state.load().self, Store: s.data, Log: s.log, Clock: l.cfg.Env.Clock,

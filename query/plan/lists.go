@@ -6,6 +6,9 @@ import (
 	"github.com/selvedge-db/selvedge/query/ast"
 )
 
+// These optimizer rules speed up loops over arrays and subquery results (FOR x IN array, an EnumerateList node). A plan lists its nodes in
+// execution order, so the nodes "above" node i in the operator tree are those after it. Each rule reports whether it changed the plan.
+
 // filtersAbove returns the filters that directly follow node i, stopping before the first one that may fail or is not steady. An
 // expression is steady if it can be moved, repeated or skipped without changing the outcome.
 func (w rewriter) filtersAbove(p *Plan, i int) []*Filter {
@@ -36,7 +39,8 @@ func (w rewriter) hashJoinLists(p *Plan) bool {
 		for at, f := range w.filtersAbove(p, i) {
 			// Look for key == probe, where key reads only the loop variable, and probe reads only other variables.
 			key, probe := equality(f.Cond, list.Out, func(used varSet) bool { return usesOthers(used, list.Out) })
-			// An earlier filter may guard against this one's warnings, so this one must be first or unable to warn.
+			// An earlier filter may remove the rows on which this one would raise a query warning, so this one must be first or unable to
+			// warn.
 			if key != nil && (at == 0 || neverWarnsOrFails(f.Cond)) {
 				list.Key, list.Probe, changed = key, probe, true
 				p.drop(f)
@@ -98,7 +102,8 @@ func (w rewriter) pushFilters(p *Plan) bool {
 // exclusiveSubquery returns the plan of the subquery that e names, if it has no effects and no other reader.
 func (w rewriter) exclusiveSubquery(e ast.Expr) (found *Plan) {
 	r, ok := e.(*ast.Ref)
-	if !ok || w.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" { // a mutant is a bug that a test injects on purpose
+	// needed counts the uses of each variable. Tests set w.mutant to inject a bug on purpose.
+	if !ok || w.needed(w.whole)[r.Var] != 1 && w.mutant != "push-into-shared" {
 		return nil
 	}
 	eachPlan(w.whole, w.inline, func(p *Plan) {
@@ -139,7 +144,7 @@ func onlyCompares(cond ast.Expr) bool {
 	return ok && cheap(x.L) && cheap(x.R) && (x.Op.Turned() != 0 || x.Op == ast.OpIn && len(uses(x.R)) == 0)
 }
 
-// selectMember reads {a: x, b: y}.a as x. Unlike memberOf it accepts any y, because RETURN still computes the object.
+// selectMember simplifies {a: x, b: y}.a to x. That is safe even if y can warn or fail, because RETURN still computes the object.
 func selectMember(e ast.Expr) ast.Expr {
 	attribute, ok := e.(*ast.Attribute)
 	if !ok {

@@ -8,7 +8,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Registers records the history of reads and writes of strong (single-writer) documents, and checks that it is linearizable.
+// Registers records the reads and writes of strongly consistent documents in a simulation, and checks that each document behaves as a
+// linearizable register. One location at a time owns such a document, and only that location writes it.
 type Registers struct {
 	documents map[string][]*Access
 	forgotten map[string]bool
@@ -18,7 +19,7 @@ type Registers struct {
 // Access is one read or write of a document that holds a number. Zero means an absent document.
 type Access struct {
 	registers            *Registers
-	site                 string
+	site                 string // the location at which the operation was requested
 	write                bool
 	value                int64
 	callTime, returnTime int64 // returnTime is 0 until the reply
@@ -55,7 +56,7 @@ func (a *Access) Complete() {
 // CompleteRead records the reply to a read.
 func (a *Access) CompleteRead(n int64) { a.value = n; a.Complete() }
 
-// Refused records that a write certainly had no effect.
+// Refused records that a write certainly had no effect. It then looks like an unanswered read, which Check skips.
 func (a *Access) Refused() { a.write = false }
 
 // Forget excludes a document from all checks, because its owning location was lost or rolled back with writes that no other

@@ -8,6 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
+// A consumer can acknowledge messages in the same transaction as the writes that they cause, so that both happen or neither does. The
+// transaction does so by storing the subscription's position: the record of which messages are acknowledged. The subscription's runner, which
+// delivers its messages, also stores positions, so the semaphore runner.storing is held from PrepareAcks until Finish.
+
 // Ack is the acknowledgement of a message by the consumer that holds it.
 type Ack struct {
 	Consumer uint64
@@ -17,8 +21,8 @@ type Ack struct {
 // PendingAcks holds the position that a subscription will have once a transaction has acknowledged some messages. The transaction stores the position,
 // and Finish reports the outcome. Until then no other position of the subscription is stored, and those messages go to no other consumer.
 type PendingAcks struct {
-	Stream Stream
-	*parking.Commit
+	Stream          Stream
+	*parking.Commit // what the transaction has to store
 
 	runner *runner
 	acks   []Ack
@@ -57,6 +61,7 @@ func (b *Subscriptions) PrepareAcks(ctx context.Context, name string, acks []Ack
 func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The subscription may have ended, or another location may have taken it over.
 	if s.endErr != nil || s.hasMoved() {
 		return nil, ErrNotHeld
 	}
@@ -72,7 +77,8 @@ func (s *runner) prepareAcks(acks []Ack) (*PendingAcks, error) {
 		}
 	}
 	s.machine.Tick(s.clock.Monotonic())
-	c, err := s.lot.Prepare(s.clock.WallMs(), nil) // the next position, with the changes to the parked (delayed or failed) messages
+	// s.lot keeps delayed and failed messages on disk until they are due. Its changes are committed with the next position.
+	c, err := s.lot.Prepare(s.clock.WallMs(), nil)
 	if err != nil {
 		s.finishAcks(acks, false)
 		return nil, err

@@ -12,8 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream/parking"
 )
 
-// A pull leases messages to its caller. The lease string names one consumer for each partition that returned messages:
-// PARTITION:CONSUMER, separated by commas.
+// A client pulls messages from a subscription in one request, and acknowledges them in a later one. In between they are leased to it, as with
+// a visibility timeout: a server-side consumer holds them in each partition that returned messages. The client gets a lease string that names
+// those consumers, as PARTITION:CONSUMER separated by commas. This file uses it to route each acknowledgement to its consumer.
 
 // Holder returns the consumer that a lease names for a partition.
 func (c *Coordinator) Holder(s *Subscription, p Partition, lease string) stream.Holder {
@@ -27,7 +28,8 @@ func (c *Coordinator) Holder(s *Subscription, p Partition, lease string) stream.
 	return h
 }
 
-// Receipt returns the receipt for a message of a lease. It names no consumer if the lease has none in the message's partition.
+// Receipt identifies the delivery of a leased message: its consumer, and its ID within the subscription. It names no consumer if the lease has
+// none in the message's partition.
 func (c *Coordinator) Receipt(s *Subscription, lease, messageID string) (stream.Receipt, error) {
 	return c.receipt(s, lease, c.leaseholders(s, lease), messageID)
 }
@@ -73,7 +75,8 @@ func (c *Coordinator) receipt(s *Subscription, lease string, consumers []leaseho
 	return stream.Receipt{Holder: c.Holder(s, p, lease), ID: id}, err
 }
 
-// partitionOf returns the partition of a message, or the zero Partition if the stream lacks the message.
+// partitionOf returns the partition of a message, or the zero Partition if the stream lacks the message. ref.Stamp identifies the commit that
+// published it, by time and location (Origin), and ref.Index is its place in that batch.
 func (s *Subscription) partitionOf(ref parking.Ref) (p Partition, err error) {
 	v, coll, err := s.Log.Open()
 	if err != nil {
@@ -122,7 +125,7 @@ func (c *Coordinator) acknowledge(s *Subscription, lease string, holders []lease
 	if k := r.Consumer(); k != nil {
 		return k, a.Apply(k, r.ID)
 	}
-	if a.Released {
+	if a.Released { // the client gives the message back for another delivery
 		return nil, nil // the end of the lease has released it
 	}
 	// A client whose reply was lost repeats an acknowledgement that is stored already.
@@ -145,7 +148,7 @@ func (s *Subscription) isAcknowledged(ref parking.Ref) (bool, error) {
 		return false, err
 	}
 	defer closeView(v)
-	_, doc, err := s.readTerm(v, p)
+	_, doc, err := s.readTerm(v, p) // the partition's document, whose checkpoint says how far messages have been handled
 	if err != nil {
 		return false, err
 	}
@@ -153,6 +156,7 @@ func (s *Subscription) isAcknowledged(ref parking.Ref) (bool, error) {
 	if passed, _ := checkpoint.IsHandled(ref.Stamp, ref.Index); !passed || err != nil {
 		return false, err
 	}
-	parked, err := parking.ReadCopy(s.parkedTable(p), ref) // the checkpoint also passes messages that are stored for a later delivery
+	// The checkpoint also moves past delayed and failed messages, which are set aside (parked) for a later delivery.
+	parked, err := parking.ReadCopy(s.parkedTable(p), ref)
 	return parked == nil, err
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/selvedge-db/selvedge/cmd/selvedge/project"
 )
 
-// applyRetryTimeout is how long an apply waits for the lock of another apply, or for a joining location. It outlasts the lease
-// of an apply that was killed.
+// applyRetryTimeout is how long an apply waits for another apply to release its lock, or for a new location to report its software version.
+// The lock of an apply that was killed expires within this time.
 const applyRetryTimeout = time.Minute
 
 // progressDelay is how long an apply runs before it reports its progress.
@@ -42,7 +42,7 @@ type Deployment struct {
 	tenant       string
 	request      client.ApplyRequest
 	newFabric    bool              // the fabric was missing when Prepare began
-	staleSecrets map[string]string // the result of Target.staleSecrets
+	staleSecrets map[string]string // secrets that still hold an address from an earlier apply, each with a function that uses it
 }
 
 // Prepare resolves the variables of a project. With create it creates the fabric if that is missing.
@@ -96,12 +96,12 @@ func (t Target) resolve(p *project.Project, tenant string) (*Deployment, error) 
 	return &Deployment{target: t, project: p, tenant: tenant, request: request}, nil
 }
 
-// SiteURL returns the address of the static files at a location, or "" if the project has none.
-func (d *Deployment) SiteURL(location string) string {
+// SiteURL returns the address of the project's static website at the location with the given URL, or "" if the project has none.
+func (d *Deployment) SiteURL(locationURL string) string {
 	if !d.project.HasSite() {
 		return ""
 	}
-	return location + "/_site/" + url.PathEscape(d.tenant) + "/" + url.PathEscape(d.target.Client.FabricName()) + "/"
+	return locationURL + "/_site/" + url.PathEscape(d.tenant) + "/" + url.PathEscape(d.target.Client.FabricName()) + "/"
 }
 
 // Diff compares the project with the fabric. The problems that the location finds are returned as project.Problems.
@@ -128,7 +128,8 @@ func (t Target) CheckDestructive(changes []client.ApplicationChange) error {
 
 // Apply makes the changes, and reports the progress of a long apply.
 func (d *Deployment) Apply(ctx context.Context) (client.ApplyResult, error) {
-	if err := d.target.CheckDestructive(d.secretChanges()); err != nil { // the server does not see these changes, so it cannot refuse them
+	// Resetting stale secrets is not part of the apply request, so the server cannot refuse it as destructive.
+	if err := d.target.CheckDestructive(d.secretChanges()); err != nil {
 		return client.ApplyResult{}, err
 	}
 	result, err := d.applyDefinition(ctx)
@@ -181,7 +182,7 @@ func hasCode(err error, code string) bool {
 
 func isLocked(err error) bool { return hasCode(err, "application-locked") }
 
-// isPeerVersionUnknown reports whether a change needs the version of a location that has not reported it yet, as is usual in a new fabric.
+// isPeerVersionUnknown reports whether a change needs the software version of a location that has not reported it, as in a new fabric.
 // Only the error text distinguishes this from a location that is too old.
 func isPeerVersionUnknown(err error) bool {
 	return hasCode(err, "upgrade-needed") && strings.Contains(err.Error(), "version is unknown")

@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// A project folder declares a fabric's configuration and code, in a manifest and source files, and `selvedge apply` deploys it. This file
+// writes such a folder, for example when `selvedge pull` downloads a fabric's definition into one that already has the user's files.
+
 // Files maps paths in a project folder, with slashes, to contents.
 type Files map[string][]byte
 
@@ -79,7 +82,9 @@ func replaceFile(root *os.Root, file string, content []byte) error {
 	return err
 }
 
-// SupersededSources lists the sources in dir that f would duplicate under another extension, or drop from the manifest's scripts.
+// SupersededSources lists the source files in dir that writing f would displace. A fabric stores only bundled code, so a pull could put
+// functions/a.js beside its source functions/a.ts. It would also drop the manifest's "scripts", which name the sources of the static website's
+// bundles.
 func (f Files) SupersededSources(dir string) (sources []string) {
 	scripts := asObject(peekManifest(dir)["scripts"])
 	for _, sitePath := range sortedKeys(scripts) {
@@ -98,6 +103,7 @@ func (f Files) Leftovers(dir string) []string {
 	return slices.DeleteFunc(sortedKeys(Scan(dir, nil)), func(file string) bool {
 		_, known := f[file]
 		// The definition of a fabric has no migrations or seed data, so these are never among f.
+		// Companions (documentation, source maps, type declarations, tests) are deployed only as files of the static website.
 		return known || strings.HasPrefix(file, "migrations/") || strings.HasPrefix(file, "seed/") ||
 			!inContentFolder(file) || isCompanion(file) && !strings.HasPrefix(file, publicFolder+"/")
 	})

@@ -11,8 +11,8 @@ import (
 
 type object = map[string]any
 
-// translator turns JSON Schemas into types. The target of each reference becomes an alias, which allows recursion and keeps the output
-// as small as the schema.
+// translator turns the JSON Schemas of collections into TypeScript types. The target of each $ref becomes a type alias, which allows recursion
+// and keeps the output as small as the schema.
 type translator struct {
 	root       any               // the schema of the collection being translated
 	aliasByRef map[string]string // its aliases, by reference and CRDT node
@@ -20,7 +20,9 @@ type translator struct {
 	expanding  []string          // the aliases being expanded since the last object or array; TypeScript forbids a cycle among them
 }
 
-// typeOf returns the TypeScript type of a schema. crdt is nil unless the value is the document or has CRDT declarations.
+// typeOf returns the TypeScript type of a schema. Apart from its schema, a collection can declare fields as CRDTs, such as counters, which
+// affects their types. crdt is the node for this value in the tree of those declarations. It is nil unless the value is the whole document, a
+// CRDT field (kind is set), or an object that contains one.
 func (t *translator) typeOf(schema any, crdt *crdtNode) string {
 	if crdt != nil && crdt.kind != "" {
 		return crdt.adjustType(t.typeOf(schema, nil))

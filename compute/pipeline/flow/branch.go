@@ -8,9 +8,13 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// branchingPattern is the operator for row patterns whose partial matches can continue in several ways: those with repeated
-// stages (pattern elements), AND or OR pairs, and sequences. Each partial match is stored in one list, chosen by the value of
-// commonField. Its timer is in queues[1] for the end of a NOT ... FOR, and in queues[0] for a timeout.
+// A row pattern finds series of events in streams. For example, `EVERY a=orders -> b=payments[id == a.id] WITHIN 5 sec` has two stages, a and
+// b. Each order begins a partial match, which is stored until a payment completes it or it times out. A stage can also repeat, form an AND or
+// OR pair with the next stage, or require that no matching row arrives for some time (NOT ... FOR).
+
+// branchingPattern is the operator for patterns whose partial matches can continue in several ways; see isBranching. Each partial match is
+// stored in one list, chosen by the value of commonField. Its timer is in queues[1] for the end of a NOT ... FOR, and in queues[0] for a
+// timeout.
 type branchingPattern struct {
 	matches
 	current   uint64          // the sequence number of the current row

@@ -5,6 +5,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// The operators of a streaming query (windows, joins, patterns) keep their state in a cached key-value table, whose entries are called cells.
+// When the state outgrows the cache, each event can cost a random read. Prefetching computes the keys for a batch of events in advance, and
+// reads them in key order.
+
 const (
 	// A prefetch decodes events a second time, so it runs only if there was more than one cache miss in this many events.
 	eventsPerMiss = 8
@@ -19,21 +23,22 @@ type missCount struct {
 	events uint64
 }
 
-// prefetcher is an operator that can predict which entry (cell) of the state table a row reads first.
+// prefetcher is an operator that can predict which cell a row reads first.
 type prefetcher interface {
-	// firstKey returns the key of that cell, or nil. The key is valid until the operator's next call.
+	// firstKey returns the key of that cell, or nil. port is the join side or pattern stage that receives the row, and at is its event time.
+	// The key is valid until the operator's next call.
 	firstKey(port int, row []value.Value, at int64) []byte
 }
 
-// prefetch loads the cells that the events will need, so that cache misses are read in key order. It covers only the operators
-// that read an input directly.
+// prefetch loads the cells that the events will need. It covers only the operators that read an input stream directly.
 func (r *Run) prefetch(events []Event) {
 	if len(events) < 2 {
 		return
 	}
 	before := r.lastPrefetch
 	r.lastPrefetch = missCount{r.table.Misses(), r.Events}
-	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events { // a version 1 state is a single record, held in memory
+	// State in the version 1 format is a single record in memory, so it has nothing to prefetch.
+	if r.version1State != nil || uint64(r.table.Misses()-before.misses)*eventsPerMiss <= r.Events-before.events {
 		return
 	}
 	var keys keyList
@@ -107,6 +112,7 @@ func (q *query) keysCallFunctions() (calls bool) {
 	return calls
 }
 
+// groupKeyOf returns the key of the cell for the row's group. evaluateScope leaves the encoded group in o.scope.
 func (o *windowBase) groupKeyOf(row []value.Value) []byte {
 	o.evaluateScope(row)
 	return o.groupKey()

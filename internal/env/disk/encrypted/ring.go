@@ -21,8 +21,11 @@ const ringVersion = 1
 // maxRingFileBytes bounds the file: some 150 bytes for each data key.
 const maxRingFileBytes = 64 << 20
 
-// Ring is the key ring of a folder. It holds the data keys, which seal (encrypt and authenticate) the keys of single files, and
-// are themselves sealed by the location's key.
+// Ring holds the data keys of a folder, for envelope encryption in three levels. Each file has its own key, stored in its header and sealed
+// (encrypted and authenticated) by a data key. The data keys are stored in RingFile, sealed by the location's key: the master key that the
+// operator supplies.
+//
+// A group of files, such as the SSTables of one fabric, has its own data keys, so destroying them makes just those files unreadable.
 type Ring struct {
 	disk         disk.FS
 	dir          string
@@ -41,7 +44,7 @@ type Ring struct {
 // dataKey seals the keys of files.
 type dataKey struct {
 	secret []byte
-	group  string // the set of files that use it, such as the tables of one fabric; empty for none
+	group  string // the group of files that use it; empty for none
 	old    bool   // not used for new files
 }
 
@@ -73,7 +76,7 @@ func NewRing(f disk.FS, dir string, location *Keys) *Ring {
 }
 
 // LoadRing reads the ring of a folder. upToDate is true if the ring matches its file, so that Save is not needed. If the
-// location's current key has changed, all data keys become old.
+// location's current key has changed, all data keys become old: they still decrypt, but new files get new ones.
 func LoadRing(f disk.FS, dir string, location *Keys) (r *Ring, upToDate bool, err error) {
 	record, err := readRing(f, dir)
 	if err != nil {
@@ -181,7 +184,7 @@ func (r *Ring) secret(number uint32) (secret []byte, known bool) {
 func (r *Ring) isCurrent(number uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.locationKeys.plain || number == 0 {
+	if r.locationKeys.plain || number == 0 { // plain: the operator has asked to convert the files to plain text
 		return r.locationKeys.plain == (number == 0)
 	}
 	key, known := r.mu.keys[number]
