@@ -13,6 +13,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A user or API key (a holder) gets permissions from roles, or from the simpler access levels in this file, such as "rw on the fabric
+// shop, but ro on its collection prices". The most specific level applies. The type rolebook stores both roles and levels.
+
 // Level is a coarse permission on a fabric or a resource in it (a Subject), as Macrometa and ArangoDB clients set it. A grant is a
 // level given to a user or API key.
 type Level string
@@ -88,7 +91,8 @@ func (g Grants) levelsIn(fabric string, defaultReadWrite bool) map[string]Level 
 		out[""] = l
 	}
 	maps.Copy(out, g[fabric])
-	delete(out, inertResource) // a placeholder that only keeps the holder restricted after a fabric was dropped
+	// A holder without roles and grants is unrestricted. This placeholder grant only keeps the drop of a fabric from making it so.
+	delete(out, inertResource)
 	return out
 }
 
@@ -125,7 +129,8 @@ func capLevels(levels, caps map[string]Level) map[string]Level {
 	return out
 }
 
-// inheritedLevel is levelAt, except that system collections ignore the default of their kind, as they do in roles.
+// inheritedLevel is levelAt, except that a system collection (its name begins with "_") takes the level of the fabric. As in roles,
+// "collection/*" does not cover it.
 func inheritedLevel(levels map[string]Level, s Subject) Level {
 	if s.Kind == KindCollection && strings.HasPrefix(s.Name, "_") {
 		s = Subject{}

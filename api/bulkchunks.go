@@ -13,8 +13,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// bulkWrite is a bulk call whose items succeed or fail independently. It processes them in chunks. The items of a chunk share commits
-// while that is cheaper than single commits, and the rest are committed one by one.
+// bulkWrite is a request that writes many documents (items), which succeed or fail independently. The items of a chunk share commits
+// while that is cheaper than single commits. The rest, such as those whose constraints need another location, commit one by one.
 type bulkWrite struct {
 	service    *Service
 	call       *Call
@@ -66,8 +66,8 @@ func (b *bulkWrite) add(position int, element value.Value) error {
 	return err
 }
 
-// commitBatched writes pending items in shared commits. It returns the number of lanes
-// (concurrent queues) in which the remaining items may be committed.
+// commitBatched writes pending items in shared commits, unless the caller's roles restrict rows or fields (isRestricted). It returns how
+// many goroutines (lanes) may commit the rest: 1 if a foreign key within the collection may make their order matter.
 func (b *bulkWrite) commitBatched(ctx context.Context) (lanes int) {
 	c, lanes := b.call, b.service.limits.Parallel
 	if len(b.pending.Writes) == 0 || c.may(b.collection, policy.Write) != nil {
@@ -166,7 +166,7 @@ func (b *bulkWrite) noteUndecided() {
 	}
 }
 
-// commitIndividually commits each pending item in its own transaction. Items with the same key go to the same lane (concurrent queue), which keeps their order.
+// commitIndividually commits each pending item in its own transaction. Items with the same key share a lane, which keeps their order.
 func (b *bulkWrite) commitIndividually(ctx context.Context, lanes int) {
 	c, writes := b.call, b.pending.Writes
 	if lanes = min(lanes, len(writes)); lanes == 0 {

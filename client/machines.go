@@ -12,6 +12,9 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// A location can run on several machines, which replicate its data with Raft. The API calls their leader the owner. One machine runs each
+// fabric, that is, executes its writes: the owner, or a follower to which the fabric has been moved.
+
 // The states of a Machine.
 const (
 	MachineOwner    = "owner"    // the leader, which runs the location
@@ -44,7 +47,8 @@ type MachinePlacement struct {
 type FabricMove struct {
 	Tenant string `json:"tenant,omitempty"` // the caller's if empty
 	Fabric string `json:"fabric"`
-	Force  bool   `json:"force,omitempty"` // ends what otherwise prevents the move: transactions, cursors, pulls, and MQTT connections with wills
+	// Force ends what otherwise prevents the move: transactions, cursors, pulls of stream messages, and MQTT connections with a last will.
+	Force bool `json:"force,omitempty"`
 }
 
 // Machines manages the machines of a location. Its client needs a single URL, and the credentials of the installation's operator.

@@ -13,14 +13,16 @@ import (
 	esbuild "github.com/evanw/esbuild/pkg/api"
 )
 
+// The console is the admin web UI. The server bundles its JavaScript modules in memory, on first use.
+
 // The frame (app/main.js, the shell around all pages) and each page (page.js) are bundled with the modules of their folder that
 // they import, so that each loads in one request instead of forty. The modules of app that only pages import form one more
 // bundle (app/parts.js), which the frame does not wait for.
 //
 // esbuild's own code splitting would emit a chunk for every combination of
 // pages that share a module. Instead, each module is assigned to one bundle,
-// which exports the module's names under a prefix. Other bundles reach them
-// through a facade, and the facade is also served at the module's address.
+// which exports the module's names under aliases. Other bundles reach them
+// through a facade: a generated module that re-exports them under their original names. The facade is also served at the module's address.
 // Every module therefore has one instance, however it is imported.
 
 const (
@@ -145,9 +147,8 @@ func (f *folder) scan() error {
 	return nil
 }
 
-// assignBundle puts the modules that an entry imports into its bundle.
-// Shared modules stay alone, and so do those of a worker, because a page cannot
-// run in a worker.
+// assignBundle puts the modules that an entry imports into its bundle. Shared modules stay alone, and so do those of a Web Worker, which
+// cannot run a page's code.
 func (f *folder) assignBundle(entry string) {
 	members, unbundled := map[string]bool{}, map[string]bool{}
 	f.collectImports(entry, members)

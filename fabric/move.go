@@ -11,7 +11,8 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
-// Move records that a collection was renamed. An upgrade renames the user collections whose names the system has since reserved.
+// Move records that a collection was renamed. A new release may reserve a name, such as _timers, that a user's collection already has. The
+// upgrade then renames that collection out of the way.
 type Move struct{ From, To string }
 
 const (
@@ -19,8 +20,9 @@ const (
 	maxMovedNameBytes = 64 // the longest name that the API accepts
 )
 
-// MoveCollections renames the collections for which selected returns true, in one replicated commit. Documents, indexes and
-// declarations stay in place (schema.ExtraMovedTo). Locations that rename a collection concurrently write the same change.
+// MoveCollections renames the collections for which selected returns true, in one replicated commit. It only records the new name in each
+// collection's schema document, so documents, indexes and constraints stay in place. Locations that rename a collection concurrently write
+// the same change.
 func (f *Fabric) MoveCollections(ctx context.Context, selected func(*View, *Collection) (bool, error)) ([]Move, error) {
 	var picked []schema.Identity
 	v := f.View()
@@ -55,8 +57,8 @@ func (f *Fabric) MoveCollections(ctx context.Context, selected func(*View, *Coll
 	return moves, err
 }
 
-// movedName turns _timers into _moved_timers, with a number appended if that name is taken. A local collection and the
-// replicated one that it hides get the same name.
+// movedName turns _timers into _moved_timers, with a number appended if that name is taken. An unreplicated (local) collection can shadow
+// a replicated one of the same name; both get the same new name.
 func movedName(s *schema.Schema, from string, planned []Move) string {
 	base := movedPrefix + "_" + strings.TrimPrefix(from, "_")
 	for n, suffix := 2, ""; ; n, suffix = n+1, strconv.Itoa(n) {

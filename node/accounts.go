@@ -16,9 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/node/machine/rpc"
 )
 
-// This file does the accounting of a location with several machines. "Accounts" are the tenants' usage, the audit log and the
-// metrics. The leader machine (the owner) keeps them, and the other machines (followers) report to it. A Tally is a snapshot of
-// a gateway's counters. Node.web holds the gateways and the API service, and Node.go_ starts a background goroutine.
+// In a location with several machines, each serves requests, but tenants' usage, the audit log and the metrics (together, the "accounts")
+// must cover the whole location. So the followers report theirs to the Raft leader (the owner). It answers each usage report with the
+// location's totals, against which the follower enforces the tenants' limits. These are the names and timings of those RPCs.
 const (
 	callUsage         = "accounts.usage"  // to the owner
 	callAudit         = "accounts.audit"  // to the owner
@@ -35,7 +35,8 @@ type usageReport struct {
 	MQTT    mqtt.Tally
 }
 
-// followerTally adds the counters of one follower's gateways to the owner's.
+// followerTally adds the metrics of one follower's HTTP and MQTT servers to those of the owner's servers (web). A Tally is a snapshot of
+// such metrics; the last ones are kept to compute the change.
 type followerTally struct {
 	web *web
 
@@ -62,7 +63,8 @@ func (t *followerTally) close() {
 // set adds the change since the previous report to the owner's metrics. The caller holds t.mu.
 func (t *followerTally) set(http web_.Tally, mqttTally mqtt.Tally) {
 	if t.closed {
-		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused} // keeps the counters, and zeroes the gauges
+		// Keep the counters, and zero the gauges.
+		http.Queries = api.Figures{Started: http.Queries.Started, Failed: http.Queries.Failed, Refused: http.Queries.Refused}
 	}
 	t.web.server.AddTally(&http, &t.http)
 	t.web.mqtt.AddTally(mqttTally, t.mqtt)
@@ -124,6 +126,7 @@ func reportAccounts(n *Node, conn *rpc.Conn) (flush func(context.Context)) {
 	conn.Listen(topicTotals, r.applyTotals)
 	conn.Handle(callFlushAccounts, func(ctx context.Context, _ []byte) ([]byte, error) { return nil, r.flush(ctx) })
 	rpc.HandleJSON(conn, callScrape, func(ctx context.Context, s scrapeRequest) ([]scrapedSeries, error) { return s.collect(ctx, n) })
+	// go_ starts a background goroutine.
 	n.go_(r.relayAudit)
 	n.go_(func(ctx context.Context) {
 		for env.Sleep(ctx, n.env.Clock, usageInterval) == nil {

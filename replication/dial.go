@@ -6,13 +6,17 @@ import (
 	"github.com/selvedge-db/selvedge/clock"
 )
 
+// In a fabric with too many locations (members) for a full mesh, each connects only to the few neighbours that package plan assigns to it.
+// If those fail, the location could be cut off, so it gradually asks for connections (links) to other nearby members. It withdraws those
+// requests when enough planned neighbours are back. A clock.Origin is the id of a member.
+
 const (
 	minLiveLinks   = 3    // planned links that must be alive
 	extraLinksStep = 4    // links added at a time while fewer are alive
 	dialTimeout    = 3000 // milliseconds before a requested link counts as missing
 )
 
-// dialState records the connections (links) that this location has requested in a fabric that is too large for a full mesh.
+// dialState records the links that this location has requested.
 type dialState struct {
 	requested      []string // sorted
 	isolated       bool     // too few neighbours are alive
@@ -20,8 +24,8 @@ type dialState struct {
 	lastExpandedAt int64    // when extraLinks last grew
 }
 
-// dial emits the set of wanted links when it changes. The set has the links that package plan assigns to this location and,
-// while too few of them are alive, the nearest other members.
+// dial emits the set of wanted links when it changes. m is the replication state machine, which does no I/O: its runner opens the
+// connections.
 func dial(m *Machine) {
 	d, p := &m.routes.dialState, m.routes.plan
 	planned := p.Links(m.cfg.Self)

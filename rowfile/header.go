@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// Imported spreadsheets often do not begin with their column names: a title or a line like "Exported,2025-03-16" comes first, or the names
+// take two rows. This file guesses where the names are. The main evidence is a mostly filled row of distinct words with numbers or dates
+// below it.
+
 // maxHeaderScanRecords is the number of records that findHeader examines.
 const maxHeaderScanRecords = 64
 

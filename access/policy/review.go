@@ -12,6 +12,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A role is a JSON document that an administrator writes. Its sections "fabric", "collections" and "workers" grant permissions. "rows" and
+// "fields" restrict them, by collection, to some documents and fields. A typo can expose data: a row filter for "ordrs" leaves "orders"
+// unfiltered. This file finds such mistakes by comparing the role with what the fabric contains.
+
 // Catalog describes the contents of a fabric for the review of a role.
 type Catalog struct {
 	Collections  []string // includes streams
@@ -20,7 +24,8 @@ type Catalog struct {
 	// MissingFields returns those of the paths that no document of a sample has, and the size of the sample.
 	MissingFields func(collection string, paths []value.Path) (missing []value.Path, sample int)
 	Operations    Operations
-	// CheckMembership says why a membership cannot be looked up in its collection, which is among Collections.
+	// CheckMembership validates a Membership: a lookup that the role defines, such as "the caller's teams". The collection that it reads
+	// is among Collections.
 	CheckMembership func(*Membership) error
 	// Strict turns two warnings into defects: implied read access, and a membership whose collection does not exist.
 	Strict bool
@@ -95,6 +100,7 @@ func (r *Role) entryPath(collection string) string {
 func (r *Role) reviewCollection(out *Review, name string, catalog Catalog) {
 	entryPath := r.entryPath(name)
 	right, named := r.collections[name]
+	// If name is the change stream of a collection, publisher is that collection.
 	if publisher, ok := rows.PublisherOf(name); ok {
 		if r.hasRestriction(name) || !right.Has(Read) && r.collectionRight(publisher).Has(Read) {
 			out.addDefect("%s: the stream of a collection's changes has the rights of that collection; restrict %q", entryPath, publisher)

@@ -14,6 +14,9 @@ import (
 	"github.com/selvedge-db/selvedge/stream"
 )
 
+// A function is user code that runs inside the database. Normally a call is one transaction. A function that is deployed as an "action"
+// runs its own transactions instead, so it can wait for other services. Both kinds reach the database through a functionHost.
+
 // Call runs a function with an event and returns its result. Both are JSON. A call that is repeated with its idempotency
 // key gets the result of the first one.
 func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte) ([]byte, error) {
@@ -24,7 +27,8 @@ func (f Verbs) Call(ctx context.Context, c *api.Call, name string, event []byte)
 	if err != nil {
 		return nil, reply.Translate(err, name)
 	}
-	if err := checkEventStream(c, &fn, event); err != nil { // only administrators may send an event that looks like a timer's
+	// Functions are also invoked by their timers. Only administrators may send an event that looks like a timer's.
+	if err := checkEventStream(c, &fn, event); err != nil {
 		return nil, err
 	}
 	return f.call(ctx, c, &fn, invocationBy(c), event)
@@ -35,8 +39,9 @@ func (f Verbs) call(ctx context.Context, c *api.Call, fn *Deployment, invokedBy 
 		return nil, api.Fail(api.BodyTooLarge, "the event of a function has at most %d bytes, not %d", program.MaxEventBytes, len(event))
 	}
 	idempotent := idempotentCallOf(c, fn, event)
-	if fn.Action { // it runs its own transactions, and can wait for other services
-		if c.Detach != nil { // a closed tab must not stop an action between a payment and its record
+	if fn.Action {
+		// Ignore the client's disconnection, which must not stop an action between, say, making a payment and recording it.
+		if c.Detach != nil {
 			ctx = c.Detach()
 		}
 		host := &functionHost{ctx: ctx, service: f.service, call: c, function: fn, invocation: invokedBy, repeatKey: idempotent.keyHash}
@@ -102,10 +107,12 @@ func (f Verbs) run(ctx context.Context, c *api.Call, code *program.Program, even
 	return r, err
 }
 
-// transact runs do in a transaction, with the permissions of a function. revise replaces the placeholders in a result with the
-// revisions that the commit assigned.
+// transact runs do in a transaction, with the permissions of a function. A written document gets its revision (_rev) only at the commit,
+// so the function sees a placeholder. revise replaces the placeholders in a result with the real revisions.
 func (f Verbs) transact(ctx context.Context, c *api.Call, fn *Deployment, acks stream.Acks, do func(*functionHost) error) (revise func([]byte) []byte, err error) {
-	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil { // in a region, creates the function's collections and streams
+	// c.Fabric may be a region: a separate database for rows that only certain locations may store. Deployment creates the function's
+	// internal collections and streams in the main database, so a region gets its own here.
+	if err := trigger.Provision(ctx, f.service.Compute.Clock, c.Fabric, fn); err != nil {
 		return nil, api.AsError(err)
 	}
 	restore, err := f.service.RunAs(c, fn)

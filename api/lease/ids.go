@@ -7,8 +7,10 @@ import (
 	"github.com/selvedge-db/selvedge/region"
 )
 
-// The id of a cursor, transaction or job is a number. In a region (a part of a database that only some locations store) it is
-// NUMBER.REGION.LOCATION, so that any location or machine can route it without state.
+// A client refers to its open cursor, transaction or job by an id, which a Book (the registry of such items) issues. Usually the id is a
+// number. But rows that only certain locations may store, say those in the EU, live in a separate database called a region, and the
+// client's requests may arrive elsewhere. An id in a region is therefore NUMBER.REGION.LOCATION, so that any location or machine can route
+// a request to the issuer without keeping state.
 
 // Place returns the region and the location that an id names. Both are empty for an id that was issued outside any region.
 func Place(id string) (region, location string) {
@@ -19,7 +21,7 @@ func Place(id string) (region, location string) {
 	return region, location
 }
 
-// suffix returns ".REGION.LOCATION" if the owner's fabric is a region, else "". A Book is the registry of leased items that issues the ids.
+// suffix returns ".REGION.LOCATION" if owner, the caller that opened the item, did so in a region, and "" otherwise.
 func (b *Book[T]) suffix(owner Owner) string {
 	if _, name := region.SplitFabric(owner.Fabric); name != "" {
 		return "." + name + "." + b.Location

@@ -16,6 +16,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline is a streaming SQL program. By default, any location that stores its fabric may run it. This file lets an administrator limit
+// it to some of them.
+
 // Move limits a pipeline to some locations, or lets it run at all of them when none is named. Its state moves with it.
 func (p Verbs) Move(ctx context.Context, c *api.Call, name string, locations []string) (Info, error) {
 	if err := c.RequireAdmin(); err != nil {
@@ -36,7 +39,7 @@ func (p Verbs) Move(ctx context.Context, c *api.Call, name string, locations []s
 	return info, err
 }
 
-// locationList checks that locations hold the fabric, and returns them in the form of Definition.Locations.
+// locationList checks that the named locations store the fabric, and joins the names with commas for Definition.Locations.
 func (p Verbs) locationList(c *api.Call, names []string) (string, error) {
 	if err := p.service.CheckLocations(names); err != nil {
 		return "", err
@@ -74,7 +77,7 @@ func localInputWarnings(f *fabric.Fabric, d *pipelinerunner.Definition) (warning
 	return warnings
 }
 
-// CheckLocations returns the error that a deployment gives for the locations of a pipeline.
+// CheckLocations returns the error that deploying the program text would give for these locations. It deploys nothing.
 func (p Verbs) CheckLocations(c *api.Call, text string, locations []string) error {
 	list, err := p.locationList(c, locations)
 	d := pipelinerunner.Definition{Text: text, Locations: list}

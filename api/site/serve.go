@@ -11,7 +11,10 @@ import (
 	"time"
 )
 
-// Prefix begins the paths of sites at a location's own address: /_site/TENANT/FABRIC/PATH.
+// A fabric can host a static website, which this package calls a site. It is served under a path of the database server, or under a host
+// name of its own. In the first case it shares its origin with the admin console, so its pages are sandboxed.
+
+// Prefix begins the paths of websites on the database server's own host name: /_site/TENANT/FABRIC/PATH.
 const Prefix = "/_site/"
 
 // sandboxPolicy gives a page an opaque origin. With allow-same-origin it could read the console's credentials. A popup may leave the sandbox,
@@ -66,7 +69,8 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, a Address) bool {
 	if f, found := s.Files[name]; found {
 		h.Set("Content-Type", contentType(name))
 		h.Set("Etag", `"`+f.SHA256+`"`)
-		if strings.Contains(r.Header.Get("Range"), ",") { // each of thousands of one-byte ranges could cost a chunk
+		// Ignore multiple ranges. Files are stored in chunks, and each of thousands of one-byte ranges could load a whole chunk.
+		if strings.Contains(r.Header.Get("Range"), ",") {
 			r = r.Clone(r.Context())
 			r.Header.Del("Range")
 		}

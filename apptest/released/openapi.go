@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// To detect breaking changes of the HTTP API, its OpenAPI document is flattened into short strings (facts), grouped by subject. For
+// example, the subject "GET /orders" could have the facts "status 200" and "query limit integer". BreakingChanges compares them with those
+// recorded for an earlier release.
+
 type object = map[string]any
 
 // document is an OpenAPI document that is being reduced to facts.

@@ -63,7 +63,8 @@ func (a *app) encryptionStatusCommand() *cobra.Command {
 	}
 }
 
-// encryptionReadCommand decrypts one file. A salvage file, as in the example, keeps the unreplicated writes of a location that was evicted.
+// encryptionReadCommand decrypts one file. For example, a location that was forcibly removed from the cluster saves its unreplicated
+// writes in a "salvage" file, which an operator reads to recover them.
 func (a *app) encryptionReadCommand() *cobra.Command {
 	var e node.EncryptionConfig
 	c := &cobra.Command{

@@ -13,6 +13,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A function (user code that runs in the database) can read secrets such as API tokens, and may put them in a log line or an outgoing HTTP
+// request. In logs they are masked. A queued request is stored until it is sent, so its secrets are replaced by references to their names,
+// which the sender resolves.
+
 // MinSecretBytes is the minimum length at which a secret can be recognized in logs and requests.
 const MinSecretBytes = 4
 
@@ -125,6 +129,7 @@ func (s *SecretSnapshot) Redactor(ctx context.Context) (*Redactor, error) {
 	}
 	slices.SortStableFunc(all, func(a, b occurrence) int { return cmp.Compare(len(b.text), len(a.text)) }) // longest first, because one secret may contain another
 	masks, references := []string(nil), []string{referenceMark, referenceMark + referenceMark}
+	// Another location may send the request, so references use only the encodings that the versions of all locations know.
 	level := s.fabric.FeatureLevel()
 	for _, o := range all {
 		masks = append(masks, o.text, "***")

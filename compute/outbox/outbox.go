@@ -1,4 +1,6 @@
-// Package outbox sends the HTTP requests of functions and pipelines, and runs the saved queries that are sinks of pipelines.
+// Package outbox is a transactional outbox for functions (user code) and pipelines (streaming SQL). Their transactions can roll back, so
+// they queue HTTP requests, which this package sends after the commit. An output of a pipeline (a sink) can also queue a run of a saved
+// query. The response or query result can return to an input of the pipeline (a source) as a reply.
 //
 // # Guarantees
 //
@@ -81,7 +83,8 @@ func (s *Sender) Handle(ctx context.Context, messages []stream.LeasedMessage) (e
 	if err != nil {
 		return err
 	}
-	if _, expectsReply := content.Get(CallField); expectsReply && s.AddSources != nil { // CallField identifies the sink and the row that made the call
+	// CallField identifies the sink and the row that made the call.
+	if _, expectsReply := content.Get(CallField); expectsReply && s.AddSources != nil {
 		if err := s.AddSources(ctx); err != nil {
 			return errors.Join(consumer.ErrUnavailable, err)
 		}
@@ -97,7 +100,8 @@ func (s *Sender) queryEffect(grant *Grant, m *stream.LeasedMessage, content valu
 	}
 	parameters, _ := content.Get("parameters")
 	return func(ctx context.Context, tx compute.Tx) error {
-		tx.Storage().CausedBy(consumer.Depth(&m.Message), nil) // passes on the depth of the trigger chain, which already counts the pipeline
+		// The query's writes may trigger more work. Pass on the hop count that ends such loops; it already counts this pipeline.
+		tx.Storage().CausedBy(consumer.Depth(&m.Message), nil)
 		reply := s.replyTo(content, 0)
 		result, more, err := tx.RunSinkQuery(ctx, name.Str(), parameters)
 		switch {
@@ -242,7 +246,8 @@ func (s *Sender) Failed(ctx context.Context, m stream.LeasedMessage, cause error
 	if errors.Is(cause, requests.ErrRetryable) && attempt < maxAttempts || fn != nil && attempt < fn.Attempts && !errors.Is(cause, requests.ErrPermanent) {
 		return s.retry(ctx, &m, cause)
 	}
-	m.Failed = uint16(attempt - 1) // the fault counts the attempts of earlier copies too
+	// Honouring Retry-After can republish the request as a new message. The dead letter counts the attempts of those earlier copies too.
+	m.Failed = uint16(attempt - 1)
 	if fn != nil {
 		s.Env.Log.Warn("a request of a function cannot be sent", "function", s.Name, "message", stream.MessageID(&m.Message), "error", s.Env.Loggable(cause))
 		return s.Consumer.DeadLetter(ctx, &m, errcode.From(cause).Message, fn.FaultFields()...)

@@ -8,6 +8,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A pipeline (a streaming SQL program) declares its inputs (sources), outputs (sinks), streams and tables, with options such as WITH (type
+// = 'http', method = 'PUT'). This file documents the options and validates those of sinks, and a few others. The type Stream represents
+// sources and sinks too; its field form says which was declared.
+
 // Option is a setting in WITH (...) of a declaration.
 type Option struct {
 	Name      string

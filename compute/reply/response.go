@@ -9,6 +9,9 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// A user's JavaScript function can answer an unauthenticated HTTP request with a Response of the Fetch API. It shares the server's origin
+// with other pages, such as the admin console, so its headers are filtered before they enter the HTTP response (Public).
+
 // responseHeaders are the headers that a JavaScript Response may set in addition to publicHeaders. Each affects only its own response.
 var responseHeaders = []string{"accept-ranges", "access-control-allow-credentials", "access-control-allow-headers", "access-control-allow-methods",
 	"access-control-max-age", "age", "allow", "content-location", "content-range", "content-security-policy", "content-security-policy-report-only",

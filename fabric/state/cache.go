@@ -8,6 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
+// Stream processors keep their working state, such as a counter per key, in tables of small key-value pairs (cells) in the store. They
+// read the same cells again and again, so the tables share this cache.
+
 // DefaultCacheBytes is the size of a location's cache unless it is configured.
 const DefaultCacheBytes = 64 << 20
 

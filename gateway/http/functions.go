@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// These handlers deploy, call and inspect functions: user code that runs in the database on request, on a schedule, or for each message of
+// a stream. Each deployment is a version, and one version is active. The "user functions" at the end of the file are a separate feature:
+// they extend the query language.
+
 // functions returns the service that deploys and calls a fabric's server-side functions.
 func (q *request) functions() functions.Verbs { return functions.Of(q.server.service) }
 
@@ -75,7 +79,8 @@ func (q *request) listDeployments() error {
 	return q.result(http.StatusOK, value.Array(out...))
 }
 
-// functionMetricsValue encodes the metrics of a function. The API calls metrics "figures", and partitions "slices".
+// functionMetricsValue encodes the metrics of a function. The API calls them "figures". Its "slices" are the partitions of the
+// subscription through which the function reads its stream.
 func functionMetricsValue(f *functions.Stats) value.Value {
 	out := value.Object(member("calls", value.Int(int64(f.Calls))), member("failed", value.Int(int64(f.Failed))), member("faultMessages", value.Int(f.FaultMessages)), member("failing", value.Bool(f.Failing)), member("ms", value.Float(float64(f.Time.Microseconds())/1000)),
 		member("backlog", value.Int(f.Backlog)), member("slices", each(f.Partitions, partitionValue)), member("connections", each(f.Connections, connectionValue)))
@@ -109,8 +114,8 @@ func (q *request) deployFunction() error {
 	return q.ok(http.StatusOK, activationMembers(out, &deployed, backlog)...)
 }
 
-// activationMembers returns the reply to a request that has activated a
-// version. It warns if the backlog of the previous version is dropped.
+// activationMembers returns the JSON fields of the reply to a deployment or rollback. It warns if the active version no longer reads the
+// previous version's stream, which drops the messages that were not handled yet.
 func activationMembers(result value.Value, active *functions.Deployment, before functions.Backlog) []value.Member {
 	var warnings []string
 	if before.Messages > 0 && before.Stream != active.Stream {
@@ -243,7 +248,7 @@ func (q *request) dropSecret() error {
 	return q.result(http.StatusOK, value.Bool(true))
 }
 
-// listUserFunctions, createUserFunction and dropUserFunction manage the user-defined functions of queries, for drivers of AQL databases.
+// listUserFunctions, createUserFunction and dropUserFunction manage the user-defined functions of queries, for ArangoDB drivers.
 func (q *request) listUserFunctions() error {
 	list, err := q.functions().Registered(&q.call, q.query.get("namespace"))
 	if err != nil {

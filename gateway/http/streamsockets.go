@@ -17,7 +17,9 @@ import (
 )
 
 // The WebSockets of streams use the frames of Apache Pulsar's WebSocket API,
-// so that its clients work. Path segment 7 names the stream and 8 the subscription; see readStreamPath.
+// so that its clients work. A stream is what Pulsar calls a topic. In the path
+// /_ws/ws/v2/ROLE/persistent/TENANT/FABRIC/STREAM[/SUBSCRIPTION], segment 7 is the stream and 8 the subscription. If STREAM names a
+// collection, consumers and readers get its change feed instead (changesBySocket).
 
 // openSocket upgrades the connection. The caller must call close.
 func (q *request) openSocket(w http.ResponseWriter) (*socketClient, error) {
@@ -43,9 +45,8 @@ func (q *request) requireUpgrade() error {
 	return nil
 }
 
-// ensureTopic prepares a consumer or producer. Clients written for another service expect a stream
-// to exist if they prefix its name with c8globals. or c8locals., so it is
-// created if the caller has the right to.
+// ensureTopic prepares a consumer or producer. Macrometa clients expect a stream to exist if they prefix its name with c8globals.
+// (replicated) or c8locals. (unreplicated), so it is created if the caller has the right to.
 func (q *request) ensureTopic() error {
 	if err := q.requireUpgrade(); err != nil {
 		return err
@@ -151,6 +152,7 @@ func (q *request) consumeBySocket() error {
 	}
 	connectionLost := true // the client has left without closing the connection
 	defer func() { consumer.Leave(connectionLost) }()
+	// f reads the consumer's messages, and periodically checks that the client still has access.
 	f, stop := watch(q, consumer)
 	defer stop()
 	r, err := q.openSocket(q.w)

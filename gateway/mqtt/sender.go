@@ -14,6 +14,10 @@ import (
 	"github.com/selvedge-db/selvedge/internal/env"
 )
 
+// Published MQTT messages are stored in streams, the database's append-only logs. A session reads them with a cursor for each stream. A
+// persistent session stores those cursors and its unacknowledged deliveries, so that it can resume after a disconnection or crash. A
+// shared subscription ($share/...) gets its messages from a consumer group instead.
+
 // sender delivers messages to a client. Each iteration of its loop (a step) applies the client's acknowledgements, turns new
 // messages into flights (in-flight deliveries), and stores the state of a persistent session. Only then does it write the
 // packets that depend on that state. Its goroutine starts with the first subscription.
@@ -158,7 +162,8 @@ func (s *sender) step() error {
 		return err
 	}
 	s.applyAcks()
-	// If postponed shared subscriptions are due for a retry, forget the version of the set of streams to force the refresh below.
+	// refresh matches the subscriptions to the existing streams, and may postpone a shared subscription. When its retry is due, clear the
+	// cached version of the list of streams to force another refresh.
 	if s.sources.retryDue.Swap(false) {
 		s.sources.retryScheduled, s.sources.version = false, nil
 	}
@@ -202,7 +207,8 @@ func (s *sender) claimShared(list []*flight) error {
 	for _, f := range list {
 		s.flights.finish(f)
 	}
-	if api.AsError(err).Code == api.MessageNotHeld { // a message timed out and went to another consumer, or another location owns its partition
+	// A message timed out and went to another consumer, or another location now delivers that partition of the group's messages.
+	if api.AsError(err).Code == api.MessageNotHeld {
 		return nil
 	}
 	return err

@@ -10,6 +10,10 @@ import (
 	"github.com/selvedge-db/selvedge/store/replicated"
 )
 
+// The machines of a location form a Raft group. Its leader (the owner) runs the database server, so "starting the location" here means
+// starting that server on this machine. A leader that becomes unfit, say because it is drained or its disk is nearly full, hands over to a
+// fit machine if there is one. A view is an immutable snapshot of this machine's status.
+
 // runAsOwner serves the location while this machine is the Raft leader (the owner), until it is deposed or transfers
 // leadership. It returns only fatal errors.
 func (l *lifecycle) runAsOwner(ctx context.Context, replica *replicated.Replica) error {
@@ -84,7 +88,8 @@ func (l *lifecycle) isTakeover(ctx context.Context) bool {
 	})
 }
 
-// matchFinalError returns the error of Config.Final that err wraps, or nil. After such an error no other machine should take over.
+// matchFinalError returns the error of Config.Final that err wraps, or nil. Such an error means that the whole location has left the
+// cluster or was removed from it, so no other machine should take over.
 func (l *lifecycle) matchFinalError(err error) error {
 	for _, final := range l.cfg.Final {
 		if errors.Is(err, final) {
@@ -134,7 +139,8 @@ func (l *lifecycle) handOver(ctx context.Context, replica *replicated.Replica) b
 		return false
 	}
 	l.cfg.Log.Info("this machine has handed the location over", "to", nameOf(next.member.ID), "because", reason)
-	// Until the successor serves, the requests that this machine holds cannot be passed on. One with many fabrics to open needs a while.
+	// Client requests wait on this machine until they can be forwarded, so wait for the successor to serve. That takes a while if it has
+	// many fabrics to open.
 	ctx, cancel = context.WithTimeout(ctx, holdTimeout)
 	defer cancel()
 	for r := next.poll(ctx); r != nil && !r.Serving && r.Unfit == "" && (r.Leader || transfer.Err() == nil); r = next.poll(ctx) {

@@ -11,16 +11,20 @@ import (
 	"github.com/selvedge-db/selvedge/stream/subscription"
 )
 
-// fill reads messages into the window of the subscription.Machine, its bounded set of messages in memory, and reports whether
-// the stream may have more. Delayed and failed messages can be parked outside the window, in a table that s.lot manages; fill
-// first loads those that are due. It reads the stream only when a consumer has room, because a subscription restarts for each
-// pull, and each would otherwise read a whole window.
+// A subscription's backlog may not fit in memory. Its state machine (s.machine), which assigns messages to consumers, therefore holds only
+// a bounded window of them, and the runner refills that from the stream. Messages that are delayed or await a retry would clog the window.
+// They can be moved to a stored table ("parked" in s.lot), and loaded again ("recalled") when they are due.
+
+// fill reads messages into the window, and reports whether the stream may have more. Parked messages that are due come before new ones. It
+// reads new ones only when a consumer has room, because a subscription restarts for each pull by a client, and each would otherwise read a
+// whole window.
 func (s *runner) fill() (more bool, err error) {
 	s.mu.Lock()
 	s.round++
 	err = errors.Join(s.applyTruncation(), s.checkRoom())
 	s.machine.Tick(s.clock.Monotonic())
-	pending, after, limit := s.machine.Wanted() // pending lists what the stored position left unacknowledged
+	// pending lists the messages that were unacknowledged in the checkpoint from which the subscription started.
+	pending, after, limit := s.machine.Wanted()
 	demand, recalls, stalled := s.machine.Demand(), s.recallDue(), s.lot.Stalled()
 	s.mu.Unlock()
 	if err != nil {
@@ -57,8 +61,8 @@ func (s *runner) fill() (more bool, err error) {
 	return more && len(messages) > 0, nil
 }
 
-// applyTruncation discards the messages that a new truncation of the stream has removed, so that they occupy neither consumers nor
-// keys. The caller holds mu, which applyTruncation releases while it waits.
+// applyTruncation discards the messages that a new truncation of the stream has removed, so that they neither occupy consumers nor block
+// later messages with the same key. The caller holds mu, which applyTruncation releases while it waits.
 func (s *runner) applyTruncation() error {
 	truncated := s.stream.Truncated()
 	if !s.truncated.Less(truncated) {
@@ -71,7 +75,8 @@ func (s *runner) applyTruncation() error {
 	for _, c := range s.consumers {
 		c.queue = slices.DeleteFunc(c.queue, func(d subscription.Delivery) bool { return !c.holds(d.ID) })
 	}
-	s.endLeases(s.clock.Monotonic()) // an empty lease would hold back the next consumer of a failover subscription
+	// A client leases the messages that it pulls. A lease that is now empty would hold back the next consumer of a failover subscription.
+	s.endLeases(s.clock.Monotonic())
 	s.truncated = truncated
 	return nil
 }
@@ -101,7 +106,7 @@ func (s *runner) checkStream() error {
 	}
 }
 
-// fillPending offers the messages that the stored position has left unacknowledged.
+// fillPending offers the messages that were unacknowledged in the checkpoint.
 func (s *runner) fillPending(pending []subscription.ID) error {
 	var messages []Message
 	for _, id := range pending {
@@ -158,6 +163,7 @@ func (s *runner) recall() (recallAgain bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.lockStoring()()
+	// Another location may have taken over this partition of the subscription.
 	if s.hasMoved() {
 		return false, ErrStalePosition
 	}

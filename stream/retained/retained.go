@@ -1,6 +1,6 @@
-// Package retained implements MQTT's retained messages: it stores the last such message of each key of a stream. They are
-// documents of the collection STREAM-retained, which replicate as other documents do, can be queried and do not expire. The
-// package checks no permissions.
+// Package retained implements MQTT's retained messages, which a new subscriber of a topic receives first. A topic maps to a stream (a
+// message log) and a key within it. The last retained message of each key is a document of the collection STREAM-retained. These replicate
+// as other documents do, can be queried and do not expire. The package checks no permissions.
 package retained
 
 import (
@@ -62,9 +62,12 @@ func Write(f *fabric.Fabric, streamName string, m *Message) fabric.Write {
 		return w
 	}
 	maxBytes := f.Limits().DocumentBytes
-	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates() // all locations run a version that knows fabric.RetainedCopy
+	// encode can add a copy of the whole message, which keeps concurrent writes from mixing two messages. Either condition shows that all
+	// locations run a version that knows this field.
+	upgraded := f.FeatureLevel() >= feature.Cells || f.Streams().Tables().Replicates()
 	if coll, ok := f.Collection(name); ok && coll.Local || !upgraded {
-		maxBytes = 0 // omit fabric.RetainedCopy: a local document never merges, and an older version would show it to roles that hide its fields
+		// Omit the copy: an unreplicated document never merges, and an older version would reveal through it the fields that a role hides.
+		maxBytes = 0
 	}
 	return fabric.NewWrite(fabric.Upsert, name, documentKey(m.Key), encode(m, maxBytes))
 }
@@ -91,6 +94,7 @@ func encode(m *Message, maxBytes int) value.Value {
 		whole.Properties = value.AppendJSON(nil, m.Properties)
 	}
 	if m.Tag.MQTT {
+		// Reuse the encoding of streams, which store the publish options in the producer's name.
 		tag := stream.Producer([]delivery.Tag{m.Tag}).Name
 		members = append(members, value.Member{Name: "tag", Value: value.String(base64.StdEncoding.EncodeToString([]byte(tag)))})
 	}

@@ -11,7 +11,9 @@ import (
 
 const publicFolder = "public"
 
-// loadSite gathers the static files: those of public/, those that the manifest names, and the bundled scripts.
+// loadSite collects the static website of the project folder that is being loaded. Its files come from public/, and from two sections of
+// selvedge.yaml: "files", taken as they are, and "scripts", bundled for browsers. The result maps URL paths to base64 content. It replaces
+// "files" in l.definition, the JSON value that is deployed to the server.
 func (l *loader) loadSite() {
 	files, sourceFiles := object{}, map[string]string{}
 	add := func(sitePath, file string, content []byte, at Position) {

@@ -12,7 +12,8 @@ import (
 	"github.com/selvedge-db/selvedge/rowfile"
 )
 
-// reader converts a table of user counts by place into rows with coordinates.
+// reader converts a table of where an application's users live, with rows such as "Berlin, DE, 1200", into rows with coordinates. These
+// are the input for choosing cities for database locations. The caller calls add for each row, then finish.
 type reader struct {
 	*File
 	gazetteer    *cities.Cities

@@ -8,16 +8,24 @@ import (
 	"github.com/selvedge-db/selvedge/compute/pipeline"
 )
 
+// A pipeline is a streaming SQL program whose queries feed each other. Rows arrive out of order, but a result such as "A followed by B"
+// depends on their event times. This file works out at compile time which inputs determine each query's watermark, and which queries must
+// buffer rows and sort them by time. Version 1 of the pipeline language sorts only for certain windows and
+// patterns. Version 2 ("language 2") infers the need from the query and those downstream.
+
 // eventTimePlan describes how a query depends on event time: which inputs determine its watermark, and whether it sorts rows by time.
 type eventTimePlan struct {
-	upstream  upstream
-	ports     map[int][]streamReader // its readers, grouped by stream; the key is the streamReader.stage of a group's first reader
-	rowID     []byte                 // breaks ties between its results and other rows of the same time, if it is stateful
-	language2 bool                   // the program uses version 2 of the pipeline language
-	reorders  bool                   // a reorder buffer feeds its first operator in event-time order
+	upstream upstream
+	// ports has the query's inputs, such as the sides of a join, grouped by the stream that they read. The key is the number
+	// (streamReader.stage) of a group's first input.
+	ports     map[int][]streamReader
+	rowID     []byte // breaks ties between its results and other rows of the same time, if it is stateful
+	language2 bool   // the program uses version 2 of the pipeline language
+	reorders  bool   // a reorder buffer feeds its first operator in event-time order
 }
 
-// upstream lists the inputs and triggers whose rows reach a query, directly or through other queries. Their clocks determine its watermark.
+// upstream lists the input streams and timers (triggers) whose rows reach a query, directly or through other queries. Their progress in
+// time determines its watermark.
 type upstream struct {
 	inputs   []int // in Plan.Inputs
 	triggers bool
@@ -31,8 +39,8 @@ func (u *upstream) add(other upstream) {
 
 var errNothingProvisional = errors.New("@App:provisional needs a tumbling or hopping window without OUTPUT that writes a stream of the fabric: add one, or leave the annotation out")
 
-// planEventTime sets the eventTimePlan of all queries. It fails if the program asks for provisional rows and no query can emit
-// them (canPreview). These are early results of a window whose watermark is held back by an unreachable location.
+// planEventTime sets the eventTimePlan of all queries. An unreachable location can hold back the watermark, so a program may ask for early
+// (provisional) results of its windows. planEventTime fails if it does and no query can emit them.
 func (p *Plan) planEventTime() error {
 	for i, readers := range p.inputReaders {
 		p.allInputs.inputs = append(p.allInputs.inputs, i)
@@ -86,7 +94,8 @@ func (p *Plan) planReordering() {
 	for i := len(p.queries) - 1; i >= 0; i-- {
 		q := &p.queries[i]
 		if !q.language2 {
-			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0 // a pattern that ends in NOT ... FOR waits for the watermark anyway
+			// A pattern that ends in the absence of an event (NOT ... FOR) waits for the watermark anyway.
+			q.reorders = q.Ordered || q.Pattern != nil && q.Pattern.Stages[len(q.Pattern.Stages)-1].Absent > 0
 		} else {
 			after := orderRequirement{immediate: q.Into.Output}
 			for _, reader := range q.downstream {

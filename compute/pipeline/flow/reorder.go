@@ -9,6 +9,10 @@ import (
 	"github.com/selvedge-db/selvedge/value"
 )
 
+// Rows reach a streaming query out of order, for example from different locations. If its result depends on their order, a reorder buffer
+// sorts them by event time first. "Language 1" and "language 2" are versions of the SQL dialect; Run.version1 is about the format of the
+// stored state.
+
 // The id of a row breaks ties between rows of the same time. It begins with one of these bytes. Rows that share an id come from one message or
 // one query, in an order that does not depend on arrival, and they keep that order.
 const (
@@ -41,7 +45,8 @@ func (id rowID) append(b []byte) []byte {
 }
 
 // reorderBuffer holds the rows for the first operator of a query until the watermark has passed them, and releases them by time
-// and id. Each row is stored with the operator's input (port), its eventMeta.Depth and its key of PARTITION WITH (part):
+// and id. Each row is stored as a durable timer. port is the operator's input, such as one side of a join, depth is the hop count that
+// ends loops between programs, and part is the row's partition key:
 //
 //	a timer (time, id | sequence number) -> port | depth | part | fields
 type reorderBuffer struct {
@@ -70,8 +75,10 @@ func (c *chain) addReorderBuffer(r *Run, q *query) {
 func (o *reorderBuffer) processRow(port int, row []value.Value, m eventMeta) {
 	switch late := m.Time < o.watermark; {
 	case o.r.rowErr != nil:
-	case o.r.version1 || late && !o.q.language2: // the version 1 state format has no reorder buffer, and language 1 never drops late rows here
+	// The version 1 state format has no reorder buffer, and language 1 never drops late rows here.
+	case o.r.version1 || late && !o.q.language2:
 		o.next.processRow(port, row, m)
+	// asInput is the only port of a window or output rate limit; joins and patterns have others.
 	case port != asInput && o.q.ports[port] == nil: // the stream feeds several ports, and the first has already buffered the row
 	case late:
 		o.r.countLate()
